@@ -15,8 +15,8 @@ from pathlib import Path
 
 import numpy as np
 
-from export.evaluate import Outcome, figures
-from export.render_orchard import VALIDATION, pairs_in
+from export.evaluate import Outcome, compute_metrics
+from export.render_orchard import VALIDATION, iter_pair_folders
 from export.rendered import RenderedPair, read_truth
 from fieldcam.report.documents.result import result_document
 from fieldcam.types import Expectation, Matcher, Method, Settings
@@ -34,7 +34,7 @@ from fieldcam.vision.sizing import (
 Sizing = Callable[[Observation], SizedOutline]
 Rows = dict[str, list[Outcome]]
 
-NOTHING = Corrections(False, False, False, False, False)
+NO_CORRECTIONS = Corrections(False, False, False, False, False)
 LABELS = {
     "subpixel": "subpixel edges",
     "own_edge": "occluded edges excluded",
@@ -44,7 +44,7 @@ LABELS = {
 }
 """Table labels of the corrections, in the order in which they are enabled."""
 DEFAULT = "all corrections (default)"
-OTHER_WAYS = {
+PIPELINE_VARIANTS = {
     "`--stereo sgbm`": Settings(stereo=Matcher.SGBM),
     "`--method paper`": Settings(method=Method.PAPER),
     "`--method paper --stereo sgbm`": Settings(Method.PAPER, Matcher.SGBM),
@@ -61,52 +61,52 @@ class ObservedPipeline(Pipeline):
         return super().compute_sizes(observed, method)
 
 
-def ways(parameters: SizingParameters) -> dict[str, Sizing]:
+def build_sizing_variants(parameters: SizingParameters) -> dict[str, Sizing]:
     """Return the sizing variants to compare, keyed by table label."""
 
-    def with_some(corrections: Corrections) -> Sizing:
+    def make_sizer(corrections: Corrections) -> Sizing:
         return lambda observed: size_fruitlet(observed, parameters, corrections)
 
-    found: dict[str, Sizing] = {"the paper's formula": size_by_paper}
-    corrections = NOTHING
-    found["rejecting occluded or rough outlines"] = with_some(corrections)
+    variants: dict[str, Sizing] = {"the paper's formula": size_by_paper}
+    corrections = NO_CORRECTIONS
+    variants["rejecting occluded or rough outlines"] = make_sizer(corrections)
     for name, label in LABELS.items():
         corrections = replace(corrections, **{name: True})
-        found[f"+ {label}"] = with_some(corrections)
-    found[DEFAULT] = found.pop(f"+ {LABELS['perspective']}")
+        variants[f"+ {label}"] = make_sizer(corrections)
+    variants[DEFAULT] = variants.pop(f"+ {LABELS['perspective']}")
     for name, label in LABELS.items():
-        found[f"default without: {label}"] = with_some(replace(Corrections(), **{name: False}))
-    return found
+        variants[f"default without: {label}"] = make_sizer(replace(Corrections(), **{name: False}))
+    return variants
 
 
 def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
     """Return the outcomes of all pairs for each sizing variant and pipeline setting."""
     pipeline = ObservedPipeline.from_models(find_models())
-    sizings = ways(pipeline.parameters.sizing)
+    sizings = build_sizing_variants(pipeline.parameters.sizing)
     rows: Rows = {label: [] for label in (*sizings, *settings)}
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"ablation: {number} of {len(folders)}\n")
-        outcome = analyse(pipeline, folder, Settings())
+        outcome = analyze_pair(pipeline, folder, Settings())
         observed = pipeline.observed
         for label, sizing in sizings.items():
-            rows[label].append(with_sizes(outcome, map(sizing, observed)))
+            rows[label].append(replace_sizes(outcome, map(sizing, observed)))
         if rows[DEFAULT][-1].errors_mm.keys() != outcome.errors_mm.keys():
             raise SystemExit(
                 f"{folder}: the table's default variant does not match the pipeline's result"
             )
         for label, other in settings.items():
-            rows[label].append(analyse(pipeline, folder, other))
+            rows[label].append(analyze_pair(pipeline, folder, other))
     return rows
 
 
-def analyse(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
+def analyze_pair(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
     """Run the pipeline on the rendered pair in `folder`."""
     pair, expectation = RenderedPair.load(folder), Expectation(read_truth(folder)["tag"])
-    reading = pipeline.analyze(pair.eyes, pair.calibration, expectation, settings)
-    return Outcome.of(folder, result_document(reading))
+    result = pipeline.analyze(pair.images, pair.calibration, expectation, settings)
+    return Outcome.from_report(folder, result_document(result))
 
 
-def with_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:
+def replace_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:
     """Return a copy of the outcome with the fruitlet diameters replaced."""
     fruitlets = [
         reported | {"diameter_mm": size.diameter_mm}
@@ -115,17 +115,17 @@ def with_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:
     return replace(outcome, report=outcome.report | {"fruitlets": fruitlets})
 
 
-def table(rows: Rows) -> Iterator[str]:
+def format_table(rows: Rows) -> Iterator[str]:
     """Yield the lines of the Markdown table, with errors in millimeters."""
-    common = _common(rows)
+    common = _find_common_fruitlets(rows)
     yield (
         f"| variant | sizes | MAE | bias | 95th percentile | MAE on the {len(common)} sized"
         " by all variants | sized, >= 60% visible | sized, all |"
     )
     yield "| --- |" + " ---: |" * 7
     for label, outcomes in rows.items():
-        f = figures(outcomes)
-        shared = [abs(e) for key, e in _errors(outcomes).items() if key in common]
+        f = compute_metrics(outcomes)
+        shared = [abs(e) for key, e in _collect_errors(outcomes).items() if key in common]
         yield (
             f"| {label} | {f.sizes} | {f.mae_mm:.3f} | {f.bias_mm:+.3f} | {f.p95_mm:.2f} "
             f"| {np.mean(shared):.3f} | {f.sized_share_well_visible:.1%} "
@@ -133,12 +133,12 @@ def table(rows: Rows) -> Iterator[str]:
         )
 
 
-def _common(rows: Rows) -> set[tuple[str, int]]:
+def _find_common_fruitlets(rows: Rows) -> set[tuple[str, int]]:
     """Return the (pair name, true fruitlet index) keys that every variant sizes."""
-    return set.intersection(*(set(_errors(outcomes)) for outcomes in rows.values()))
+    return set.intersection(*(set(_collect_errors(outcomes)) for outcomes in rows.values()))
 
 
-def _errors(outcomes: Sequence[Outcome]) -> dict[tuple[str, int], float]:
+def _collect_errors(outcomes: Sequence[Outcome]) -> dict[tuple[str, int], float]:
     return {(o.name, k): error for o in outcomes for k, error in o.errors_mm.items()}
 
 
@@ -151,10 +151,10 @@ def main() -> None:
         "--networks-once", action="store_true", help="omit the rows that run the networks again"
     )
     options = parser.parse_args()
-    folders = list(islice(pairs_in(options.folder), options.pairs))
-    rows = measure(folders, {} if options.networks_once else OTHER_WAYS)
+    folders = list(islice(iter_pair_folders(options.folder), options.pairs))
+    rows = measure(folders, {} if options.networks_once else PIPELINE_VARIANTS)
     sys.stdout.write(f"{len(folders)} rendered pairs in {options.folder}; errors in mm.\n\n")
-    sys.stdout.write("\n".join(table(rows)) + "\n")
+    sys.stdout.write("\n".join(format_table(rows)) + "\n")
 
 
 if __name__ == "__main__":

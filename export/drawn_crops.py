@@ -13,18 +13,18 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.scenes.drawn_backdrops import Distance, draw_backdrop
+from export.scenes.drawn_backdrops import BackdropStyle, draw_backdrop
 from export.scenes.drawn_objects import (
     F32,
-    Colour,
-    FruitLook,
+    Color,
+    FruitStyle,
     Light,
     Sprite,
     draw_card,
     draw_fruit,
     draw_leaf,
     draw_twig,
-    rgb_of,
+    hsv_to_rgb,
 )
 from export.segmentation.window import Window
 from fieldcam.types import BoolMask, ImageU8, Region
@@ -53,30 +53,32 @@ class Canvas:
         """The region that covers the whole canvas."""
         return Region.whole(self.side, self.side)
 
-    def shadow(self, sprite: Sprite, dx: int, dy: int, depth: float) -> None:
+    def paint_shadow(self, sprite: Sprite, dx: int, dy: int, depth: float) -> None:
         """Paint a sprite's drop shadow, offset by (dx, dy) pixels."""
         soft = cv2.GaussianBlur(np.pad(sprite.alpha, 6), (0, 0), 2.5)
-        cast = Sprite(sprite.x - 6 + dx, sprite.y - 6 + dy, np.asarray(soft), sprite.colour)
-        seen = cast.region.intersect(self.region)
-        self.image[seen.slices] *= 1.0 - depth * cast.alpha[seen.slices_in(cast.region)][..., None]
+        cast = Sprite(sprite.x - 6 + dx, sprite.y - 6 + dy, np.asarray(soft), sprite.color)
+        overlap = cast.region.intersect(self.region)
+        self.image[overlap.slices] *= (
+            1.0 - depth * cast.alpha[overlap.slices_in(cast.region)][..., None]
+        )
 
     def paint(self, sprite: Sprite, fruit: bool = False) -> None:
         """Composite a sprite onto the image, giving it the next label if it is a fruit."""
-        seen = sprite.region.intersect(self.region)
-        shown = seen.slices_in(sprite.region)
+        overlap = sprite.region.intersect(self.region)
+        shown = overlap.slices_in(sprite.region)
         alpha = sprite.alpha[shown]
-        area = self.image[seen.slices]
-        area += (sprite.colour[shown] - area) * alpha[..., None]
+        area = self.image[overlap.slices]
+        area += (sprite.color[shown] - area) * alpha[..., None]
         covered = alpha > 0.5
         if fruit and covered.any():
             outline = np.zeros(self.labels.shape, bool)
-            outline[seen.slices] = covered
+            outline[overlap.slices] = covered
             self.whole.append(outline)
         label = len(self.whole) if fruit else 0
-        self.labels[seen.slices][covered] = label
-        self.front[seen.slices] |= covered
+        self.labels[overlap.slices][covered] = label
+        self.front[overlap.slices] |= covered
 
-    def window(self) -> Window:
+    def to_window(self) -> Window:
         """Return the finished image with its labels."""
         image = np.clip(self.image, 0, 255).astype(np.uint8)
         shape = (0, *self.labels.shape)
@@ -93,12 +95,12 @@ class Scene:
     leaf_hue: float
     leaf_saturation: float
     leaf_value: float
-    fruit: FruitLook
+    fruit: FruitStyle
     radius: float
     count: int
 
 
-def _light(daylight: bool, rng: np.random.Generator) -> Light:
+def _sample_light(daylight: bool, rng: np.random.Generator) -> Light:
     tilt = rng.uniform(0.3, 1.1) if daylight else rng.uniform(0.0, 0.35)
     side = rng.uniform(0, 2 * np.pi) if not daylight else rng.normal(-np.pi / 2, 0.9)
     ambient = rng.uniform(0.3, 0.95) if daylight else rng.uniform(0.05, 0.35)
@@ -110,16 +112,16 @@ def _light(daylight: bool, rng: np.random.Generator) -> Light:
     )
 
 
-def random_scene(rng: np.random.Generator) -> Scene:
+def sample_scene(rng: np.random.Generator) -> Scene:
     """Sample the season, time of day and fruit density of one window."""
     daylight = bool(rng.random() < 0.55)
     leaf_hue = rng.uniform(70, 135)
     similar = rng.random() < 0.6
     hue = leaf_hue + rng.normal(-8, 14) if similar else rng.uniform(-15, 120)
-    grey = 1.0 if daylight else rng.uniform(0.15, 1.0)
-    look = FruitLook(
+    saturation_scale = 1.0 if daylight else rng.uniform(0.15, 1.0)
+    style = FruitStyle(
         hue=hue,
-        saturation=float(rng.uniform(0.08, 0.8) * grey),
+        saturation=float(rng.uniform(0.08, 0.8) * saturation_scale),
         value=float(rng.uniform(0.45, 1.0)),
         blush=float(rng.uniform(0, 0.9) if rng.random() < (0.5 if daylight else 0.3) else 0.0),
         gloss=float(rng.uniform(0.0, 0.6)),
@@ -129,55 +131,59 @@ def random_scene(rng: np.random.Generator) -> Scene:
     crowd = int(rng.integers(8, 40)) if radius < 28 else int(rng.integers(3, 14))
     return Scene(
         daylight,
-        _light(daylight, rng),
+        _sample_light(daylight, rng),
         leaf_hue,
-        float(rng.uniform(0.2, 0.8) * max(grey, 0.4)),
+        float(rng.uniform(0.2, 0.8) * max(saturation_scale, 0.4)),
         float(rng.uniform(0.25, 0.85)),
-        look,
+        style,
         radius,
         0 if rng.random() < 0.06 else crowd,
     )
 
 
-def _leaf_colour(scene: Scene, dim: float, rng: np.random.Generator) -> Colour:
-    return rgb_of(
+def _sample_leaf_color(scene: Scene, dim: float, rng: np.random.Generator) -> Color:
+    return hsv_to_rgb(
         scene.leaf_hue + rng.normal(0, 8),
         float(np.clip(scene.leaf_saturation * rng.uniform(0.6, 1.3), 0, 1)),
         float(np.clip(scene.leaf_value * dim * rng.uniform(0.4, 1.5), 0.02, 1)),
     )
 
 
-def _spot(rng: np.random.Generator) -> tuple[float, float]:
+def _sample_position(rng: np.random.Generator) -> tuple[float, float]:
     x, y = rng.uniform(-30, WINDOW_PX + 30, 2)
     return float(x), float(y)
 
 
 def _paint_leaf(canvas: Canvas, scene: Scene, rng: np.random.Generator) -> None:
-    least = float(rng.uniform(25, 120))
-    length = float(np.clip(scene.radius * rng.uniform(1.2, 5.0), least, 330))
-    leaf = draw_leaf(_spot(rng), length, _leaf_colour(scene, 1.0, rng), rng)
+    min_length = float(rng.uniform(25, 120))
+    length = float(np.clip(scene.radius * rng.uniform(1.2, 5.0), min_length, 330))
+    leaf = draw_leaf(_sample_position(rng), length, _sample_leaf_color(scene, 1.0, rng), rng)
     if rng.random() < 0.6:
         dx, dy = rng.integers(-6, 7, 2)
-        canvas.shadow(leaf, int(dx), int(dy), float(rng.uniform(0.2, 0.6)))
+        canvas.paint_shadow(leaf, int(dx), int(dy), float(rng.uniform(0.2, 0.6)))
     canvas.paint(leaf)
 
 
-def _line(start: tuple[float, float], end: tuple[float, float], rng: np.random.Generator) -> F32:
-    share = np.linspace(0, 1, 20)[:, None]
+def _sample_curve(
+    start: tuple[float, float], end: tuple[float, float], rng: np.random.Generator
+) -> F32:
+    fraction = np.linspace(0, 1, 20)[:, None]
     a, b = np.array(start), np.array(end)
     bend = rng.normal(0, 0.15, 2) * np.linalg.norm(b - a)
-    line = a + (b - a) * share + bend * np.sin(np.pi * share)
+    line = a + (b - a) * fraction + bend * np.sin(np.pi * fraction)
     return np.asarray(line, dtype=np.float32)
 
 
 def _paint_twig(canvas: Canvas, scene: Scene, rng: np.random.Generator) -> None:
     thickness = float(rng.uniform(3, 14) if rng.random() < 0.8 else rng.uniform(15, 50))
-    colour = rgb_of(rng.uniform(10, 70), rng.uniform(0.05, 0.5), rng.uniform(0.15, 0.7))
-    twig = draw_twig(_line(_spot(rng), _spot(rng), rng), thickness, colour, rng)
+    colour = hsv_to_rgb(rng.uniform(10, 70), rng.uniform(0.05, 0.5), rng.uniform(0.15, 0.7))
+    twig = draw_twig(
+        _sample_curve(_sample_position(rng), _sample_position(rng), rng), thickness, colour, rng
+    )
     canvas.paint(twig)
 
 
-def _fruit_spots(scene: Scene, rng: np.random.Generator) -> list[tuple[float, float]]:
+def _sample_fruit_centers(scene: Scene, rng: np.random.Generator) -> list[tuple[float, float]]:
     """Sample fruit centers in a few bunches that touch and overlap."""
     spots: list[tuple[float, float]] = []
     while len(spots) < scene.count:
@@ -188,9 +194,9 @@ def _fruit_spots(scene: Scene, rng: np.random.Generator) -> list[tuple[float, fl
     return spots[: min(scene.count, MAX_FRUIT)]
 
 
-def _one_look(scene: Scene, rng: np.random.Generator) -> FruitLook:
+def _sample_fruit_style(scene: Scene, rng: np.random.Generator) -> FruitStyle:
     base = scene.fruit
-    return FruitLook(
+    return FruitStyle(
         base.hue + float(rng.normal(0, 5)),
         float(np.clip(base.saturation * rng.uniform(0.8, 1.2), 0, 1)),
         float(np.clip(base.value * rng.uniform(0.45 if scene.daylight else 0.7, 1.15), 0.1, 1)),
@@ -206,16 +212,16 @@ def _paint_fruit(
     long = scene.radius * float(np.clip(rng.normal(1, 0.15), 0.5, 1.5))
     short = long * float(rng.uniform(0.72, 1.0))
     angle = float(rng.uniform(0, np.pi))
-    green = _leaf_colour(scene, 1.2, rng)
+    green = _sample_leaf_color(scene, 1.2, rng)
     if rng.random() < 0.7:
         reach = rng.normal(0, 2.5 * scene.radius, 2)
         end = (spot[0] + float(reach[0]), spot[1] + float(reach[1]))
-        stem = draw_twig(_line(spot, end, rng), max(1.5, long * 0.13), green, rng)
+        stem = draw_twig(_sample_curve(spot, end, rng), max(1.5, long * 0.13), green, rng)
         canvas.paint(stem)
-    fruit = draw_fruit(spot, long, short, angle, _one_look(scene, rng), scene.light, rng)
+    fruit = draw_fruit(spot, long, short, angle, _sample_fruit_style(scene, rng), scene.light, rng)
     if rng.random() < 0.75:
         dx, dy = rng.integers(-5, 6, 2)
-        canvas.shadow(fruit, int(dx), int(dy), float(rng.uniform(0.15, 0.6)))
+        canvas.paint_shadow(fruit, int(dx), int(dy), float(rng.uniform(0.15, 0.6)))
     canvas.paint(fruit, fruit=True)
     if rng.random() < 0.3:
         _paint_sepals(canvas, spot, long, green, rng)
@@ -225,7 +231,7 @@ def _paint_sepals(
     canvas: Canvas,
     spot: tuple[float, float],
     radius: float,
-    colour: Colour,
+    colour: Color,
     rng: np.random.Generator,
 ) -> None:
     """Paint sepals that stick out past the fruit's outline and are not labeled as fruit."""
@@ -238,13 +244,13 @@ def _paint_sepals(
 
 def draw_window(rng: np.random.Generator) -> Window:
     """Draw one random window."""
-    return draw_canvas(rng).window()
+    return draw_canvas(rng).to_window()
 
 
 def draw_canvas(rng: np.random.Generator) -> Canvas:
     """Draw one random window and return its canvas, including the foreground mask."""
-    scene = random_scene(rng)
-    distance = Distance.draw(scene.daylight, scene.leaf_hue, rng)
+    scene = sample_scene(rng)
+    distance = BackdropStyle.sample(scene.daylight, scene.leaf_hue, rng)
     backdrop = draw_backdrop(WINDOW_PX, distance, rng)
     shape = (WINDOW_PX, WINDOW_PX)
     canvas = Canvas(backdrop, np.zeros(shape, np.uint8), np.zeros(shape, bool))
@@ -254,9 +260,9 @@ def draw_canvas(rng: np.random.Generator) -> Canvas:
     for _ in range(int(rng.integers(0, 5))):
         _paint_twig(canvas, scene, rng)
     if rng.random() < 0.3:
-        canvas.paint(draw_card(_spot(rng), float(rng.uniform(60, 170)), rng))
+        canvas.paint(draw_card(_sample_position(rng), float(rng.uniform(60, 170)), rng))
     between = rng.uniform(0, 0.5)
-    for spot in _fruit_spots(scene, rng):
+    for spot in _sample_fruit_centers(scene, rng):
         _paint_fruit(canvas, spot, scene, rng)
         if rng.random() < between:
             _paint_leaf(canvas, scene, rng)
@@ -267,7 +273,7 @@ def draw_canvas(rng: np.random.Generator) -> Canvas:
 
 def save_canvas(canvas: Canvas, path: Path) -> None:
     """Write the canvas atomically as a shard."""
-    window = canvas.window()
+    window = canvas.to_window()
     part = path.with_suffix(".part")
     with part.open("wb") as stream:
         np.savez_compressed(

@@ -19,7 +19,7 @@ from pathlib import Path
 
 import numpy as np
 
-from export.render_orchard import VALIDATION, pairs_in
+from export.render_orchard import VALIDATION, iter_pair_folders
 from export.rendered import Json, read_truth
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.report.scoring import WELL_VISIBLE
@@ -28,7 +28,7 @@ SAME_BOX_IOU = 0.3
 
 
 @dataclass(frozen=True, slots=True)
-class Figures:
+class Metrics:
     """Summary metrics for a set of pairs, which are always reported together."""
 
     pairs: int
@@ -56,21 +56,21 @@ class Outcome:
     name: str
     truth: Json
     report: Json
-    partners: tuple[int | None, ...]
+    matches: tuple[int | None, ...]
     """For each detection in the target cluster, the index of the matching true fruitlet."""
 
     @classmethod
-    def of(cls, folder: Path, report: Json) -> Outcome:
+    def from_report(cls, folder: Path, report: Json) -> Outcome:
         """Match the output of `fieldcam size --json` to the ground truth in `folder`."""
         truth = read_truth(folder)
-        return cls(folder.name, truth, report, _partners(report, truth))
+        return cls(folder.name, truth, report, _match_fruitlets(report, truth))
 
     @property
     def errors_mm(self) -> dict[int, float]:
         """The signed diameter errors, keyed by true fruitlet index."""
         return {
             k: f["diameter_mm"] - self.truth["fruitlets"][k]["diameter_mm"]
-            for f, k in zip(self.target, self.partners, strict=True)
+            for f, k in zip(self.target, self.matches, strict=True)
             if f["diameter_mm"] is not None and k is not None
         }
 
@@ -80,7 +80,7 @@ class Outcome:
         errors = self.errors_mm
         return [
             abs(errors[k]) / f["sd_mm"]
-            for f, k in zip(self.target, self.partners, strict=True)
+            for f, k in zip(self.target, self.matches, strict=True)
             if k in errors and f.get("sd_mm")
         ]
 
@@ -90,22 +90,22 @@ class Outcome:
         return [f for f in self.report["fruitlets"] if f["in_target"]]
 
     @property
-    def foreign(self) -> int:
+    def false_positives(self) -> int:
         """The number of target detections that match no fruitlet of the true cluster."""
-        return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.partners)
+        return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.matches)
 
     @property
-    def target_right(self) -> bool:
+    def is_target_correct(self) -> bool:
         """Whether the target cluster is non-empty and has no false positives."""
-        return bool(self.target) and self.foreign == 0
+        return bool(self.target) and self.false_positives == 0
 
 
 def measure(folders: Iterable[Path], extra: Sequence[str]) -> list[Outcome]:
     """Run `fieldcam size` on each capture folder."""
-    return [_outcome(folder, extra) for folder in folders]
+    return [_evaluate_pair(folder, extra) for folder in folders]
 
 
-def figures(outcomes: Sequence[Outcome]) -> Figures:
+def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
     """Compute the metrics over all reported sizes, regardless of fruitlet visibility."""
     errors = np.array([e for o in outcomes for e in o.errors_mm.values()])
     in_sds = np.array([e for o in outcomes for e in o.errors_in_sds] or [np.nan])
@@ -116,8 +116,8 @@ def figures(outcomes: Sequence[Outcome]) -> Figures:
         if f["in_target"]
     ]
     well = [sized for visible, sized in living if visible]
-    readings = sum(len(o.target) for o in outcomes)
-    return Figures(
+    detections = sum(len(o.target) for o in outcomes)
+    return Metrics(
         pairs=len(outcomes),
         sizes=len(errors),
         mae_mm=round(float(np.abs(errors).mean()), 4),
@@ -128,8 +128,8 @@ def figures(outcomes: Sequence[Outcome]) -> Figures:
         within_95_share=round(float((in_sds < 1.96).mean()), 4),
         sized_share_well_visible=round(sum(well) / max(len(well), 1), 4),
         sized_share_living=round(sum(s for _, s in living) / max(len(living), 1), 4),
-        foreign_share=round(sum(o.foreign for o in outcomes) / max(readings, 1), 4),
-        target_right_share=round(sum(o.target_right for o in outcomes) / len(outcomes), 4),
+        foreign_share=round(sum(o.false_positives for o in outcomes) / max(detections, 1), 4),
+        target_right_share=round(sum(o.is_target_correct for o in outcomes) / len(outcomes), 4),
         retake_share=round(
             sum(o.report["verdict"]["status"] == "retake" for o in outcomes) / len(outcomes), 4
         ),
@@ -139,7 +139,7 @@ def figures(outcomes: Sequence[Outcome]) -> Figures:
     )
 
 
-def _outcome(folder: Path, extra: Sequence[str]) -> Outcome:
+def _evaluate_pair(folder: Path, extra: Sequence[str]) -> Outcome:
     truth = read_truth(folder)
     argv = ["size", str(folder / "left.png"), str(folder / "right.png"), "--json"]
     argv += ["--calibration", str(folder / "calibration.yml"), "--tag", str(truth["tag"]), *extra]
@@ -148,10 +148,10 @@ def _outcome(folder: Path, extra: Sequence[str]) -> Outcome:
         status = fieldcam(argv)
     if status != 0:
         raise SystemExit(f"fieldcam size failed with exit status {status} on {folder}")
-    return Outcome.of(folder, json.loads(printed.getvalue()))
+    return Outcome.from_report(folder, json.loads(printed.getvalue()))
 
 
-def _partners(report: Json, truth: Json) -> tuple[int | None, ...]:
+def _match_fruitlets(report: Json, truth: Json) -> tuple[int | None, ...]:
     """Match detections to true fruitlets one to one, greedily by box IoU."""
     target = [f for f in report["fruitlets"] if f["in_target"]]
     overlaps = sorted(
@@ -181,20 +181,24 @@ def _box_iou(a: Sequence[float], b: Sequence[float]) -> float:
 
 def main() -> None:
     """Evaluate the pairs and print the metrics as JSON."""
-    own, _, passed_on = " ".join(sys.argv[1:]).partition(" -- ")
+    own_args, _, passed_on = " ".join(sys.argv[1:]).partition(" -- ")
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=VALIDATION)
     parser.add_argument("--each", action="store_true", help="also print a line for each pair")
-    arguments = parser.parse_args(own.split())
-    outcomes = measure(pairs_in(arguments.folder), passed_on.split())
+    arguments = parser.parse_args(own_args.split())
+    outcomes = measure(iter_pair_folders(arguments.folder), passed_on.split())
     if arguments.each:
         for o in outcomes:
             status = o.report["verdict"]["status"]
             codes = [r["code"] for r in o.report["verdict"]["reasons"]]
             rounded = [round(e, 2) for e in o.errors_mm.values()]
-            sys.stderr.write(f"{o.name} {status} {codes} false_positives={o.foreign} {rounded}\n")
+            sys.stderr.write(
+                f"{o.name} {status} {codes} false_positives={o.false_positives} {rounded}\n"
+            )
     counted = Counter(r["code"] for o in outcomes for r in o.report["verdict"]["reasons"])
-    sys.stdout.write(json.dumps(asdict(figures(outcomes)) | {"reasons": counted}, indent=1) + "\n")
+    sys.stdout.write(
+        json.dumps(asdict(compute_metrics(outcomes)) | {"reasons": counted}, indent=1) + "\n"
+    )
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ from pathlib import Path
 import numpy as np
 import numpy.typing as npt
 
-from export.render_orchard import VALIDATION, pairs_in
+from export.render_orchard import VALIDATION, iter_pair_folders
 from export.rendered import PixelTruth, RenderedPair, read_truth
 from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings
 from fieldcam.vision.model_registry import find_models
@@ -24,24 +24,24 @@ FOUND_IOU = 0.5
 Floats = npt.NDArray[np.float64]
 
 
-def mask_ious(reading: AnalysisResult, truth: PixelTruth) -> Iterator[float]:
+def compute_mask_ious(result: AnalysisResult, truth: PixelTruth) -> Iterator[float]:
     """Yield the best IoU (0 to 1) of each true fruitlet with any detected mask."""
-    shown = [fruitlet.mask.crop_to(truth.region) for fruitlet in reading.fruitlets]
+    masks = [fruitlet.mask.crop_to(truth.region) for fruitlet in result.fruitlets]
     for k in range(1, int(truth.fruit.max(initial=0)) + 1):
         true = truth.fruit == k
         if true.sum() >= MIN_VISIBLE_PX:
-            yield max((float((s & true).sum() / (s | true).sum()) for s in shown), default=0.0)
+            yield max((float((s & true).sum() / (s | true).sum()) for s in masks), default=0.0)
 
 
-def disparity_errors(reading: AnalysisResult, truth: PixelTruth) -> Floats:
+def compute_disparity_errors(result: AnalysisResult, truth: PixelTruth) -> Floats:
     """Return signed errors (px) on fruit pixels seen by both cameras; NaN if unknown."""
-    assert reading.window is not None
-    found = reading.window.crop_to(truth.region)
+    assert result.window is not None
+    found = result.window.crop_to(truth.region)
     chosen = (truth.fruit > 0) & truth.matched
     return np.asarray((found - truth.disparity_px)[chosen], np.float64)
 
 
-def table(ious: Floats, errors: dict[Matcher, Floats]) -> Iterator[str]:
+def format_table(ious: Floats, errors: dict[Matcher, Floats]) -> Iterator[str]:
     """Yield the lines of the Markdown table."""
     found = ious[ious >= FOUND_IOU]
     yield "| metric | value |"
@@ -67,12 +67,12 @@ def measure(folders: Sequence[Path]) -> tuple[Floats, dict[Matcher, Floats]]:
         expected = Expectation(read_truth(folder)["tag"])
         for matcher in Matcher:
             settings = Settings(stereo=matcher)
-            reading = pipeline.analyze(pair.eyes, pair.calibration, expected, settings)
-            if reading.tag is None or reading.window is None:
+            result = pipeline.analyze(pair.images, pair.calibration, expected, settings)
+            if result.tag is None or result.window is None:
                 continue
-            errors[matcher].append(disparity_errors(reading, truth))
+            errors[matcher].append(compute_disparity_errors(result, truth))
             if matcher is Matcher.RAFT:
-                ious += mask_ious(reading, truth)
+                ious += compute_mask_ious(result, truth)
     return np.array(ious), {m: np.concatenate(e) for m, e in errors.items()}
 
 
@@ -81,9 +81,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, default=VALIDATION)
     folder = parser.parse_args().folder
-    folders = list(pairs_in(folder))
+    folders = list(iter_pair_folders(folder))
     sys.stdout.write(f"{len(folders)} rendered pairs in {folder}\n\n")
-    sys.stdout.write("\n".join(table(*measure(folders))) + "\n")
+    sys.stdout.write("\n".join(format_table(*measure(folders))) + "\n")
 
 
 if __name__ == "__main__":

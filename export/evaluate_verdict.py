@@ -20,7 +20,7 @@ from typing import Any
 import cv2
 import numpy as np
 
-from export.render_orchard import DAYS, Order, write
+from export.render_orchard import DAYS, RenderJob, write_capture
 from export.rendered import RenderedPair, read_truth
 from fieldcam.simulator import BlockPlan, FaultKind, Faults, SimulatedCapture
 from fieldcam.simulator.capture import (
@@ -38,7 +38,7 @@ from fieldcam.vision.pipeline import Pipeline
 
 CACHE = Path("export/.cache/verdict")
 SEED = 8_000_101
-FRAMED = "tag_in_view.json"
+TAG_IN_VIEW_FILE = "tag_in_view.json"
 SAME_CENTER_PX = 15.0
 BAD_SIZE_MM = 0.5
 """The 95th-percentile error that good pairs must meet."""
@@ -46,7 +46,7 @@ BAD_SIZE_MM = 0.5
 EXTREMES_FIRST = (1, 5, 3, 2, 4)
 """Severities ordered so that an interrupted run still covers the whole range."""
 
-RIGHT_REASONS = {
+EXPECTED_REASONS = {
     FaultKind.DARK: {ReasonCode.TOO_DARK},
     FaultKind.OVEREXPOSED: {ReasonCode.OVEREXPOSED},
     FaultKind.BLURRED: {ReasonCode.BLURRED},
@@ -75,17 +75,17 @@ class Outcome:
     """The largest error among the reported sizes, or None if none was reported."""
 
     @property
-    def retake(self) -> bool:
+    def is_retake(self) -> bool:
         """Whether the verdict was RETAKE."""
         return self.status is Status.RETAKE
 
     @property
-    def right(self) -> bool:
+    def is_correct(self) -> bool:
         """Whether the verdict was RETAKE for a correct reason."""
-        return self.retake and bool(set(self.reasons) & set(self.right_reasons))
+        return self.is_retake and bool(set(self.reasons) & set(self.right_reasons))
 
 
-class SpoiledOrder(Order):
+class FaultJob(RenderJob):
     """A render job that reuses one rendering for all faults that keep the framing."""
 
     def render(self) -> SimulatedCapture:
@@ -93,57 +93,57 @@ class SpoiledOrder(Order):
         if self.faults.kind in FRAMING:
             return super().render()
         return develop_capture(
-            _good_look(self.seed, self.clusters, self.index, self.day), self.faults
+            _render_clean(self.seed, self.clusters, self.index, self.day), self.faults
         )
 
 
 @lru_cache(maxsize=1)
-def _good_look(seed: int, clusters: int, index: int, day: float) -> StereoViews:
+def _render_clean(seed: int, clusters: int, index: int, day: float) -> StereoViews:
     return render_views(BlockPlan.plan(seed, clusters), index, day, 0, Faults())
 
 
-def orders(clusters: int, good: int) -> Iterator[Order]:
+def generate_jobs(clusters: int, good: int) -> Iterator[RenderJob]:
     """Yield faulty jobs for `clusters` clusters and fault-free jobs for `good` clusters."""
     for number in range(max(clusters, good)):
-        plain = SpoiledOrder(SEED + number, 1, 0, DAYS[number % len(DAYS)])
+        plain = FaultJob(SEED + number, 1, 0, DAYS[number % len(DAYS)])
         if number < good:
             yield plain
         if number < clusters:
             for severity in EXTREMES_FIRST:
-                for fault in RIGHT_REASONS:
-                    yield SpoiledOrder(plain.seed, 1, 0, plain.day, Faults(fault, severity))
+                for fault in EXPECTED_REASONS:
+                    yield FaultJob(plain.seed, 1, 0, plain.day, Faults(fault, severity))
 
 
-def examine(order: Order) -> Outcome:
+def evaluate_job(order: RenderJob) -> Outcome:
     """Render a pair unless it is cached, and evaluate its verdict."""
     cv2.setNumThreads(1)
     folder = CACHE / order.name
-    if not (folder / FRAMED).exists():
-        write(order, folder)
-        (folder / FRAMED).write_text(json.dumps(tag_in_view(order)))
-    framed = json.loads((folder / FRAMED).read_text())
+    if not (folder / TAG_IN_VIEW_FILE).exists():
+        write_capture(order, folder)
+        (folder / TAG_IN_VIEW_FILE).write_text(json.dumps(is_tag_in_view(order)))
+    framed = json.loads((folder / TAG_IN_VIEW_FILE).read_text())
     truth, pair = read_truth(folder), RenderedPair.load(folder)
-    reading = _pipeline().analyze(pair.eyes, pair.calibration, Expectation(truth["tag"]))
+    result = _load_pipeline().analyze(pair.images, pair.calibration, Expectation(truth["tag"]))
     return Outcome(
         order.name,
         order.faults.kind,
         order.faults.severity,
-        reading.verdict.status,
-        tuple(r.code for r in reading.verdict.reasons),
-        tuple(sorted(right_reasons(order.faults.kind, framed))),
-        _worst_error_mm(reading, truth["fruitlets"]),
+        result.verdict.status,
+        tuple(r.code for r in result.verdict.reasons),
+        tuple(sorted(get_expected_reasons(order.faults.kind, framed))),
+        _worst_error_mm(result, truth["fruitlets"]),
     )
 
 
-def right_reasons(fault: FaultKind, framed: bool) -> set[ReasonCode]:
+def get_expected_reasons(fault: FaultKind, framed: bool) -> set[ReasonCode]:
     """Return the acceptable reasons; a tag cut off by the border may count as missing."""
-    right = set(RIGHT_REASONS.get(fault, set()))
+    right = set(EXPECTED_REASONS.get(fault, set()))
     if fault is FaultKind.CUT_BY_BORDER and not framed:
         right.add(ReasonCode.NO_TAG)
     return right
 
 
-def tag_in_view(order: Order) -> bool:
+def is_tag_in_view(order: RenderJob) -> bool:
     """Return whether the whole tag card is visible in both images."""
     block = BlockPlan.plan(order.seed, order.clusters)
     plan, calibration = block.clusters[order.index], get_calibration(block)
@@ -158,24 +158,24 @@ def tag_in_view(order: Order) -> bool:
 
 
 @lru_cache(maxsize=1)
-def _pipeline() -> Pipeline:
+def _load_pipeline() -> Pipeline:
     return Pipeline.from_models(find_models())
 
 
-def _worst_error_mm(reading: AnalysisResult, truth: Sequence[dict[str, Any]]) -> float | None:
+def _worst_error_mm(result: AnalysisResult, truth: Sequence[dict[str, Any]]) -> float | None:
     errors = []
-    for fruitlet in reading.target:
+    for fruitlet in result.target:
         if fruitlet.diameter_mm is None:
             continue
-        places = ((f["center_px"], f["diameter_mm"]) for f in truth if f["visible_px"])
-        near = ((float(np.hypot(*np.subtract(c, fruitlet.center_px))), d) for c, d in places)
+        centers = ((f["center_px"], f["diameter_mm"]) for f in truth if f["visible_px"])
+        near = ((float(np.hypot(*np.subtract(c, fruitlet.center_px))), d) for c, d in centers)
         distance_px, true_mm = min(near, default=(np.inf, np.nan))
         if distance_px < SAME_CENTER_PX:
             errors.append(abs(float(fruitlet.diameter_mm) - true_mm))
     return max(errors, default=None)
 
 
-def summary(outcomes: Iterable[Outcome]) -> list[dict[str, Any]]:
+def summarize(outcomes: Iterable[Outcome]) -> list[dict[str, Any]]:
     """Return table rows per fault and severity, with per-fault totals and good pairs first."""
     groups: dict[tuple[str, str], list[Outcome]] = defaultdict(list)
     for outcome in outcomes:
@@ -185,31 +185,31 @@ def summary(outcomes: Iterable[Outcome]) -> list[dict[str, Any]]:
             groups["every fault", "all"].append(outcome)
         else:
             groups["good", "-"].append(outcome)
-    order = ["good", "every fault", *RIGHT_REASONS]
+    order = ["good", "every fault", *EXPECTED_REASONS]
     keys = sorted(groups, key=lambda key: (order.index(key[0]), key[1]))
-    return [_row(*key, groups[key]) for key in keys]
+    return [_make_row(*key, groups[key]) for key in keys]
 
 
-def _row(fault: str, severity: str, group: Sequence[Outcome]) -> dict[str, Any]:
+def _make_row(fault: str, severity: str, group: Sequence[Outcome]) -> dict[str, Any]:
     accepted = [o for o in group if o.status is Status.ACCEPT]
     harmful = [o for o in accepted if (o.worst_error_mm or 0.0) > BAD_SIZE_MM]
     return {
         "fault": fault,
         "severity": severity,
         "pairs": len(group),
-        "retake": _share(o.retake for o in group),
-        "retake_right_reason": _share(o.right for o in group),
-        "confirm": _share(o.status is Status.CONFIRM for o in group),
-        "accept": _share(o.status is Status.ACCEPT for o in group),
+        "retake": _fraction_true(o.is_retake for o in group),
+        "retake_right_reason": _fraction_true(o.is_correct for o in group),
+        "confirm": _fraction_true(o.status is Status.CONFIRM for o in group),
+        "accept": _fraction_true(o.status is Status.ACCEPT for o in group),
         "accept_with_bad_size": len(harmful),
     }
 
 
-def _share(values: Iterable[bool]) -> float:
+def _fraction_true(values: Iterable[bool]) -> float:
     return round(float(np.mean(list(values))), 4)
 
 
-def markdown(rows: Sequence[dict[str, Any]]) -> str:
+def format_table(rows: Sequence[dict[str, Any]]) -> str:
     """Format the rows as a Markdown table."""
     lines = [
         "| fault | severity | pairs | RETAKE | RETAKE, correct reason | CONFIRM | ACCEPT |"
@@ -217,22 +217,22 @@ def markdown(rows: Sequence[dict[str, Any]]) -> str:
         "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |",
     ]
     for row in rows:
-        shares = " | ".join(
+        fractions = " | ".join(
             f"{row[key]:.0%}" for key in ("retake", "retake_right_reason", "confirm", "accept")
         )
         lines.append(
-            f"| {row['fault']} | {row['severity']} | {row['pairs']} | {shares} "
+            f"| {row['fault']} | {row['severity']} | {row['pairs']} | {fractions} "
             f"| {row['accept_with_bad_size']} |"
         )
     return "\n".join(lines)
 
 
-def run(wanted: Sequence[Order], workers: int, minutes: float) -> list[Outcome]:
+def run(jobs: Sequence[RenderJob], workers: int, minutes: float) -> list[Outcome]:
     """Evaluate as many jobs as fit within the time limit."""
     deadline = time.monotonic() + 60 * minutes
     done = []
     with get_context("spawn").Pool(workers) as pool:
-        for outcome in pool.imap(examine, wanted):
+        for outcome in pool.imap(evaluate_job, jobs):
             done.append(outcome)
             if time.monotonic() > deadline:
                 pool.terminate()
@@ -253,15 +253,17 @@ def main() -> None:
     parser.add_argument("--minutes", type=float, default=60.0)
     parser.add_argument("--each", action="store_true", help="also print a line for each pair")
     arguments = parser.parse_args()
-    wanted = list(orders(arguments.clusters, arguments.good))
-    outcomes = run(wanted, arguments.workers, arguments.minutes)
-    rows = summary(outcomes)
+    jobs = list(generate_jobs(arguments.clusters, arguments.good))
+    outcomes = run(jobs, arguments.workers, arguments.minutes)
+    rows = summarize(outcomes)
     document = {"rows": rows, "pairs": [asdict(o) for o in outcomes]}
     (CACHE / "report.json").write_text(json.dumps(document, indent=1))
     if arguments.each:
         for o in outcomes:
-            print(o.name, o.status, *o.reasons, "" if o.right or not o.right_reasons else "WRONG")
-    print(markdown(rows))
+            print(
+                o.name, o.status, *o.reasons, "" if o.is_correct or not o.right_reasons else "WRONG"
+            )
+    print(format_table(rows))
 
 
 if __name__ == "__main__":

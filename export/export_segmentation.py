@@ -20,7 +20,7 @@ import onnx
 import torch
 from torch import Tensor, nn
 
-from export.checkpoints.lineage import inherited
+from export.checkpoints.lineage import get_inherited_metadata
 from export.drawn_crops import draw_window
 from export.manifest import update_manifest
 from export.own_weights import run_command
@@ -65,9 +65,15 @@ class FruitletGraph(Graph):
 
     def forward(self, image: Tensor) -> Outputs:
         """Return boxes, scores, mask boxes, mask logits and certainty for one image."""
-        seen = self.model.detect(image)
-        certainty = seen.visible_fractions, seen.width_sds
-        return seen.boxes, seen.scores, seen.mask_boxes, seen.mask_logits, *certainty
+        detections = self.model.detect(image)
+        certainty = detections.visible_fractions, detections.width_sds
+        return (
+            detections.boxes,
+            detections.scores,
+            detections.mask_boxes,
+            detections.mask_logits,
+            *certainty,
+        )
 
 
 def write_onnx(graph: Graph, path: Path) -> None:
@@ -94,15 +100,15 @@ def run_exported(path: Path, images: Iterable[Tensor]) -> Iterator[list[npt.NDAr
 
 
 @torch.no_grad()
-def parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, float]:
+def measure_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, float]:
     """Return the largest differences between PyTorch and onnxruntime on the images."""
     measures = ("boxes_px", "scores", "boxes_px", "logits", "certainty", "certainty")
     worst = dict.fromkeys(measures[: len(graph.outputs)], 0.0)
-    for image, theirs in zip(images, run_exported(path, images), strict=True):
-        mine = [v.numpy() for v in graph(image)]
-        if mine[0].shape != theirs[0].shape:
-            raise ValueError(f"PyTorch found {len(mine[0])} fruitlets, ONNX {len(theirs[0])}")
-        for name, one, other in zip(measures, mine, theirs, strict=False):
+    for image, actual in zip(images, run_exported(path, images), strict=True):
+        expected = [v.numpy() for v in graph(image)]
+        if expected[0].shape != actual[0].shape:
+            raise ValueError(f"PyTorch found {len(expected[0])} fruitlets, ONNX {len(actual[0])}")
+        for name, one, other in zip(measures, expected, actual, strict=False):
             if len(one):
                 worst[name] = max(worst[name], float(np.abs(one - other).max()))
     return worst
@@ -110,13 +116,13 @@ def parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, floa
 
 def check_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, float]:
     """Return the largest differences, raising ValueError if they exceed rounding error."""
-    worst = parity(graph, path, images)
+    worst = measure_parity(graph, path, images)
     if worst["boxes_px"] > BOX_TOLERANCE_PX or worst["logits"] > LOGIT_TOLERANCE:
         raise ValueError(f"the ONNX graph differs from PyTorch: {worst}")
     return worst
 
 
-def parity_images() -> list[Tensor]:
+def draw_parity_images() -> list[Tensor]:
     """Draw synthetic test images of several sizes."""
     images = []
     for seed, (height, width) in enumerate(PARITY_SIZES):
@@ -125,14 +131,14 @@ def parity_images() -> list[Tensor]:
     return images
 
 
-def manifest_entry(graph: Graph, about: dict[str, Any]) -> dict[str, Any]:
+def build_manifest_entry(graph: Graph, metadata: dict[str, Any]) -> dict[str, Any]:
     """Build the manifest entry that describes the graph."""
     return {
         "input": {"name": "image", "layout": "CHW", "colour": "RGB", "range": [0, 255]},
         "box_origin": "pixel edge: pixel i covers i to i + 1",
         "mask_channels": ["visible", "whole"][: graph.channels],
         "score_threshold": SCORE_THRESHOLD,
-        **about,
+        **metadata,
     }
 
 
@@ -149,16 +155,16 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _export(options: argparse.Namespace) -> None:
-    model, about = load_weights(options.checkpoint)
+    model, metadata = load_weights(options.checkpoint)
     graph = FruitletGraph(model)
     options.out.mkdir(parents=True, exist_ok=True)
     path = options.out / options.name
     write_onnx(graph, path)
-    worst = check_parity(graph, path, parity_images())
-    about |= inherited("segmentation", about)
+    worst = check_parity(graph, path, draw_parity_images())
+    metadata |= get_inherited_metadata("segmentation", metadata)
     if options.about:
-        about |= json.loads(options.about.read_text("utf-8"))
-    update_manifest(path, "segmentation", manifest_entry(graph, about))
+        metadata |= json.loads(options.about.read_text("utf-8"))
+    update_manifest(path, "segmentation", build_manifest_entry(graph, metadata))
     sys.stderr.write(f"{path}: differs from PyTorch by at most {worst}\n")
 
 

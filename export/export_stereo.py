@@ -16,7 +16,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from export.checkpoints.lineage import inherited
+from export.checkpoints.lineage import get_inherited_metadata
 from export.manifest import update_manifest
 from export.own_weights import run_command
 from export.raft import RaftConfig, RaftStereo
@@ -41,18 +41,18 @@ class _Inference(nn.Module):
     The confidence is shifted so that 0 corresponds to a network logit of `min_confidence`.
     """
 
-    def __init__(self, network: RaftStereo, iterations: int, least_confidence: float = 0.0) -> None:
+    def __init__(self, network: RaftStereo, iterations: int, min_confidence: float = 0.0) -> None:
         super().__init__()
         self.network = network
         self.iterations = iterations
-        self.least_confidence = least_confidence
+        self.least_confidence = min_confidence
 
     def forward(self, left: Tensor, right: Tensor) -> tuple[Tensor, Tensor]:
         disparity, confidence = self.network.predict(left, right, self.iterations)
         return disparity, confidence - self.least_confidence
 
 
-def multiple_of(config: RaftConfig) -> int:
+def get_size_multiple(config: RaftConfig) -> int:
     """Return the required multiple of the input size, matching the authors' padding."""
     return max(16, int(config.factor * 2 ** (config.n_gru_layers - 1)) * 2)
 
@@ -61,7 +61,7 @@ def export_onnx(
     network: RaftStereo,
     iterations: int,
     path: Path,
-    least_confidence: float = 0.0,
+    min_confidence: float = 0.0,
     limit_px: float = PARITY_PX,
     sizes: Sequence[tuple[int, int]] = PARITY_SIZES,
 ) -> float:
@@ -72,11 +72,11 @@ def export_onnx(
     Raises:
         ParityError: If the difference is `limit_px` or more.
     """
-    graph = _Inference(network, iterations, least_confidence).eval()
+    graph = _Inference(network, iterations, min_confidence).eval()
     names = ("left", "right", "disparity", "confidence")
     torch.onnx.export(
         graph,
-        _random_pair(*sizes[0]),
+        _make_random_pair(*sizes[0]),
         str(path),
         dynamo=False,
         opset_version=OPSET,
@@ -84,7 +84,7 @@ def export_onnx(
         output_names=list(names[2:]),
         dynamic_axes={name: {2: "h", 3: "w"} for name in names},
     )
-    parity = max(parity_px(graph, path, size) for size in sizes)
+    parity = max(measure_parity_px(graph, path, size) for size in sizes)
     if not parity < limit_px:
         raise ParityError(
             f"The ONNX graph differs from the PyTorch network by {parity:.2g} px (limit"
@@ -93,17 +93,17 @@ def export_onnx(
     return parity
 
 
-def parity_px(graph: nn.Module, path: Path, size: tuple[int, int]) -> float:
+def measure_parity_px(graph: nn.Module, path: Path, size: tuple[int, int]) -> float:
     """Return the largest disparity or confidence difference between file and network."""
-    left, right = _random_pair(*size)
+    left, right = _make_random_pair(*size)
     with torch.no_grad():
         expected = graph(left, right)
-    found = OnnxModel(path, SIGNATURE).run({"left": left.numpy(), "right": right.numpy()})
-    pairs = zip(found.values(), expected, strict=True)
+    actual = OnnxModel(path, SIGNATURE).run({"left": left.numpy(), "right": right.numpy()})
+    pairs = zip(actual.values(), expected, strict=True)
     return max(float(np.abs(a - b.numpy()).max()) for a, b in pairs)
 
 
-def _random_pair(height: int, width: int) -> tuple[Tensor, Tensor]:
+def _make_random_pair(height: int, width: int) -> tuple[Tensor, Tensor]:
     """Return a smooth random image and a copy shifted by 5 px."""
     generator = torch.Generator().manual_seed(height + width)
     coarse = torch.rand((1, 3, height // 8, width // 8), generator=generator)
@@ -111,42 +111,42 @@ def _random_pair(height: int, width: int) -> tuple[Tensor, Tensor]:
     return left, torch.roll(left, -5, dims=3)
 
 
-def manifest_entry(
-    config: RaftConfig, iterations: int, parity: float, about: Mapping[str, Any]
+def build_manifest_entry(
+    config: RaftConfig, iterations: int, parity: float, metadata: Mapping[str, Any]
 ) -> dict[str, Any]:
     """Build the manifest entry that describes a stereo network."""
     return {
         "input": {"names": ["left", "right"], "layout": "1,3,h,w", "range": "RGB 0..255"},
         "search_px": SEARCH_PX,
-        "multiple": multiple_of(config),
+        "multiple": get_size_multiple(config),
         "scale": 1 / SHRINK,
         "has_confidence": config.confidence,
         "iterations": iterations,
         "architecture": config.as_dict(),
         "parity_px": parity,
-        **about,
+        **metadata,
     }
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Write the ONNX file and its manifest entry, and print the entry."""
-    return run_command(lambda: _export(_parser().parse_args(arguments)))
+    return run_command(lambda: _export(_build_parser().parse_args(arguments)))
 
 
 def _export(options: argparse.Namespace) -> None:
-    network, about = load_network(options.checkpoint)
+    network, metadata = load_network(options.checkpoint)
     options.out.mkdir(parents=True, exist_ok=True)
-    path, least = options.out / options.name, options.least_confidence
-    parity = export_onnx(network, options.iterations, path, least)
-    about |= inherited("stereo", about) | {"least_confidence": least}
+    path, min_confidence = options.out / options.name, options.least_confidence
+    parity = export_onnx(network, options.iterations, path, min_confidence)
+    metadata |= get_inherited_metadata("stereo", metadata) | {"least_confidence": min_confidence}
     if options.about:
-        about |= json.loads(options.about.read_text("utf-8"))
-    entry = manifest_entry(network.config, options.iterations, parity, about)
+        metadata |= json.loads(options.about.read_text("utf-8"))
+    entry = build_manifest_entry(network.config, options.iterations, parity, metadata)
     update_manifest(path, "stereo", entry)
     sys.stdout.write(json.dumps(entry, indent=2) + "\n")
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("checkpoint", type=Path)
     parser.add_argument("--out", type=Path, default=Path("models_onnx"))

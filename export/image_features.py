@@ -25,7 +25,7 @@ SCALE = (58.395, 57.12, 57.375)
 """Normalization of the pretraining images, in RGB 0..255."""
 
 
-def for_our_pixels(weights: dict[str, Tensor]) -> dict[str, Tensor]:
+def adapt_normalization(weights: dict[str, Tensor]) -> dict[str, Tensor]:
     """Adapt the first layer to inputs normalized with PIXEL_MEAN and PIXEL_SCALE."""
     mean, scale = torch.tensor(MEAN), torch.tensor(SCALE)
     kernel = weights["conv1.weight"]
@@ -37,7 +37,7 @@ def for_our_pixels(weights: dict[str, Tensor]) -> dict[str, Tensor]:
     }
 
 
-def begin(features: dict[str, Tensor], masks: dict[str, Tensor]) -> FruitletMaskRCNN:
+def build_initial_model(features: dict[str, Tensor], masks: dict[str, Tensor]) -> FruitletMaskRCNN:
     """Build a network with the given backbone features and mask branch weights."""
     model = FruitletMaskRCNN()
     trunk = model.backbone.state_dict()
@@ -59,7 +59,7 @@ def main() -> None:
     if arguments.masks:
         named, _, _ = load_tensors(arguments.masks)
         masks = {k.removeprefix("masks."): v for k, v in named.items() if k.startswith("masks.")}
-    model = begin(for_our_pixels(features), masks)
+    model = build_initial_model(adapt_normalization(features), masks)
     save_weights(model, {"features": REPOSITORY, "licence": "Apache-2.0"}, arguments.out)
 
 

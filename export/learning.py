@@ -28,17 +28,17 @@ class Muon(AdamW):
             for weights in group["params"]:
                 if weights.grad is not None and _is_matrix(weights):
                     weights.mul_(1 - group["lr"] * group["weight_decay"])
-                    weights.sub_(self._direction(weights, weights.grad), alpha=group["lr"])
+                    weights.sub_(self._compute_direction(weights, weights.grad), alpha=group["lr"])
                     weights.grad = None
         super().step(closure)
 
-    def _direction(self, weights: Tensor, gradient: Tensor) -> Tensor:
+    def _compute_direction(self, weights: Tensor, gradient: Tensor) -> Tensor:
         state = self.state[weights]
         if not state:
             # AdamW expects a `step` entry in every state that it loads.
             state.update(step=torch.zeros(()), momentum=torch.zeros_like(weights))
         momentum = state["momentum"].lerp_(gradient, 1 - MOMENTUM)
-        matrix = orthogonalised(gradient.lerp(momentum, MOMENTUM).flatten(1))
+        matrix = orthogonalize(gradient.lerp(momentum, MOMENTUM).flatten(1))
         return (ADAM_STEP * math.sqrt(max(matrix.shape)) * matrix).reshape(weights.shape)
 
 
@@ -46,13 +46,13 @@ def _is_matrix(weights: Tensor) -> bool:
     return weights.ndim > 1 and min(len(weights), weights[0].numel()) >= MIN_MATRIX_SIDE
 
 
-def orthogonalised(matrix: Tensor) -> Tensor:
+def orthogonalize(matrix: Tensor) -> Tensor:
     """Return an (R, C) matrix with the same singular vectors and singular values near 1.
 
     The Newton-Schulz iteration leaves the singular values between about 0.7 and 1.2.
     """
     if matrix.shape[0] > matrix.shape[1]:
-        return orthogonalised(matrix.T).T
+        return orthogonalize(matrix.T).T
     first, third, fifth = NEWTON_SCHULZ
     matrix = matrix / (torch.linalg.norm(matrix) + 1e-12)
     for _ in range(5):
@@ -61,7 +61,7 @@ def orthogonalised(matrix: Tensor) -> Tensor:
     return matrix
 
 
-def fix_norms(model: nn.Module) -> None:
+def freeze_batch_norms(model: nn.Module) -> None:
     """Freeze the running statistics of all batch normalization layers."""
     for part in model.modules():
         if isinstance(part, nn.BatchNorm2d):
@@ -71,10 +71,10 @@ def fix_norms(model: nn.Module) -> None:
 @torch.no_grad()
 def update_average(average: nn.Module, model: nn.Module, updates: int, decay: float) -> None:
     """Update the exponential moving average of the weights, with a lower decay at first."""
-    kept_share = min(decay, (1 + updates) / (10 + updates))
+    effective_decay = min(decay, (1 + updates) / (10 + updates))
     current = model.state_dict()
     for name, kept in average.state_dict().items():
         if kept.is_floating_point():
-            kept.lerp_(current[name], 1 - kept_share)
+            kept.lerp_(current[name], 1 - effective_decay)
         else:
             kept.copy_(current[name])

@@ -14,7 +14,7 @@ from tempfile import gettempdir
 from typing import Any, TypeVar
 from warnings import catch_warnings, simplefilter
 
-from export.manifest import json_bytes
+from export.manifest import encode_json
 from fieldcam._util.text import format_optional
 from fieldcam.cli.arguments import parse_positive_count
 from fieldcam.cli.console import format_table
@@ -26,7 +26,7 @@ WEIGHTS = Path(__file__).parent / "weights"
 """The weights of the bundled networks, which are the default starting point."""
 FRESH = "fresh"
 """The value of `--start` that means training from scratch."""
-MEASURED = 6
+VALIDATIONS_PER_STAGE = 6
 """The number of validations in a stage that uses its full time budget."""
 Item = TypeVar("Item")
 
@@ -38,29 +38,29 @@ def run_command(command: Callable[[], None]) -> int:
             simplefilter("ignore")  # PyTorch emits many warnings meant for its own developers
             command()
     except FieldcamError as error:
-        return _told(error)
+        return _report_error(error)
     except OSError as error:  # from the temporary folder, where graphs are tested
-        return _told(to_storage_error(Path(error.filename or gettempdir()), error))
+        return _report_error(to_storage_error(Path(error.filename or gettempdir()), error))
     return ExitCode.OK
 
 
-def _told(error: FieldcamError) -> int:
+def _report_error(error: FieldcamError) -> int:
     sys.stderr.write(f"{error}\n")
     return error.exit_code
 
 
-def hand_over(built: Path, out: Path, facts: Mapping[str, Any]) -> Path:
+def install_network(built: Path, out: Path, metadata: Mapping[str, Any]) -> Path:
     """Install a verified network and the sidecar that `fieldcam models add` reads.
 
     `out` is the ONNX file to write, or the folder to write it to.
     """
     target = out if out.suffix == ".onnx" else out / built.name
     write_durably(target, built.read_bytes())
-    write_durably(get_sidecar_path(target), json_bytes(facts))
+    write_durably(get_sidecar_path(target), encode_json(metadata))
     return target
 
 
-def add_held_back(group: argparse._ArgumentGroup, noun: str) -> None:
+def add_fold_arguments(group: argparse._ArgumentGroup, noun: str) -> None:
     """Add the arguments that select the validation fold."""
     group.add_argument("--folds", type=parse_positive_count, default=5, metavar="N",
                        help=f"hold out one {noun} in N for validation (default: %(default)s)")  # fmt: skip
@@ -68,7 +68,7 @@ def add_held_back(group: argparse._ArgumentGroup, noun: str) -> None:
                        help="which fold to hold out (default: %(default)s)")  # fmt: skip
 
 
-def in_folds(
+def split_fold(
     items: Sequence[Item], name: Callable[[Item], str], folds: int, fold: int
 ) -> tuple[tuple[Item, ...], tuple[Item, ...]]:
     """Those to train on, and every so many-th that is held back, the same each time.
@@ -81,35 +81,35 @@ def in_folds(
     shuffled = sorted(
         items, key=lambda each: (zlib.crc32(Path(name(each)).name.encode()), name(each))
     )
-    held_back = shuffled[fold - 1 :: folds]
-    return tuple(each for each in shuffled if each not in held_back), tuple(held_back)
+    held_out = shuffled[fold - 1 :: folds]
+    return tuple(each for each in shuffled if each not in held_out), tuple(held_out)
 
 
-def keep_to_fold(checkpoint: Path, train: Iterable[str], held_back: Iterable[str]) -> None:
+def record_split(checkpoint: Path, train: Iterable[str], held_out: Iterable[str]) -> None:
     """Notes beside a run's checkpoint the names that it learns from and is measured on.
 
     Raises:
         InputError: the run that is there began with others, and may know those now held back.
     """
-    parts = {"train": train, "held_back": held_back}
+    parts = {"train": train, "held_back": held_out}
     names = {part: sorted(Path(name).name for name in each) for part, each in parts.items()}
-    path, noted = checkpoint.with_name("fold.json"), json.dumps(names, indent=2).encode() + b"\n"
+    path, encoded = checkpoint.with_name("fold.json"), json.dumps(names, indent=2).encode() + b"\n"
     if not (checkpoint.exists() and path.exists()):
-        write_durably(path, noted)
-    elif path.read_bytes() != noted:
+        write_durably(path, encoded)
+    elif path.read_bytes() != encoded:
         raise InputError(
             f"{path.parent} contains a run with different images or a different validation split.",
             "Choose another folder with --out.",
         )
 
 
-def compared(
+def format_comparison(
     noun: str, before: Mapping[str, float | None], after: Mapping[str, float | None]
 ) -> str:
     """Format a table of validation metrics before and after training."""
     rows = [(f"on held-out {noun}", "before", "after")]
     rows += [
-        (what, format_optional(before.get(what), ".2f"), format_optional(figure, ".2f"))
-        for what, figure in after.items()
+        (metric, format_optional(before.get(metric), ".2f"), format_optional(value, ".2f"))
+        for metric, value in after.items()
     ]
     return "\n".join(format_table(rows, "<>>")) + "\n"

@@ -17,9 +17,9 @@ from torch import Tensor
 
 from export.checkpoints.foreign_weights import read_weights
 from export.checkpoints.weights_file import WeightsError
-from export.export_stereo import export_onnx, manifest_entry
-from export.own_weights import hand_over, run_command
-from export.raft import RaftConfig, RaftStereo, found_config
+from export.export_stereo import export_onnx, build_manifest_entry
+from export.own_weights import install_network, run_command
+from export.raft import RaftConfig, RaftStereo, infer_config
 from export.stereo.data import SEARCH_PX
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count
 
@@ -31,7 +31,7 @@ SIZES = ((96, 128), (192, 160))
 """The (height, width) of the pairs used to check parity."""
 
 
-def load_public(path: Path, slow_fast_gru: bool | None = None) -> RaftStereo:
+def load_published(path: Path, slow_fast_gru: bool | None = None) -> RaftStereo:
     """Load a published checkpoint as a network in evaluation mode.
 
     Raises:
@@ -39,21 +39,21 @@ def load_public(path: Path, slow_fast_gru: bool | None = None) -> RaftStereo:
     """
     weights = read_weights(path)
     try:
-        return _built(weights, found_config(weights, slow_fast_gru))
-    except (LookupError, ValueError, RuntimeError) as problem:
+        return _build_network(weights, infer_config(weights, slow_fast_gru))
+    except (LookupError, ValueError, RuntimeError) as error:
         raise WeightsError(
             f"{path} does not contain RAFT-Stereo weights.",
             "For Mask R-CNN, use `python -m export import-mask-rcnn`.",
-        ) from problem
+        ) from error
 
 
-def _built(weights: Mapping[str, Tensor], config: RaftConfig) -> RaftStereo:
+def _build_network(weights: Mapping[str, Tensor], config: RaftConfig) -> RaftStereo:
     network = RaftStereo(config)
     network.load_state_dict(weights)
     return network.eval()
 
 
-def described(config: RaftConfig) -> str:
+def describe_config(config: RaftConfig) -> str:
     """Describe the architecture in terms of the authors' options."""
     backbone = "one backbone" if config.shared_backbone else "two backbones"
     fast = ", slow-fast updates" if config.slow_fast_gru else ""
@@ -65,26 +65,26 @@ def described(config: RaftConfig) -> str:
 
 def main(argv: list[str] | None = None) -> int:
     """Convert the checkpoint, check parity, and write the ONNX file and its sidecar."""
-    return run_command(lambda: _export(_parser().parse_args(argv)))
+    return run_command(lambda: _export(_build_parser().parse_args(argv)))
 
 
 def _export(options: argparse.Namespace) -> None:
-    network = load_public(options.checkpoint, options.slow_fast_gru)
+    network = load_published(options.checkpoint, options.slow_fast_gru)
     config = network.config
     iterations = options.iterations or (FAST_ITERATIONS if config.slow_fast_gru else ITERATIONS)
-    sys.stderr.write(f"{described(config)}; {iterations} iterations.\n")
+    sys.stderr.write(f"{describe_config(config)}; {iterations} iterations.\n")
     with TemporaryDirectory() as folder:
         built = Path(folder) / "stereo.onnx"
         parity = export_onnx(network, iterations, built, limit_px=LIMIT_PX, sizes=SIZES)
-        about = {"offset_px": options.disparity_offset, "made_from": options.checkpoint.name}
-        facts = manifest_entry(config, iterations, parity, about)
-        target = hand_over(built, options.out, facts)
+        metadata = {"offset_px": options.disparity_offset, "made_from": options.checkpoint.name}
+        entry = build_manifest_entry(config, iterations, parity, metadata)
+        target = install_network(built, options.out, entry)
     sys.stdout.write(
         f"{target}: differs from PyTorch by at most {parity:.1g} px (limit {LIMIT_PX} px)\n"
     )
 
 
-def _parser() -> Parser:
+def _build_parser() -> Parser:
     parser = Parser(
         prog="python -m export import-raft-stereo",
         description=__doc__,

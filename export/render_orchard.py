@@ -30,12 +30,12 @@ from fieldcam.types import ImageU8
 
 DAYS = (0.0, 2.0, 4.0)
 TUNING, VALIDATION = Path("export/.cache/tuning"), Path("export/.cache/validation")
-SEASONS = {TUNING: (6_000_001, 8, 6), VALIDATION: (7_000_001, 7, 9)}
+STANDARD_SETS = {TUNING: (6_000_001, 8, 6), VALIDATION: (7_000_001, 7, 9)}
 """The (seed, blocks, clusters) of the tuning and validation sets, rendered on demand."""
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class RenderJob:
     """The parameters of one capture to render."""
 
     seed: int
@@ -60,55 +60,55 @@ class Order:
         return render_capture(block, self.index, self.day, faults=self.faults)
 
 
-def season(seed: int, blocks: int, clusters: int) -> Iterator[Order]:
+def generate_season_jobs(seed: int, blocks: int, clusters: int) -> Iterator[RenderJob]:
     """Yield one job per cluster of each block, cycling through the days."""
     for block in range(blocks):
         for index in range(clusters):
-            yield Order(seed + block, clusters, index, DAYS[(block + index) % len(DAYS)])
+            yield RenderJob(seed + block, clusters, index, DAYS[(block + index) % len(DAYS)])
 
 
-def write(order: Order, folder: Path) -> None:
+def write_capture(job: RenderJob, folder: Path) -> None:
     """Render one capture into `folder` unless it already exists."""
     if (folder / "truth.json").exists():
         return
     folder.mkdir(parents=True, exist_ok=True)
-    done = order.render()
-    _write_image(folder / "left.png", done.raw.left)
-    _write_image(folder / "right.png", done.raw.right)
-    (folder / "calibration.yml").write_bytes(format_rectified_calibration(done.calibration))
-    (folder / "truth.json").write_text(json.dumps(_truth(order, done)))
-    window = _target_window(done)
+    rendered = job.render()
+    _write_image(folder / "left.png", rendered.raw.left)
+    _write_image(folder / "right.png", rendered.raw.right)
+    (folder / "calibration.yml").write_bytes(format_rectified_calibration(rendered.calibration))
+    (folder / "truth.json").write_text(json.dumps(_truth_to_dict(job, rendered)))
+    window = _find_target_window(rendered)
     np.savez_compressed(
         folder / "disparity.npz",
         x0=window[1].start,
         y0=window[0].start,
-        disparity_px=done.truth.left_disparity_px[window],
-        matched=done.truth.left_matched[window],
-        fruit=_fruit_map(done)[window],
+        disparity_px=rendered.truth.left_disparity_px[window],
+        matched=rendered.truth.left_matched[window],
+        fruit=_make_label_map(rendered)[window],
     )
 
 
-def pairs_in(folder: Path) -> Iterator[Path]:
+def iter_pair_folders(folder: Path) -> Iterator[Path]:
     """Yield the pair folders in `folder`, rendering missing ones of the standard sets."""
-    if folder not in SEASONS:
+    if folder not in STANDARD_SETS:
         yield from sorted(path.parent for path in folder.glob("*/truth.json"))
         return
-    for order in season(*SEASONS[folder]):
-        write(order, folder / order.name)
-        yield folder / order.name
+    for job in generate_season_jobs(*STANDARD_SETS[folder]):
+        write_capture(job, folder / job.name)
+        yield folder / job.name
 
 
-def _truth(order: Order, done: SimulatedCapture) -> dict[str, object]:
+def _truth_to_dict(job: RenderJob, rendered: SimulatedCapture) -> dict[str, object]:
     return {
-        "tag": done.truth.tag_id,
-        "tag_range_mm": done.truth.tag_center_mm[2],
-        "fault": order.faults.kind,
-        "severity": order.faults.severity,
-        "fruitlets": [_fruitlet(f) for f in done.truth.fruitlets],
+        "tag": rendered.truth.tag_id,
+        "tag_range_mm": rendered.truth.tag_center_mm[2],
+        "fault": job.faults.kind,
+        "severity": job.faults.severity,
+        "fruitlets": [_fruitlet_to_dict(f) for f in rendered.truth.fruitlets],
     }
 
 
-def _fruitlet(fruitlet: TrueFruitlet) -> dict[str, object]:
+def _fruitlet_to_dict(fruitlet: TrueFruitlet) -> dict[str, object]:
     return {
         "id": fruitlet.id,
         "in_target": fruitlet.in_target,
@@ -121,17 +121,17 @@ def _fruitlet(fruitlet: TrueFruitlet) -> dict[str, object]:
     }
 
 
-def _fruit_map(done: SimulatedCapture) -> ImageU8:
+def _make_label_map(rendered: SimulatedCapture) -> ImageU8:
     """Return a label map of the left image, with k at the visible pixels of fruitlet k - 1."""
-    labels = np.zeros(done.raw.left.shape[:2], np.uint8)
-    for k, fruitlet in enumerate(done.truth.fruitlets, 1):
+    labels = np.zeros(rendered.raw.left.shape[:2], np.uint8)
+    for k, fruitlet in enumerate(rendered.truth.fruitlets, 1):
         labels[fruitlet.visible.region.slices][fruitlet.visible.window] = k
     return labels
 
 
-def _target_window(done: SimulatedCapture) -> tuple[slice, slice]:
+def _find_target_window(rendered: SimulatedCapture) -> tuple[slice, slice]:
     """Return the row and column slices around the visible target fruitlets."""
-    boxes = np.array([f.box_px for f in done.truth.target] or [(0.0, 0.0, 8.0, 8.0)])
+    boxes = np.array([f.box_px for f in rendered.truth.target] or [(0.0, 0.0, 8.0, 8.0)])
     x0, y0 = np.maximum(boxes[:, :2].min(axis=0) - 40, 0).astype(int)
     x1, y1 = (boxes[:, 2:].max(axis=0) + 40).astype(int)
     return slice(int(y0), int(y1)), slice(int(x0), int(x1))
@@ -151,8 +151,8 @@ def main() -> None:
     parser.add_argument("--clusters", type=int, default=10)
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
-    for order in season(arguments.seed, arguments.blocks, arguments.clusters):
-        write(order, arguments.out / order.name)
+    for job in generate_season_jobs(arguments.seed, arguments.blocks, arguments.clusters):
+        write_capture(job, arguments.out / job.name)
 
 
 if __name__ == "__main__":

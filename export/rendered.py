@@ -19,14 +19,14 @@ Json = dict[str, Any]
 class RenderedPair:
     """A rendered stereo pair and its calibration."""
 
-    eyes: StereoPair
+    images: StereoPair
     calibration: Calibration
 
     @classmethod
     def load(cls, folder: Path) -> Self:
         """Load the pair from its folder."""
-        eyes = StereoPair(*read_pair(folder / "left.png", folder / "right.png"))
-        return cls(eyes, load_rectified(folder / "calibration.yml"))
+        images = StereoPair(*read_pair(folder / "left.png", folder / "right.png"))
+        return cls(images, load_rectified(folder / "calibration.yml"))
 
 
 @dataclass(frozen=True, slots=True, eq=False)

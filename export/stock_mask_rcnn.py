@@ -22,9 +22,9 @@ from torchvision.models.detection.generalized_rcnn import GeneralizedRCNN
 from export.checkpoints.foreign_weights import read_weights
 from export.checkpoints.weights_file import WeightsError
 from export.detectron2 import build_detectron2, read_config
-from export.export_segmentation import manifest_entry, parity_images, write_onnx
-from export.own_weights import hand_over, run_command
-from export.segmentation.stock_graph import Agreement, StockGraph, agreement
+from export.export_segmentation import build_manifest_entry, draw_parity_images, write_onnx
+from export.own_weights import install_network, run_command
+from export.segmentation.stock_graph import Agreement, StockGraph, measure_agreement
 from export.segmentation.torchvision_network import Arguments, build_torchvision, read_arguments
 from fieldcam.cli.arguments import Parser, parse_positive_number
 from fieldcam.errors import InputError
@@ -33,9 +33,9 @@ CAMERA_PX = (1080, 1440)
 """The shorter and longer sides of the camera images, which these networks resize."""
 SCORE_THRESHOLD = 0.4
 """The threshold that the paper's authors use at inference."""
-FOR_EVALUATION = 0.05
+EVALUATION_THRESHOLD = 0.05
 """The default threshold of both frameworks, which is meant for precision-recall curves."""
-ASSUMED = (
+DEFAULTS_NOTICE = (
     "The weights do not include anchors, color normalization or thresholds, so"
     " torchvision's defaults were used (anchors of 32 to 512 px). Use --config to"
     " override them."
@@ -51,35 +51,37 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
     weights = read_weights(path)
     try:
         if "backbone.bottom_up.stem.conv1.weight" in weights:
-            said = read_config(config or path.with_name("config.yaml"))
-            network = build_detectron2(weights, said)
+            settings = read_config(config or path.with_name("config.yaml"))
+            network = build_detectron2(weights, settings)
         elif "backbone.body.conv1.weight" not in weights:
             raise LookupError("no ResNet")
         else:
-            made_with = read_arguments(config) if config else Arguments()
-            network = build_torchvision(weights, made_with, from_coco)
+            arguments = read_arguments(config) if config else Arguments()
+            network = build_torchvision(weights, arguments, from_coco)
         with torch.no_grad():  # mismatched parts fail only when the network runs
             StockGraph(network)(torch.zeros(3, 64, 64))
-    except (LookupError, ValueError, RuntimeError) as problem:
+    except (LookupError, ValueError, RuntimeError) as error:
         raise WeightsError(
             f"{path} does not contain a Mask R-CNN with a ResNet-FPN backbone, or the"
             " configuration next to it belongs to a different network.",
             "For RAFT-Stereo, use `python -m export import-raft-stereo`.",
-        ) from problem
+        ) from error
     return network
 
 
-def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str]) -> list[int]:
+def find_fruitlet_classes(
+    class_count: int, names: Sequence[str], fruitlets: Sequence[str]
+) -> list[int]:
     """Numbers of the classes that are fruitlets, of `kinds` without the background.
 
     Raises:
         InputError: the names do not say it.
     """
-    if not names and kinds == 1:
+    if not names and class_count == 1:
         return [1]
-    if len(names) != kinds:
+    if len(names) != class_count:
         raise InputError(
-            f"The network has {kinds} classes, but --classes lists {len(names)}.",
+            f"The network has {class_count} classes, but --classes lists {len(names)}.",
             "List all of them in class ID order.",
         )
     missing = [name for name in fruitlets if name not in names]
@@ -91,7 +93,7 @@ def fruitlet_classes(kinds: int, names: Sequence[str], fruitlets: Sequence[str])
     return [names.index(name) + 1 for name in fruitlets]
 
 
-def scale_seen(network: GeneralizedRCNN) -> float:
+def compute_input_scale(network: GeneralizedRCNN) -> float:
     """Return the factor by which the network resizes the camera images."""
     resizing = network.transform
     if not resizing.min_size[0]:  # Detectron2 uses 0 to disable resizing
@@ -100,41 +102,43 @@ def scale_seen(network: GeneralizedRCNN) -> float:
     return float(min(resizing.min_size[0] / shorter, resizing.max_size / longer))
 
 
-def export_proven(graph: StockGraph, path: Path) -> Agreement:
+def export_verified(graph: StockGraph, path: Path) -> Agreement:
     """Writes the ONNX file; how far it is from PyTorch on drawn fruitlets.
 
     Raises:
         InputError: too far.
     """
-    images = parity_images()[::2]
+    images = draw_parity_images()[::2]
     write_onnx(graph, path)
-    found = agreement(graph, path, images)
-    if not found.fruitlets:
-        found = _without_threshold(graph, path.with_name("all.onnx"), images)
-    if not found.fruitlets:
+    comparison = measure_agreement(graph, path, images)
+    if not comparison.fruitlets:
+        comparison = _compare_without_threshold(graph, path.with_name("all.onnx"), images)
+    if not comparison.fruitlets:
         raise InputError(
             "The network detects nothing in the synthetic test images, even with no score"
             " threshold.",
             "Its training may have diverged.",
         )
-    if not found.holds:
-        raise InputError(f"The ONNX graph differs too much from the PyTorch network: {found}.")
-    return found
+    if not comparison.holds:
+        raise InputError(f"The ONNX graph differs too much from the PyTorch network: {comparison}.")
+    return comparison
 
 
-def _without_threshold(graph: StockGraph, path: Path, images: Sequence[Tensor]) -> Agreement:
+def _compare_without_threshold(
+    graph: StockGraph, path: Path, images: Sequence[Tensor]
+) -> Agreement:
     """Measure agreement with no score threshold, for networks that miss synthetic fruit."""
     heads = graph.model.roi_heads
     usual, heads.score_thresh = heads.score_thresh, 0.0
     write_onnx(graph, path)
-    found = agreement(graph, path, images)
+    comparison = measure_agreement(graph, path, images)
     heads.score_thresh = usual
-    return found
+    return comparison
 
 
 def main(argv: list[str] | None = None) -> int:
     """Convert the checkpoint, check parity, and write the ONNX file and its sidecar."""
-    return run_command(lambda: _export(_parser().parse_args(argv)))
+    return run_command(lambda: _export(_build_parser().parse_args(argv)))
 
 
 def _export(options: argparse.Namespace) -> None:
@@ -142,24 +146,26 @@ def _export(options: argparse.Namespace) -> None:
         raise InputError("--score-threshold must be less than 1.")
     network = load_network(options.checkpoint, options.config, options.from_coco)
     heads = network.roi_heads
-    kinds = len(heads.box_predictor.cls_score.bias) - 1
-    graph = StockGraph(network, fruitlet_classes(kinds, options.classes, options.fruitlet))
-    asked = heads.score_thresh if heads.score_thresh > FOR_EVALUATION else SCORE_THRESHOLD
-    about = {
-        "score_threshold": options.score_threshold or asked,
-        "scale": options.scale or scale_seen(network),
+    class_count = len(heads.box_predictor.cls_score.bias) - 1
+    graph = StockGraph(
+        network, find_fruitlet_classes(class_count, options.classes, options.fruitlet)
+    )
+    threshold = heads.score_thresh if heads.score_thresh > EVALUATION_THRESHOLD else SCORE_THRESHOLD
+    metadata = {
+        "score_threshold": options.score_threshold or threshold,
+        "scale": options.scale or compute_input_scale(network),
         "made_from": options.checkpoint.name,
     }
     with TemporaryDirectory() as folder:
         built = Path(folder) / "segmentation.onnx"
-        found = export_proven(graph, built)
-        target = hand_over(built, options.out, manifest_entry(graph, about))
-    sys.stdout.write(f"{target}: matches PyTorch, {found}\n")
+        comparison = export_verified(graph, built)
+        target = install_network(built, options.out, build_manifest_entry(graph, metadata))
+    sys.stdout.write(f"{target}: matches PyTorch, {comparison}\n")
     if isinstance(network, MaskRCNN) and options.config is None:
-        sys.stderr.write(f"{ASSUMED}\n")
+        sys.stderr.write(f"{DEFAULTS_NOTICE}\n")
 
 
-def _parser() -> Parser:
+def _build_parser() -> Parser:
     parser = Parser(
         prog="python -m export import-mask-rcnn",
         description=__doc__,
@@ -169,9 +175,9 @@ def _parser() -> Parser:
     parser.add_argument("out", type=Path, help="an .onnx file, or the folder for segmentation.onnx")
     parser.add_argument("--config", type=Path, metavar="YAML",
                         help="Detectron2 configuration (default: config.yaml next to the" " checkpoint), or the constructor arguments of a torchvision" " network")  # fmt: skip
-    parser.add_argument("--classes", type=_names, default=(), metavar="A,B,...",
+    parser.add_argument("--classes", type=_parse_names, default=(), metavar="A,B,...",
                         help="the network's class names, in class ID order")  # fmt: skip
-    parser.add_argument("--fruitlet", type=_names, default=(), metavar="A",
+    parser.add_argument("--fruitlet", type=_parse_names, default=(), metavar="A",
                         help="the classes that are fruitlets")  # fmt: skip
     parser.add_argument("--score-threshold", type=parse_positive_number, metavar="S",
                         help="minimum score for fieldcam to accept a detection (default: from" f" the configuration, or {SCORE_THRESHOLD} if that value is meant" " for evaluation)")  # fmt: skip
@@ -182,7 +188,7 @@ def _parser() -> Parser:
     return parser
 
 
-def _names(text: str) -> tuple[str, ...]:
+def _parse_names(text: str) -> tuple[str, ...]:
     return tuple(name.strip() for name in text.split(","))
 
 

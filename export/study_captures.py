@@ -19,7 +19,7 @@ from typing import Any
 
 import cv2
 
-from export.study_sets.pictures import photograph
+from export.study_sets.pictures import render_tag_region
 from fieldcam.report.scoring import score_capture
 from fieldcam.simulator import BlockPlan, TrueFruitlet, Truth, Variety, get_calibration
 from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings, Status
@@ -30,7 +30,7 @@ from fieldcam.vision.pipeline import Pipeline
 FOLDER = Path("export/.cache/study")
 DAYS = (0, 2, 4)
 CLUSTERS, VIEWS = 70, 2
-TRIES = 3
+MAX_ATTEMPTS = 3
 """The most attempts that the simulated operator makes when the verdict is RETAKE."""
 Json = dict[str, Any]
 
@@ -43,7 +43,7 @@ class StudySet:
     seed: int
     variety: Variety
 
-    def block(self) -> BlockPlan:
+    def plan_block(self) -> BlockPlan:
         """Return the simulator's plan of the block."""
         return BlockPlan.plan(self.seed, CLUSTERS, self.variety)
 
@@ -69,7 +69,7 @@ PARTS = {"tuning": TUNING, "study": STUDY}
 class Job:
     """One capture of one cluster that the operator keeps."""
 
-    of: StudySet
+    study_set: StudySet
     cluster: int
     day: int
     view: int
@@ -78,38 +78,38 @@ class Job:
     def path(self) -> Path:
         """The cache file of this capture."""
         name = f"{self.cluster:02d}_day{self.day}_{self.view}.json.gz"
-        return FOLDER / self.of.name.replace(" ", "_") / name
+        return FOLDER / self.study_set.name.replace(" ", "_") / name
 
 
-def jobs(sets: tuple[StudySet, ...], clusters: int, views: int) -> Iterator[Job]:
+def generate_jobs(sets: tuple[StudySet, ...], clusters: int, views: int) -> Iterator[Job]:
     """Yield the first view of every cluster, then the second, and so on."""
     for view in range(views):
         for cluster in range(clusters):
-            for of in sets:
-                yield from (Job(of, cluster, day, view) for day in DAYS)
+            for study_set in sets:
+                yield from (Job(study_set, cluster, day, view) for day in DAYS)
 
 
-def read(job: Job) -> None:
+def run_job(job: Job) -> None:
     """Render a capture, analyze it with both matchers, and save results and ground truth."""
-    block = job.of.block()
+    block = job.study_set.plan_block()
     calibration = get_calibration(block)
     expectation = Expectation(tag_id=block.clusters[job.cluster].tag_id)
-    for attempt in range(TRIES):
-        pair, truth = photograph(block, job.cluster, job.day, job.view + VIEWS * attempt)
-        reading = _pipeline().analyze(pair, calibration, expectation)
-        if reading.verdict.status is not Status.RETAKE:
+    for attempt in range(MAX_ATTEMPTS):
+        pair, truth = render_tag_region(block, job.cluster, job.day, job.view + VIEWS * attempt)
+        result = _load_pipeline().analyze(pair, calibration, expectation)
+        if result.verdict.status is not Status.RETAKE:
             break
     sgbm = Settings(stereo=Matcher.SGBM)
-    other = _pipeline().analyze(pair, calibration, expectation, sgbm)
+    other = _load_pipeline().analyze(pair, calibration, expectation, sgbm)
     document = {
         "attempts": attempt + 1,
-        "truth": [_true(fruitlet) for fruitlet in truth.fruitlets],
-        "readings": {"raft": _kept(reading, truth), "sgbm": _kept(other, truth)},
+        "truth": [_truth_to_dict(fruitlet) for fruitlet in truth.fruitlets],
+        "readings": {"raft": _result_to_dict(result, truth), "sgbm": _result_to_dict(other, truth)},
     }
     write_document(job.path, document)
 
 
-def _true(fruitlet: TrueFruitlet) -> Json:
+def _truth_to_dict(fruitlet: TrueFruitlet) -> Json:
     return {
         "id": fruitlet.id,
         "diameter_mm": fruitlet.diameter_mm,
@@ -119,19 +119,19 @@ def _true(fruitlet: TrueFruitlet) -> Json:
     }
 
 
-def _kept(reading: AnalysisResult, truth: Truth) -> Json:
+def _result_to_dict(result: AnalysisResult, truth: Truth) -> Json:
     """Serialize a result together with the true ID of each matched target fruitlet."""
-    scored = score_capture(reading, truth).fruitlets
+    scored = score_capture(result, truth).fruitlets
     identities = {
         str(each.detection.id): each.truth.id
         for each in scored
         if each.detection is not None and each.truth is not None and each.truth.in_target
     }
-    return {"identities": identities, "reading": json.loads(dump_result(reading))}
+    return {"identities": identities, "reading": json.loads(dump_result(result))}
 
 
 @cache
-def _pipeline() -> Pipeline:
+def _load_pipeline() -> Pipeline:
     cv2.setNumThreads(1)
     return Pipeline.from_models(find_models())
 
@@ -139,9 +139,9 @@ def _pipeline() -> Pipeline:
 def write_document(path: Path, document: Json) -> None:
     """Write gzipped JSON atomically, so that a run can be interrupted at any time."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    half = path.with_suffix(f".{os.getpid()}")
-    half.write_bytes(gzip.compress(json.dumps(document).encode(), 5))
-    half.rename(path)
+    temp_path = path.with_suffix(f".{os.getpid()}")
+    temp_path.write_bytes(gzip.compress(json.dumps(document).encode(), 5))
+    temp_path.rename(path)
 
 
 def main() -> None:
@@ -152,10 +152,10 @@ def main() -> None:
     parser.add_argument("--views", type=int, default=VIEWS)
     parser.add_argument("--processes", type=int, default=2)
     arguments = parser.parse_args()
-    wanted = jobs(PARTS[arguments.part], arguments.clusters, arguments.views)
+    wanted = generate_jobs(PARTS[arguments.part], arguments.clusters, arguments.views)
     missing = [job for job in wanted if not job.path.exists()]
     with ProcessPoolExecutor(arguments.processes) as pool:
-        for done, _ in enumerate(pool.map(read, missing), start=1):
+        for done, _ in enumerate(pool.map(run_job, missing), start=1):
             print(f"\r{done} of {len(missing)}", end="", flush=True)
     print()
 

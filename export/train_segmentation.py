@@ -16,13 +16,13 @@ import argparse
 from dataclasses import replace
 from pathlib import Path
 
-from export.own_weights import FRESH, add_held_back, run_command
+from export.own_weights import FRESH, add_fold_arguments, run_command
 from export.scenes.shards import check_shards
-from export.segmentation.data import DEFAULT_SHARES, Kind, Sources
+from export.segmentation.data import DEFAULT_FRACTIONS, SourceKind, Sources
 from export.segmentation.mask_rcnn import Stage
-from export.segmentation.own_training import SHIPPED, train_on_labels
+from export.segmentation.own_training import BUNDLED_WEIGHTS, train_on_labels
 from export.segmentation.real_tiles import read_tiles
-from export.segmentation.run import Recipe, train_until_stopped
+from export.segmentation.run import SegmentationConfig, train_until_stopped
 from export.segmentation.window import CropSettings
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, parse_positive_number
 from fieldcam.errors import InputError
@@ -30,19 +30,19 @@ from fieldcam.errors import InputError
 
 def main(argv: list[str] | None = None) -> int:
     """Start or resume training, and write `model.safetensors` to the output folder."""
-    return run_command(lambda: _train(_parser().parse_args(argv)))
+    return run_command(lambda: _train(_build_parser().parse_args(argv)))
 
 
 def _train(options: argparse.Namespace) -> None:
     if options.labels is not None:
         train_on_labels(options)
     elif options.rendered or options.drawn or options.real:
-        train_until_stopped(recipe_of(options))
+        train_until_stopped(build_config(options))
     else:
         raise InputError("No training data was given.", "Specify a folder of labeled images.")
 
 
-def recipe_of(options: argparse.Namespace) -> Recipe:
+def build_config(options: argparse.Namespace) -> SegmentationConfig:
     """Build the configuration for full training from the command-line options."""
     for root in filter(None, (*options.rendered, options.drawn)):
         check_shards(root)
@@ -53,18 +53,18 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
         )
         for part in ("train", "val")
     )
-    shares = dict(zip(Kind, options.shares, strict=True))
+    fractions = dict(zip(SourceKind, options.shares, strict=True))
     photographs = read_tiles(options.real) if options.real is not None else ()
     if options.real is not None and not photographs:
         raise InputError(
             f"No readable labeled photos were found in {options.real}.",
             "Photos must be in `images` folders, each with a `labels` folder next to it.",
         )
-    held_back = tuple(tile for tile in photographs if tile.held_back)
-    own = tuple(tile for tile in photographs if not tile.held_back)
-    return Recipe(
-        sources=replace(train, own=own, shares=shares),
-        validation=replace(val, own=held_back),
+    held_out = tuple(tile for tile in photographs if tile.is_held_out)
+    training_photos = tuple(tile for tile in photographs if not tile.is_held_out)
+    return SegmentationConfig(
+        sources=replace(train, photos=training_photos, fractions=fractions),
+        validation=replace(val, photos=held_out),
         out=options.out,
         seed=options.seed,
         batch=options.batch,
@@ -79,14 +79,14 @@ def recipe_of(options: argparse.Namespace) -> Recipe:
     )
 
 
-def _parser() -> Parser:
+def _build_parser() -> Parser:
     parser = Parser(
         prog="python -m export train-segmentation",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--out", type=Path, required=True, help="folder for checkpoints and output")
-    parser.add_argument("--start", type=Path, default=SHIPPED,
+    parser.add_argument("--start", type=Path, default=BUNDLED_WEIGHTS,
                         help=f"initial weights (default: the bundled ones), or {FRESH} to train" " from scratch")  # fmt: skip
     parser.add_argument(
         "--rate", type=parse_positive_number, default=1e-3, help="peak learning rate"
@@ -100,23 +100,23 @@ def _parser() -> Parser:
         action="store_true",
         help="use bfloat16, which is faster on CPUs that support it",
     )
-    _add_own(parser.add_argument_group("fine-tuning on custom labels"))
-    _add_all(parser.add_argument_group("full training"))
+    _add_finetuning_arguments(parser.add_argument_group("fine-tuning on custom labels"))
+    _add_full_training_arguments(parser.add_argument_group("full training"))
     return parser
 
 
-def _add_own(group: argparse._ArgumentGroup) -> None:
+def _add_finetuning_arguments(group: argparse._ArgumentGroup) -> None:
     group.add_argument("labels", type=Path, nargs="?", help="a folder, or a COCO file")
     group.add_argument("--fruitlet", metavar="NAMES", default="",
                        help="the classes that are fruitlets, if there are several classes")  # fmt: skip
     group.add_argument("--minutes", type=parse_positive_number, default=40.0,
                        help="maximum minutes at the peak learning rate (default: %(default)g)")  # fmt: skip
-    add_held_back(group, "picture")
+    add_fold_arguments(group, "picture")
     group.add_argument("--learn-features", action="store_true",
                        help="also train the backbone; needs several hundred images")  # fmt: skip
 
 
-def _add_all(group: argparse._ArgumentGroup) -> None:
+def _add_full_training_arguments(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--rendered", type=Path, nargs="+", default=(),
                        help="folders of rendered shards, with train/ and val/")  # fmt: skip
     group.add_argument(
@@ -126,8 +126,8 @@ def _add_all(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--held-minutes", type=float, nargs=len(Stage), default=[600.0] * 3,
                        help="maximum minutes at the peak learning rate for each stage")  # fmt: skip
     group.add_argument("--cooling-steps", type=int, default=1500)
-    group.add_argument("--shares", type=float, nargs=len(Kind), default=DEFAULT_SHARES.values(),
-                       help=f"fractions of crops to take from: {', '.join(Kind)}")  # fmt: skip
+    group.add_argument("--shares", type=float, nargs=len(SourceKind), default=DEFAULT_FRACTIONS.values(),
+                       help=f"fractions of crops to take from: {', '.join(SourceKind)}")  # fmt: skip
     group.add_argument("--stages", type=int, nargs="+", choices=list(Stage), default=list(Stage),
                        help="stages to run: 1 boxes, 2 whole network, 3 masks")  # fmt: skip
 

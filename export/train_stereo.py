@@ -14,12 +14,12 @@ import argparse
 from pathlib import Path
 
 from export.own_pairs.training import train_on_pairs
-from export.own_weights import FRESH, WEIGHTS, add_held_back, run_command
-from export.raft import SHIPPED, RaftStereo
+from export.own_weights import FRESH, WEIGHTS, add_fold_arguments, run_command
+from export.raft import BUNDLED, RaftStereo
 from export.scenes.shards import check_shards
-from export.segmentation.real_tiles import decoded, label_files
-from export.stereo.rendered_pairs import RenderedPairs
-from export.stereo.run import StereoRecipe, StereoRun
+from export.segmentation.real_tiles import try_read_image, find_label_files
+from export.stereo.rendered_pairs import RenderedPairSource
+from export.stereo.run import StereoConfig, StereoTrainer
 from export.stereo.state import load_network
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, parse_positive_number
 from fieldcam.errors import InputError
@@ -30,7 +30,7 @@ CROP_STEP = 32
 
 def main(argv: list[str] | None = None) -> int:
     """Start or resume training, and write `stereo.safetensors` to the output folder."""
-    return run_command(lambda: _train(_parser().parse_args(argv)))
+    return run_command(lambda: _train(_build_parser().parse_args(argv)))
 
 
 def _train(options: argparse.Namespace) -> None:
@@ -39,8 +39,8 @@ def _train(options: argparse.Namespace) -> None:
     if options.crop % CROP_STEP:
         raise InputError(f"Invalid crop size of {options.crop} px. Use a multiple of {CROP_STEP}.")
     start = None if str(options.start) == FRESH else options.start
-    network = load_network(start)[0] if start else RaftStereo(SHIPPED)
-    recipe = StereoRecipe(
+    network = load_network(start)[0] if start else RaftStereo(BUNDLED)
+    config = StereoConfig(
         out=options.out,
         start=start,
         minutes=options.minutes,
@@ -51,22 +51,22 @@ def _train(options: argparse.Namespace) -> None:
         bfloat16=options.bfloat16,
     )
     if options.pairs is not None:
-        train_on_pairs(options, recipe, network)
+        train_on_pairs(options, config, network)
         return
     check_shards(options.data)
-    pairs = RenderedPairs(
+    pairs = RenderedPairSource(
         options.data,
         options.seed,
         options.iterations,
         options.drawn_share,
-        _photographs(options.photographs) if options.photographs else (),
+        _find_photos(options.photographs) if options.photographs else (),
         options.workers,
     )
-    StereoRun(recipe, pairs, network).train_until_stopped()
+    StereoTrainer(config, pairs, network).train_until_stopped()
 
 
-def _photographs(folder: Path) -> tuple[Path, ...]:
-    found = tuple(path for path in label_files(folder) if decoded(path) is not None)
+def _find_photos(folder: Path) -> tuple[Path, ...]:
+    found = tuple(path for path in find_label_files(folder) if try_read_image(path) is not None)
     if not found:
         raise InputError(
             f"No readable photos were found in {folder}.", "Photos must be in `images` folders."
@@ -74,7 +74,7 @@ def _photographs(folder: Path) -> tuple[Path, ...]:
     return found
 
 
-def _parser() -> Parser:
+def _build_parser() -> Parser:
     parser = Parser(
         prog="python -m export train-stereo",
         description=__doc__,
@@ -97,19 +97,19 @@ def _parser() -> Parser:
         action="store_true",
         help="use bfloat16, which is faster on CPUs that support it",
     )
-    own = parser.add_argument_group("fine-tuning on custom pairs")
-    own.add_argument("pairs", type=Path, nargs="?", help="folder of stereo pairs")
-    own.add_argument(
+    finetuning = parser.add_argument_group("fine-tuning on custom pairs")
+    finetuning.add_argument("pairs", type=Path, nargs="?", help="folder of stereo pairs")
+    finetuning.add_argument(
         "--batch", type=parse_positive_count, default=4, help="pairs per training step"
     )
-    own.add_argument("--crop", type=parse_positive_count, default=192, metavar="PX",
+    finetuning.add_argument("--crop", type=parse_positive_count, default=192, metavar="PX",
                      help="side length of training crops, at half resolution")  # fmt: skip
-    add_held_back(own, "pair")
-    _add_all(parser.add_argument_group("full training"))
+    add_fold_arguments(finetuning, "pair")
+    _add_full_training_arguments(parser.add_argument_group("full training"))
     return parser
 
 
-def _add_all(group: argparse._ArgumentGroup) -> None:
+def _add_full_training_arguments(group: argparse._ArgumentGroup) -> None:
     group.add_argument("--data", type=Path, help="folder of rendered shards, with train/ and val/")
     group.add_argument(
         "--drawn-share", type=float, default=0.5, help="fraction of synthetic 2D pairs"

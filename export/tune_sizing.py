@@ -13,9 +13,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from export.ablation import ObservedPipeline, analyse, with_sizes
-from export.evaluate import Outcome, figures
-from export.render_orchard import TUNING, pairs_in
+from export.ablation import ObservedPipeline, analyze_pair, replace_sizes
+from export.evaluate import Outcome, compute_metrics
+from export.render_orchard import TUNING, iter_pair_folders
 from fieldcam.types import Settings
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.outline import Observation
@@ -34,35 +34,35 @@ GRID: Mapping[str, Sequence[float]] = {
 }
 
 
-Seen = tuple[Outcome, Sequence[Observation]]
+ObservedPair = tuple[Outcome, Sequence[Observation]]
 """The outcome of a pair and the observations that its sizes were computed from."""
 
 
-def see(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Iterator[Seen]:
+def observe_pairs(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Iterator[ObservedPair]:
     """Run the pipeline on each pair and yield its outcome and observations."""
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
-        yield analyse(pipeline, folder, Settings()), pipeline.observed
+        yield analyze_pair(pipeline, folder, Settings()), pipeline.observed
 
 
-def table(seen: Sequence[Seen], now: SizingParameters) -> Iterator[str]:
+def format_table(pairs: Sequence[ObservedPair], defaults: SizingParameters) -> Iterator[str]:
     """Yield the lines of the Markdown table, starting with the current defaults."""
     yield "| setting | sizes | MAE | bias | 95th percentile | sized, >= 60% visible |"
     yield "| --- |" + " ---: |" * 5
-    yield _row("defaults", seen, now)
+    yield _format_row("defaults", pairs, defaults)
     for name, values in GRID.items():
         for value in values:
-            if value != getattr(now, name):
+            if value != getattr(defaults, name):
                 changed: dict[str, Any] = {name: value}
-                yield _row(f"{name} {value:g}", seen, replace(now, **changed))
+                yield _format_row(f"{name} {value:g}", pairs, replace(defaults, **changed))
 
 
-def _row(label: str, seen: Sequence[Seen], parameters: SizingParameters) -> str:
+def _format_row(label: str, pairs: Sequence[ObservedPair], parameters: SizingParameters) -> str:
     sized = [
-        with_sizes(outcome, (size_fruitlet(each, parameters) for each in observed))
-        for outcome, observed in seen
+        replace_sizes(outcome, (size_fruitlet(each, parameters) for each in observed))
+        for outcome, observed in pairs
     ]
-    f = figures(sized)
+    f = compute_metrics(sized)
     return (
         f"| {label} | {f.sizes} | {f.mae_mm:.3f} | {f.bias_mm:+.3f} | {f.p95_mm:.2f} "
         f"| {f.sized_share_well_visible:.1%} |"
@@ -75,8 +75,8 @@ def main() -> None:
     parser.add_argument("--folder", type=Path, default=TUNING)
     arguments = parser.parse_args()
     pipeline = ObservedPipeline.from_models(find_models())
-    seen = list(see(pipeline, list(pairs_in(arguments.folder))))
-    sys.stdout.write("\n".join(table(seen, pipeline.parameters.sizing)) + "\n")
+    pairs = list(observe_pairs(pipeline, list(iter_pair_folders(arguments.folder))))
+    sys.stdout.write("\n".join(format_table(pairs, pipeline.parameters.sizing)) + "\n")
 
 
 if __name__ == "__main__":

@@ -17,17 +17,17 @@ import numpy as np
 import numpy.typing as npt
 from scipy.optimize import minimize
 
-from export.ablation import ObservedPipeline, analyse
-from export.render_orchard import TUNING, pairs_in
+from export.ablation import ObservedPipeline, analyze_pair
+from export.render_orchard import TUNING, iter_pair_folders
 from fieldcam.types import Settings
 from fieldcam.vision.model_registry import Uncertainty, find_models
 from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 
 Floats = npt.NDArray[np.float64]
 LIMITS_MM = (0.2, 0.3, 0.4, 0.5, 0.6, 0.8, 1.2)
-FAR_OFF_SD = 3.0
+OUTLIER_SD = 3.0
 """Errors are clipped to this many standard deviations, which limits the effect of outliers."""
-OUTLINE_ALONE = Uncertainty(1.0, 0.0, 0.0, 0.0)
+OUTLINE_ONLY = Uncertainty(1.0, 0.0, 0.0, 0.0)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -39,71 +39,71 @@ class Errors:
     outline_sd_mm: Floats
     width_sd: Floats
     """Relative to the width, or 0 if the network does not predict it."""
-    seen: Floats
+    estimated_visible: Floats
     """The estimated visible fraction; `visible` holds the true one."""
     visible: Floats
 
-    def sds(self, uncertainty: Uncertainty) -> Floats:
+    def predict_sds(self, uncertainty: Uncertainty) -> Floats:
         """Return the (N,) predicted standard deviations in millimeters."""
         given = zip(self.diameter_mm, self.outline_sd_mm, self.width_sd, strict=True)
         return np.array([uncertainty.sd_mm(float(d), float(o), float(w)) for d, o, w in given])
 
 
-def without_limits(parameters: SizingParameters) -> SizingParameters:
+def disable_limits(parameters: SizingParameters) -> SizingParameters:
     """Return parameters that size every fruitlet and report only the outline's sd."""
     return replace(
-        parameters, uncertainty=OUTLINE_ALONE, max_sd_mm=np.inf, max_sd_fraction=np.inf,
+        parameters, uncertainty=OUTLINE_ONLY, max_sd_mm=np.inf, max_sd_fraction=np.inf,
         min_coverage=0.0, min_visible_fraction=0.0,
     )  # fmt: skip
 
 
-def gather(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Errors:
+def collect_errors(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Errors:
     """Collect the errors of all target fruitlets in the pairs."""
     rows: list[tuple[float, ...]] = []
-    parameters = without_limits(pipeline.parameters.sizing)
+    parameters = disable_limits(pipeline.parameters.sizing)
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
-        rows += _errors_of(pipeline, folder, parameters)
+        rows += _measure_pair(pipeline, folder, parameters)
     return Errors(*np.array(rows).T)
 
 
-def _errors_of(
+def _measure_pair(
     pipeline: ObservedPipeline, folder: Path, parameters: SizingParameters
 ) -> Iterator[tuple[float, ...]]:
-    outcome = analyse(pipeline, folder, Settings())
+    outcome = analyze_pair(pipeline, folder, Settings())
     observed = pipeline.observed
     sizes = [size_fruitlet(each, parameters) for each in observed]
-    for reading, partner in zip(outcome.target, outcome.partners, strict=True):
-        size, instance = sizes[reading["id"]], observed[reading["id"]].instance
-        if partner is None or size.diameter_mm is None or size.sd_mm is None:
+    for detection, match in zip(outcome.target, outcome.matches, strict=True):
+        size, instance = sizes[detection["id"]], observed[detection["id"]].instance
+        if match is None or size.diameter_mm is None or size.sd_mm is None:
             continue
-        truth = outcome.truth["fruitlets"][partner]
+        truth = outcome.truth["fruitlets"][match]
         yield (
             size.diameter_mm - truth["diameter_mm"], size.diameter_mm, size.sd_mm,
             instance.width_sd or 0.0, size.visible_fraction, truth["visible_fraction"],
         )  # fmt: skip
 
 
-def fitted(errors: Errors) -> Uncertainty:
+def fit_uncertainty(errors: Errors) -> Uncertainty:
     """Fit the uncertainty parameters by maximum likelihood, clipping outliers."""
 
-    def unlikely(logs: Floats) -> float:
-        sds = errors.sds(Uncertainty(*np.exp(logs)))
-        off = np.minimum(np.abs(errors.error_mm) / sds, FAR_OFF_SD)
-        return float(np.mean(np.log(sds) + off**2 / 2))
+    def negative_log_likelihood(logs: Floats) -> float:
+        sds = errors.predict_sds(Uncertainty(*np.exp(logs)))
+        abs_error = np.minimum(np.abs(errors.error_mm) / sds, OUTLIER_SD)
+        return float(np.mean(np.log(sds) + abs_error**2 / 2))
 
     start = np.log([2.0, 0.5, 0.08, 0.003])
-    found = minimize(unlikely, start, method="Nelder-Mead", options={"maxiter": 2000})
-    return Uncertainty(*(round(float(v), 4) for v in np.exp(found.x)))
+    fit = minimize(negative_log_likelihood, start, method="Nelder-Mead", options={"maxiter": 2000})
+    return Uncertainty(*(round(float(v), 4) for v in np.exp(fit.x)))
 
 
-def lines(errors: Errors, found: Uncertainty) -> Iterator[str]:
+def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
     """Yield the lines of the report on the fit."""
-    sds, off = errors.sds(found), np.abs(errors.error_mm)
-    yield json.dumps(asdict(found))
-    yield f"{len(off)} sizes, median |error| / sd {np.median(off / sds):.2f} (expected 0.67)"
-    yield f"within 1 sd {np.mean(off < sds):.1%} (68%), 1.96 sd {np.mean(off < 1.96 * sds):.1%}"
-    gap = np.abs(errors.seen - errors.visible)
+    sds, abs_error = errors.predict_sds(fit), np.abs(errors.error_mm)
+    yield json.dumps(asdict(fit))
+    yield f"{len(abs_error)} sizes, median |error| / sd {np.median(abs_error / sds):.2f} (expected 0.67)"
+    yield f"within 1 sd {np.mean(abs_error < sds):.1%} (68%), 1.96 sd {np.mean(abs_error < 1.96 * sds):.1%}"
+    gap = np.abs(errors.estimated_visible - errors.visible)
     yield f"visible fraction MAE {gap.mean():.3f}, 95% within {np.quantile(gap, 0.95):.3f}"
     yield (
         "| max sd, mm | sizes | MAE | bias | 95th percentile | above 1 mm | within 1 sd | 1.96 sd |"
@@ -112,7 +112,7 @@ def lines(errors: Errors, found: Uncertainty) -> Iterator[str]:
     for limit in LIMITS_MM:
         kept = sds <= limit
         if kept.any():
-            mm, sd = off[kept], sds[kept]
+            mm, sd = abs_error[kept], sds[kept]
             yield (
                 f"| {limit} | {kept.sum()} | {mm.mean():.3f} | {errors.error_mm[kept].mean():+.3f} "
                 f"| {np.quantile(mm, 0.95):.2f} | {np.mean(mm > 1):.1%} "
@@ -125,9 +125,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING])
     arguments = parser.parse_args()
-    folders = [folder for each in arguments.folder for folder in pairs_in(each)]
-    errors = gather(ObservedPipeline.from_models(find_models()), folders)
-    sys.stdout.write("\n".join(lines(errors, fitted(errors))) + "\n")
+    folders = [folder for each in arguments.folder for folder in iter_pair_folders(each)]
+    errors = collect_errors(ObservedPipeline.from_models(find_models()), folders)
+    sys.stdout.write("\n".join(format_report(errors, fit_uncertainty(errors))) + "\n")
 
 
 if __name__ == "__main__":

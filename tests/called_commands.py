@@ -24,7 +24,7 @@ def run(capsys: Capture, *argv: object) -> tuple[int, str, str]:
     return code, out, err
 
 
-def assert_one_sentence(code: int, out: str, err: str, expected: ExitCode) -> None:
+def assert_one_line_error(code: int, out: str, err: str, expected: ExitCode) -> None:
     assert code == expected
     assert out == ""
     assert err.startswith("fieldcam: ") and err.endswith((".\n", "?\n"))

@@ -29,7 +29,7 @@ class _Reader(HTMLParser):
         (self.styles if self.open[-1:] == ["style"] else self.words).append(data)
 
 
-def words_of(page: str) -> str:
+def extract_page_text(page: str) -> str:
     """Return the page's text, failing if it is malformed or loads external resources."""
     reader = _Reader()
     reader.feed(page)

@@ -32,7 +32,7 @@ from fieldcam.vision.pipeline import Pipeline
 if TYPE_CHECKING:
     from emulated_camera.bus import UsbBus
     from emulated_camera.plugged_bus import PluggedBus
-    from emulated_camera.shapes import StereoHead
+    from emulated_camera.shapes import EmulatedRig
 
 # The duration of an example depends more on the machine than on the code.
 settings.register_profile("checks", deadline=None, max_examples=50)
@@ -72,9 +72,9 @@ def real() -> Path:
 def served_bus() -> Iterator[PluggedBus]:
     """A USB bus that subprocesses started with its `environment` see through real libusb."""
     from emulated_camera.bus import UsbBus
-    from emulated_camera.plugged_bus import PluggedBus, why_not
+    from emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
 
-    if reason := why_not():
+    if reason := find_unsupported_reason():
         pytest.skip(reason)
     with PluggedBus(UsbBus()) as served:
         yield served
@@ -96,13 +96,13 @@ def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
 
 
 @pytest.fixture
-def stereo_cameras(usb_bus: UsbBus) -> StereoHead:
+def stereo_cameras(usb_bus: UsbBus) -> EmulatedRig:
     """A plugged-in stereo rig of two small cameras."""
     from emulated_camera.pictures import gradients
     from emulated_camera.sensor import Sensor
-    from emulated_camera.shapes import Shape, stereo_head
+    from emulated_camera.shapes import Shape, make_emulated_rig
 
-    head = stereo_head(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
+    head = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
     head.plug()
     return head
 

@@ -27,7 +27,7 @@ def clock(second: int) -> str:
     return f"10{second // 60:02}{second % 60:02}"
 
 
-def sentence(words: str) -> bytes:
+def build_nmea(words: str) -> bytes:
     """Build an NMEA sentence with its checksum."""
     return f"${words}*{reduce(xor, words.encode()):02X}\r\n".encode()
 
@@ -38,11 +38,11 @@ def gga(at: GeoPoint, second: int, quality: int = 1, hdop: float = 0.8) -> bytes
         degrees, rest = divmod(abs(value), 1)
         places.append(f"{int(degrees):0{digits}}{rest * 60:010.7f},{signs[value < 0]}")
     where = ",".join(places) if quality else ",,,"
-    return sentence(f"GNGGA,{clock(second)}.00,{where},{quality},09,{hdop},56.0,M,48.0,M,,")
+    return build_nmea(f"GNGGA,{clock(second)}.00,{where},{quality},09,{hdop},56.0,M,48.0,M,,")
 
 
 def gst(second: int, north_m: float, east_m: float) -> bytes:
-    return sentence(f"GNGST,{clock(second)}.00,18,,,,{north_m},{east_m},3.8")
+    return build_nmea(f"GNGST,{clock(second)}.00,18,,,,{north_m},{east_m},3.8")
 
 
 def tpv(at: GeoPoint, second: int, **errors_m: float) -> bytes:
@@ -106,12 +106,12 @@ class EmulatedLine:
             os.write(self._end, self._speak(second))
 
 
-def told(fixes: Sequence[Fix | None]) -> Source:
+def make_source(fixes: Sequence[Fix | None]) -> Source:
     """Return a source that yields these fixes each time it is opened, and then ends."""
     return lambda: iter(fixes)
 
 
-def reports(receiver: Receiver) -> Iterator[GpsStatus]:
+def poll_status(receiver: Receiver) -> Iterator[GpsStatus]:
     """Yield the receiver's status repeatedly until a timeout."""
     deadline = monotonic() + PATIENCE_S
     while monotonic() < deadline:

@@ -9,9 +9,9 @@ from emulated_camera.backend import EmulatedBackend
 from emulated_camera.bus import UsbBus
 from emulated_camera.camera import Camera
 from emulated_camera.faults import Fault
-from emulated_camera.pictures import PictureSource, gradients
+from emulated_camera.pictures import SceneSource, gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import Shape, StereoHead, stereo_head
+from emulated_camera.shapes import Shape, EmulatedRig, make_emulated_rig
 
 from fieldcam.camera.discovery import RigFinder
 from fieldcam.camera.rig.device import UsbStereoRig
@@ -33,12 +33,12 @@ class Bench:
         self,
         folder: Path,
         shape: Shape = Shape.TWO_DEVICES,
-        source: PictureSource = SCENE,
+        source: SceneSource = SCENE,
         eye: Sensor = SMALL,
     ) -> None:
         self.folder = folder
         self.bus = UsbBus()
-        self.emulated: StereoHead = stereo_head(self.bus, shape, source, eye)
+        self.emulated: EmulatedRig = make_emulated_rig(self.bus, shape, source, eye)
         self.emulated.plug()
         self.backend = EmulatedBackend(self.bus)
         backend = self.backend

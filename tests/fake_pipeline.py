@@ -4,12 +4,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from made.readings import made_reading
+from made.readings import make_analysis_result
 
 from fieldcam.types import AnalysisResult, Calibration, Expectation, Settings, StereoPair
 
 
-class Asked(NamedTuple):
+class PipelineCall(NamedTuple):
     """The arguments of one call."""
 
     pair: StereoPair
@@ -22,10 +22,10 @@ class Asked(NamedTuple):
 class FakePipeline:
     """A pipeline that returns `answer(expectation)` for each pair and records its calls."""
 
-    answer: Callable[[Expectation | None], AnalysisResult] = lambda expectation: made_reading(
-        expectation=expectation
+    answer: Callable[[Expectation | None], AnalysisResult] = lambda expectation: (
+        make_analysis_result(expectation=expectation)
     )
-    asked: list[Asked] = field(default_factory=list)
+    asked: list[PipelineCall] = field(default_factory=list)
 
     def analyse(
         self,
@@ -34,5 +34,5 @@ class FakePipeline:
         expectation: Expectation | None = None,
         settings: Settings | None = None,
     ) -> AnalysisResult:
-        self.asked.append(Asked(pair, calibration, expectation, settings))
+        self.asked.append(PipelineCall(pair, calibration, expectation, settings))
         return self.answer(expectation)

@@ -9,7 +9,7 @@ from typing import Protocol
 
 import cv2
 import numpy as np
-from made.readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.errors import FieldcamError
 from fieldcam.store.store import open_store
@@ -103,7 +103,7 @@ class FakeAnalyst:
         blurred = Reason(ReasonCode.BLURRED, "The picture is blurred.")
         fewer = Reason(ReasonCode.FEWER_THAN_BEFORE, QUESTION)
         reasons = {Status.RETAKE: (blurred,), Status.CONFIRM: (fewer,)}.get(self.status, ())
-        reading = made_reading(fruitlets, Verdict(self.status, reasons), tag, expectation)
+        reading = make_analysis_result(fruitlets, Verdict(self.status, reasons), tag, expectation)
         return encoded(reading)
 
 
@@ -114,7 +114,7 @@ class Analyst(Protocol):
 
 
 @dataclass(frozen=True)
-class AtOnce:
+class ImmediateAnalyzer:
     """An analyzer whose futures are already complete when `submit` returns."""
 
     analyst: Analyst

@@ -46,7 +46,7 @@ class Lens:
             y * radial + p1 * (r2 + 2 * y * y) + 2 * p2 * x * y,
         )
 
-    def seen(self, points: Array) -> Array:
+    def project(self, points: Array) -> Array:
         """Project (N, 3) points in this camera's frame to (N, 2) pixels."""
         x, y = self.distorted(points[:, 0] / points[:, 2], points[:, 1] / points[:, 2])
         return np.column_stack((self.fx * x + self.cx, self.fy * y + self.cy))
@@ -57,7 +57,7 @@ class Lens:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Head:
+class Rig:
     """Two cameras; a point in the right camera's frame is rotation @ point + translation."""
 
     left: Lens
@@ -70,7 +70,7 @@ class Head:
     def baseline_mm(self) -> float:
         return float(np.linalg.norm(self.translation_mm))
 
-    def shrunk(self, times: int) -> Head:
+    def shrunk(self, times: int) -> Rig:
         width, height = self.size_px
         return replace(
             self,
@@ -94,7 +94,7 @@ class Pose:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Printed:
+class PrintedBoard:
     """A printed board as cells of 0 or 255, starting from its upper left corner."""
 
     cells: ImageU8
@@ -106,9 +106,9 @@ class Printed:
         return columns * self.cell_mm, rows * self.cell_mm
 
 
-def printed_checkerboard(columns: int, rows: int, square_mm: float) -> Printed:
+def printed_checkerboard(columns: int, rows: int, square_mm: float) -> PrintedBoard:
     cells = (np.add.outer(np.arange(rows), np.arange(columns)) % 2 * 255).astype(np.uint8)
-    return Printed(cells, square_mm)
+    return PrintedBoard(cells, square_mm)
 
 
 def printed_charuco(
@@ -117,17 +117,17 @@ def printed_charuco(
     square_mm: float,
     family: int = cv2.aruco.DICT_5X5_1000,
     older: bool = False,
-) -> Printed:
+) -> PrintedBoard:
     """Draw a ChArUco board; `older` selects the layout that OpenCV used before 4.6."""
     markers = cv2.aruco.getPredefinedDictionary(family)
     board = cv2.aruco.CharucoBoard((columns, rows), 9.0, 7.0, markers)
     board.setLegacyPattern(older)
     size = columns * CELLS_PER_SQUARE, rows * CELLS_PER_SQUARE
     cells = np.asarray(board.generateImage(size, marginSize=0, borderBits=1), np.uint8)
-    return Printed(cells, square_mm / CELLS_PER_SQUARE)
+    return PrintedBoard(cells, square_mm / CELLS_PER_SQUARE)
 
 
-def random_head(rng: np.random.Generator) -> Head:
+def random_rig(rng: np.random.Generator) -> Rig:
     """Sample a rig from the range of the published calibrations of the authors' camera."""
 
     def lens() -> Lens:
@@ -149,11 +149,11 @@ def random_head(rng: np.random.Generator) -> Head:
     turn = rng.normal(0, (0.004, 0.012, 0.004))
     translation = np.array([-1.0, *rng.normal(0, 0.006, 2)])
     translation *= rng.uniform(59.8, 60.3) / np.linalg.norm(translation)
-    return Head(lens(), lens(), np.asarray(cv2.Rodrigues(turn)[0], np.float64), translation)
+    return Rig(lens(), lens(), np.asarray(cv2.Rodrigues(turn)[0], np.float64), translation)
 
 
 def random_poses(
-    rng: np.random.Generator, head: Head, board: Printed, count: int, whole: bool = True
+    rng: np.random.Generator, head: Rig, board: PrintedBoard, count: int, whole: bool = True
 ) -> Iterator[Pose]:
     """Yield poses spread over the image, tilted in all directions, 320 to 620 mm away.
 
@@ -167,7 +167,7 @@ def random_poses(
             yield pose
 
 
-def random_pose(rng: np.random.Generator, head: Head, board: Printed) -> Pose:
+def random_pose(rng: np.random.Generator, head: Rig, board: PrintedBoard) -> Pose:
     direction, tilt = rng.uniform(0, 2 * np.pi), np.radians(rng.uniform(0, 40))
     tilted = cv2.Rodrigues(tilt * np.array([np.cos(direction), np.sin(direction), 0]))[0]
     rolled = cv2.Rodrigues(np.array([0, 0, rng.normal(0, 0.25)]))[0]
@@ -180,14 +180,14 @@ def random_pose(rng: np.random.Generator, head: Head, board: Printed) -> Pose:
     return Pose(rotation, middle - rotation @ np.array([*board.size_mm, 0.0]) / 2)
 
 
-def _inside(head: Head, board: Printed, pose: Pose) -> Iterator[bool]:
+def _inside(head: Rig, board: PrintedBoard, pose: Pose) -> Iterator[bool]:
     width, height = head.size_px
     outline = np.array(
         [(x, y, 0) for x in (-3, board.size_mm[0] + 3) for y in (-3, board.size_mm[1] + 3)]
     )
     for lens, own in ((head.left, pose), (head.right, head.right_pose(pose))):
         points = outline @ own.rotation.T + own.place_mm
-        u, v = lens.seen(points).T
+        u, v = lens.project(points).T
         margin = width / 180
         yield bool(
             (points[:, 2] > 0).all()
@@ -199,8 +199,8 @@ def _inside(head: Head, board: Printed, pose: Pose) -> Iterator[bool]:
 
 
 def photograph(
-    head: Head,
-    board: Printed,
+    head: Rig,
+    board: PrintedBoard,
     pose: Pose,
     rng: np.random.Generator,
     *,
@@ -211,16 +211,16 @@ def photograph(
     """Render both grayscale images; `right` is the board's pose for the right exposure."""
     poses = pose, head.right_pose(right or pose)
     left, right_picture = (
-        _picture(lens, head.size_px, board, own, rng, blur_px, noise)
+        _render_image(lens, head.size_px, board, own, rng, blur_px, noise)
         for lens, own in zip((head.left, head.right), poses, strict=True)
     )
     return left, right_picture
 
 
-def _picture(
+def _render_image(
     lens: Lens,
     size_px: tuple[int, int],
-    board: Printed,
+    board: PrintedBoard,
     pose: Pose,
     rng: np.random.Generator,
     blur_px: float,
@@ -230,7 +230,7 @@ def _picture(
     normal = pose.rotation[:, 2]
     range_mm = (normal @ pose.place_mm) / (rays @ normal)
     on_board = (rays * range_mm[..., None] - pose.place_mm) @ pose.rotation[:, :2] / board.cell_mm
-    value = _softened(board, on_board)
+    value = _antialias(board, on_board)
     rows, columns = np.mgrid[0 : size_px[1], 0 : size_px[0]]
     # A flash is brightest in the center.
     away = np.hypot(columns / size_px[0] - 0.5, rows / size_px[1] - 0.45)
@@ -240,7 +240,7 @@ def _picture(
     return np.asarray(np.clip(np.rint(noisy), 0, 255), np.uint8)
 
 
-def _softened(board: Printed, on_board: Array) -> Array:
+def _antialias(board: PrintedBoard, on_board: Array) -> Array:
     """Average over each pixel, within which board coordinates are nearly linear."""
     paper = DARK + (LIGHT - DARK) * np.pad(board.cells, 1, constant_values=255) / 255.0
     margin = 6.0 / board.cell_mm  # White paper around the board.

@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 import textual.app
 import textual.pilot
-from made.states import NotedWalk
+from made.states import StubWalk
 from textual.app import App
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
@@ -39,7 +39,7 @@ _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
 """Two concurrent waiters would keep each other's event loop busy."""
 
 
-def _share_style_sheets() -> None:
+def _cache_style_sheets() -> None:
     """Parse style sheets only once; parsing them per app takes a seventh of the test time."""
     parse: Callable[..., list[RuleSet]] = Stylesheet._parse_rules
     known: dict[object, list[RuleSet]] = {}
@@ -53,7 +53,7 @@ def _share_style_sheets() -> None:
     Stylesheet._parse_rules = parsed  # type: ignore[assignment, method-assign]
 
 
-async def until_still(least_s: float = 0, most_s: float = 30) -> None:
+async def wait_until_idle(least_s: float = 0, most_s: float = 30) -> None:
     """Wait until the event loop is idle and no screen is about to be drawn.
 
     Textual's version sleeps 20 ms at a time until the process has been idle that long, and gives up
@@ -94,14 +94,14 @@ async def _finished(app: App[Any]) -> None:
         await app.workers.wait_for_complete(finite)
 
 
-_share_style_sheets()
+_cache_style_sheets()
 for module in (textual.app, textual.pilot):
-    vars(module)["wait_for_idle"] = until_still
+    vars(module)["wait_for_idle"] = wait_until_idle
 basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 
 @dataclass
-class Heard:
+class FakeSound:
     """A fake sound player that records what it plays."""
 
     played: list[Tune] = field(default_factory=list)
@@ -110,7 +110,7 @@ class Heard:
         self.played.append(tune)
 
 
-class Driven:
+class AppDriver:
     """The app under the control of a pilot."""
 
     def __init__(
@@ -119,14 +119,14 @@ class Driven:
         lines: Sequence[str] = (),
         look: Appearance = DEFAULT_APPEARANCE,
     ) -> None:
-        self.walk, self.sound = NotedWalk(), Heard()
+        self.walk, self.sound = StubWalk(), FakeSound()
         self.tricks: list[str] = []
         self.started = 0
         self.app = FieldcamApp(
             self._start,
             self.sound,
             lines,
-            [ExtraCommand("Camera: trick", "Tricks it", self._trick)],
+            [ExtraCommand("Camera: trick", "Tricks it", self._inject_fault)],
             appearance=look,
             setup=setup,
         )
@@ -156,11 +156,11 @@ class Driven:
     def text(self) -> str:
         return text_of(self.app)
 
-    def _trick(self) -> str:
+    def _inject_fault(self) -> str:
         self.tricks.append("trick")
         return "The camera was tricked."
 
-    def _start(self, listener: Listener) -> NotedWalk:
+    def _start(self, listener: Listener) -> StubWalk:
         self._listener = listener
         self.started += 1
         return self.walk
@@ -168,16 +168,16 @@ class Driven:
 
 def drive(
     size: tuple[int, int],
-    script: Callable[[Driven], Awaitable[None]],
+    script: Callable[[AppDriver], Awaitable[None]],
     look: Appearance = DEFAULT_APPEARANCE,
     setup: WalkSetup | None = None,
     lines: Sequence[str] = (),
     own_keymap: Mapping[str, str] | None = None,
-) -> Driven:
+) -> AppDriver:
     """Run a script against the app in a terminal of this size."""
 
-    async def run() -> Driven:
-        driven = Driven(setup, lines, look)
+    async def run() -> AppDriver:
+        driven = AppDriver(setup, lines, look)
         driven.app.custom_keymap = own_keymap or {}
         async with driven.app.run_test(size=size) as pilot:
             driven.pilot = pilot
@@ -198,7 +198,7 @@ def walk_text(size: tuple[int, int], state: WalkState) -> str:
     """Return the text of the Walk screen for a state."""
     seen: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         seen.append(driven.text)
 
@@ -215,7 +215,7 @@ def check_golden(name: str, text: str) -> None:
     assert text == path.read_text(encoding="utf-8")
 
 
-async def until(driven: Driven, text: str) -> None:
+async def until(driven: AppDriver, text: str) -> None:
     """Wait until the text appears, since folders are read in the background."""
     for _ in range(500):
         if text in driven.text:

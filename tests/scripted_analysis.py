@@ -10,7 +10,7 @@ from pathlib import Path
 from threading import Event, Timer
 
 import numpy as np
-from made.readings import TAG, made_fruitlet, made_reading
+from made.readings import TAG, made_fruitlet, make_analysis_result
 
 from fieldcam.errors import ImageReadError, ModelError
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, TagPose
@@ -108,7 +108,7 @@ class Scripted:
         if saved.left.is_fifo():
             saved.left.write_text(str(os.getpid()))
         DEEDS[saved.key.partition(" ")[0]]()
-        return made_reading([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
+        return make_analysis_result([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> tuple[TagPose, ...]:
         """Does what the file's first word says and then sees one tag, whose id is `shrunk`."""

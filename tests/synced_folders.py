@@ -8,7 +8,7 @@ from typing import Any
 from zlib import crc32
 
 from pytest import MonkeyPatch
-from walks.stored import MadeWalk, SteppingClock, small_store
+from walks.stored import StoredWalk, SteppingClock, small_store
 
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import find_database
@@ -49,7 +49,7 @@ class Laptop:
     def walk(self, *tags: int, days_later: int = 0) -> list[str]:
         """Add accepted captures of these tags and return their IDs."""
         with self.opened() as store:
-            made = MadeWalk(store, self._seeds)
+            made = StoredWalk(store, self._seeds)
             visit = made.visit(days_later)
             taken = [made.accept(visit, tag) for tag in tags]
             store.append(*(CapturePosition(key, 42.2531, -72.3601, 2.5, 0.4) for key in taken))
@@ -64,7 +64,7 @@ class Laptop:
         with self.opened() as store:
             return pull_remote(store, open_remote(str(target)), lambda device: True)
 
-    def standing(self) -> SyncStatus:
+    def get_sync_status(self) -> SyncStatus:
         with self.opened() as store:
             return compute_sync_status(store.database, self.path)
 

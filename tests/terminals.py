@@ -39,7 +39,7 @@ class Terminal:
         self._status: int | None = None
         self.pid = os.fork()
         if self.pid == 0:
-            _in_front_of(self.slave, self.master, run)
+            _run_in_terminal(self.slave, self.master, run)
         os.set_blocking(self.master, False)
 
     @property
@@ -49,7 +49,7 @@ class Terminal:
 
     def forget(self) -> None:
         """Discard the output so far, because `seen` slows down as it grows."""
-        while self.look(0):
+        while self.read_output(0):
             pass
         self._seen.clear()
 
@@ -63,11 +63,11 @@ class Terminal:
         until_s = monotonic() + patience_s
         while text not in ESCAPE.sub("", self.seen[since:]):
             assert monotonic() < until_s, f"{text!r} never came: {self.seen[-2000:]!r}"
-            assert self._status is None or self.look(0), f"ended before {text!r}"
-            self.look(0.05)
+            assert self._status is None or self.read_output(0), f"ended before {text!r}"
+            self.read_output(0.05)
             self._ask_for_status()
 
-    def look(self, longest_s: float) -> bool:
+    def read_output(self, longest_s: float) -> bool:
         """Read output that arrives within this time and return whether there was any."""
         if not select.select([self.master], [], [], longest_s)[0]:
             return False
@@ -78,24 +78,24 @@ class Terminal:
         self._seen += piece
         return bool(piece)
 
-    def look_on(self, seconds: float) -> None:
+    def read_for(self, seconds: float) -> None:
         """Keep reading output for this long."""
         until_s = monotonic() + seconds
         while (left_s := until_s - monotonic()) > 0:
-            self.look(left_s)
+            self.read_output(left_s)
 
     def ended(self, patience_s: float = PATIENCE_S) -> int:
         """Wait for the process and return its exit code, or the negated signal number."""
         until_s = monotonic() + patience_s
         while self._status is None:
             assert monotonic() < until_s, f"it never ended: {self.seen[-2000:]!r}"
-            self.look(0.01)
+            self.read_output(0.01)
             self._ask_for_status()
-        while self.look(0):
+        while self.read_output(0):
             pass
         return os.waitstatus_to_exitcode(self._status)
 
-    def all_ended(self, patience_s: float = PATIENCE_S) -> None:
+    def wait_until_closed(self, patience_s: float = PATIENCE_S) -> None:
         """Wait until no process has this terminal open."""
         os.close(self.slave)
         self.slave = -1
@@ -103,9 +103,11 @@ class Terminal:
         while monotonic() < until_s:
             poll = select.poll()
             poll.register(self.master, select.POLLIN)
-            if any(event & select.POLLHUP for _, event in poll.poll(50)) and not self.look(0):
+            if any(event & select.POLLHUP for _, event in poll.poll(50)) and not self.read_output(
+                0
+            ):
                 return
-            self.look(0)
+            self.read_output(0)
         raise AssertionError("some process never ended")
 
     def left_on(self) -> list[str]:
@@ -146,7 +148,7 @@ class Terminal:
             self._status = status if pid else None
 
 
-def _in_front_of(slave: int, master: int, run: Callable[[], object]) -> None:
+def _run_in_terminal(slave: int, master: int, run: Callable[[], object]) -> None:
     """Run the forked process from start to exit."""
     status = 1
     try:

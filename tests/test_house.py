@@ -42,7 +42,7 @@ def imports() -> grimp.ImportGraph:
     return grimp.build_graph("fieldcam", cache_dir=None)
 
 
-def test_the_apps_own_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
+def test_ui_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
     modules = (
         name for room in UI_PACKAGES for name in imports.find_descendants(f"fieldcam.{room}")
     )
@@ -55,7 +55,7 @@ def test_the_command_line_defers_heavy_imports() -> None:
     assert not loaded_by(parse) & HEAVY
 
 
-def test_no_modules_import_each_other_in_a_circle(imports: grimp.ImportGraph) -> None:
+def test_no_import_cycles(imports: grimp.ImportGraph) -> None:
     arrows = [(a, b) for a in imports.modules for b in imports.find_modules_directly_imported_by(a)]
     arrows.remove(("fieldcam", "fieldcam.api"))  # For type checkers; at run time it is lazy.
     assert next(nx.simple_cycles(nx.DiGraph(arrows)), None) is None
@@ -71,12 +71,12 @@ def test_no_modules_import_each_other_in_a_circle(imports: grimp.ImportGraph) ->
         (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "cli"}),
     ],
 )
-def test_what_belongs_to_one_room_is_written_there_alone(pattern: str, only_in: set[str]) -> None:
+def test_package_specific_code_stays_in_its_package(pattern: str, only_in: set[str]) -> None:
     found = (path for path in PACKAGE.rglob("*.py") if re.search(pattern, path.read_text()))
     assert not [path for path in found if path.relative_to(PACKAGE).parts[0] not in only_in]
 
 
-def test_the_picture_of_the_rooms_is_that_of_the_contracts() -> None:
+def test_layer_diagram_matches_import_contracts() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
     (layers,) = (each for each in contracts["contracts"] if each["id"] == "layers")
     page = (ROOT / "docs/architecture.md").read_text()
@@ -86,14 +86,14 @@ def test_the_picture_of_the_rooms_is_that_of_the_contracts() -> None:
     assert lines == layers["layers"]
 
 
-def test_each_file_that_the_picture_names_is_there() -> None:
+def test_files_named_in_the_diagram_exist() -> None:
     page = (ROOT / "docs/architecture.md").read_text() + (ROOT / "docs/developer.md").read_text()
     named = re.findall(r"`([a-z_0-9]+/[a-z_0-9/]+(?:\.py)?)`", page)
     roots = (PACKAGE, ROOT)
     assert not [name for name in named if not any((root / name).exists() for root in roots)]
 
 
-def test_each_dotted_name_of_the_guide_is_there() -> None:
+def test_dotted_names_in_the_guide_exist() -> None:
     rooms = "|".join(path.name for path in PACKAGE.iterdir() if path.is_dir())
     named = re.findall(rf"`((?:{rooms})\.[\w.]+)`", (ROOT / "docs/developer.md").read_text())
     assert named and all(pkgutil.resolve_name(f"fieldcam.{name}") is not None for name in named)

@@ -24,12 +24,12 @@ def test_the_shipped_networks_are_intact(precision: Precision) -> None:
         verify_model(model)
 
 
-def test_the_models_are_a_link_so_that_every_kind_of_install_finds_them() -> None:
+def test_models_folder_is_a_symlink() -> None:
     assert (ROOT / "fieldcam/models_onnx").is_symlink()
     assert BUNDLED_FOLDER.resolve() == ROOT / "models_onnx"
 
 
-def test_the_udev_rule_lies_in_the_package_and_is_printed(
+def test_udev_rule_is_packaged_and_printed(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     rule = ROOT / "systemd/60-fieldcam-camera.rules"
@@ -38,13 +38,13 @@ def test_the_udev_rule_lies_in_the_package_and_is_printed(
     assert capsys.readouterr().out == rule.read_text()
 
 
-def test_constraints_hold_no_address_and_nothing_of_the_export_extra() -> None:
+def test_constraints_have_no_urls_or_export_dependencies() -> None:
     lines = (ROOT / "constraints.txt").read_text().splitlines()
     assert all("==" in line and "/" not in line and not line.startswith("-") for line in lines)
     assert not [line for line in lines if line.startswith(("torch", "nvidia", "triton"))]
 
 
-def test_every_dependency_has_its_reason() -> None:
+def test_every_dependency_has_a_comment() -> None:
     text = (ROOT / "pyproject.toml").read_text()
     for dependency in tomllib.loads(text)["project"]["dependencies"]:
         line = next(line for line in text.splitlines() if f'"{dependency}"' in line)
@@ -52,7 +52,7 @@ def test_every_dependency_has_its_reason() -> None:
 
 
 @pytest.mark.slow
-def test_the_wheel_carries_the_networks_and_the_type_marker(tmp_path: Path) -> None:
+def test_wheel_includes_networks_and_type_marker(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "-w", str(tmp_path)]
     subprocess.run([*command, str(ROOT)], check=True)
     (wheel,) = tmp_path.glob("fieldcam-*.whl")

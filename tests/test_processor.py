@@ -17,14 +17,14 @@ from fieldcam.vision.model_registry import Precision, select_precision
         ("Features : fp asimd", ""),
     ],
 )
-def test_the_best_class_is_told(flags: str, known: str, tmp_path: Path) -> None:
+def test_best_processor_class_is_detected(flags: str, known: str, tmp_path: Path) -> None:
     described = tmp_path / "cpuinfo"
     described.write_text(flags + "\n")
 
     assert detect_cpu_class(described) == known
 
 
-def test_a_machine_that_does_not_describe_itself_has_no_class(tmp_path: Path) -> None:
+def test_missing_cpuinfo_gives_no_class(tmp_path: Path) -> None:
     assert detect_cpu_class(tmp_path / "none") == ""
 
 
@@ -37,7 +37,7 @@ def test_a_machine_that_does_not_describe_itself_has_no_class(tmp_path: Path) ->
         ("", Precision.FLOAT32),
     ],
 )
-def test_networks_have_8_bits_where_those_are_fast(
+def test_int8_networks_are_chosen_where_they_are_fast(
     processor: str, precision: Precision, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(model_registry, "detect_cpu_class", lambda: processor)

@@ -35,7 +35,7 @@ def run(fieldcam: Path, *arguments: str, data: Path) -> subprocess.CompletedProc
     return subprocess.run(command, capture_output=True, text=True, cwd=data)
 
 
-def test_a_tag_is_read_and_the_networks_run(fieldcam: Path, tmp_path: Path) -> None:
+def test_tag_is_detected_and_networks_run(fieldcam: Path, tmp_path: Path) -> None:
     cell = np.ones((CELL_PX, CELL_PX), np.uint8)
     card = np.pad(np.kron(tag_cells(17), cell), 200, constant_values=255)
     image = tmp_path / "card.png"
@@ -51,7 +51,7 @@ def test_a_tag_is_read_and_the_networks_run(fieldcam: Path, tmp_path: Path) -> N
     ("command", "extra"),
     [(["demo", "--headless", "--clusters", "1"], "simulator"), (["serve"], "serve")],
 )
-def test_what_needs_an_extra_names_it(
+def test_missing_extra_is_named(
     fieldcam: Path, tmp_path: Path, command: list[str], extra: str
 ) -> None:
     told = run(fieldcam, *command, data=tmp_path)

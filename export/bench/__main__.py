@@ -19,8 +19,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from export.bench.machine import Played, machine, playable
-from export.bench.tables import CONTENDERS, PUBLISHED_ITERATIONS, QUESTIONS, described, plain, times
+from export.bench.machine import CpuClass, describe_machine, find_cpu_classes
+from export.bench.tables import (
+    CANDIDATES,
+    PUBLISHED_ITERATIONS,
+    SCALING_TESTS,
+    format_machine,
+    format_rows,
+    format_times,
+)
 from fieldcam._util.processes import FAST_INT8_CPU_CLASSES
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.vision.model_registry import Precision
@@ -34,7 +41,7 @@ Json = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
-class Bench:
+class Benchmark:
     """The settings of a benchmark run."""
 
     repeats: int
@@ -54,48 +61,48 @@ class Bench:
             cut.append(f"{self.iterations} iterations instead of {PUBLISHED_ITERATIONS}")
         return ", ".join(cut)
 
-    def times(self, names: list[str]) -> Iterator[tuple[str, Json]]:
+    def time_candidates(self, names: list[str]) -> Iterator[tuple[str, Json]]:
         """Time the candidates, running `fieldcam size` once per CPU class."""
-        pair = self.pair or rendered_pair()
-        played, _ = playable()
+        pair = self.pair or ensure_rendered_pair()
+        cpu_class, _ = find_cpu_classes()
         for name in names:
-            for each in played if name == "default" else played[:1]:
+            for each in cpu_class if name == "default" else cpu_class[:1]:
                 label = f"{name}@{each.name}" if name == "default" else name
                 sys.stderr.write(f"bench: {label}\n")
-                yield label, self._contender(name, pair, each)
+                yield label, self._time_candidate(name, pair, each)
 
-    def _contender(self, name: str, pair: Path, played: Played) -> Json:
+    def _time_candidate(self, name: str, pair: Path, cpu_class: CpuClass) -> Json:
         command = ["export.bench.contenders", name, str(pair), "--iterations", str(self.iterations)]
-        command += ["--threads", str(self.threads), *self._common(played)]
+        command += ["--threads", str(self.threads), *self._build_common_args(cpu_class)]
         if name.endswith("-onnx"):
-            command += ["--network", str(stock_network(name))]
-        found: Json = json.loads(self._run(command, played.environment))
+            command += ["--network", str(ensure_baseline_onnx(name))]
+        found: Json = json.loads(self._run(command, cpu_class.environment))
         return found | {"load_after": os.getloadavg()[0]}
 
-    def answers(self, question: str) -> list[Json]:
+    def run_scaling_test(self, test: str) -> list[Json]:
         """Run one of the `SCALING_TESTS` in a subprocess and return its rows."""
-        sys.stderr.write(f"bench: {question}\n")
-        played = playable()[0][0]
-        command = ["export.bench.growth", question, "--pairs", str(self.pairs)]
-        printed = self._run([*command, *self._common(played)], {})
+        sys.stderr.write(f"bench: {test}\n")
+        cpu_class = find_cpu_classes()[0][0]
+        command = ["export.bench.growth", test, "--pairs", str(self.pairs)]
+        printed = self._run([*command, *self._build_common_args(cpu_class)], {})
         return [json.loads(line) for line in printed.splitlines()]
 
-    def _common(self, played: Played) -> list[str]:
-        fast = played.name in FAST_INT8_CPU_CLASSES
+    def _build_common_args(self, cpu_class: CpuClass) -> list[str]:
+        fast = cpu_class.name in FAST_INT8_CPU_CLASSES
         precision = Precision.INT8 if fast else Precision.FLOAT32
         common = ["--repeats", str(self.repeats), "--scale", str(self.scale)]
         return [*common, "--precision", precision]
 
     def _run(self, command: list[str], environment: Mapping[str, str]) -> str:
-        wanted = {**os.environ, "OMP_NUM_THREADS": str(self.threads), **environment}
+        env = {**os.environ, "OMP_NUM_THREADS": str(self.threads), **environment}
         python = [sys.executable, "-W", "ignore", "-m"]
         done = subprocess.run(
-            [*python, *command], env=wanted, stdout=subprocess.PIPE, text=True, check=True
+            [*python, *command], env=env, stdout=subprocess.PIPE, text=True, check=True
         )
         return done.stdout
 
 
-def stock_network(name: str) -> Path:
+def ensure_baseline_onnx(name: str) -> Path:
     """Return the path of one of the paper's networks as ONNX, exporting it if needed."""
     path = CACHE / "bench" / f"{name}.onnx"
     if not path.exists():
@@ -107,7 +114,7 @@ def stock_network(name: str) -> Path:
     return path
 
 
-def rendered_pair() -> Path:
+def ensure_rendered_pair() -> Path:
     """Return the folder of a rendered pair, rendering one if none exists."""
     for folder in RENDERED:
         if found := sorted(folder.glob("*/truth.json")):
@@ -117,17 +124,17 @@ def rendered_pair() -> Path:
     return next(RENDERED[-1].glob("*/truth.json")).parent
 
 
-def _parser() -> Parser:
+def _build_parser() -> Parser:
     parser = Parser(
         prog="python -m export benchmark",
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("parts", nargs="*", metavar="PART",
-                        help=f"{', '.join([TIMES, *QUESTIONS])} (all)")  # fmt: skip
-    parser.add_argument("--only", nargs="+", choices=CONTENDERS, default=list(CONTENDERS),
+                        help=f"{', '.join([TIMES, *SCALING_TESTS])} (all)")  # fmt: skip
+    parser.add_argument("--only", nargs="+", choices=CANDIDATES, default=list(CANDIDATES),
                         metavar="CONTENDER",
-                        help=f"candidates to time: {', '.join(CONTENDERS)}")  # fmt: skip
+                        help=f"candidates to time: {', '.join(CANDIDATES)}")  # fmt: skip
     parser.add_argument("--pairs", type=parse_positive_count, default=500,
                         help="maximum number of pairs in each part (default: %(default)s)")  # fmt: skip
     parser.add_argument("--repeats", type=parse_positive_count, default=7)
@@ -143,37 +150,41 @@ def _parser() -> Parser:
 
 def main(argv: list[str] | None = None) -> int:
     """Run the benchmark, then print and save the results."""
-    parser = _parser()
+    parser = _build_parser()
     options = parser.parse_args(argv)
-    if unknown := [part for part in options.parts if part not in (TIMES, *QUESTIONS)]:
-        parser.error(f"unknown part {unknown[0]}; choose from {', '.join([TIMES, *QUESTIONS])}")
+    if unknown := [part for part in options.parts if part not in (TIMES, *SCALING_TESTS)]:
+        parser.error(f"unknown part {unknown[0]}; choose from {', '.join([TIMES, *SCALING_TESTS])}")
     if options.quick:
         vars(options).update(QUICK)
-    parts = options.parts or [TIMES, *QUESTIONS]
+    parts = options.parts or [TIMES, *SCALING_TESTS]
     names = ("repeats", "threads", "iterations", "pairs", "scale", "pair")
-    bench = Bench(**{name: getattr(options, name) for name in names})
-    result: Json = {"machine": machine(), "threads": bench.threads, "shortened": bench.shortened}
+    bench = Benchmark(**{name: getattr(options, name) for name in names})
+    result: Json = {
+        "machine": describe_machine(),
+        "threads": bench.threads,
+        "shortened": bench.shortened,
+    }
     if TIMES in parts:
-        result[TIMES] = dict(bench.times(options.only))
-        result["left out"] = playable()[1]
-    result |= {part: bench.answers(part) for part in QUESTIONS if part in parts}
+        result[TIMES] = dict(bench.time_candidates(options.only))
+        result["left out"] = find_cpu_classes()[1]
+    result |= {part: bench.run_scaling_test(part) for part in SCALING_TESTS if part in parts}
     result["load_after"] = os.getloadavg()[0]
     CACHE.mkdir(parents=True, exist_ok=True)
     (CACHE / "bench.json").write_text(json.dumps(result, indent=1) + "\n")
-    sys.stdout.write("\n".join(report(result)) + "\n")
+    sys.stdout.write("\n".join(format_report(result)) + "\n")
     return 0
 
 
-def report(result: Json) -> Iterator[str]:
+def format_report(result: Json) -> Iterator[str]:
     """Yield the lines of the Markdown report."""
-    yield from described(result)
+    yield from format_machine(result)
     if TIMES in result:
-        yield from ("", *times(result[TIMES]))
-        for name, why in result["left out"].items():
-            yield f"Skipped {name}: {why}."
-    for part, title in QUESTIONS.items():
+        yield from ("", *format_times(result[TIMES]))
+        for name, reason in result["left out"].items():
+            yield f"Skipped {name}: {reason}."
+    for part, title in SCALING_TESTS.items():
         if part in result:
-            yield from ("", f"{title}:", "", *plain(result[part]))
+            yield from ("", f"{title}:", "", *format_rows(result[part]))
 
 
 if __name__ == "__main__":

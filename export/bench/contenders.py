@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 import cv2
 import numpy as np
 
-from export.bench.pairs import open_pipeline, scaled
+from export.bench.pairs import open_pipeline, scale_pair
 from export.rendered import RenderedPair
 from fieldcam.types import ImageU8, Matcher, Method, Settings
 from fieldcam.vision import segmentation
@@ -29,7 +29,7 @@ MAX_DISPARITY = 360
 PAD = 32
 SQUARE_PX, STEREO_PX = 704, 352
 """Input sizes of the two networks for a pair at the center of the working range."""
-STOCK_PX = (1067, 800)
+TORCHVISION_PX = (1067, 800)
 """The size to which torchvision resizes a camera image."""
 
 SETTINGS = {
@@ -63,7 +63,7 @@ class Times:
         self.stages.append(split(result, total_ms))
         return result
 
-    def of_stage(self, name: str, work: Callable[[], T]) -> T:
+    def run_stage(self, name: str, work: Callable[[], T]) -> T:
         """Time one run and attribute all of it to one stage."""
         return self.run(work, lambda _, total_ms: {name: total_ms})
 
@@ -95,35 +95,35 @@ class Task:
     network: Path | None
     """The ONNX file of a baseline network."""
 
-    def pair(self) -> RenderedPair:
+    def load_pair(self) -> RenderedPair:
         """Load the pair at the requested scale."""
-        return scaled(RenderedPair.load(self.folder), self.scale)
+        return scale_pair(RenderedPair.load(self.folder), self.scale)
 
 
 def time_pipeline(settings: Settings, task: Task) -> Times:
     """Time the `fieldcam size` pipeline with the given settings."""
     times = Times()
     start = perf_counter()
-    pair = task.pair()
+    pair = task.load_pair()
     pipeline = open_pipeline(task.precision)
-    reading = pipeline.analyze(pair.eyes, pair.calibration, settings=settings)
+    result = pipeline.analyze(pair.images, pair.calibration, settings=settings)
     times.first_ms = (perf_counter() - start) * 1000
     for _ in range(task.repeats):
         times.run(
-            lambda: pipeline.analyze(pair.eyes, pair.calibration, settings=settings),
-            lambda reading, _: dict(reading.timing_ms),
+            lambda: pipeline.analyze(pair.images, pair.calibration, settings=settings),
+            lambda result, _: dict(result.timing_ms),
         )
-    times.note = f", {task.precision} ({len(reading.fruitlets)} fruitlets)"
+    times.note = f", {task.precision} ({len(result.fruitlets)} fruitlets)"
     return times
 
 
 def time_networks(side_by_side: bool, task: Task) -> Times:
     """Time both networks, either in sequence on all threads or in parallel on one each."""
     threads = 1 if side_by_side else task.threads
-    models, eyes = find_models(shipped=task.precision.folder), task.pair().eyes
+    models, images = find_models(shipped=task.precision.folder), task.load_pair().images
     outlines = OnnxModel(models.segmentation.path, segmentation.SIGNATURE, threads)
     depth = OnnxModel(models.stereo.path, raft.SIGNATURE, threads)
-    square = resize_image(eyes.left[:, : len(eyes.left)], (SQUARE_PX, SQUARE_PX))
+    square = resize_image(images.left[:, : len(images.left)], (SQUARE_PX, SQUARE_PX))
     small = to_network_input(resize_image(square, (STEREO_PX, STEREO_PX)))[None]
     work = (
         lambda: outlines.run({"image": to_network_input(square)}),
@@ -144,9 +144,9 @@ def time_networks(side_by_side: bool, task: Task) -> Times:
 
 def time_sgbm(task: Task) -> Times:
     """Time OpenCV's SGBM on the whole image, which is the authors' baseline."""
-    pair, times = task.pair().eyes, Times()
+    pair, times = task.load_pair().images, Times()
     for _ in range(task.repeats):
-        times.of_stage("stereo", lambda: match_whole(pair, SgbmMatcher(), MAX_DISPARITY))
+        times.run_stage("stereo", lambda: match_whole(pair, SgbmMatcher(), MAX_DISPARITY))
     return times
 
 
@@ -154,15 +154,18 @@ def time_mask_rcnn(task: Task) -> Times:
     """Time the paper's Mask R-CNN, including torchvision's resizing and mask pasting."""
     import torch
 
-    from export.bench.stock import mask_rcnn
+    from export.bench.stock import build_mask_rcnn
 
     torch.set_num_threads(task.threads)
-    model, image = mask_rcnn(), torch.from_numpy(to_network_input(task.pair().eyes.left) / 255)
+    model, image = (
+        build_mask_rcnn(),
+        torch.from_numpy(to_network_input(task.load_pair().images.left) / 255),
+    )
     times = Times()
     with torch.inference_mode():
         found = len(model([image])[0]["masks"])
         for _ in range(min(task.repeats, 3)):
-            times.of_stage("segmentation", lambda: model([image]))
+            times.run_stage("segmentation", lambda: model([image]))
     times.note = f", random weights ({found} masks)"
     return times
 
@@ -171,18 +174,18 @@ def time_raft_stereo(published: bool, task: Task) -> Times:
     """Time one run of an authors' network, separating the encoders from the iterations."""
     import torch
 
-    from export.bench.stock import REALTIME_ITERATIONS, raft_stereo
+    from export.bench.stock import REALTIME_ITERATIONS, build_raft_stereo
 
     torch.set_num_threads(task.threads)
-    model, eyes = raft_stereo(published), task.pair().eyes
-    left, right = (torch.from_numpy(_padded(eye)) for eye in (eyes.left, eyes.right))
+    model, images = build_raft_stereo(published), task.load_pair().images
+    left, right = (torch.from_numpy(_pad_input(frame)) for frame in (images.left, images.right))
     iterations = task.iterations if published else REALTIME_ITERATIONS
     updates: list[float] = []
     model.update_block.register_forward_pre_hook(lambda *_: updates.append(perf_counter()))
     times = Times()
     start = perf_counter()
     with torch.inference_mode():
-        times.of_stage("stereo", lambda: model.predict(left, right, iterations))
+        times.run_stage("stereo", lambda: model.predict(left, right, iterations))
     encoders = (updates[0] - start) * 1000
     times.note = (
         f", random weights, {iterations} iterations, one run "
@@ -194,31 +197,31 @@ def time_raft_stereo(published: bool, task: Task) -> Times:
 def time_onnx(stage: str, task: Task) -> Times:
     """Time a baseline network in onnxruntime, with the session options that fieldcam uses."""
     assert task.network is not None
-    eyes, times = task.pair().eyes, Times()
+    images, times = task.load_pair().images, Times()
     if stage == "stereo":
         model = OnnxModel(task.network, raft.SIGNATURE, task.threads)
-        inputs = {"left": _padded(eyes.left), "right": _padded(eyes.right)}
+        inputs = {"left": _pad_input(images.left), "right": _pad_input(images.right)}
     else:
         model = OnnxModel(task.network, segmentation.SIGNATURE, task.threads)
-        size = tuple(round(side * task.scale) for side in STOCK_PX)
-        inputs = {"image": to_network_input(resize_image(eyes.left, (size[0], size[1])))}
+        size = tuple(round(side * task.scale) for side in TORCHVISION_PX)
+        inputs = {"image": to_network_input(resize_image(images.left, (size[0], size[1])))}
     start = perf_counter()
     model.run(inputs)
     times.first_ms = (perf_counter() - start) * 1000
     for _ in range(min(task.repeats, 3)):
-        times.of_stage(stage, lambda: model.run(inputs))
+        times.run_stage(stage, lambda: model.run(inputs))
     times.note = ", random weights"
     return times
 
 
-def _padded(image: ImageU8) -> np.ndarray[Any, np.dtype[np.float32]]:
+def _pad_input(image: ImageU8) -> np.ndarray[Any, np.dtype[np.float32]]:
     """Return a (1, 3, h, w) input, padded to the required multiple by edge replication."""
     height, width = image.shape[:2]
-    grown = cv2.copyMakeBorder(image, 0, -height % PAD, 0, -width % PAD, cv2.BORDER_REPLICATE)
-    return to_network_input(np.asarray(grown, np.uint8))[None]
+    padded = cv2.copyMakeBorder(image, 0, -height % PAD, 0, -width % PAD, cv2.BORDER_REPLICATE)
+    return to_network_input(np.asarray(padded, np.uint8))[None]
 
 
-WORK: Mapping[str, Callable[[Task], Times]] = {
+TIMERS: Mapping[str, Callable[[Task], Times]] = {
     **{name: partial(time_pipeline, settings) for name, settings in SETTINGS.items()},
     "networks": partial(time_networks, False),
     "networks-beside": partial(time_networks, True),
@@ -234,7 +237,7 @@ WORK: Mapping[str, Callable[[Task], Times]] = {
 def main() -> None:
     """Time the named candidate."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("name", choices=WORK)
+    parser.add_argument("name", choices=TIMERS)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--repeats", type=int, default=7)
     parser.add_argument("--threads", type=int, default=2)
@@ -246,7 +249,7 @@ def main() -> None:
     name = options.pop("name")
     task = Task(**options)
     cv2.setNumThreads(task.threads)
-    sys.stdout.write(json.dumps(WORK[name](task).as_json()))
+    sys.stdout.write(json.dumps(TIMERS[name](task).as_json()))
 
 
 if __name__ == "__main__":

@@ -9,13 +9,13 @@ from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.stereo import resize_image
 
 
-def scaled(pair: RenderedPair, scale: float) -> RenderedPair:
+def scale_pair(pair: RenderedPair, scale: float) -> RenderedPair:
     """Resize a pair and its calibration as if the camera had `scale` times the resolution."""
     if scale == 1:
         return pair
-    camera, (width, height) = pair.calibration, pair.eyes.size_px
+    camera, (width, height) = pair.calibration, pair.images.size_px
     size = (round(width * scale), round(height * scale))
-    seen = replace(
+    calibration = replace(
         camera,
         width_px=size[0],
         height_px=size[1],
@@ -23,8 +23,8 @@ def scaled(pair: RenderedPair, scale: float) -> RenderedPair:
         cx_px=(camera.cx_px + 0.5) * scale - 0.5,
         cy_px=(camera.cy_px + 0.5) * scale - 0.5,
     )
-    eyes = StereoPair(resize_image(pair.eyes.left, size), resize_image(pair.eyes.right, size))
-    return RenderedPair(eyes, seen)
+    images = StereoPair(resize_image(pair.images.left, size), resize_image(pair.images.right, size))
+    return RenderedPair(images, calibration)
 
 
 def open_pipeline(precision: Precision) -> Pipeline:

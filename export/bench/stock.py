@@ -19,7 +19,7 @@ DETECTIONS = 20
 REALTIME_ITERATIONS = 7
 
 
-def mask_rcnn() -> MaskRCNN:
+def build_mask_rcnn() -> MaskRCNN:
     """Build torchvision's Mask R-CNN with a ResNet-50-FPN backbone."""
     torch.manual_seed(0)
     # Random scores would fail any threshold, so always keep the top few detections.
@@ -32,21 +32,21 @@ def mask_rcnn() -> MaskRCNN:
     ).eval()
 
 
-def raft_stereo(published: bool) -> RaftStereo:
+def build_raft_stereo(published: bool) -> RaftStereo:
     """Build RAFT-Stereo in its published or its real-time configuration."""
     torch.manual_seed(0)
     return RaftStereo(OFFICIAL if published else REALTIME).eval()
 
 
-def write(name: str, path: Path) -> None:
+def export_baseline(name: str, path: Path) -> None:
     """Export the network of the named benchmark candidate to ONNX."""
     if name == "mask-rcnn-onnx":
-        write_onnx(StockGraph(mask_rcnn()), path)
+        write_onnx(StockGraph(build_mask_rcnn()), path)
     else:
-        network = raft_stereo(published=False)
+        network = build_raft_stereo(published=False)
         # Random weights amplify rounding error, so the parity check is meaningless here.
         export_onnx(network, REALTIME_ITERATIONS, path, limit_px=1e9, sizes=((96, 128),))
 
 
 if __name__ == "__main__":
-    write(sys.argv[1], Path(sys.argv[2]))
+    export_baseline(sys.argv[1], Path(sys.argv[2]))

@@ -6,7 +6,7 @@ from typing import Any
 from export.bench.machine import LABELS
 
 Json = dict[str, Any]
-CONTENDERS = {
+CANDIDATES = {
     "default": "fieldcam size",
     "whole": "fieldcam size --whole-image",
     "paper-method": "fieldcam size --method paper",
@@ -24,7 +24,7 @@ PAPER = ("mask-rcnn", "raft-stereo")
 PUBLISHED_ITERATIONS = 32
 SUMMED = ("median_ms", "worst_ms", "cpu_ms", "peak_mib")
 STAGES = ("tags", "segmentation", "stereo")
-QUESTIONS = {
+SCALING_TESTS = {
     "accuracy": "Accuracy on the validation orchard, mm",
     "image-size": "Time by image size",
     "fruitlets": "Time by number of fruitlets in the image",
@@ -32,7 +32,7 @@ QUESTIONS = {
 }
 
 
-def described(result: Json) -> Iterator[str]:
+def format_machine(result: Json) -> Iterator[str]:
     """Yield lines that describe the machine and its load."""
     about = result["machine"]
     yield f"{about['cpu']}, {about['cores']} cores, {result['threads']} threads; " + ", ".join(
@@ -46,20 +46,20 @@ def described(result: Json) -> Iterator[str]:
         yield f"SHORTENED run, for testing the benchmark only: {result['shortened']}."
 
 
-def times(measured: Json) -> Iterator[str]:
+def format_times(measured: Json) -> Iterator[str]:
     """Yield the timing table. Results for a CPU class are keyed CANDIDATE@CLASS."""
     yield (
         "| ms, warm | " + " | ".join(STAGES) + " | rest | median | worst | CPU | first | peak MiB |"
     )
     yield "| --- |" + " ---: |" * (len(STAGES) + 6)
-    for name, figures in measured.items():
-        contender, _, played = name.partition("@")
-        label = CONTENDERS[contender] + (f" on {played}" if played else "")
-        yield _row(label + figures.get("note", ""), figures)
+    for name, timings in measured.items():
+        candidate, _, cpu_class = name.partition("@")
+        label = CANDIDATES[candidate] + (f" on {cpu_class}" if cpu_class else "")
+        yield _format_row(label + timings.get("note", ""), timings)
     if all(name in measured for name in PAPER):
-        both = _together([measured[n] for n in PAPER])
-        yield _row("**the paper's two networks**", both)
-        if faster := list(_compared(both, measured)):
+        both = _sum_timings([measured[n] for n in PAPER])
+        yield _format_row("**the paper's two networks**", both)
+        if faster := list(_format_speedups(both, measured)):
             yield from ("", *faster)
     yield ""
     yield (
@@ -69,41 +69,41 @@ def times(measured: Json) -> Iterator[str]:
     )
 
 
-def plain(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+def format_rows(rows: Sequence[Mapping[str, Any]]) -> Iterator[str]:
     """Yield a Markdown table with one column per key."""
     names = list(rows[0])
     yield f"| {' | '.join(names)} |"
     yield "| --- |" + " ---: |" * (len(names) - 1)
     for row in rows:
-        yield f"| {' | '.join(_text(row[name]) for name in names)} |"
+        yield f"| {' | '.join(_format_cell(row[name]) for name in names)} |"
 
 
-def _text(value: object) -> str:
+def _format_cell(value: object) -> str:
     if not isinstance(value, float):
         return str(value)
     return f"{value:,.0f}" if abs(value) >= 10 else f"{value:.3g}"
 
 
-def _compared(both: Json, measured: Json) -> Iterator[str]:
-    for name, figures in measured.items():
-        contender, _, played = name.partition("@")
-        if contender == "default":
-            ratio = both["median_ms"] / figures["median_ms"]
-            on = f" on {played}" if played else ""
-            yield f"{CONTENDERS[contender]}{on} is {ratio:,.0f} times faster than these two."
+def _format_speedups(both: Json, measured: Json) -> Iterator[str]:
+    for name, timings in measured.items():
+        candidate, _, cpu_class = name.partition("@")
+        if candidate == "default":
+            ratio = both["median_ms"] / timings["median_ms"]
+            on = f" on {cpu_class}" if cpu_class else ""
+            yield f"{CANDIDATES[candidate]}{on} is {ratio:,.0f} times faster than these two."
 
 
-def _row(label: str, figures: Json) -> str:
-    stages = figures["stages_ms"]
+def _format_row(label: str, timings: Json) -> str:
+    stages = timings["stages_ms"]
     known = [stages.get(stage) for stage in STAGES]
-    rest = figures["median_ms"] - sum(v for v in known if v is not None)
-    values = [*known, rest, figures["median_ms"], figures["worst_ms"], figures["cpu_ms"]]
-    values.append(figures.get("first_ms"))
+    rest = timings["median_ms"] - sum(v for v in known if v is not None)
+    values = [*known, rest, timings["median_ms"], timings["worst_ms"], timings["cpu_ms"]]
+    values.append(timings.get("first_ms"))
     texts = ["" if value is None else f"{value:,.0f}" for value in values]
-    return f"| {label} | " + " | ".join(texts) + f" | {figures['peak_mib']:,.0f} |"
+    return f"| {label} | " + " | ".join(texts) + f" | {timings['peak_mib']:,.0f} |"
 
 
-def _together(parts: Sequence[Json]) -> Json:
+def _sum_timings(parts: Sequence[Json]) -> Json:
     """Sum the time and memory of the networks, which the authors run as two processes."""
     stages = {stage: ms for part in parts for stage, ms in part["stages_ms"].items()}
     summed = {key: sum(part[key] for part in parts) for key in SUMMED}

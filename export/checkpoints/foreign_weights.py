@@ -18,15 +18,23 @@ from torch import Tensor
 from export.checkpoints.weights_file import WeightsError
 from export.checkpoints.zoo_pickle import load_arrays
 
-WITHIN = ("model", "state_dict", "model_state_dict")
+STATE_DICT_KEYS = ("model", "state_dict", "model_state_dict")
 """Keys under which training scripts store the network next to the optimizer."""
-PARALLEL = "module."
+PARALLEL_PREFIX = "module."
 """The prefix that DataParallel adds to each parameter name."""
-DAMAGED = RuntimeError, EOFError, LookupError, ValueError, TypeError, AttributeError, struct.error
+CORRUPT_FILE_ERRORS = (
+    RuntimeError,
+    EOFError,
+    LookupError,
+    ValueError,
+    TypeError,
+    AttributeError,
+    struct.error,
+)
 """The errors that PyTorch raises, depending on where a file is truncated."""
-BEGINNINGS = (b"PK", pickle.PROTO)
+MAGIC_PREFIXES = (b"PK", pickle.PROTO)
 """The magic bytes of a checkpoint: a zip archive, or a pickle in the legacy format."""
-LEGACY_MARK = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
+LEGACY_MAGIC = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
 """The magic number near the start of a legacy PyTorch pickle."""
 
 
@@ -37,12 +45,12 @@ def read_weights(path: Path) -> dict[str, Tensor]:
         WeightsError: If the file is not a checkpoint or is truncated.
     """
     saved = load_checkpoint(path)
-    for name in WITHIN:
+    for name in STATE_DICT_KEYS:
         if isinstance(saved, Mapping) and isinstance(saved.get(name), Mapping):
             saved = saved[name]
     tensors = saved.items() if isinstance(saved, Mapping) else ()
     weights = {
-        str(name).removeprefix(PARALLEL): value
+        str(name).removeprefix(PARALLEL_PREFIX): value
         for name, value in tensors
         if isinstance(value, Tensor)
     }
@@ -63,31 +71,31 @@ def load_checkpoint(path: Path) -> object:
         # torchvision's training script saves its argparse Namespace, which holds only values.
         with torch.serialization.safe_globals([Namespace]):
             saved: object = torch.load(path, map_location="cpu", weights_only=True)
-    except OSError as problem:
+    except OSError as error:
         # seeking the archive index went past the start of the file
-        if problem.errno == errno.EINVAL:
-            raise _no_checkpoint(path) from problem
-        raise WeightsError(f"{path} cannot be read: {problem.strerror}.") from problem
-    except pickle.UnpicklingError as problem:
+        if error.errno == errno.EINVAL:
+            raise _make_format_error(path) from error
+        raise WeightsError(f"{path} cannot be read: {error.strerror}.") from error
+    except pickle.UnpicklingError as error:
         with path.open("rb") as stream:
-            if not stream.read(2).startswith(BEGINNINGS):
-                raise _no_checkpoint(path) from problem
+            if not stream.read(2).startswith(MAGIC_PREFIXES):
+                raise _make_format_error(path) from error
         raise WeightsError(
             f"{path} contains objects other than weights, and loading them could run code.",
             "Save only the network's state_dict().",
-        ) from problem
-    except DAMAGED as problem:
-        raise _no_checkpoint(path) from problem
+        ) from error
+    except CORRUPT_FILE_ERRORS as error:
+        raise _make_format_error(path) from error
     return saved
 
 
 def _is_plain_pickle(path: Path) -> bool:
     with path.open("rb") as stream:
         start = stream.read(32)
-    return start.startswith(pickle.PROTO) and LEGACY_MARK not in start
+    return start.startswith(pickle.PROTO) and LEGACY_MAGIC not in start
 
 
-def _no_checkpoint(path: Path) -> WeightsError:
+def _make_format_error(path: Path) -> WeightsError:
     return WeightsError(
         f"{path} is not a PyTorch checkpoint, or it is truncated.",
         "Compare its size with the original's.",

@@ -18,14 +18,14 @@ from fieldcam.io.atomic import write_durably
 
 
 @contextmanager
-def told_to_stop(stop: Callable[[], None]) -> Iterator[None]:
+def handle_stop_signals(stop: Callable[[], None]) -> Iterator[None]:
     """Make SIGTERM and Ctrl+C call `stop` instead of exiting, within the context."""
-    numbers = (signal.SIGTERM, signal.SIGINT)
-    before = {number: signal.signal(number, lambda *_: stop()) for number in numbers}
+    signals = (signal.SIGTERM, signal.SIGINT)
+    previous = {number: signal.signal(number, lambda *_: stop()) for number in signals}
     try:
         yield
     finally:
-        for number, handler in before.items():
+        for number, handler in previous.items():
             signal.signal(number, handler)
 
 
@@ -33,21 +33,21 @@ def save_checkpoint(content: Mapping[str, Any], path: Path) -> None:
     """Save the full state of a run. If the disk is full, warn and continue."""
     packed = BytesIO()
     torch.save(dict(content), packed)
-    with going_on_without("The checkpoint"):
+    with warn_on_storage_error("The checkpoint"):
         write_durably(path, packed.getvalue())
 
 
 @contextmanager
-def going_on_without(what: str) -> Iterator[None]:
+def warn_on_storage_error(description: str) -> Iterator[None]:
     """Report a storage error and continue, because the next write may succeed."""
     try:
         yield
-    except StorageError as problem:
-        sys.stderr.write(f"{what} could not be written: {problem}\n")
+    except StorageError as error:
+        sys.stderr.write(f"{description} could not be written: {error}\n")
 
 
 @contextmanager
-def left_by_a_run(path: Path) -> Iterator[Any]:
+def open_checkpoint(path: Path) -> Iterator[Any]:
     """Yield the contents of a checkpoint written by `save_checkpoint`.
 
     Raises:
@@ -56,11 +56,11 @@ def left_by_a_run(path: Path) -> Iterator[Any]:
     """
     try:
         yield load_checkpoint(path)
-    except (WeightsError, LookupError, TypeError, ValueError, RuntimeError) as problem:
+    except (WeightsError, LookupError, TypeError, ValueError, RuntimeError) as error:
         raise WeightsError(
             f"Cannot resume from {path}: it is corrupted or belongs to a different run.",
             "Choose another folder with --out, or remove the file to start over.",
-        ) from problem
+        ) from error
 
 
 def append_line(path: Path, values: Mapping[str, Any]) -> None:

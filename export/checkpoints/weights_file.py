@@ -24,14 +24,14 @@ class WeightsError(InputError):
 
 
 def save_tensors(
-    model: nn.Module, shape: dict[str, Any], about: dict[str, Any], path: Path
+    model: nn.Module, shape: dict[str, Any], metadata: dict[str, Any], path: Path
 ) -> None:
     """Save a model's weights, architecture and metadata as safetensors.
 
     Raises:
         StorageError: If the file cannot be written.
     """
-    notes = {"shape": json.dumps(shape), "about": json.dumps(about)}
+    notes = {"shape": json.dumps(shape), "about": json.dumps(metadata)}
     weights = {name: value.contiguous().clone() for name, value in model.state_dict().items()}
     write_durably(path, save(weights, metadata=notes))
 
@@ -46,14 +46,14 @@ def load_model(
     Raises:
         WeightsError: If the file does not contain this kind of network.
     """
-    weights, shape, about = load_tensors(path)
+    weights, shape, metadata = load_tensors(path)
     try:
         model = build(shape)
         model.load_state_dict(weights)
-    except (TypeError, KeyError, ValueError, RuntimeError) as problem:
-        raise WeightsError(f"{path.name} does not contain {kind}.") from problem
+    except (TypeError, KeyError, ValueError, RuntimeError) as error:
+        raise WeightsError(f"{path.name} does not contain {kind}.") from error
     model.eval()
-    return model, about
+    return model, metadata
 
 
 def load_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, Any], dict[str, Any]]:
@@ -69,5 +69,5 @@ def load_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, Any], dict[st
             notes = file.metadata() or {}
             weights = {name: torch.as_tensor(file.get_tensor(name)) for name in list(file.keys())}
         return weights, json.loads(notes["shape"]), json.loads(notes["about"])
-    except (OSError, SafetensorError, KeyError, ValueError) as problem:
-        raise WeightsError(f"{path.name} is not a fieldcam weights file: {problem}") from problem
+    except (OSError, SafetensorError, KeyError, ValueError) as error:
+        raise WeightsError(f"{path.name} is not a fieldcam weights file: {error}") from error

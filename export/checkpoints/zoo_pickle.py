@@ -14,7 +14,7 @@ import numpy as np
 import torch
 
 
-class _Pickled:
+class _ArrayStub:
     """A stand-in for a pickled NumPy array or dtype that only records its arguments.
 
     Detectron2's model zoo files are plain pickles of NumPy arrays. NumPy's own classes are not safe
@@ -27,35 +27,35 @@ class _Pickled:
     def __setstate__(self, state: tuple[Any, ...]) -> None:
         self.state = state
 
-    def tensor(self) -> torch.Tensor:
+    def to_tensor(self) -> torch.Tensor:
         if hasattr(self, "state"):
             _, shape, dtype, by_columns, content = self.state
             order: Any = "F" if by_columns else "C"
         else:
             content, dtype, shape, order = self.arguments
-        numbers = np.frombuffer(_bytes(content), dtype.state[1] + dtype.arguments[0])
+        numbers = np.frombuffer(_to_bytes(content), dtype.state[1] + dtype.arguments[0])
         return torch.tensor(numbers.reshape(shape, order=order))
 
 
-def _bytes(content: str | bytes, *_: object) -> bytes:
+def _to_bytes(content: str | bytes, *_: object) -> bytes:
     """Decode bytes that pickle protocol 2 stores as Latin-1 text."""
     return content.encode("latin1") if isinstance(content, str) else content
 
 
-class NamesCode(pickle.UnpicklingError):
+class UnsafePickleError(pickle.UnpicklingError):
     """The pickle refers to something other than arrays."""
 
 
-class _ArraysOnly(pickle.Unpickler):
+class _ArrayUnpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> object:
         match module.partition(".")[0], name:
             case "numpy", "ndarray" | "dtype" | "_reconstruct" | "_frombuffer":
-                return _Pickled
+                return _ArrayStub
             case "collections", "OrderedDict":
                 return OrderedDict
             case "_codecs", "encode":
-                return _bytes
-        raise NamesCode(f"{module}.{name}")
+                return _to_bytes
+        raise UnsafePickleError(f"{module}.{name}")
 
 
 def load_arrays(path: Path) -> object:
@@ -67,14 +67,14 @@ def load_arrays(path: Path) -> object:
     """
     with path.open("rb") as stream:
         try:
-            return _with_tensors(_ArraysOnly(stream, encoding="latin1").load())
-        except NamesCode:
+            return _convert_arrays(_ArrayUnpickler(stream, encoding="latin1").load())
+        except UnsafePickleError:
             raise
-        except (pickle.UnpicklingError, MemoryError, OverflowError) as problem:
-            raise ValueError(problem) from problem
+        except (pickle.UnpicklingError, MemoryError, OverflowError) as error:
+            raise ValueError(error) from error
 
 
-def _with_tensors(saved: object) -> object:
+def _convert_arrays(saved: object) -> object:
     if isinstance(saved, Mapping):
-        return {name: _with_tensors(value) for name, value in saved.items()}
-    return saved.tensor() if isinstance(saved, _Pickled) else saved
+        return {name: _convert_arrays(value) for name, value in saved.items()}
+    return saved.to_tensor() if isinstance(saved, _ArrayStub) else saved

@@ -40,7 +40,7 @@ DEFAULTS: dict[str, Any] = {
 }
 """Detectron2's defaults for settings that a configuration omits."""
 
-NEEDED: dict[str, tuple[Any, Any]] = {
+REQUIRED: dict[str, tuple[Any, Any]] = {
     "MODEL.BACKBONE.NAME": ("build_resnet_backbone", "build_resnet_fpn_backbone"),
     "MODEL.ANCHOR_GENERATOR.OFFSET": (0.0, 0.0),
     "MODEL.FPN.FUSE_TYPE": ("sum", "sum"),
@@ -79,14 +79,14 @@ class Detectron2Config:
     """The anchor sizes for each pyramid level."""
     anchor_ratios: tuple[tuple[float, ...], ...]
     """The height-to-width ratios for each pyramid level."""
-    proposals_of_level: int
+    proposals_per_level: int
     proposals: int
     proposal_overlap: float
     proposal_weights: tuple[float, ...]
     box_weights: tuple[float, ...]
     boxes: Pooling
     masks: Pooling
-    least_score: float
+    min_score: float
     overlap: float
     detections: int
 
@@ -97,105 +97,105 @@ def read_config(path: Path) -> Detectron2Config:
     Raises:
         InputError: a file cannot be read, or describes a network of another kind.
     """
-    said = _flat(_merged(path, MAX_BASES))
-    for name, (default, known) in NEEDED.items():
-        if (found := said.get(name, default)) != known:
-            raise InputError(f"{path} sets {name} to {found}, but only {known} is supported.")
+    settings = _flatten(_load_with_bases(path, MAX_BASES))
+    for name, (default, supported) in REQUIRED.items():
+        if (found := settings.get(name, default)) != supported:
+            raise InputError(f"{path} sets {name} to {found}, but only {supported} is supported.")
     try:
-        return _config(DEFAULTS | said)
-    except (TypeError, ValueError) as problem:
-        raise InputError(f"{path} has an invalid value: {problem}.") from problem
+        return _parse_config(DEFAULTS | settings)
+    except (TypeError, ValueError) as error:
+        raise InputError(f"{path} has an invalid value: {error}.") from error
 
 
-def _config(said: Mapping[str, Any]) -> Detectron2Config:
+def _parse_config(settings: Mapping[str, Any]) -> Detectron2Config:
     roi, rpn = "MODEL.ROI_HEADS.", "MODEL.RPN."
     return Detectron2Config(
-        bgr=("RGB", "BGR").index(said["INPUT.FORMAT"]) == 1,
-        pixel_mean=_numbers(said["MODEL.PIXEL_MEAN"]),
-        pixel_sd=_numbers(said["MODEL.PIXEL_STD"]),
-        shortest_side_px=int(said["INPUT.MIN_SIZE_TEST"]),
-        longest_side_px=int(said["INPUT.MAX_SIZE_TEST"]),
-        stride_in_1x1=bool(said["MODEL.RESNETS.STRIDE_IN_1X1"]),
-        anchor_sizes_px=_of_levels(said["MODEL.ANCHOR_GENERATOR.SIZES"]),
-        anchor_ratios=_of_levels(said["MODEL.ANCHOR_GENERATOR.ASPECT_RATIOS"]),
-        proposals_of_level=int(said[rpn + "PRE_NMS_TOPK_TEST"]),
-        proposals=int(said[rpn + "POST_NMS_TOPK_TEST"]),
-        proposal_overlap=float(said[rpn + "NMS_THRESH"]),
-        proposal_weights=_numbers(said[rpn + "BBOX_REG_WEIGHTS"]),
-        box_weights=_numbers(said["MODEL.ROI_BOX_HEAD.BBOX_REG_WEIGHTS"]),
-        boxes=_pooling(said, "MODEL.ROI_BOX_HEAD."),
-        masks=_pooling(said, "MODEL.ROI_MASK_HEAD."),
-        least_score=float(said[roi + "SCORE_THRESH_TEST"]),
-        overlap=float(said[roi + "NMS_THRESH_TEST"]),
-        detections=int(said["TEST.DETECTIONS_PER_IMAGE"]),
+        bgr=("RGB", "BGR").index(settings["INPUT.FORMAT"]) == 1,
+        pixel_mean=_to_floats(settings["MODEL.PIXEL_MEAN"]),
+        pixel_sd=_to_floats(settings["MODEL.PIXEL_STD"]),
+        shortest_side_px=int(settings["INPUT.MIN_SIZE_TEST"]),
+        longest_side_px=int(settings["INPUT.MAX_SIZE_TEST"]),
+        stride_in_1x1=bool(settings["MODEL.RESNETS.STRIDE_IN_1X1"]),
+        anchor_sizes_px=_expand_to_levels(settings["MODEL.ANCHOR_GENERATOR.SIZES"]),
+        anchor_ratios=_expand_to_levels(settings["MODEL.ANCHOR_GENERATOR.ASPECT_RATIOS"]),
+        proposals_per_level=int(settings[rpn + "PRE_NMS_TOPK_TEST"]),
+        proposals=int(settings[rpn + "POST_NMS_TOPK_TEST"]),
+        proposal_overlap=float(settings[rpn + "NMS_THRESH"]),
+        proposal_weights=_to_floats(settings[rpn + "BBOX_REG_WEIGHTS"]),
+        box_weights=_to_floats(settings["MODEL.ROI_BOX_HEAD.BBOX_REG_WEIGHTS"]),
+        boxes=_parse_pooling(settings, "MODEL.ROI_BOX_HEAD."),
+        masks=_parse_pooling(settings, "MODEL.ROI_MASK_HEAD."),
+        min_score=float(settings[roi + "SCORE_THRESH_TEST"]),
+        overlap=float(settings[roi + "NMS_THRESH_TEST"]),
+        detections=int(settings["TEST.DETECTIONS_PER_IMAGE"]),
     )
 
 
-def _pooling(said: Mapping[str, Any], head: str) -> Pooling:
+def _parse_pooling(settings: Mapping[str, Any], head: str) -> Pooling:
     names = "POOLER_RESOLUTION", "POOLER_SAMPLING_RATIO"
-    return Pooling(*(int(said[head + name]) for name in names))
+    return Pooling(*(int(settings[head + name]) for name in names))
 
 
-def _numbers(values: Sequence[Any]) -> tuple[float, ...]:
+def _to_floats(values: Sequence[Any]) -> tuple[float, ...]:
     return tuple(float(value) for value in values)
 
 
-def _of_levels(values: Sequence[Any]) -> tuple[tuple[float, ...], ...]:
+def _expand_to_levels(values: Sequence[Any]) -> tuple[tuple[float, ...], ...]:
     """Return one tuple per level, repeating a single or flat list for all levels."""
     lists = values if isinstance(values[0], Sequence) else [values]
-    each = tuple(_numbers(one) for one in lists) * (LEVELS if len(lists) == 1 else 1)
+    each = tuple(_to_floats(one) for one in lists) * (LEVELS if len(lists) == 1 else 1)
     if len(each) != LEVELS:
         raise ValueError(f"anchors for {len(each)} levels, not {LEVELS}")
     return each
 
 
-def _merged(path: Path, bases_left: int) -> Document:
-    document = _document(path)
+def _load_with_bases(path: Path, bases_left: int) -> Document:
+    document = _load_yaml(path)
     base = document.pop("_BASE_", None)
     if base is None:
         return document
     if not isinstance(base, str) or not bases_left:
         raise InputError(f"{path} has an invalid or circular chain of _BASE_ configurations.")
-    return _over(_merged(path.parent / base, bases_left - 1), document)
+    return _deep_merge(_load_with_bases(path.parent / base, bases_left - 1), document)
 
 
-def _document(path: Path) -> Document:
+def _load_yaml(path: Path) -> Document:
     try:
         document = yaml.safe_load(path.read_text("utf-8"))
-    except OSError as problem:
+    except OSError as error:
         raise InputError(
-            f"{path} cannot be read: {problem.strerror}.",
+            f"{path} cannot be read: {error.strerror}.",
             "Detectron2 writes config.yaml to its training output folder.",
-        ) from problem
-    except (yaml.YAMLError, ValueError, RecursionError) as problem:
-        raise InputError(f"{path} is not a Detectron2 YAML configuration.") from problem
+        ) from error
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        raise InputError(f"{path} is not a Detectron2 YAML configuration.") from error
     if not isinstance(document, dict):
         raise InputError(f"{path} is not a Detectron2 YAML configuration.")
     return document
 
 
-def _over(base: Document, document: Document) -> Document:
+def _deep_merge(base: Document, document: Document) -> Document:
     merged = dict(base)
     for name, value in document.items():
         below = merged.get(name)
         if isinstance(below, dict) and isinstance(value, dict):
-            value = _over(below, value)
+            value = _deep_merge(below, value)
         merged[name] = value
     return merged
 
 
-def _flat(document: Document, above: str = "") -> dict[str, Any]:
+def _flatten(document: Document, prefix: str = "") -> dict[str, Any]:
     """Flatten settings to dotted names, parsing Python literals such as "(1, 2)"."""
     found: dict[str, Any] = {}
     for name, value in document.items():
         if isinstance(value, dict):
-            found |= _flat(value, f"{above}{name}.")
+            found |= _flatten(value, f"{prefix}{name}.")
         else:
-            found[f"{above}{name}"] = _literal(value) if isinstance(value, str) else value
+            found[f"{prefix}{name}"] = _parse_literal(value) if isinstance(value, str) else value
     return found
 
 
-def _literal(text: str) -> object:
+def _parse_literal(text: str) -> object:
     try:
         read: object = ast.literal_eval(text)
     except (ValueError, SyntaxError):

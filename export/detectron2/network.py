@@ -24,27 +24,29 @@ from export.detectron2.config import Detectron2Config, Pooling
 
 STRIDES = (4, 8, 16, 32, 64)
 LEVELS = ("p2", "p3", "p4", "p5", "p6")
-USUAL_SIDE_PX, USUAL_LEVEL = 224, 2
+CANONICAL_SIDE_PX, CANONICAL_LEVEL = 224, 2
 """The canonical box size, and the level (counted from the finest) that it is pooled from."""
 NORM_EPSILON = 1e-5
-CALM = 16
+OBJECTNESS_DIVISOR = 16
 """The divisor that keeps objectness logits from saturating the sigmoid."""
-NOT_LEARNT = ("pixel_mean", "pixel_std", "cell_anchors", "num_batches_tracked")
+IGNORED_BUFFERS = ("pixel_mean", "pixel_std", "cell_anchors", "num_batches_tracked")
 """Name fragments of buffers that only repeat the configuration or are not needed."""
 
 Layer = TypeVar("Layer", bound=nn.Module)
 
 
-class OtherNetwork(ValueError):
+class UnsupportedNetworkError(ValueError):
     """The weights or configuration describe an unsupported network."""
 
 
-class Layers:
+class LayerFactory:
     """A factory that builds layers from named tensors and tracks the unused ones."""
 
     def __init__(self, weights: Mapping[str, Tensor]) -> None:
         self._weights = weights
-        self._left = {name for name in weights if not any(part in name for part in NOT_LEARNT)}
+        self._unused = {
+            name for name in weights if not any(part in name for part in IGNORED_BUFFERS)
+        }
 
     def has(self, name: str) -> bool:
         """Return whether the checkpoint has a layer with this name."""
@@ -52,10 +54,10 @@ class Layers:
 
     def take(self, name: str) -> Tensor:
         """Return a tensor and mark it as used, raising KeyError if it is missing."""
-        self._left.discard(name)
+        self._unused.discard(name)
         return self._weights[name].float()
 
-    def convolution(self, name: str, stride: int = 1, inputs: int | None = None) -> nn.Conv2d:
+    def build_conv(self, name: str, stride: int = 1, inputs: int | None = None) -> nn.Conv2d:
         """Build a convolution with its frozen norm folded in; `inputs` determines the groups."""
         weight, bias = self.take(f"{name}.weight"), None
         if self.has(f"{name}.norm"):
@@ -70,20 +72,24 @@ class Layers:
         outputs, of_group, side, _ = weight.shape
         groups = inputs // of_group if inputs else 1
         layer = nn.Conv2d(of_group * groups, outputs, side, stride, side // 2, groups=groups)
-        return _filled(layer, weight, bias)
+        return _load_layer(layer, weight, bias)
 
-    def linear(self, name: str) -> nn.Linear:
+    def build_linear(self, name: str) -> nn.Linear:
         """Build a linear layer."""
         weight = self.take(f"{name}.weight")
-        return _filled(nn.Linear(weight.shape[1], len(weight)), weight, self.take(f"{name}.bias"))
+        return _load_layer(
+            nn.Linear(weight.shape[1], len(weight)), weight, self.take(f"{name}.bias")
+        )
 
     def check_all_used(self) -> None:
         """Raise UnsupportedNetworkError if any tensor was not used."""
-        if self._left:
-            raise OtherNetwork(f"{len(self._left)} unknown weights, such as {min(self._left)}")
+        if self._unused:
+            raise UnsupportedNetworkError(
+                f"{len(self._unused)} unknown weights, such as {min(self._unused)}"
+            )
 
 
-def _filled(layer: Layer, weight: Tensor, bias: Tensor) -> Layer:
+def _load_layer(layer: Layer, weight: Tensor, bias: Tensor) -> Layer:
     layer.load_state_dict({"weight": weight, "bias": bias})
     return layer
 
@@ -91,54 +97,56 @@ def _filled(layer: Layer, weight: Tensor, bias: Tensor) -> Layer:
 class Bottleneck(nn.Module):
     """A residual block of 1x1, 3x3 and 1x1 convolutions."""
 
-    def __init__(self, layers: Layers, name: str, stride: int, stride_in_1x1: bool) -> None:
+    def __init__(self, layers: LayerFactory, name: str, stride: int, stride_in_1x1: bool) -> None:
         super().__init__()
         first, second = (stride, 1) if stride_in_1x1 else (1, stride)
-        self.narrow = layers.convolution(f"{name}.conv1", first)
-        self.middle = layers.convolution(f"{name}.conv2", second, self.narrow.out_channels)
-        self.widen = layers.convolution(f"{name}.conv3")
+        self.narrow = layers.build_conv(f"{name}.conv1", first)
+        self.middle = layers.build_conv(f"{name}.conv2", second, self.narrow.out_channels)
+        self.widen = layers.build_conv(f"{name}.conv3")
         project = layers.has(f"{name}.shortcut")
-        self.shortcut = layers.convolution(f"{name}.shortcut", stride) if project else None
+        self.shortcut = layers.build_conv(f"{name}.shortcut", stride) if project else None
 
     def forward(self, x: Tensor) -> Tensor:
         """Map (N, C, H, W) to (N, C', H / stride, W / stride)."""
-        beside = x if self.shortcut is None else self.shortcut(x)
+        identity = x if self.shortcut is None else self.shortcut(x)
         out: Tensor = self.widen(F.relu(self.middle(F.relu(self.narrow(x)))))
-        return F.relu(out + beside)
+        return F.relu(out + identity)
 
 
 class PyramidBackbone(nn.Module):
     """ResNet stages 2 to 5 with a feature pyramid."""
 
-    def __init__(self, layers: Layers, stride_in_1x1: bool) -> None:
+    def __init__(self, layers: LayerFactory, stride_in_1x1: bool) -> None:
         super().__init__()
         below = "backbone.bottom_up."
-        self.stem = layers.convolution(f"{below}stem.conv1", 2)
+        self.stem = layers.build_conv(f"{below}stem.conv1", 2)
         self.stages = nn.ModuleList(
-            _stage(layers, f"{below}res{stage}", 1 if stage == 2 else 2, stride_in_1x1)
+            _build_stage(layers, f"{below}res{stage}", 1 if stage == 2 else 2, stride_in_1x1)
             for stage in range(2, 6)
         )
-        self.lateral = self._each(layers, "lateral")
-        self.output = self._each(layers, "output")
+        self.lateral = self._build_fpn_convs(layers, "lateral")
+        self.output = self._build_fpn_convs(layers, "output")
 
     @staticmethod
-    def _each(layers: Layers, kind: str) -> nn.ModuleList:
-        return nn.ModuleList(layers.convolution(f"backbone.fpn_{kind}{n}") for n in range(2, 6))
+    def _build_fpn_convs(layers: LayerFactory, kind: str) -> nn.ModuleList:
+        return nn.ModuleList(layers.build_conv(f"backbone.fpn_{kind}{n}") for n in range(2, 6))
 
     def forward(self, pixels: Tensor) -> dict[str, Tensor]:
         """Return the levels by name, finest first; the input size must be a multiple of 32."""
         x = F.max_pool2d(F.relu(self.stem(pixels)), 3, 2, 1)
-        seen = []
+        features = []
         for stage, lateral in zip(self.stages, self.lateral, strict=True):
             x = stage(x)
-            seen.append(lateral(x))
+            features.append(lateral(x))
         for finer in (2, 1, 0):
-            seen[finer] = seen[finer] + F.interpolate(seen[finer + 1], scale_factor=2.0)
-        levels = [output(x) for output, x in zip(self.output, seen, strict=True)]
+            features[finer] = features[finer] + F.interpolate(features[finer + 1], scale_factor=2.0)
+        levels = [output(x) for output, x in zip(self.output, features, strict=True)]
         return OrderedDict(zip(LEVELS, [*levels, levels[-1][:, :, ::2, ::2]], strict=True))
 
 
-def _stage(layers: Layers, name: str, stride: int, stride_in_1x1: bool) -> nn.Sequential:
+def _build_stage(
+    layers: LayerFactory, name: str, stride: int, stride_in_1x1: bool
+) -> nn.Sequential:
     numbers = takewhile(lambda n: layers.has(f"{name}.{n}.conv1"), count())
     return nn.Sequential(
         *(Bottleneck(layers, f"{name}.{n}", 1 if n else stride, stride_in_1x1) for n in numbers)
@@ -148,18 +156,20 @@ def _stage(layers: Layers, name: str, stride: int, stride_in_1x1: bool) -> nn.Se
 class ProposalHead(nn.Module):
     """The RPN head, which predicts objectness and box deltas for each anchor."""
 
-    def __init__(self, layers: Layers) -> None:
+    def __init__(self, layers: LayerFactory) -> None:
         super().__init__()
         name = "proposal_generator.rpn_head."
-        self.shared = layers.convolution(f"{name}conv")
-        self.objectness = layers.convolution(f"{name}objectness_logits")
-        self.changes = layers.convolution(f"{name}anchor_deltas")
+        self.shared = layers.build_conv(f"{name}conv")
+        self.objectness = layers.build_conv(f"{name}objectness_logits")
+        self.changes = layers.build_conv(f"{name}anchor_deltas")
 
     def forward(self, levels: Iterable[Tensor]) -> tuple[list[Tensor], list[Tensor]]:
         """Return (N, A, H, W) objectness and (N, 4 A, H, W) deltas for each level."""
-        seen = [F.relu(self.shared(level)) for level in levels]
+        features = [F.relu(self.shared(level)) for level in levels]
         # Only the ranking matters, and torchvision's sigmoid would tie the highest logits.
-        return [self.objectness(x) / CALM for x in seen], [self.changes(x) for x in seen]
+        return [self.objectness(x) / OBJECTNESS_DIVISOR for x in features], [
+            self.changes(x) for x in features
+        ]
 
 
 class PlainAnchors(AnchorGenerator):  # type: ignore[misc]
@@ -168,7 +178,7 @@ class PlainAnchors(AnchorGenerator):  # type: ignore[misc]
     def __init__(self, config: Detectron2Config) -> None:
         super().__init__(config.anchor_sizes_px, config.anchor_ratios)
         self.cell_anchors = [
-            torch.tensor([_anchor(size, ratio) for size in sizes for ratio in ratios])
+            torch.tensor([_make_anchor(size, ratio) for size in sizes for ratio in ratios])
             for sizes, ratios in zip(config.anchor_sizes_px, config.anchor_ratios, strict=True)
         ]
 
@@ -179,7 +189,7 @@ class PlainAnchors(AnchorGenerator):  # type: ignore[misc]
         return anchors
 
 
-def _anchor(size_px: float, ratio: float) -> tuple[float, float, float, float]:
+def _make_anchor(size_px: float, ratio: float) -> tuple[float, float, float, float]:
     width = math.sqrt(size_px**2 / ratio)
     return (-width / 2, -ratio * width / 2, width / 2, ratio * width / 2)
 
@@ -195,45 +205,45 @@ class AlignedPooler(nn.Module):
         """Return (N, C, cells, cells) features for the (N, 4) boxes of one image."""
         (every,) = boxes
         sides = (every[:, 2:] - every[:, :2]).prod(dim=1).sqrt()
-        usual = USUAL_LEVEL + torch.log2(sides / USUAL_SIDE_PX + 1e-8)
+        usual = CANONICAL_LEVEL + torch.log2(sides / CANONICAL_SIDE_PX + 1e-8)
         chosen = usual.floor().clamp(0, 3)
-        read, places = [], []
+        pooled, indices = [], []
         for number, (level, stride) in enumerate(zip(LEVELS[:4], STRIDES[:4], strict=True)):
             at = torch.where(chosen == number)[0]
             cells, samples = self.pooling.cells, self.pooling.samples
             found = roi_align(levels[level], [every[at]], cells, 1 / stride, samples, aligned=True)
-            read.append(found)
-            places.append(at)
-        return torch.cat(read)[torch.cat(places).argsort()]
+            pooled.append(found)
+            indices.append(at)
+        return torch.cat(pooled)[torch.cat(indices).argsort()]
 
 
 class BoxPredictor(nn.Module):
     """Class scores and box deltas, reordered to put the background first as in torchvision."""
 
-    def __init__(self, layers: Layers) -> None:
+    def __init__(self, layers: LayerFactory) -> None:
         super().__init__()
-        self.cls_score = layers.linear("roi_heads.box_predictor.cls_score")
-        self.bbox_pred = layers.linear("roi_heads.box_predictor.bbox_pred")
+        self.cls_score = layers.build_linear("roi_heads.box_predictor.cls_score")
+        self.bbox_pred = layers.build_linear("roi_heads.box_predictor.bbox_pred")
 
     def forward(self, x: Tensor) -> tuple[Tensor, Tensor]:
         """Map (N, F) features to (N, K + 1) logits and (N, 4 (K + 1)) deltas."""
-        logits, changes = self.cls_score(x), self.bbox_pred(x)
-        kinds = logits.shape[1]
-        if changes.shape[1] == 4:  # class-agnostic regression
-            changes = changes.repeat(1, kinds - 1)
-        return logits.roll(1, dims=1), F.pad(changes, (4, 0))
+        logits, deltas = self.cls_score(x), self.bbox_pred(x)
+        class_count = logits.shape[1]
+        if deltas.shape[1] == 4:  # class-agnostic regression
+            deltas = deltas.repeat(1, class_count - 1)
+        return logits.roll(1, dims=1), F.pad(deltas, (4, 0))
 
 
 class MaskPredictor(nn.Module):
     """A 2x upsampling mask predictor with a background channel followed by one per class."""
 
-    def __init__(self, layers: Layers, kinds: int) -> None:
+    def __init__(self, layers: LayerFactory, class_count: int) -> None:
         super().__init__()
         weight = layers.take("roi_heads.mask_head.deconv.weight")
         enlarge = nn.ConvTranspose2d(weight.shape[0], weight.shape[1], 2, 2)
-        self.enlarge = _filled(enlarge, weight, layers.take("roi_heads.mask_head.deconv.bias"))
-        self.masks = layers.convolution("roi_heads.mask_head.predictor")
-        self.kinds = kinds
+        self.enlarge = _load_layer(enlarge, weight, layers.take("roi_heads.mask_head.deconv.bias"))
+        self.masks = layers.build_conv("roi_heads.mask_head.predictor")
+        self.kinds = class_count
 
     def forward(self, x: Tensor) -> Tensor:
         """Return (N, K + 1, 2 cells, 2 cells) mask logits."""
@@ -251,12 +261,12 @@ def build_detectron2(weights: Mapping[str, Tensor], config: Detectron2Config) ->
         UnsupportedNetworkError: If there are unknown layers, or the anchors do not match the
             configuration.
     """
-    layers = Layers(weights)
+    layers = LayerFactory(weights)
     network = GeneralizedRCNN(
         PyramidBackbone(layers, config.stride_in_1x1),
-        _proposals(layers, config),
-        _heads(layers, config),
-        _pixels(config),
+        _build_rpn(layers, config),
+        _build_roi_heads(layers, config),
+        _build_transform(config),
     )
     layers.check_all_used()
     if config.bgr:
@@ -265,7 +275,7 @@ def build_detectron2(weights: Mapping[str, Tensor], config: Detectron2Config) ->
     return network.eval()
 
 
-def _pixels(config: Detectron2Config) -> GeneralizedRCNNTransform:
+def _build_transform(config: Detectron2Config) -> GeneralizedRCNNTransform:
     order = -1 if config.bgr else 1
     mean, sd = (
         [v / 255 for v in values[::order]] for values in (config.pixel_mean, config.pixel_sd)
@@ -273,10 +283,10 @@ def _pixels(config: Detectron2Config) -> GeneralizedRCNNTransform:
     return GeneralizedRCNNTransform(config.shortest_side_px, config.longest_side_px, mean, sd)
 
 
-def _proposals(layers: Layers, config: Detectron2Config) -> RegionProposalNetwork:
+def _build_rpn(layers: LayerFactory, config: Detectron2Config) -> RegionProposalNetwork:
     anchors, head = PlainAnchors(config), ProposalHead(layers)
     if head.objectness.out_channels != len(anchors.cell_anchors[0]):
-        raise OtherNetwork(f"{head.objectness.out_channels} anchors in the weights")
+        raise UnsupportedNetworkError(f"{head.objectness.out_channels} anchors in the weights")
     proposals = RegionProposalNetwork(
         anchors,
         head,
@@ -284,7 +294,7 @@ def _proposals(layers: Layers, config: Detectron2Config) -> RegionProposalNetwor
         bg_iou_thresh=0.3,
         batch_size_per_image=256,
         positive_fraction=0.5,
-        pre_nms_top_n={"training": 0, "testing": config.proposals_of_level},
+        pre_nms_top_n={"training": 0, "testing": config.proposals_per_level},
         post_nms_top_n={"training": 0, "testing": config.proposals},
         nms_thresh=config.proposal_overlap,
     )
@@ -292,10 +302,10 @@ def _proposals(layers: Layers, config: Detectron2Config) -> RegionProposalNetwor
     return proposals
 
 
-def _heads(layers: Layers, config: Detectron2Config) -> RoIHeads:
-    fully = [layers.linear(f"roi_heads.box_head.fc{n}") for n in (1, 2)]
+def _build_roi_heads(layers: LayerFactory, config: Detectron2Config) -> RoIHeads:
+    fully = [layers.build_linear(f"roi_heads.box_head.fc{n}") for n in (1, 2)]
     boxes = BoxPredictor(layers)
-    convolutions = [layers.convolution(f"roi_heads.mask_head.mask_fcn{n}") for n in range(1, 5)]
+    convolutions = [layers.build_conv(f"roi_heads.mask_head.mask_fcn{n}") for n in range(1, 5)]
     return RoIHeads(
         AlignedPooler(config.boxes),
         nn.Sequential(nn.Flatten(), *_with_relu(fully)),
@@ -305,7 +315,7 @@ def _heads(layers: Layers, config: Detectron2Config) -> RoIHeads:
         batch_size_per_image=512,
         positive_fraction=0.25,
         bbox_reg_weights=config.box_weights,
-        score_thresh=config.least_score,
+        score_thresh=config.min_score,
         nms_thresh=config.overlap,
         detections_per_img=config.detections,
         mask_roi_pool=AlignedPooler(config.masks),

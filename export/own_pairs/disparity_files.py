@@ -23,26 +23,26 @@ def read_disparity(path: Path) -> FloatMap:
         InputError: the file is none of these.
     """
     content = read_untrusted(path, IMAGE)
-    found = _of_pfm(content) if content.startswith(b"Pf") else _of_png(content)
-    if found is None:
+    disparity = _decode_pfm(content) if content.startswith(b"Pf") else _decode_png(content)
+    if disparity is None:
         raise InputError(
             f"{path} is not a disparity map.",
             "Use PFM, or a 16-bit PNG with 256 steps per pixel. An 8-bit PNG has no defined scale.",
         )
-    return np.where(np.isfinite(found) & (found > 0), found, np.nan).astype(np.float32)
+    return np.where(np.isfinite(disparity) & (disparity > 0), disparity, np.nan).astype(np.float32)
 
 
-def _of_png(content: bytes) -> FloatMap | None:
+def _decode_png(content: bytes) -> FloatMap | None:
     try:
-        found = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_UNCHANGED)
+        disparity = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_UNCHANGED)
     except cv2.error:
         return None
-    if found is None or found.dtype != np.uint16 or found.ndim != 2:
+    if disparity is None or disparity.dtype != np.uint16 or disparity.ndim != 2:
         return None
-    return np.asarray(found / PNG_STEPS, np.float32)
+    return np.asarray(disparity / PNG_STEPS, np.float32)
 
 
-def _of_pfm(content: bytes) -> FloatMap | None:
+def _decode_pfm(content: bytes) -> FloatMap | None:
     """Decode a PFM file. Rows run bottom to top; the scale is used only for byte order."""
     header = _PFM.match(content)
     if header is None:

@@ -17,7 +17,7 @@ from typing import Protocol
 import numpy as np
 
 from export.own_pairs.disparity_files import SUFFIXES, read_disparity
-from export.stereo.sample import StereoSample, visible_in_right
+from export.stereo.sample import StereoSample, find_unoccluded
 from fieldcam.dataset.export import list_accepted_captures
 from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError
@@ -29,7 +29,7 @@ from fieldcam.store.read_only import open_read_only
 from fieldcam.store.results import fetch_result
 from fieldcam.types import EntryId, FloatMap, StereoPair
 
-EXPECTED = (
+LAYOUT_HINT = (
     "Name the images <n>_left.png and <n>_right.png, or give them the same names in"
     " folders called left and right. A fieldcam data folder also works."
 )
@@ -41,7 +41,7 @@ BENCHMARKS = Naming(
 """KITTI's image_2 and image_3, and Middlebury's im2 and im6 or view1 and view5."""
 
 
-class OwnPair(Protocol):
+class CustomPair(Protocol):
     """One rectified pair from any source."""
 
     @property
@@ -81,11 +81,11 @@ class FilePair:
         """Load the images and any disparities."""
         pair = StereoPair(*read_pair(self.left, self.right))
         if self.truth is None:
-            return _sample(pair)
+            return _to_sample(pair)
         disparity = read_disparity(self.truth)
         if disparity.shape != pair.left.shape[:2]:
             raise InputError(f"{self.truth} is not the same size as {self.left.name}.")
-        return _sample(pair, disparity)
+        return _to_sample(pair, disparity)
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ class StoredPair:
 
     data: Path
     capture: EntryId
-    reading: EntryId
+    result_id: EntryId
 
     @property
     def name(self) -> str:
@@ -109,26 +109,26 @@ class StoredPair:
     def read(self) -> StereoSample:
         """Load and rectify the capture."""
         with closing(open_read_only(self.data)) as store:
-            calibration = fetch_result(store.database, self.reading).calibration
-            return _sample(load_rectified_pair(store.database, self.capture, calibration))
+            calibration = fetch_result(store.database, self.result_id).calibration
+            return _to_sample(load_rectified_pair(store.database, self.capture, calibration))
 
 
-def own_pairs(data: Path) -> tuple[OwnPair, ...]:
+def find_custom_pairs(data: Path) -> tuple[CustomPair, ...]:
     """All pairs of a folder that can be read; the others are told.
 
     Raises:
         InputError: there are none.
     """
     if not data.is_dir():
-        raise InputError(f"Folder {data} does not exist.", EXPECTED)
-    listed = _stored(data) if (data / MARKER_NAME).exists() else _in_folders(data)
-    found = tuple(pair for pair in listed if _readable(pair))
+        raise InputError(f"Folder {data} does not exist.", LAYOUT_HINT)
+    listed = _iter_stored_pairs(data) if (data / MARKER_NAME).exists() else _iter_file_pairs(data)
+    found = tuple(pair for pair in listed if _is_readable(pair))
     if not found:
-        raise InputError(f"{data} contains no usable stereo pairs.", EXPECTED)
+        raise InputError(f"{data} contains no usable stereo pairs.", LAYOUT_HINT)
     return found
 
 
-def _sample(pair: StereoPair, disparity: FloatMap | None = None) -> StereoSample:
+def _to_sample(pair: StereoPair, disparity: FloatMap | None = None) -> StereoSample:
     height, width = pair.left.shape[:2]
     if min(height, width) < MIN_SIDE_PX:
         raise InputError(f"An image of {width} x {height} pixels is too small for training.")
@@ -138,13 +138,13 @@ def _sample(pair: StereoPair, disparity: FloatMap | None = None) -> StereoSample
         left=pair.left,
         right=pair.right,
         disparity=disparity,
-        seen=visible_in_right(disparity),
+        seen=find_unoccluded(disparity),
         decided=np.isfinite(disparity),
         fruit=np.zeros((height, width), bool),
     )
 
 
-def _readable(pair: OwnPair) -> bool:
+def _is_readable(pair: CustomPair) -> bool:
     try:
         pair.read()
     except FieldcamError as problem:
@@ -153,7 +153,7 @@ def _readable(pair: OwnPair) -> bool:
     return True
 
 
-def _stored(data: Path) -> Iterator[StoredPair]:
+def _iter_stored_pairs(data: Path) -> Iterator[StoredPair]:
     with closing(open_read_only(data)) as store:
         for block in list_blocks(store.database):
             for record in list_accepted_captures(store.database, block.id):
@@ -161,7 +161,7 @@ def _stored(data: Path) -> Iterator[StoredPair]:
                     yield StoredPair(data, record.id, record.result.id)
 
 
-def _in_folders(data: Path) -> Iterator[FilePair]:
+def _iter_file_pairs(data: Path) -> Iterator[FilePair]:
     for folder in (data, *sorted(path for path in data.rglob("*") if path.is_dir())):
         try:
             found = read_pair_folder(folder, (*NAMINGS, BENCHMARKS))
@@ -170,17 +170,17 @@ def _in_folders(data: Path) -> Iterator[FilePair]:
         for problem in found.problems:
             sys.stderr.write(f"Skipped: {problem.text}\n")
         for pair in found.pairs:
-            yield FilePair(pair.left, pair.right, _truth_of(pair.left))
+            yield FilePair(pair.left, pair.right, _find_disparity_file(pair.left))
 
 
-def _truth_of(left: Path) -> Path | None:
+def _find_disparity_file(left: Path) -> Path | None:
     """Find the disparity file next to the left image, or else in a `disp*` folder."""
     stem = left.stem
     names = {
         re.sub("left", "disparity", stem, flags=re.IGNORECASE),
         re.sub(r"^(im|view)(?=\d)", "disp", stem),
     } - {stem}
-    beside = [left.with_name(name + suffix) for name in sorted(names) for suffix in SUFFIXES]
+    candidates = [left.with_name(name + suffix) for name in sorted(names) for suffix in SUFFIXES]
     folders = sorted(left.parent.parent.glob("disp*"))
-    beside += [folder / (stem + suffix) for folder in folders for suffix in SUFFIXES]
-    return next((path for path in beside if path.is_file()), None)
+    candidates += [folder / (stem + suffix) for folder in folders for suffix in SUFFIXES]
+    return next((path for path in candidates if path.is_file()), None)

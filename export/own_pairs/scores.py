@@ -6,13 +6,13 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
-from export.own_pairs.reading import OwnPair
-from export.own_pairs.reprojection import carried_over
-from export.own_pairs.windows import judged_windows, unlabelled, whole
+from export.own_pairs.reading import CustomPair
+from export.own_pairs.reprojection import warp_right_to_left
+from export.own_pairs.windows import iter_validation_tiles, to_unlabeled_batch, load_full_pair
 from export.raft import RaftStereo
 from export.stereo.data import SHRINK, to_batch
 
-WRONG_PX = 3.0
+OUTLIER_PX = 3.0
 """The outlier threshold that KITTI uses."""
 
 
@@ -27,42 +27,42 @@ class PairScores:
     """For pairs without ground truth, the mean photometric error in gray levels."""
 
     @property
-    def told(self) -> dict[str, float | None]:
+    def by_label(self) -> dict[str, float | None]:
         """The available metrics, keyed by table label."""
         with_truth = {
             "mean disparity error, px": self.error_px,
-            f"fraction with error over {WRONG_PX:g} px": self.wrong_share,
+            f"fraction with error over {OUTLIER_PX:g} px": self.wrong_share,
         }
         without = {"photometric error, gray levels": self.difference}
-        told = {} if self.error_px is None else with_truth
-        return told | ({} if self.difference is None else without)
+        labeled = {} if self.error_px is None else with_truth
+        return labeled | ({} if self.difference is None else without)
 
     @property
-    def decides(self) -> float:
+    def objective(self) -> float:
         """The metric to minimize: the disparity error if known, else the photometric error."""
-        figure = self.difference if self.error_px is None else self.error_px
-        return float("inf") if figure is None else figure
+        value = self.difference if self.error_px is None else self.error_px
+        return float("inf") if value is None else value
 
 
 @torch.no_grad()
-def score_pairs(model: RaftStereo, pairs: Sequence[OwnPair], iterations: int) -> PairScores:
+def score_pairs(model: RaftStereo, pairs: Sequence[CustomPair], iterations: int) -> PairScores:
     """Evaluate the model on tiles of each pair with the given number of iterations."""
     model.eval()
     errors: list[Tensor] = []
     differences: list[Tensor] = []
     for pair in pairs:
-        for window in judged_windows(whole(pair)):
+        for window in iter_validation_tiles(load_full_pair(pair)):
             if pair.has_truth:
                 batch = to_batch([window])
-                found = model.predict(batch.left.float(), batch.right.float(), iterations)[0]
-                errors.append(SHRINK * (found - batch.disparity).abs()[batch.matched > 0])
+                disparity = model.predict(batch.left.float(), batch.right.float(), iterations)[0]
+                errors.append(SHRINK * (disparity - batch.disparity).abs()[batch.matched > 0])
             else:
-                plain = unlabelled([window])
-                left, right = plain.left.float(), plain.right.float()
-                found = model.predict(left, right, iterations)[0]
-                off = (left - carried_over(right, found)).abs().mean(dim=1, keepdim=True)
-                differences.append(off[plain.matched])
-    wrong = [(error > WRONG_PX).float() for error in errors]
+                unlabeled_batch = to_unlabeled_batch([window])
+                left, right = unlabeled_batch.left.float(), unlabeled_batch.right.float()
+                disparity = model.predict(left, right, iterations)[0]
+                off = (left - warp_right_to_left(right, disparity)).abs().mean(dim=1, keepdim=True)
+                differences.append(off[unlabeled_batch.matched])
+    wrong = [(error > OUTLIER_PX).float() for error in errors]
     return PairScores(_mean(errors), _mean(wrong), _mean(differences))
 
 

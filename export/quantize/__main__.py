@@ -15,11 +15,11 @@ from typing import Any
 
 import numpy.typing as npt
 
-from export.ablation import analyse
+from export.ablation import analyze_pair
 from export.manifest import update_manifest
 from export.own_weights import run_command
 from export.quantize.graph import quantize
-from export.render_orchard import TUNING, pairs_in
+from export.render_orchard import TUNING, iter_pair_folders
 from fieldcam.types import Matcher, Settings
 from fieldcam.vision import segmentation
 from fieldcam.vision import stereo as raft
@@ -27,7 +27,7 @@ from fieldcam.vision.model_registry import Models, NetworkRole, Precision, find_
 from fieldcam.vision.onnx_session import Arrays, Network, OnnxModel
 from fieldcam.vision.pipeline import Pipeline
 
-PAIRS = 12
+CALIBRATION_PAIRS = 12
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,27 +35,30 @@ class Recorder:
     """A network wrapper that records its inputs."""
 
     network: Network
-    given: list[Arrays] = field(default_factory=list)
+    inputs: list[Arrays] = field(default_factory=list)
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
         """Record the inputs and run the network."""
-        self.given.append(inputs)
+        self.inputs.append(inputs)
         return self.network.run(inputs)
 
 
-def inputs_of_pairs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
+def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
     """Size the rendered pairs and return the inputs that each network received."""
     masks, stereo = models.segmentation, models.stereo
-    seen = Recorder(OnnxModel(masks.path, segmentation.SIGNATURE))
-    matched = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))
-    segmenter = segmentation.Segmenter(seen, masks.score_threshold, masks.scale)
+    mask_recorder = Recorder(OnnxModel(masks.path, segmentation.SIGNATURE))
+    stereo_recorder = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))
+    segmenter = segmentation.Segmenter(mask_recorder, masks.score_threshold, masks.scale)
     matcher = raft.RaftMatcher(
-        matched, stereo.search_px, stereo.multiple, stereo.scale, stereo.offset_px
+        stereo_recorder, stereo.search_px, stereo.multiple, stereo.scale, stereo.offset_px
     )
     pipeline = Pipeline(segmenter, {Matcher.RAFT: matcher})
     for folder in folders:
-        analyse(pipeline, folder, Settings())
-    return {NetworkRole.SEGMENTATION: seen.given, NetworkRole.STEREO: matched.given}
+        analyze_pair(pipeline, folder, Settings())
+    return {
+        NetworkRole.SEGMENTATION: mask_recorder.inputs,
+        NetworkRole.STEREO: stereo_recorder.inputs,
+    }
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -65,22 +68,22 @@ def main(argv: list[str] | None = None) -> int:
     )
     parser.add_argument("models", type=Path, help="folder of float32 networks")
     parser.add_argument("--out", type=Path, required=True)
-    return run_command(lambda: _write(parser.parse_args(argv)))
+    return run_command(lambda: _quantize_folder(parser.parse_args(argv)))
 
 
-def _write(options: argparse.Namespace) -> None:
+def _quantize_folder(options: argparse.Namespace) -> None:
     models = find_models(shipped=Precision.FLOAT32.folder, named=options.models)
     sys.stderr.write(
         f"Calibrating on {TUNING}. Rendering any missing pairs takes several minutes.\n"
     )
-    folders = list(pairs_in(TUNING))
-    inputs = inputs_of_pairs(models, folders[:: len(folders) // PAIRS])
+    folders = list(iter_pair_folders(TUNING))
+    inputs = record_inputs(models, folders[:: len(folders) // CALIBRATION_PAIRS])
     options.out.mkdir(parents=True, exist_ok=True)
     for model in models.files:
         path = options.out / model.path.name
         quantize(model.path, inputs[model.role], path)
-        facts = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}
-        update_manifest(path, model.role, facts)
+        metadata = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}
+        update_manifest(path, model.role, metadata)
         sys.stderr.write(f"{path}: {path.stat().st_size / 1e6:.1f} MB\n")
 
 

@@ -23,13 +23,13 @@ from onnxruntime.quantization import (
 )
 from onnxruntime.quantization.shape_inference import quant_pre_process
 
-from export.quantize.rounding import rounded, second_moments
+from export.quantize.rounding import round_gptq, compute_second_moments
 from fieldcam.io.atomic import write_durably
 from fieldcam.types import FloatMap
 from fieldcam.vision.onnx_session import Arrays
 
 LAYERS = ("Conv", "Gemm")
-KEPT = (
+FLOAT_NODES = (
     "/masks/",
     "/mask_head/",
     "/mask_predictor/",
@@ -41,7 +41,7 @@ KEPT = (
 """Name fragments of the nodes that stay in float32."""
 
 
-class Given(CalibrationDataReader):  # type: ignore[misc]
+class InputReader(CalibrationDataReader):  # type: ignore[misc]
     """A calibration data reader over a list of network inputs."""
 
     def __init__(self, inputs: Sequence[Arrays]) -> None:
@@ -61,7 +61,7 @@ def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
         quantize_static(
             prepared,
             nearest,
-            Given(inputs),
+            InputReader(inputs),
             quant_format=QuantFormat.QDQ,
             per_channel=True,
             reduce_range=True,
@@ -69,35 +69,39 @@ def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
             weight_type=QuantType.QInt8,
             # Fusing a layer with its ReLU avoids wasting quantization levels on negative values.
             op_types_to_quantize=[*LAYERS, "Relu"],
-            nodes_to_exclude=[node.name for node in exact.graph.node if _is_kept(node)],
+            nodes_to_exclude=[node.name for node in exact.graph.node if _is_float_node(node)],
         )
-        rough = onnx.load(nearest)
-    _round_anew(rough, exact, inputs)
-    _halve_kept(rough.graph)
-    write_durably(path, rough.SerializeToString())
+        quantized = onnx.load(nearest)
+    _apply_gptq(quantized, exact, inputs)
+    _store_as_float16(quantized.graph)
+    write_durably(path, quantized.SerializeToString())
 
 
-def _is_kept(node: onnx.NodeProto) -> bool:
-    return any(part in node.name for part in KEPT)
+def _is_float_node(node: onnx.NodeProto) -> bool:
+    return any(part in node.name for part in FLOAT_NODES)
 
 
-def _round_anew(rough: onnx.ModelProto, exact: onnx.ModelProto, inputs: Sequence[Arrays]) -> None:
+def _apply_gptq(
+    quantized: onnx.ModelProto, exact: onnx.ModelProto, inputs: Sequence[Arrays]
+) -> None:
     """Round the weights again with GPTQ, keeping the scales that onnxruntime chose."""
     weights = {each.name: to_array(each) for each in exact.graph.initializer}
-    stored = {each.name: each for each in rough.graph.initializer}
-    layers = [n for n in exact.graph.node if n.op_type in LAYERS and not _is_kept(n)]
+    stored = {each.name: each for each in quantized.graph.initializer}
+    layers = [n for n in exact.graph.node if n.op_type in LAYERS and not _is_float_node(n)]
     moments: dict[str, FloatMap] = {}
-    for seen in _tensors(exact, {layer.input[0] for layer in layers}, inputs):
-        for given, name, *_ in (layer.input for layer in layers):
-            more = second_moments(seen[given], weights[name].shape[2:])
+    for activations in _iter_activations(exact, {layer.input[0] for layer in layers}, inputs):
+        for input_name, name, *_ in (layer.input for layer in layers):
+            more = compute_second_moments(activations[input_name], weights[name].shape[2:])
             moments[name] = moments.get(name, 0) + more
     for name, of_inputs in moments.items():
         tensor, step = stored[f"{name}_quantized"], to_array(stored[f"{name}_scale"])
-        whole = rounded(weights[name].reshape(len(step), -1) / step[:, None], of_inputs)
-        tensor.CopyFrom(from_array(whole.reshape(tensor.dims), tensor.name))
+        integers = round_gptq(weights[name].reshape(len(step), -1) / step[:, None], of_inputs)
+        tensor.CopyFrom(from_array(integers.reshape(tensor.dims), tensor.name))
 
 
-def _tensors(model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]) -> Iterator[Arrays]:
+def _iter_activations(
+    model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]
+) -> Iterator[Arrays]:
     """Yield the values of the named intermediate tensors for each input."""
     opened = copy.deepcopy(model)
     opened.graph.output.extend(onnx.ValueInfoProto(name=name) for name in sorted(names))
@@ -106,7 +110,7 @@ def _tensors(model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]) 
         yield dict(zip(names, session.run(list(names), each), strict=True))
 
 
-def _halve_kept(graph: onnx.GraphProto) -> None:
+def _store_as_float16(graph: onnx.GraphProto) -> None:
     """Store float32 kernels as float16; onnxruntime casts them back once, on loading."""
     kernels = {node.input[1] for node in graph.node if node.op_type in LAYERS}
     for tensor in graph.initializer:

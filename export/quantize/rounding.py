@@ -20,27 +20,27 @@ DAMPING = 0.02
 """A fraction of the inputs' mean square, so that unobserved directions still have a cost."""
 
 
-def second_moments(given: FloatMap, kernel: Sequence[int]) -> FloatMap:
+def compute_second_moments(inputs: FloatMap, kernel: Sequence[int]) -> FloatMap:
     """Return the (K, K) Gram matrix of the inputs that one output's K weights multiply.
 
     `inputs` is (N, C, H, W) for a convolution, or (N, K) with an empty `kernel` for a dense layer.
     """
     if kernel:
-        patches = sliding_window_view(given, (1, 1, *kernel))
+        patches = sliding_window_view(inputs, (1, 1, *kernel))
         count, _, height, width = patches.shape[:4]
         chosen = np.random.default_rng(0).permutation(count * height * width)[:MAX_PATCHES]
         image, row, column = np.unravel_index(chosen, (count, height, width))
-        given = patches[image, :, row, column].reshape(len(chosen), -1)
-    return given.T @ given
+        inputs = patches[image, :, row, column].reshape(len(chosen), -1)
+    return inputs.T @ inputs
 
 
-def rounded(steps: FloatMap, moments: FloatMap) -> npt.NDArray[np.int8]:
+def round_gptq(steps: FloatMap, moments: FloatMap) -> npt.NDArray[np.int8]:
     """Round (outputs, K) weights, in quantization steps, using the (K, K) Gram matrix."""
     damping = DAMPING * float(np.diag(moments).mean()) or 1.0
-    spread = np.linalg.cholesky(np.linalg.inv(moments + damping * np.eye(len(moments))))
-    whole, errors = np.zeros((2, *steps.T.shape))
+    cholesky = np.linalg.cholesky(np.linalg.inv(moments + damping * np.eye(len(moments))))
+    integers, errors = np.zeros((2, *steps.T.shape))
     for k, weights in enumerate(steps.T):
-        wanted = weights - spread[k, :k] @ errors[:k]
-        whole[k] = np.clip(np.rint(wanted), -MAX_STEPS, MAX_STEPS)
-        errors[k] = (wanted - whole[k]) / spread[k, k]
-    return np.asarray(whole.T, np.int8)
+        compensated = weights - cholesky[k, :k] @ errors[:k]
+        integers[k] = np.clip(np.rint(compensated), -MAX_STEPS, MAX_STEPS)
+        errors[k] = (compensated - integers[k]) / cholesky[k, k]
+    return np.asarray(integers.T, np.int8)

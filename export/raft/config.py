@@ -73,7 +73,7 @@ class RaftConfig:
 
 OFFICIAL = RaftConfig()
 REALTIME = RaftConfig(n_downsample=3, n_gru_layers=2, shared_backbone=True, slow_fast_gru=True)
-SHIPPED = RaftConfig(
+BUNDLED = RaftConfig(
     n_gru_layers=2,
     hidden_dims=(32, 32, 32),
     corr_levels=3,

@@ -37,12 +37,12 @@ class CorrelationPyramid:
         """
         column = column.squeeze(1).unsqueeze(-1)
         taps = torch.arange(-self.radius, self.radius + 2, device=column.device)
-        found = []
+        samples = []
         for level, volume in enumerate(self.levels):
             at = column / 2**level
-            whole = at.floor()
-            index = (whole.long() + 1 + taps).clamp(min=0).clamp(max=volume.shape[-1] - 1)
+            floor = at.floor()
+            index = (floor.long() + 1 + taps).clamp(min=0).clamp(max=volume.shape[-1] - 1)
             sampled = volume.gather(-1, index)
-            fraction = at - whole
-            found.append(sampled[..., :-1] * (1 - fraction) + sampled[..., 1:] * fraction)
-        return torch.cat(found, dim=-1).permute(0, 3, 1, 2).contiguous()
+            fraction = at - floor
+            samples.append(sampled[..., :-1] * (1 - fraction) + sampled[..., 1:] * fraction)
+        return torch.cat(samples, dim=-1).permute(0, 3, 1, 2).contiguous()

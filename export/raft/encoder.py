@@ -5,7 +5,7 @@ from torch import Tensor, nn
 from export.raft.config import Norm, RaftConfig
 
 
-def _norm(kind: Norm, channels: int, groups: int) -> nn.Module:
+def _build_norm(kind: Norm, channels: int, groups: int) -> nn.Module:
     if kind is Norm.BATCH:
         return nn.BatchNorm2d(channels)
     if kind is Norm.INSTANCE:
@@ -24,12 +24,12 @@ class ResidualBlock(nn.Module):
         self.conv1 = nn.Conv2d(channels_in, channels, 3, stride=stride, padding=1)
         self.conv2 = nn.Conv2d(channels, channels, 3, padding=1)
         self.relu = nn.ReLU(inplace=True)
-        self.norm1 = _norm(norm, channels, groups)
-        self.norm2 = _norm(norm, channels, groups)
+        self.norm1 = _build_norm(norm, channels, groups)
+        self.norm2 = _build_norm(norm, channels, groups)
         self.downsample: nn.Module | None = None
         if stride != 1 or channels_in != channels:
             # Published checkpoints store this norm under both names.
-            self.norm3 = _norm(norm, channels, groups)
+            self.norm3 = _build_norm(norm, channels, groups)
             project = nn.Conv2d(channels_in, channels, 1, stride=stride)
             self.downsample = nn.Sequential(project, self.norm3)
 
@@ -42,7 +42,7 @@ class ResidualBlock(nn.Module):
         return out
 
 
-def _stage(channels_in: int, channels: int, norm: Norm, stride: int) -> nn.Sequential:
+def _build_stage(channels_in: int, channels: int, norm: Norm, stride: int) -> nn.Sequential:
     first = ResidualBlock(channels_in, channels, norm, stride)
     return nn.Sequential(first, ResidualBlock(channels, channels, norm))
 
@@ -52,14 +52,14 @@ class Trunk(nn.Module):
 
     def __init__(self, config: RaftConfig, norm: Norm) -> None:
         super().__init__()
-        narrow, middle, wide = config.encoder_widths
+        narrow, medium, wide = config.encoder_widths
         stem_stride, second_stride, third_stride = config.strides
         self.conv1 = nn.Conv2d(3, narrow, 7, stride=stem_stride, padding=3)
-        self.norm1 = _norm(norm, narrow, 8)
+        self.norm1 = _build_norm(norm, narrow, 8)
         self.relu1 = nn.ReLU(inplace=True)
-        self.layer1 = _stage(narrow, narrow, norm, 1)
-        self.layer2 = _stage(narrow, middle, norm, second_stride)
-        self.layer3 = _stage(middle, wide, norm, third_stride)
+        self.layer1 = _build_stage(narrow, narrow, norm, 1)
+        self.layer2 = _build_stage(narrow, medium, norm, second_stride)
+        self.layer3 = _build_stage(medium, wide, norm, third_stride)
 
     def trunk(self, images: Tensor) -> Tensor:
         """Map (N, 3, h, w) images in -1..1 to (N, wide, h / factor, w / factor)."""
@@ -88,16 +88,16 @@ class ContextEncoder(Trunk):
     def __init__(self, config: RaftConfig) -> None:
         norm, wide = config.context_norm, config.encoder_widths[2]
         super().__init__(config, norm)
-        self.layer4 = _stage(wide, wide, norm, 2)
-        self.layer5 = _stage(wide, wide, norm, 2)
-        coarse, middle, fine = config.hidden_dims
-        self.outputs08 = self._heads(wide, fine, norm)
-        self.outputs16 = self._heads(wide, middle, norm)
+        self.layer4 = _build_stage(wide, wide, norm, 2)
+        self.layer5 = _build_stage(wide, wide, norm, 2)
+        coarse, medium, fine = config.hidden_dims
+        self.outputs08 = self._build_heads(wide, fine, norm)
+        self.outputs16 = self._build_heads(wide, medium, norm)
         self.outputs32 = nn.ModuleList(nn.Conv2d(wide, coarse, 3, padding=1) for _ in range(2))
         init_convolutions(self)
 
     @staticmethod
-    def _heads(wide: int, channels: int, norm: Norm) -> nn.ModuleList:
+    def _build_heads(wide: int, channels: int, norm: Norm) -> nn.ModuleList:
         return nn.ModuleList(
             nn.Sequential(ResidualBlock(wide, wide, norm), nn.Conv2d(wide, channels, 3, padding=1))
             for _ in range(2)
@@ -107,12 +107,12 @@ class ContextEncoder(Trunk):
         """Return (hidden, context) for each level, finest first, before tanh and ReLU."""
         heads = (self.outputs08, self.outputs16, self.outputs32)
         deeper = (self.layer4, self.layer5)
-        found = []
+        outputs = []
         for level in range(levels):
             if level:
                 trunk = deeper[level - 1](trunk)
-            found.append((heads[level][0](trunk), heads[level][1](trunk)))
-        return found
+            outputs.append((heads[level][0](trunk), heads[level][1](trunk)))
+        return outputs
 
 
 def init_convolutions(module: nn.Module) -> None:

@@ -12,7 +12,7 @@ from export.raft.correlation import CorrelationPyramid, correlate
 from export.raft.encoder import ContextEncoder, FeatureEncoder, ResidualBlock
 from export.raft.update import UpdateBlock
 
-SURELY_MATCHED = 10.0
+DEFAULT_CONFIDENCE = 10.0
 """The confidence logit reported by a network without a confidence head."""
 
 
@@ -35,7 +35,7 @@ class _Step:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class _Start:
+class _Encoding:
     states: list[Tensor]
     context: list[Tensor]
     volume: Tensor
@@ -68,10 +68,10 @@ class RaftStereo(nn.Module):
 
     def forward(self, left: Tensor, right: Tensor, iterations: int) -> StereoPrediction:
         """Return the disparities of every iteration for training; inputs are as in `predict`."""
-        start = self._start(left, right)
+        start = self._encode(left, right)
         disparities = []
         for step in self._refine(start, iterations):
-            weights = self._weights(step.state)
+            weights = self._upsampling_weights(step.state)
             disparities.append(self._disparity(step, weights))
         return StereoPrediction(disparities, self._confidence(step, weights), start.volume)
 
@@ -80,12 +80,12 @@ class RaftStereo(nn.Module):
 
         `left` and `right` are (B, 3, h, w) RGB 0..255.
         """
-        for step in self._refine(self._start(left, right), iterations):
+        for step in self._refine(self._encode(left, right), iterations):
             last = step
-        weights = self._weights(last.state)
+        weights = self._upsampling_weights(last.state)
         return self._disparity(last, weights), self._confidence(last, weights)
 
-    def _start(self, left: Tensor, right: Tensor) -> _Start:
+    def _encode(self, left: Tensor, right: Tensor) -> _Encoding:
         left, right = left * (2 / 255) - 1, right * (2 / 255) - 1
         both = torch.cat([left, right])
         if self.config.shared_backbone:
@@ -98,13 +98,13 @@ class RaftStereo(nn.Module):
         levels = self.cnet(trunk, self.config.n_gru_layers)
         states = [torch.tanh(hidden) for hidden, _ in levels]
         context = [
-            conv(torch.relu(seen))
-            for conv, (_, seen) in zip(self.context_zqr_convs, levels, strict=True)
+            conv(torch.relu(raw_context))
+            for conv, (_, raw_context) in zip(self.context_zqr_convs, levels, strict=True)
         ]
-        near, far = features[: left.shape[0]], features[left.shape[0] :]
-        return _Start(states, context, correlate(near, far))
+        left_features, right_features = features[: left.shape[0]], features[left.shape[0] :]
+        return _Encoding(states, context, correlate(left_features, right_features))
 
-    def _refine(self, start: _Start, iterations: int) -> Iterator[_Step]:
+    def _refine(self, start: _Encoding, iterations: int) -> Iterator[_Step]:
         pyramid = CorrelationPyramid(start.volume, self.config.corr_levels, self.config.corr_radius)
         states = start.states
         flow = torch.zeros_like(states[0][:, :1])
@@ -117,22 +117,22 @@ class RaftStereo(nn.Module):
             flow = flow + change[:, :1]
             yield _Step(flow, states[0])
 
-    def _weights(self, state: Tensor) -> Tensor:
+    def _upsampling_weights(self, state: Tensor) -> Tensor:
         # Use float32 even in mixed-precision training, because the nine weights must sum to 1.
         logits: Tensor = self.update_block.upsampling_logits(state).float()
         batch, _, height, width = logits.shape
         logits = logits.view(batch, 9, self.config.factor**2, height, width)
         # Compute the softmax manually, because onnxruntime's is slow on any axis but the last.
-        raised = (logits - logits.amax(dim=1, keepdim=True).detach()).exp()
-        return raised / raised.sum(dim=1, keepdim=True)
+        exponentials = (logits - logits.amax(dim=1, keepdim=True).detach()).exp()
+        return exponentials / exponentials.sum(dim=1, keepdim=True)
 
     def _disparity(self, step: _Step, weights: Tensor) -> Tensor:
         return -_upsample(self.config.factor * step.flow, weights, self.config.factor)
 
     def _confidence(self, step: _Step, weights: Tensor) -> Tensor:
         if self.confidence_head is None:
-            sure = torch.full_like(step.flow, SURELY_MATCHED)
-            return nnf.interpolate(sure, scale_factor=float(self.config.factor))
+            constant = torch.full_like(step.flow, DEFAULT_CONFIDENCE)
+            return nnf.interpolate(constant, scale_factor=float(self.config.factor))
         return _upsample(self.confidence_head(step.state), weights, self.config.factor)
 
 

@@ -26,12 +26,12 @@ class ConvGru(nn.Module):
         n = self.hidden
         weight = torch.cat([gate.weight[:, n:] for gate in gates])
         bias = torch.cat([gate.bias for gate in gates if gate.bias is not None])
-        seen = nnf.conv2d(torch.cat(inputs, dim=1), weight, bias, padding=1) + context
+        features = nnf.conv2d(torch.cat(inputs, dim=1), weight, bias, padding=1) + context
         recurrent = torch.cat([gate.weight[:, :n] for gate in gates[:2]])
-        zr = torch.sigmoid(nnf.conv2d(state, recurrent, padding=1) + seen[:, : 2 * n])
+        zr = torch.sigmoid(nnf.conv2d(state, recurrent, padding=1) + features[:, : 2 * n])
         update, reset = zr[:, :n], zr[:, n:]
         recalled = nnf.conv2d(reset * state, self.convq.weight[:, :n], padding=1)
-        proposal = torch.tanh(recalled + seen[:, 2 * n :])
+        proposal = torch.tanh(recalled + features[:, 2 * n :])
         return (1 - update) * state + update * proposal
 
 
@@ -50,9 +50,9 @@ class MotionEncoder(nn.Module):
 
     def forward(self, flow: Tensor, samples: Tensor) -> Tensor:
         """Encode a (B, 2, H, W) flow, whose vertical component is always zero in stereo."""
-        seen = torch.relu(self.convc2(torch.relu(self.convc1(samples))))
+        features = torch.relu(self.convc2(torch.relu(self.convc1(samples))))
         moved = torch.relu(self.convf2(torch.relu(self.convf1(flow))))
-        joined = torch.relu(self.conv(torch.cat([seen, moved], dim=1)))
+        joined = torch.relu(self.conv(torch.cat([features, moved], dim=1)))
         return torch.cat([joined, flow], dim=1)
 
 
@@ -70,11 +70,11 @@ class FlowHead(nn.Module):
         return out
 
 
-def _coarser(x: Tensor) -> Tensor:
+def _downsample(x: Tensor) -> Tensor:
     return nnf.avg_pool2d(x, 3, stride=2, padding=1)
 
 
-def _as_fine_as(x: Tensor, target: Tensor) -> Tensor:
+def _resize_like(x: Tensor, target: Tensor) -> Tensor:
     return nnf.interpolate(x, target.shape[2:], mode="bilinear", align_corners=True)
 
 
@@ -84,12 +84,12 @@ class UpdateBlock(nn.Module):
     def __init__(self, config: RaftConfig) -> None:
         super().__init__()
         self.config = config
-        coarse, middle, fine = config.hidden_dims
+        coarse, medium, fine = config.hidden_dims
         levels = config.n_gru_layers
         self.encoder = MotionEncoder(config)
-        self.gru08 = ConvGru(fine, config.motion_dim + middle * (levels > 1))
-        self.gru16 = ConvGru(middle, coarse * (levels == 3) + fine)
-        self.gru32 = ConvGru(coarse, middle)
+        self.gru08 = ConvGru(fine, config.motion_dim + medium * (levels > 1))
+        self.gru16 = ConvGru(medium, coarse * (levels == 3) + fine)
+        self.gru32 = ConvGru(coarse, medium)
         self.flow_head = FlowHead(fine, config.head_dim)
         self.mask = nn.Sequential(
             nn.Conv2d(fine, config.head_dim, 3, padding=1),
@@ -103,28 +103,28 @@ class UpdateBlock(nn.Module):
         """Return the new hidden states, finest first, and the (B, 2, H, W) flow update."""
         states, levels = list(states), self.config.n_gru_layers
         if self.config.slow_fast_gru and levels == 3:
-            self._coarsest(states, context)
+            self._update_coarsest(states, context)
         if self.config.slow_fast_gru and levels >= 2:
-            self._coarse(states, context)
-        self._coarse(states, context)
+            self._update_coarse(states, context)
+        self._update_coarse(states, context)
         inputs = [self.encoder(flow, samples)]
         if levels > 1:
-            inputs.append(_as_fine_as(states[1], states[0]))
+            inputs.append(_resize_like(states[1], states[0]))
         states[0] = self.gru08(states[0], context[0], *inputs)
         return states, self.flow_head(states[0])
 
-    def _coarse(self, states: list[Tensor], context: Sequence[Tensor]) -> None:
+    def _update_coarse(self, states: list[Tensor], context: Sequence[Tensor]) -> None:
         levels = self.config.n_gru_layers
         if levels == 3:
-            self._coarsest(states, context)
+            self._update_coarsest(states, context)
         if levels >= 2:
-            inputs = [_coarser(states[0])]
+            inputs = [_downsample(states[0])]
             if levels == 3:
-                inputs.append(_as_fine_as(states[2], states[1]))
+                inputs.append(_resize_like(states[2], states[1]))
             states[1] = self.gru16(states[1], context[1], *inputs)
 
-    def _coarsest(self, states: list[Tensor], context: Sequence[Tensor]) -> None:
-        states[2] = self.gru32(states[2], context[2], _coarser(states[1]))
+    def _update_coarsest(self, states: list[Tensor], context: Sequence[Tensor]) -> None:
+        states[2] = self.gru32(states[2], context[2], _downsample(states[1]))
 
     def upsampling_logits(self, state: Tensor) -> Tensor:
         """Return (B, 9 * factor**2, H, W) logits that weight nine cells per fine pixel."""

@@ -13,14 +13,14 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-from export.scenes.drawn_objects import F32, SUBPIXEL_BITS, Colour, rgb_of
+from export.scenes.drawn_objects import F32, SUBPIXEL_BITS, Color, hsv_to_rgb
 
 SPECK_RADIUS_PX = (1.5, 9.0)
 """Smaller than any labeled fruit in a synthetic window."""
 
 
 @dataclass(frozen=True, slots=True)
-class Distance:
+class BackdropStyle:
     """The appearance of one window's backdrop."""
 
     daylight: bool
@@ -30,46 +30,46 @@ class Distance:
     """The brightness of a directly lit leaf, 0 to 1."""
 
     @classmethod
-    def draw(cls, daylight: bool, leaf_hue: float, rng: np.random.Generator) -> Distance:
+    def sample(cls, daylight: bool, leaf_hue: float, rng: np.random.Generator) -> BackdropStyle:
         """Sample a random backdrop style."""
         bright = rng.uniform(0.3, 1.0) if daylight else rng.uniform(0.02, 0.25)
         return cls(daylight, leaf_hue, float(rng.uniform(0.1, 0.6)), float(bright))
 
-    def green(self, rng: np.random.Generator) -> Colour:
+    def sample_leaf_color(self, rng: np.random.Generator) -> Color:
         """Sample the color of one leaf, in sun or shade."""
         value = self.brightness * float(np.exp(rng.normal(-0.3, 0.5)))
         hue, pale = self.leaf_hue + rng.normal(0, 12), float(rng.uniform(0.4, 1.3))
-        return rgb_of(hue, float(np.clip(self.leaf_saturation * pale, 0, 1)), min(value, 1.0))
+        return hsv_to_rgb(hue, float(np.clip(self.leaf_saturation * pale, 0, 1)), min(value, 1.0))
 
 
-def draw_backdrop(side: int, distance: Distance, rng: np.random.Generator) -> F32:
+def draw_backdrop(side: int, style: BackdropStyle, rng: np.random.Generator) -> F32:
     """Draw a (side, side, 3) RGB backdrop with values from 0 to 255."""
-    image = _gradient(side, distance, rng)
-    layers: list[tuple[float, Callable[[F32, Distance, np.random.Generator], None]]] = [
-        (0.7, _foliage), (0.35, _grass), (0.4, _posts), (0.6, _foliage), (0.6, _specks),
+    image = _draw_base_layer(side, style, rng)
+    layers: list[tuple[float, Callable[[F32, BackdropStyle, np.random.Generator], None]]] = [
+        (0.7, _paint_foliage), (0.35, _paint_grass), (0.4, _paint_posts), (0.6, _paint_foliage), (0.6, _paint_specks),
     ]  # fmt: skip
-    for share, layer in layers:
-        if rng.random() < share:
-            layer(image, distance, rng)
-            image = _softened(image, float(np.exp(rng.uniform(-2.0, 0.9))))
-    if distance.daylight and rng.random() < 0.4:
-        image = _haze(image, rng)
-    if rng.random() < (0.3 if distance.daylight else 0.7):
-        image = _softened(image, float(rng.uniform(1.5, 9.0)))
+    for fraction, layer in layers:
+        if rng.random() < fraction:
+            layer(image, style, rng)
+            image = _blur(image, float(np.exp(rng.uniform(-2.0, 0.9))))
+    if style.daylight and rng.random() < 0.4:
+        image = _add_haze(image, rng)
+    if rng.random() < (0.3 if style.daylight else 0.7):
+        image = _blur(image, float(rng.uniform(1.5, 9.0)))
     return image
 
 
-def _gradient(side: int, distance: Distance, rng: np.random.Generator) -> F32:
+def _draw_base_layer(side: int, style: BackdropStyle, rng: np.random.Generator) -> F32:
     """Return a smoothly varying base layer in a sky, soil or foliage color."""
-    base = distance.green(rng)
-    if distance.daylight and rng.random() < 0.5:
-        base = rgb_of(rng.uniform(20, 230), rng.uniform(0, 0.25), rng.uniform(0.5, 1.3))
+    base = style.sample_leaf_color(rng)
+    if style.daylight and rng.random() < 0.5:
+        base = hsv_to_rgb(rng.uniform(20, 230), rng.uniform(0, 0.25), rng.uniform(0.5, 1.3))
     cells = rng.standard_normal((12, 12, 1), dtype=np.float32) * rng.uniform(0.05, 0.4) + 1.0
     tone = cv2.resize(cells, (side, side), interpolation=cv2.INTER_CUBIC)[..., None]
     return np.asarray(np.clip(base * np.clip(tone, 0.1, 3), 0, 255), np.float32)
 
 
-def _foliage(image: F32, distance: Distance, rng: np.random.Generator) -> None:
+def _paint_foliage(image: F32, style: BackdropStyle, rng: np.random.Generator) -> None:
     """Paint many small leaves, with gaps that show the layer behind."""
     side = len(image)
     dense = cv2.resize(rng.random((5, 5), dtype=np.float32), (side, side))
@@ -79,10 +79,12 @@ def _foliage(image: F32, distance: Distance, rng: np.random.Generator) -> None:
     for x, y in rng.uniform(0, side, (count, 2)):
         if dense[int(y), int(x)] > gap:
             axes = length * rng.uniform(0.4, 1.3), length * rng.uniform(0.15, 0.6)
-            _ellipse(image, (x, y), axes, float(rng.uniform(0, 180)), distance.green(rng))
+            _paint_ellipse(
+                image, (x, y), axes, float(rng.uniform(0, 180)), style.sample_leaf_color(rng)
+            )
 
 
-def _grass(image: F32, distance: Distance, rng: np.random.Generator) -> None:
+def _paint_grass(image: F32, style: BackdropStyle, rng: np.random.Generator) -> None:
     """Paint blades of grass in the lower part of the image."""
     side = len(image)
     top = int(side * rng.uniform(0.2, 0.9))
@@ -91,56 +93,58 @@ def _grass(image: F32, distance: Distance, rng: np.random.Generator) -> None:
         x, y = rng.uniform(0, side), rng.uniform(top, side + reach)
         tip = (int(x + rng.normal(0, 0.4) * reach), int(y - reach * rng.uniform(0.4, 1.2)))
         thick = int(rng.integers(1, 3))
-        colour = distance.green(rng).tolist()
-        cv2.line(image, (int(x), int(y)), tip, colour, thick, cv2.LINE_AA)
+        color = style.sample_leaf_color(rng).tolist()
+        cv2.line(image, (int(x), int(y)), tip, color, thick, cv2.LINE_AA)
 
 
-def _posts(image: F32, distance: Distance, rng: np.random.Generator) -> None:
+def _paint_posts(image: F32, style: BackdropStyle, rng: np.random.Generator) -> None:
     """Paint trunks, posts and wires."""
     side = len(image)
     for _ in range(int(rng.integers(1, 4))):
         x, lean = rng.uniform(0, side), rng.normal(0, 0.2) * side
-        grey = rgb_of(
-            rng.uniform(10, 60), rng.uniform(0, 0.4), distance.brightness * rng.uniform(0.3, 1.2)
+        gray = hsv_to_rgb(
+            rng.uniform(10, 60), rng.uniform(0, 0.4), style.brightness * rng.uniform(0.3, 1.2)
         )
         ends = (int(x), 0), (int(x + lean), side)
-        cv2.line(image, *ends, grey.tolist(), int(rng.uniform(2, 36)), cv2.LINE_AA)
+        cv2.line(image, *ends, gray.tolist(), int(rng.uniform(2, 36)), cv2.LINE_AA)
     if rng.random() < 0.5:
         y = rng.uniform(0, side)
         ends = (0, int(y)), (side, int(y + rng.normal(0, 10)))
-        cv2.line(image, *ends, distance.green(rng).tolist(), 1, cv2.LINE_AA)
+        cv2.line(image, *ends, style.sample_leaf_color(rng).tolist(), 1, cv2.LINE_AA)
 
 
-def _specks(image: F32, distance: Distance, rng: np.random.Generator) -> None:
+def _paint_specks(image: F32, style: BackdropStyle, rng: np.random.Generator) -> None:
     """Paint distant fruit, flowers and highlights that are too small to be fruitlets."""
     side = len(image)
     for _ in range(int(rng.integers(5, 90))):
-        place = tuple(rng.uniform(0, side, 2))
+        position = tuple(rng.uniform(0, side, 2))
         radius = float(np.exp(rng.uniform(*np.log(SPECK_RADIUS_PX))))
-        value = min(distance.brightness * float(rng.uniform(0.7, 1.9)), 1.0)
-        colour = rgb_of(rng.uniform(-20, 100), rng.uniform(0.0, 0.6), value)
+        value = min(style.brightness * float(rng.uniform(0.7, 1.9)), 1.0)
+        color = hsv_to_rgb(rng.uniform(-20, 100), rng.uniform(0.0, 0.6), value)
         axes = radius, radius * float(rng.uniform(0.5, 1.0))
-        turn = float(rng.uniform(0, 180))
-        _ellipse(image, place, axes, turn, colour * 0.7)
-        lit = place[0] - 0.2 * radius, place[1] - 0.25 * radius
-        _ellipse(image, lit, (axes[0] * 0.7, axes[1] * 0.7), turn, colour)
+        angle = float(rng.uniform(0, 180))
+        _paint_ellipse(image, position, axes, angle, color * 0.7)
+        lit = position[0] - 0.2 * radius, position[1] - 0.25 * radius
+        _paint_ellipse(image, lit, (axes[0] * 0.7, axes[1] * 0.7), angle, color)
 
 
-def _ellipse(
-    image: F32, centre: tuple[float, ...], axes: tuple[float, ...], turn: float, colour: Colour
+def _paint_ellipse(
+    image: F32, center: tuple[float, ...], axes: tuple[float, ...], angle: float, color: Color
 ) -> None:
-    whole = 1 << SUBPIXEL_BITS
-    middle = (round(centre[0] * whole), round(centre[1] * whole))
-    half = (round(axes[0] * whole), round(axes[1] * whole))
-    cv2.ellipse(image, middle, half, turn, 0, 360, colour.tolist(), -1, cv2.LINE_AA, SUBPIXEL_BITS)
+    unit = 1 << SUBPIXEL_BITS
+    fixed_center = (round(center[0] * unit), round(center[1] * unit))
+    half = (round(axes[0] * unit), round(axes[1] * unit))
+    cv2.ellipse(
+        image, fixed_center, half, angle, 0, 360, color.tolist(), -1, cv2.LINE_AA, SUBPIXEL_BITS
+    )
 
 
-def _haze(image: F32, rng: np.random.Generator) -> F32:
+def _add_haze(image: F32, rng: np.random.Generator) -> F32:
     """Add veiling glare, which makes the backdrop paler than the foreground."""
-    veil = rgb_of(rng.uniform(40, 230), rng.uniform(0, 0.15), rng.uniform(0.7, 1.0))
-    share = float(rng.uniform(0.1, 0.6))
-    return np.asarray(image * (1 - share) + veil * share, np.float32)
+    veil = hsv_to_rgb(rng.uniform(40, 230), rng.uniform(0, 0.15), rng.uniform(0.7, 1.0))
+    fraction = float(rng.uniform(0.1, 0.6))
+    return np.asarray(image * (1 - fraction) + veil * fraction, np.float32)
 
 
-def _softened(image: F32, sigma: float) -> F32:
+def _blur(image: F32, sigma: float) -> F32:
     return np.asarray(cv2.GaussianBlur(image, (0, 0), sigma), np.float32)

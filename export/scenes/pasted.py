@@ -9,18 +9,18 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.segmentation.window import F32, Placement, Window, read_window
+from export.segmentation.window import F32, CropTransform, Window, read_window
 from fieldcam.types import BoolMask, ImageU8
 
 BEHIND_PX = (1.0, 25.0)
 """How far behind the farthest fruit the foreground extends, in disparity (2 to 50 mm)."""
 EDGE_SIGMA_PX = 0.7
 GAINS = (0.15, 2.0)
-COVERED = 0.2
+MAX_COVERED_FRACTION = 0.2
 """The covered fraction above which a box in the photo becomes an ignore region."""
 
 
-def read_front(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
+def read_foreground(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
     """Read a rendered or synthetic shard and its (H, W) foreground mask.
 
     For a rendered shard, a randomly chosen fruit sets the depth limit of the foreground.
@@ -39,20 +39,22 @@ def read_front(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
     if not any(np.isfinite(ranges)):
         return window, np.zeros(labels.shape, bool)
     farthest = float(rng.choice([r for r in ranges if np.isfinite(r)]))
-    front = np.nan_to_num(disparity, nan=-np.inf) > farthest - rng.uniform(*BEHIND_PX)
+    foreground = np.nan_to_num(disparity, nan=-np.inf) > farthest - rng.uniform(*BEHIND_PX)
     for k, fruit_px in enumerate(ranges, start=1):
-        front[labels == k] = fruit_px >= farthest
-    return window, front
+        foreground[labels == k] = fruit_px >= farthest
+    return window, foreground
 
 
-def paste(window: Window, front: BoolMask, back: Window, rng: np.random.Generator) -> Window:
+def paste(
+    window: Window, foreground: BoolMask, background: Window, rng: np.random.Generator
+) -> Window:
     """Composite a window's foreground onto a photo of the same size."""
-    share = cv2.GaussianBlur(front.astype(np.float32), (0, 0), EDGE_SIGMA_PX)[..., None]
-    behind = _as_bright(back.image, window.image[front], rng)
-    image = window.image * share + behind * (1 - share)
-    labels = np.where(front, window.labels, 0).astype(np.uint8)
-    boxes, partly = _uncovered(back.boxes, front)
-    unknown = np.concatenate([partly, *_uncovered(back.unknown, front)])
+    alpha = cv2.GaussianBlur(foreground.astype(np.float32), (0, 0), EDGE_SIGMA_PX)[..., None]
+    behind = _match_brightness(background.image, window.image[foreground], rng)
+    image = window.image * alpha + behind * (1 - alpha)
+    labels = np.where(foreground, window.labels, 0).astype(np.uint8)
+    boxes, partly = _split_by_coverage(background.boxes, foreground)
+    unknown = np.concatenate([partly, *_split_by_coverage(background.unknown, foreground)])
     return Window(
         np.clip(image, 0, 255).astype(np.uint8),
         labels,
@@ -62,42 +64,46 @@ def paste(window: Window, front: BoolMask, back: Window, rng: np.random.Generato
     )
 
 
-def _as_bright(image: ImageU8, front: ImageU8, rng: np.random.Generator) -> F32:
+def _match_brightness(image: ImageU8, foreground: ImageU8, rng: np.random.Generator) -> F32:
     """Scale the photo's brightness to roughly match the foreground."""
     gain = 1.0
-    if len(front):
-        wanted = float(front.mean()) * np.exp(rng.normal(-0.2, 0.5))
+    if len(foreground):
+        wanted = float(foreground.mean()) * np.exp(rng.normal(-0.2, 0.5))
         gain = float(np.clip(wanted / max(float(image.mean()), 1.0), *GAINS))
     return np.asarray(np.clip(image * np.float32(gain), 0, 255), np.float32)
 
 
-def _uncovered(boxes: F32, front: BoolMask) -> tuple[F32, F32]:
+def _split_by_coverage(boxes: F32, foreground: BoolMask) -> tuple[F32, F32]:
     """Return the uncovered and the partly covered (N, 4) boxes, dropping occluded ones."""
-    shares = np.array(
+    coverage = np.array(
         [
-            front[int(y0) : max(int(np.ceil(y1)), int(y0) + 1),
+            foreground[int(y0) : max(int(np.ceil(y1)), int(y0) + 1),
                   int(x0) : max(int(np.ceil(x1)), int(x0) + 1)].mean()
             for x0, y0, x1, y1 in boxes
         ]
     ).reshape(-1)  # fmt: skip
-    return boxes[shares <= COVERED], boxes[(shares > COVERED) & (shares < 0.97)]
+    return boxes[coverage <= MAX_COVERED_FRACTION], boxes[
+        (coverage > MAX_COVERED_FRACTION) & (coverage < 0.97)
+    ]
 
 
-def square_of(window: Window, side: int, rng: np.random.Generator) -> Window:
+def sample_square(window: Window, side: int, rng: np.random.Generator) -> Window:
     """Crop a random square from a photo without masks and resize it to `side`."""
     height, width = window.labels.shape
     source = int(rng.integers(min(side, height, width) * 3 // 4, min(height, width) + 1))
     x, y = int(rng.integers(0, width - source + 1)), int(rng.integers(0, height - source + 1))
-    square = Placement(x, y, source, side, 0, False)
+    square = CropTransform(x, y, source, side, 0, False)
     return Window(
-        square.image(window.image),
+        square.apply_to_image(window.image),
         np.zeros((side, side), np.uint8),
         np.zeros((0, side, side), bool),
-        *_inside(square.boxes(window.boxes), square.boxes(window.unknown), side),
+        *_clip_to_square(
+            square.apply_to_boxes(window.boxes), square.apply_to_boxes(window.unknown), side
+        ),
     )
 
 
-def _inside(boxes: F32, unknown: F32, side: int) -> tuple[F32, F32]:
+def _clip_to_square(boxes: F32, unknown: F32, side: int) -> tuple[F32, F32]:
     """Clip boxes to the square, turning heavily clipped ones into ignore regions."""
     both = np.concatenate([boxes, unknown])
     cut = np.clip(both, 0, side)

@@ -6,15 +6,17 @@ from zipfile import is_zipfile
 
 from fieldcam.errors import InputError
 
-_whole: set[Path] = set()
+_complete_shards: set[Path] = set()
 """Shards known to be complete, cached because a run lists its folders every few steps."""
 
 
 def list_shards(folder: Path | None) -> list[Path]:
     """Return the complete shards in a folder, sorted by name."""
     found = sorted(folder.glob("*.npz")) if folder else []
-    _whole.update([path for path in found if path not in _whole and is_zipfile(path)])
-    return [path for path in found if path in _whole]
+    _complete_shards.update(
+        [path for path in found if path not in _complete_shards and is_zipfile(path)]
+    )
+    return [path for path in found if path in _complete_shards]
 
 
 def check_shards(root: Path) -> None:

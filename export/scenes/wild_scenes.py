@@ -25,7 +25,7 @@ SKIN_TONES = np.array([[0.55, 0.36, 0.27], [0.40, 0.24, 0.16], [0.20, 0.11, 0.07
 GLOVES = np.array([[0.05, 0.06, 0.08], [0.5, 0.5, 0.48], [0.1, 0.25, 0.5], [0.5, 0.3, 0.08]])
 
 
-def wild_plan(seed: int) -> ClusterPlan:
+def sample_cluster_plan(seed: int) -> ClusterPlan:
     """Plan a random cluster of three to ten fruitlets of 5 to 20 mm."""
     rng = np.random.default_rng([seed, 81])
     mean_mm = float(rng.uniform(6, 18))
@@ -46,29 +46,29 @@ def wild_plan(seed: int) -> ClusterPlan:
     return ClusterPlan(FIRST_TAG_ID + seed % 500, int(rng.integers(1, 2**31)), fruitlets)
 
 
-def wild_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
+def build_randomized_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
     """Build the plan's scene with randomized colors, shapes and occluders."""
     scene = build_scene(plan, 0.0)
     if rng.random() < 0.6:
-        scene = _of_leaf_colour(scene, rng)
+        scene = _match_leaf_color(scene, rng)
     if rng.random() < 0.4:
-        scene = _bloomed(scene, rng)
+        scene = _add_bloom(scene, rng)
     if rng.random() < 0.6:
-        scene = _lopsided(scene, rng)
+        scene = _deform(scene, rng)
     if rng.random() < 0.4:
-        scene = scene.map_meshes(lambda mesh: _stained(mesh, rng), MeshPart.FRUIT)
+        scene = scene.map_meshes(lambda mesh: _add_stains(mesh, rng), MeshPart.FRUIT)
     if rng.random() < 0.5:
-        scene = scene.map_meshes(lambda mesh: _stained(_curled(mesh, rng), rng), MeshPart.TAG)
-    added = [_stub(scene, rng) for _ in range(int(rng.integers(0, 4)))]
+        scene = scene.map_meshes(lambda mesh: _add_stains(_curl(mesh, rng), rng), MeshPart.TAG)
+    added = [_make_stub(scene, rng) for _ in range(int(rng.integers(0, 4)))]
     for fruitlet in scene.fruitlets:
         if rng.random() < 0.25:
-            added.append(_leaf_before(scene, fruitlet.center_mm, fruitlet.diameter_mm, rng))
+            added.append(_make_occluding_leaf(scene, fruitlet.center_mm, fruitlet.diameter_mm, rng))
     if rng.random() < 0.3:
-        added += _fingers(rng)
+        added += _make_fingers(rng)
     return replace(scene, meshes=(*scene.meshes, *added))
 
 
-def wild_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
+def randomize_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
     """Usually switch to daylight: a bright sky, often the sun, and a weaker flash."""
     if rng.random() < 0.35:
         return light
@@ -77,8 +77,8 @@ def wild_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
     sun = None
     if rng.random() < 0.6:
         aside, ahead = rng.uniform(-3500, 3500), rng.uniform(-2500, 1500)
-        place = np.array([aside, -rng.uniform(1500, 4500), ahead], np.float32)
-        sun = Sun(place, float(rng.uniform(0.3, 1.3)))
+        position = np.array([aside, -rng.uniform(1500, 4500), ahead], np.float32)
+        sun = Sun(position, float(rng.uniform(0.3, 1.3)))
     tint = np.exp(rng.normal(0, 0.1, 3)).astype(np.float32)
     return replace(
         light,
@@ -90,32 +90,32 @@ def wild_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
     )
 
 
-def _of_leaf_colour(scene: Scene, rng: np.random.Generator) -> Scene:
+def _match_leaf_color(scene: Scene, rng: np.random.Generator) -> Scene:
     """Recolor the fruitlets to match the leaves, keeping their shading."""
     color = (scene.style.leaf * rng.uniform(0.8, 1.7)).astype(np.float32)
     spread = float(rng.uniform(0.03, 0.12))
 
-    def recoloured(mesh: Mesh) -> Mesh:
+    def recolor(mesh: Mesh) -> Mesh:
         tone = mesh.albedo / max(float(mesh.albedo.mean()), 1e-3)
         albedo = tone.mean(axis=1, keepdims=True) * jitter_color(rng, color, spread)
         return replace(mesh, albedo=np.clip(albedo, 0.01, 0.95).astype(np.float32))
 
-    return scene.map_meshes(recoloured, MeshPart.FRUIT)
+    return scene.map_meshes(recolor, MeshPart.FRUIT)
 
 
-def _bloomed(scene: Scene, rng: np.random.Generator) -> Scene:
+def _add_bloom(scene: Scene, rng: np.random.Generator) -> Scene:
     """Add a gray waxy bloom and fine hairs to the fruit."""
-    share, grey = np.float32(rng.uniform(0.15, 0.6)), np.float32(rng.uniform(0.3, 0.6))
+    fraction, gray = np.float32(rng.uniform(0.15, 0.6)), np.float32(rng.uniform(0.3, 0.6))
 
     def pale(mesh: Mesh) -> Mesh:
-        albedo = mesh.albedo * (1 - share) + grey * share
+        albedo = mesh.albedo * (1 - fraction) + gray * fraction
         return replace(mesh, albedo=albedo.astype(np.float32), gloss=0.0)
 
     style = replace(scene.style, wool=float(rng.uniform(0.5, 1.5)))
     return replace(scene.map_meshes(pale, MeshPart.FRUIT), style=style)
 
 
-def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
+def _deform(scene: Scene, rng: np.random.Generator) -> Scene:
     """Make the fruitlets taper and bulge, which invalidates their true diameters."""
 
     def bent(mesh: Mesh) -> Mesh:
@@ -130,24 +130,24 @@ def _lopsided(scene: Scene, rng: np.random.Generator) -> Scene:
     return scene.map_meshes(bent, MeshPart.FRUIT)
 
 
-def _stained(mesh: Mesh, rng: np.random.Generator) -> Mesh:
+def _add_stains(mesh: Mesh, rng: np.random.Generator) -> Mesh:
     """Add a few red to brown patches: blush and russet on fruit, or mud on a card."""
     albedo, size_mm = mesh.albedo, float(np.ptp(mesh.local, axis=0).max())
-    for middle in rng.choice(mesh.local, int(rng.integers(1, 5))):
-        away = np.linalg.norm(mesh.local - middle, axis=1) / (size_mm * rng.uniform(0.08, 0.6))
-        share = rng.uniform(0.4, 0.9) * np.exp(-(away**4))[:, None]
-        albedo = albedo * (1 - share) + jitter_color(rng, STAIN, 0.4) * share
+    for center in rng.choice(mesh.local, int(rng.integers(1, 5))):
+        away = np.linalg.norm(mesh.local - center, axis=1) / (size_mm * rng.uniform(0.08, 0.6))
+        fraction = rng.uniform(0.4, 0.9) * np.exp(-(away**4))[:, None]
+        albedo = albedo * (1 - fraction) + jitter_color(rng, STAIN, 0.4) * fraction
     return replace(mesh, albedo=albedo.astype(np.float32))
 
 
-def _curled(card: Mesh, rng: np.random.Generator) -> Mesh:
+def _curl(card: Mesh, rng: np.random.Generator) -> Mesh:
     """Curl a card like paper that has been wet."""
     bow_mm = card.local**2 @ rng.normal(0, 0.008, 3)
     vertices_mm = card.vertices_mm + card.normals * bow_mm[:, None]
     return replace(card, vertices_mm=vertices_mm.astype(np.float32))
 
 
-def _stub(scene: Scene, rng: np.random.Generator) -> Mesh:
+def _make_stub(scene: Scene, rng: np.random.Generator) -> Mesh:
     """Make the end of a twig that comes from behind the cluster."""
     end = rng.normal(0, [25, 25, 12])
     start = end + rng.normal([0, 0, 45], [35, 35, 10])
@@ -159,7 +159,7 @@ def _stub(scene: Scene, rng: np.random.Generator) -> Mesh:
     )
 
 
-def _leaf_before(
+def _make_occluding_leaf(
     scene: Scene, center_mm: F32, diameter_mm: float, rng: np.random.Generator
 ) -> Mesh:
     """Make a leaf that passes just in front of one side of a fruitlet."""
@@ -174,23 +174,23 @@ def _leaf_before(
     color = jitter_color(rng, scene.style.leaf, 0.2)
     length = float(rng.uniform(30, 70))
     leaf = shapes.make_leaf(length, length * scene.style.leaf_width, 0.3, 0.2, 0.1, color)
-    turn = np.stack([along, across, facing], axis=1).astype(np.float32)
-    return leaf.transform(turn, foot.astype(np.float32))
+    rotation = np.stack([along, across, facing], axis=1).astype(np.float32)
+    return leaf.transform(rotation, foot.astype(np.float32))
 
 
-def _fingers(rng: np.random.Generator) -> list[Mesh]:
+def _make_fingers(rng: np.random.Generator) -> list[Mesh]:
     """Make two to four bare or gloved fingers that reach in from one side."""
     tones = SKIN_TONES if rng.random() < 0.7 else GLOVES.astype(np.float32)
     tone = tones[int(rng.integers(len(tones)))] * np.float32(rng.uniform(0.8, 1.2))
     side = rng.uniform(0, 2 * np.pi)
     inward = -np.array([np.cos(side), np.sin(side), 0.0])
-    beside = np.array([-inward[1], inward[0], 0.0])
+    sideways = np.array([-inward[1], inward[0], 0.0])
     radius = float(rng.uniform(*FINGER_RADIUS_MM))
     tip = -inward * rng.uniform(18, 45)
     tip[2] = rng.uniform(-35, 5)
     fingers = []
     for index in range(int(rng.integers(2, 5))):
-        end = tip + beside * (index * 2.1 * radius) + inward * rng.normal(0, 6)
+        end = tip + sideways * (index * 2.1 * radius) + inward * rng.normal(0, 6)
         start = end - inward * 110 + np.array([0, 0, -rng.uniform(10, 60)])
         path = shapes.make_arc(
             start.astype(np.float32), end.astype(np.float32), rng.uniform(-8, 8), 99

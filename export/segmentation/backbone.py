@@ -13,11 +13,11 @@ from torchvision.ops import FeaturePyramidNetwork
 
 LEVELS = ("p2", "p3", "p4", "p5")
 STRIDES = (4, 8, 16, 32)
-CENTRE_PX = 1.0
+CENTER_PX = 1.0
 """The offset of a feature's receptive field center from stride * index, in pixel-edge units."""
 
 
-def _stage(inputs: int, width: int, stride: int) -> nn.Sequential:
+def _build_stage(inputs: int, width: int, stride: int) -> nn.Sequential:
     shortcut = None
     if stride != 1 or inputs != width:
         shortcut = nn.Sequential(
@@ -37,12 +37,12 @@ class ResidualBackbone(nn.Module):
         stem, *stages = widths
         self.conv1 = nn.Conv2d(3, stem, 7, 2, 3, bias=False)
         self.bn1 = nn.BatchNorm2d(stem)
-        self.layer1 = _stage(stem, stages[0], 1)
-        self.layer2 = _stage(stages[0], stages[1], 2)
-        self.layer3 = _stage(stages[1], stages[2], 2)
+        self.layer1 = _build_stage(stem, stages[0], 1)
+        self.layer2 = _build_stage(stages[0], stages[1], 2)
+        self.layer3 = _build_stage(stages[1], stages[2], 2)
         self.pyramid = FeaturePyramidNetwork(list(widths), pyramid)
 
-    def later_features(self) -> list[nn.Parameter]:
+    def get_late_parameters(self) -> list[nn.Parameter]:
         """Return the trainable feature parameters; earlier layers keep their pretrained values."""
         return [*self.layer2.parameters(), *self.layer3.parameters()]
 

@@ -29,28 +29,30 @@ class CertaintyHead(nn.Module):
 
     def forward(self, features: Tensor, logits: Tensor) -> Tensor:
         """Predict from (N, width, M, M) features and (N, 2, M, M) mask logits of the same cells."""
-        seen = torch.cat([features.detach(), logits.detach().clamp(-8, 8)], dim=1)
-        cells = self.body(seen)
+        inputs = torch.cat([features.detach(), logits.detach().clamp(-8, 8)], dim=1)
+        cells = self.body(inputs)
         pooled = torch.cat([cells.mean(dim=(2, 3)), cells.amax(dim=(2, 3))], dim=1)
         certainty: Tensor = self.out(pooled)
         return certainty
 
 
-def short_axes(shares: Tensor) -> Tensor:
+def compute_minor_axes(masks: Tensor) -> Tensor:
     """Return the (N,) minor axes, in cells, of the moment ellipses of (N, M, M) soft masks."""
-    cells = shares.shape[-1]
-    at = torch.arange(cells, device=shares.device, dtype=shares.dtype)
-    total = shares.sum(dim=(1, 2)).clamp(min=1e-6)
-    across, down = shares.sum(dim=1), shares.sum(dim=2)
+    cells = masks.shape[-1]
+    at = torch.arange(cells, device=masks.device, dtype=masks.dtype)
+    total = masks.sum(dim=(1, 2)).clamp(min=1e-6)
+    across, down = masks.sum(dim=1), masks.sum(dim=2)
     x, y = (across * at).sum(dim=1) / total, (down * at).sum(dim=1) / total
     dx, dy = at - x[:, None], at - y[:, None]
     xx, yy = (across * dx**2).sum(dim=1) / total, (down * dy**2).sum(dim=1) / total
-    xy = (shares * dy[:, :, None] * dx[:, None, :]).sum(dim=(1, 2)) / total
-    middle, half = (xx + yy) / 2, torch.sqrt(((xx - yy) / 2) ** 2 + xy**2 + MIN_AXIS_CELLS2**2)
-    return 4 * torch.sqrt((middle - half).clamp(min=MIN_AXIS_CELLS2))
+    xy = (masks * dy[:, :, None] * dx[:, None, :]).sum(dim=(1, 2)) / total
+    mean, half = (xx + yy) / 2, torch.sqrt(((xx - yy) / 2) ** 2 + xy**2 + MIN_AXIS_CELLS2**2)
+    return 4 * torch.sqrt((mean - half).clamp(min=MIN_AXIS_CELLS2))
 
 
-def certainty_loss(certainty: Tensor, logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
+def compute_certainty_loss(
+    certainty: Tensor, logits: Tensor, targets: Tensor, inside: Tensor
+) -> Tensor:
     """Return the visible fraction's cross-entropy plus the width error's Laplace NLL.
 
     Args:
@@ -65,11 +67,13 @@ def certainty_loss(certainty: Tensor, logits: Tensor, targets: Tensor, inside: T
     visible, whole = targets[:, 0], targets[:, 1]
     fraction = visible.sum(dim=(1, 2)) / whole.sum(dim=(1, 2)).clamp(min=1e-6)
     uncut = (inside.amin(dim=(1, 2, 3)) > 0).float()
-    shown = F.binary_cross_entropy_with_logits(
+    visibility_loss = F.binary_cross_entropy_with_logits(
         certainty[:, 0], fraction.clamp(0, 1), reduction="none"
     )
-    error = (short_axes(logits.detach()[:, 1].sigmoid()) / short_axes(whole) - 1).abs()
+    error = (
+        compute_minor_axes(logits.detach()[:, 1].sigmoid()) / compute_minor_axes(whole) - 1
+    ).abs()
     log_sd = certainty[:, 1].clamp(MIN_LOG_SD, MAX_LOG_SD)
     # Use a Laplace rather than a Gaussian likelihood, so that one outlier cannot dominate.
     likelihood = log_sd + 2**0.5 * error * torch.exp(-log_sd)
-    return ((shown + likelihood) * uncut).sum() / uncut.sum().clamp(min=1.0)
+    return ((visibility_loss + likelihood) * uncut).sum() / uncut.sum().clamp(min=1.0)

@@ -17,13 +17,13 @@ import msgspec
 import numpy as np
 from pycocotools import mask as coco_mask
 
-from export.segmentation.real_tiles import PICTURES, decoded
-from export.segmentation.window import Box, Window, boxes_array
+from export.segmentation.real_tiles import IMAGE_SUFFIXES, try_read_image
+from export.segmentation.window import Box, Window, to_box_array
 from fieldcam.errors import InputError
 
 MAX_MASKS = 255
 """The limit per image. Any further fruit is labeled by its box only."""
-NAMES_FRUIT = re.compile("fruit|apple", re.IGNORECASE)
+FRUIT_CLASS_PATTERN = re.compile("fruit|apple", re.IGNORECASE)
 """If other classes are defined but empty, the labeled one is chosen only if its name matches."""
 _File = TypeVar("_File")
 
@@ -38,7 +38,7 @@ class CocoImage(msgspec.Struct, frozen=True):
     attributes: Any = None
 
     @property
-    def lacks_fruit(self) -> bool:
+    def has_unlabeled_fruit(self) -> bool:
         """Whether manually added fruit lacks a mask and would be learned as background."""
         return isinstance(self.attributes, dict) and bool(self.attributes.get("without_mask"))
 
@@ -69,7 +69,7 @@ class CocoFile(msgspec.Struct, frozen=True):
 
 
 @dataclass(frozen=True, slots=True)
-class CocoPicture:
+class CocoSample:
     """One image with its labels, in pixel-edge coordinates."""
 
     path: Path
@@ -82,7 +82,7 @@ class CocoPicture:
 
     def read(self) -> Window | None:
         """Load the image with its labels, or warn and return None if it cannot be decoded."""
-        image = decoded(self.path)
+        image = try_read_image(self.path)
         if image is None:
             return None
         labels = np.zeros(image.shape[:2], np.uint8)
@@ -90,7 +90,7 @@ class CocoPicture:
             labels[coco_mask.decode(packed) > 0] = number
         # Human labels cover only the visible part of a fruit.
         unknown = np.broadcast_to(np.False_, (len(self.masks), *labels.shape))
-        return Window(image, labels, unknown, boxes_array(self.boxes), boxes_array(self.unknown))
+        return Window(image, labels, unknown, to_box_array(self.boxes), to_box_array(self.unknown))
 
 
 @dataclass(slots=True)
@@ -100,132 +100,139 @@ class CocoReader:
     folder: Path
     fruit: Sequence[str] = ()
     """The names of the fruitlet classes; may be empty if there is only one class."""
-    told: Counter[str] = field(default_factory=Counter)
-    labelled_in: dict[Path, Path] = field(default_factory=dict)
+    skipped: Counter[str] = field(default_factory=Counter)
+    labeled_in: dict[Path, Path] = field(default_factory=dict)
     """The COCO file that labels each image read so far."""
 
-    def read(self, path: Path) -> Iterator[CocoPicture]:
+    def read(self, path: Path) -> Iterator[CocoSample]:
         """The pictures of one file; raises InputError where it is none of COCO."""
-        content = _decoded_file(path)
-        classes = self._classes(path, content)
+        content = _load_coco(path)
+        classes = self._select_classes(path, content)
         labels: dict[int | str, list[CocoAnnotation]] = {}
         for each in content.annotations:
             if each.category_id in classes:
                 labels.setdefault(each.image_id, []).append(each)
         known: dict[str, list[Path]] = {}
         for file in self.folder.rglob("*"):
-            if file.suffix.lower() in PICTURES and file.is_file():
+            if file.suffix.lower() in IMAGE_SUFFIXES and file.is_file():
                 known.setdefault(file.name, []).append(file)
         for image in content.images:
-            if image.lacks_fruit:
-                self.told[
+            if image.has_unlabeled_fruit:
+                self.skipped[
                     "images have fruit without a mask; draw it, then set without_mask to 0"
                 ] += 1
                 continue
-            found = self._find(path, image, known)
-            if found is not None and (size := self._size(found, image)):
-                if (first := self.labelled_in.setdefault(found.resolve(), path)) != path:
+            found = self._find_image(path, image, known)
+            if found is not None and (size := self._read_size(found, image)):
+                if (first := self.labeled_in.setdefault(found.resolve(), path)) != path:
                     raise InputError(
                         f"{found.name} is labeled in both {first} and {path}.",
                         "Keep only one of these files in the folder.",
                     )
-                yield self._picture(found, labels.get(image.id, []), *size)
+                yield self._make_sample(found, labels.get(image.id, []), *size)
         for absent in labels.keys() - {image.id for image in content.images}:
-            self.told["labels refer to an image that their file does not list"] += len(
+            self.skipped["labels refer to an image that their file does not list"] += len(
                 labels[absent]
             )
 
-    def _classes(self, path: Path, content: CocoFile) -> set[int | str]:
+    def _select_classes(self, path: Path, content: CocoFile) -> set[int | str]:
         used = {each.category_id for each in content.annotations}
         names = {each.id: each.name for each in content.categories if each.id in used}
         if not used:
             raise InputError(f"{path} has images but no labels.")
-        plain = len(content.categories) <= 1 or all(map(NAMES_FRUIT.search, names.values()))
+        plain = len(content.categories) <= 1 or all(map(FRUIT_CLASS_PATTERN.search, names.values()))
         if not self.fruit and len(used) == 1 and plain:
             return used
         chosen = {key for key, name in names.items() if name in self.fruit}
         if missing := [name for name in self.fruit if name not in names.values()]:
-            raise InputError(f"{path} has no labels of class {missing[0]}.", _has(names.values()))
+            raise InputError(
+                f"{path} has no labels of class {missing[0]}.", _format_classes(names.values())
+            )
         if not chosen:
             raise InputError(
                 f"{path} has several classes.",
-                f"Select the fruit class with --fruitlet. {_has(names.values())}",
+                f"Select the fruit class with --fruitlet. {_format_classes(names.values())}",
             )
         return chosen
 
-    def _find(self, path: Path, image: CocoImage, known: Mapping[str, list[Path]]) -> Path | None:
+    def _find_image(
+        self, path: Path, image: CocoImage, known: Mapping[str, list[Path]]
+    ) -> Path | None:
         name = Path(image.file_name.replace("\\", "/"))
-        for place in (path.parent / name, self.folder / name):
-            if place.is_file():
-                return place
-        fits = {file: _fit(file, name, path) for file in known.get(name.name, ())}
+        for candidate in (path.parent / name, self.folder / name):
+            if candidate.is_file():
+                return candidate
+        fits = {file: _score_match(file, name, path) for file in known.get(name.name, ())}
         best = [file for file, fit in fits.items() if fit == max(fits.values())]
         if len(best) == 1:
             return best[0]
-        self.told[
+        self.skipped[
             "images have a name that matches several files" if best else "images are missing"
         ] += 1
         return None
 
-    def _size(self, path: Path, said: CocoImage) -> tuple[int, int] | None:
+    def _read_size(self, path: Path, entry: CocoImage) -> tuple[int, int] | None:
         """Return the image's height and width, or None if its labels do not fit it."""
-        image = decoded(path)
+        image = try_read_image(path)
         if image is None:
             return None
         height, width = image.shape[:2]
-        if said.height not in (0, height) or said.width not in (0, width):
-            self.told["images were resized or rotated after labeling"] += 1
+        if entry.height not in (0, height) or entry.width not in (0, width):
+            self.skipped["images were resized or rotated after labeling"] += 1
             return None
         return height, width
 
-    def _picture(
+    def _make_sample(
         self, path: Path, labels: Sequence[CocoAnnotation], height: int, width: int
-    ) -> CocoPicture:
+    ) -> CocoSample:
         masks: list[Mapping[str, Any]] = []
         boxes: list[Box] = []
         unknown: list[Box] = []
         for each in labels:
-            mask = None if each.iscrowd else self._mask(each.segmentation, height, width)
+            mask = None if each.iscrowd else self._parse_mask(each.segmentation, height, width)
             if mask is not None and len(masks) < MAX_MASKS:
                 masks.append(mask)
-            elif (box := _clipped(each.bbox, height, width)) is None:
-                self.told["labels are empty or outside their image"] += 1
+            elif (box := _clip_box(each.bbox, height, width)) is None:
+                self.skipped["labels are empty or outside their image"] += 1
             else:
                 (unknown if each.iscrowd else boxes).append(box)
-        return CocoPicture(path, tuple(masks), tuple(boxes), tuple(unknown))
+        return CocoSample(path, tuple(masks), tuple(boxes), tuple(unknown))
 
-    def _mask(
+    def _parse_mask(
         self, segmentation: list[Any] | dict[str, Any] | None, height: int, width: int
     ) -> Mapping[str, Any] | None:
         """Encode a mask, or return None if it is invalid or has no pixels in the image."""
         if not segmentation:
             return None
         try:
-            packed = _packed(segmentation, height, width)
+            packed = _encode_rle(segmentation, height, width)
         except (TypeError, ValueError, KeyError):
             packed = None
         if packed is None:
-            self.told["outlines are malformed or have fewer than three points"] += 1
+            self.skipped["outlines are malformed or have fewer than three points"] += 1
             return None
         return packed if coco_mask.area(packed) else None
 
 
-def _fit(file: Path, name: Path, labels: Path) -> tuple[int, int, bool]:
+def _score_match(file: Path, name: Path, labels: Path) -> tuple[int, int, bool]:
     """Score how well a file matches an image name in a COCO file.
 
     The criteria are, in order: the common path suffix, proximity to the COCO file, and a matching
     subset, as with `train/` and `instances_train.json`.
     """
-    ending, near = _alike(file.parts[::-1], name.parts[::-1]), _alike(file.parts, labels.parts)
+    ending, near = (
+        _common_prefix_length(file.parts[::-1], name.parts[::-1]),
+        _common_prefix_length(file.parts, labels.parts),
+    )
     return ending, near, labels.stem.removeprefix("instances_") in file.parts[near:]
 
 
-def _alike(one: Sequence[str], other: Sequence[str]) -> int:
+def _common_prefix_length(one: Sequence[str], other: Sequence[str]) -> int:
     """Return the length of the common prefix of two sequences."""
     return sum(one[:end] == other[:end] for end in range(1, len(one) + 1))
 
 
-def _packed(
+def _encode_rle(
     segmentation: list[Any] | dict[str, Any], height: int, width: int
 ) -> Mapping[str, Any] | None:
     if isinstance(segmentation, dict):
@@ -248,7 +255,7 @@ def _packed(
     return merged
 
 
-def _clipped(bbox: Sequence[float], height: int, width: int) -> Box | None:
+def _clip_box(bbox: Sequence[float], height: int, width: int) -> Box | None:
     if len(bbox) != 4 or not all(map(math.isfinite, bbox)):
         return None
     x, y, across, down = bbox
@@ -268,7 +275,7 @@ def is_coco(path: Path) -> bool:
         return False
 
 
-def _decoded_file(path: Path) -> CocoFile:
+def _load_coco(path: Path) -> CocoFile:
     try:
         return _decode(path, CocoFile)
     except msgspec.ValidationError as error:
@@ -287,5 +294,5 @@ def _decode(path: Path, kind: type[_File]) -> _File:
         raise InputError(f"{path} is corrupted: {error}.") from error
 
 
-def _has(names: Iterable[str]) -> str:
+def _format_classes(names: Iterable[str]) -> str:
     return f"Its classes are: {', '.join(sorted(set(names)))}."

@@ -14,14 +14,14 @@ from pycocotools.coco import COCO
 from pycocotools.cocoeval import COCOeval
 
 from export.segmentation.mask_rcnn import Detections, FruitletMaskRCNN
-from export.segmentation.window import Window, seen_enough
+from export.segmentation.window import Window, is_visible_enough
 from fieldcam.types import BoolMask, Region
 from fieldcam.vision.segmentation import resample
 
 SIZES = ("all", "small", "medium", "large")
 """Small objects are under 32 x 32 px, and large ones are 96 x 96 px or more."""
 IOU = 0.5
-SURE = 0.8
+REPORT_THRESHOLD = 0.8
 """The minimum score at which fieldcam reports a fruitlet."""
 Label = dict[str, Any]
 """An annotation in COCO format."""
@@ -42,7 +42,7 @@ class CocoScores:
     recall: float
 
     @property
-    def told(self) -> dict[str, float | None]:
+    def by_label(self) -> dict[str, float | None]:
         """The metrics keyed by table label, including masks only if any are labeled."""
         masks = {} if self.masks["all"] is None else {"masks, average precision": self.masks["all"]}
         return {
@@ -54,7 +54,7 @@ class CocoScores:
 
 
 @dataclass(slots=True)
-class _Scored:
+class _Accumulator:
     """Ground truth and detections, accumulated image by image."""
 
     images: Labels = field(default_factory=list)
@@ -62,19 +62,23 @@ class _Scored:
     found: Labels = field(default_factory=list)
     mask_ious: list[float] = field(default_factory=list)
 
-    def add(self, window: Window, seen: Detections) -> None:
+    def add(self, window: Window, detections: Detections) -> None:
         number, (height, width) = len(self.images) + 1, window.labels.shape
         self.images.append({"id": number, "height": height, "width": width})
-        truth = list(_truth(window))
-        found = list(_found(seen, (height, width), masked=len(window.whole) > 0))
-        of_picture = {"image_id": number, "category_id": 1}
+        truth = list(_iter_true_labels(window))
+        found = list(
+            _iter_detected_labels(detections, (height, width), masked=len(window.whole) > 0)
+        )
+        image_fields = {"image_id": number, "category_id": 1}
         self.truth += [
-            {"id": len(self.truth) + place, **of_picture, **each}
-            for place, each in enumerate(truth, 1)
+            {"id": len(self.truth) + offset, **image_fields, **each}
+            for offset, each in enumerate(truth, 1)
         ]
-        self.found += [{**of_picture, **each} for each in found]
+        self.found += [{**image_fields, **each} for each in found]
         masks = [t["segmentation"] for t in truth if "segmentation" in t and not t["iscrowd"]]
-        shown = [each["segmentation"] for each in found if masks and each["score"] >= SURE]
+        shown = [
+            each["segmentation"] for each in found if masks and each["score"] >= REPORT_THRESHOLD
+        ]
         if shown:
             overlaps = coco_mask.iou(shown, masks, [0] * len(masks)).max(axis=0)
             self.mask_ious += overlaps[overlaps >= IOU].tolist()
@@ -84,25 +88,25 @@ class _Scored:
         if not self.images:
             return CocoScores(unknown, unknown, None, 0.0, 0.0)
         masked = {label["image_id"] for label in self.truth if "segmentation" in label}
-        boxes = self._evaluated("bbox", {image["id"] for image in self.images})
+        boxes = self._evaluate("bbox", {image["id"] for image in self.images})
         return CocoScores(
-            _by_size(boxes),
-            _by_size(self._evaluated("segm", masked)) if masked else unknown,
+            _average_precision_by_size(boxes),
+            _average_precision_by_size(self._evaluate("segm", masked)) if masked else unknown,
             round(float(np.median(self.mask_ious)), 4) if self.mask_ious else None,
-            *_as_shown(boxes),
+            *_precision_recall(boxes),
         )
 
-    def _evaluated(self, kind: str, numbers: Set[int]) -> COCOeval:
+    def _evaluate(self, kind: str, numbers: Set[int]) -> COCOeval:
         """Run the COCO evaluation on the images with the given IDs."""
         data = COCO()
         data.dataset = {
             "images": self.images,
             "categories": [{"id": 1, "name": "fruitlet"}],
-            "annotations": [_boxed(each) if kind == "segm" else each for each in self.truth],
+            "annotations": [_ensure_mask(each) if kind == "segm" else each for each in self.truth],
         }
         with redirect_stdout(StringIO()):  # pycocotools prints the duration of each step
             data.createIndex()
-            results = data.loadRes(self.found or [_nothing(self.images[0])])
+            results = data.loadRes(self.found or [_make_dummy_detection(self.images[0])])
             evaluation = COCOeval(data, results, kind)
             evaluation.params.imgIds = sorted(numbers)
             evaluation.params.iouThrs = np.array([IOU])
@@ -117,7 +121,7 @@ def score_windows(model: FruitletMaskRCNN, windows: Iterable[Window | None]) -> 
 
     Entries that are None stand for unreadable images and are skipped.
     """
-    scored = _Scored()
+    scored = _Accumulator()
     for window in windows:
         if window is not None:
             pixels = torch.from_numpy(window.image.transpose(2, 0, 1).astype(np.float32))
@@ -125,7 +129,7 @@ def score_windows(model: FruitletMaskRCNN, windows: Iterable[Window | None]) -> 
     return scored.scores()
 
 
-def _by_size(evaluation: COCOeval) -> dict[str, float | None]:
+def _average_precision_by_size(evaluation: COCOeval) -> dict[str, float | None]:
     precision = evaluation.eval["precision"][0, :, 0, :, -1]  # indexed by recall and size
     return {
         size: round(float(column.mean()), 4) if column.min() >= 0 else None
@@ -133,28 +137,28 @@ def _by_size(evaluation: COCOeval) -> dict[str, float | None]:
     }
 
 
-def _as_shown(evaluation: COCOeval) -> tuple[float, float]:
+def _precision_recall(evaluation: COCOeval) -> tuple[float, float]:
     """Return the precision and recall at fieldcam's score threshold."""
     # the entries for the size range "all"
-    pictures = evaluation.evalImgs[: len(evaluation.params.imgIds)]
-    known = [each for each in pictures if each is not None]
+    per_image = evaluation.evalImgs[: len(evaluation.params.imgIds)]
+    known = [each for each in per_image if each is not None]
     scores, matches, ignored = (
         np.concatenate([np.ravel(each[name]) for each in known])
         for name in ("dtScores", "dtMatches", "dtIgnore")
     )
-    shown = (scores >= SURE) & (ignored == 0)
-    right = int((shown & (matches > 0)).sum())
+    shown = (scores >= REPORT_THRESHOLD) & (ignored == 0)
+    correct = int((shown & (matches > 0)).sum())
     fruit = sum(int(np.sum(np.equal(each["gtIgnore"], 0))) for each in known)
-    return right / max(int(shown.sum()), 1), right / max(fruit, 1)
+    return correct / max(int(shown.sum()), 1), correct / max(fruit, 1)
 
 
-def _truth(window: Window) -> Iterator[Label]:
+def _iter_true_labels(window: Window) -> Iterator[Label]:
     """Yield COCO labels, marking ignore regions and mostly occluded fruit as crowds."""
     for number, whole in enumerate(window.whole, 1):
-        packed = _packed(window.labels == number)
+        packed = _encode_rle(window.labels == number)
         if area := float(coco_mask.area(packed)):
             bbox = coco_mask.toBbox(packed).tolist()
-            crowd = int(not seen_enough(area, float(whole.sum())))
+            crowd = int(not is_visible_enough(area, float(whole.sum())))
             yield {"segmentation": packed, "area": area, "bbox": bbox, "iscrowd": crowd}
     for boxes, crowd in ((window.boxes, 0), (window.unknown, 1)):
         for x0, y0, x1, y1 in boxes.tolist():
@@ -162,16 +166,18 @@ def _truth(window: Window) -> Iterator[Label]:
             yield {"area": bbox[2] * bbox[3], "bbox": bbox, "iscrowd": crowd}
 
 
-def _found(seen: Detections, size: tuple[int, int], masked: bool) -> Iterator[Label]:
-    logits, windows = seen.mask_logits.numpy(), seen.mask_boxes.tolist()
-    for index, (x0, y0, x1, y1) in enumerate(seen.boxes.tolist()):
-        label = {"score": float(seen.scores[index]), "bbox": [x0, y0, x1 - x0, y1 - y0]}
+def _iter_detected_labels(
+    detections: Detections, size: tuple[int, int], masked: bool
+) -> Iterator[Label]:
+    logits, windows = detections.mask_logits.numpy(), detections.mask_boxes.tolist()
+    for index, (x0, y0, x1, y1) in enumerate(detections.boxes.tolist()):
+        label = {"score": float(detections.scores[index]), "bbox": [x0, y0, x1 - x0, y1 - y0]}
         if masked:
-            label["segmentation"] = _packed(_pasted(logits[index, 0], windows[index], size))
+            label["segmentation"] = _encode_rle(_paste_mask(logits[index, 0], windows[index], size))
         yield label
 
 
-def _pasted(
+def _paste_mask(
     logits: npt.NDArray[np.float32], box: Sequence[float], size: tuple[int, int]
 ) -> BoolMask:
     """Return the (H, W) mask that fieldcam would compute from the logits."""
@@ -182,7 +188,7 @@ def _pasted(
     return shown
 
 
-def _boxed(label: Label) -> Label:
+def _ensure_mask(label: Label) -> Label:
     """Turn a box-only label into a crowd region, so that mask evaluation ignores it."""
     if "segmentation" in label:
         return label
@@ -191,13 +197,13 @@ def _boxed(label: Label) -> Label:
     return label | {"segmentation": [corners], "iscrowd": 1}
 
 
-def _packed(mask: BoolMask) -> Label:
+def _encode_rle(mask: BoolMask) -> Label:
     packed: Label = coco_mask.encode(np.asfortranarray(mask, np.uint8))
     return packed
 
 
-def _nothing(image: Label) -> Label:
+def _make_dummy_detection(image: Label) -> Label:
     """Return a dummy detection, because the COCO evaluation requires at least one."""
-    empty = _packed(np.zeros((image["height"], image["width"]), np.bool_))
-    told = {"image_id": image["id"], "category_id": 1, "score": 0.0}
-    return told | {"bbox": [0.0] * 4, "segmentation": empty}
+    empty = _encode_rle(np.zeros((image["height"], image["width"]), np.bool_))
+    detection = {"image_id": image["id"], "category_id": 1, "score": 0.0}
+    return detection | {"bbox": [0.0] * 4, "segmentation": empty}

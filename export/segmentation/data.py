@@ -20,12 +20,19 @@ import torch
 from torch import Tensor
 from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 
-from export.scenes.pasted import paste, read_front, square_of
+from export.scenes.pasted import paste, read_foreground, sample_square
 from export.scenes.shards import list_shards
-from export.segmentation.own_labels import OwnPicture
+from export.segmentation.own_labels import LabeledImage
 from export.segmentation.photometric import jitter
 from export.segmentation.roi_ignore import IGNORED
-from export.segmentation.window import CropSettings, Sample, Window, cut, place, read_window
+from export.segmentation.window import (
+    CropSettings,
+    Sample,
+    Window,
+    cut_crop,
+    sample_transform,
+    read_window,
+)
 
 Item = TypeVar("Item")
 
@@ -35,7 +42,7 @@ MAX_FAILURES = 100
 """The number of consecutive failed samples after which the images are assumed gone."""
 
 
-class Kind(StrEnum):
+class SourceKind(StrEnum):
     """The type of source that a crop comes from."""
 
     REAL = "real"
@@ -44,7 +51,12 @@ class Kind(StrEnum):
     PASTED = "pasted"
 
 
-DEFAULT_SHARES = {Kind.REAL: 0.4, Kind.RENDERED: 0.25, Kind.DRAWN: 0.15, Kind.PASTED: 0.2}
+DEFAULT_FRACTIONS = {
+    SourceKind.REAL: 0.4,
+    SourceKind.RENDERED: 0.25,
+    SourceKind.DRAWN: 0.15,
+    SourceKind.PASTED: 0.2,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,15 +66,15 @@ class Sources:
     rendered: tuple[Path, ...] = ()
     """Each folder is sampled equally often, regardless of how many windows it holds."""
     drawn: Path | None = None
-    own: tuple[OwnPicture, ...] = ()
+    photos: tuple[LabeledImage, ...] = ()
     """Labeled photos."""
-    shares: dict[Kind, float] = field(default_factory=lambda: dict(DEFAULT_SHARES))
+    fractions: dict[SourceKind, float] = field(default_factory=lambda: dict(DEFAULT_FRACTIONS))
 
 
 def augment(window: Window, settings: CropSettings, rng: np.random.Generator) -> Sample:
     """Take a random crop and apply photometric augmentation."""
-    placement = place(window, settings, rng)
-    sample = cut(window, placement, settings.size_px, int(rng.integers(0, 200)))
+    placement = sample_transform(window, settings, rng)
+    sample = cut_crop(window, placement, settings.size_px, int(rng.integers(0, 200)))
     fruit = np.zeros(sample.image.shape[:2], np.float32)
     if len(sample.masks):
         fruit = sample.masks[:, 0].max(axis=0).astype(np.float32) / 255.0
@@ -80,11 +92,11 @@ def as_tensors(sample: Sample) -> tuple[Tensor, dict[str, Tensor]]:
     return torch.from_numpy(np.ascontiguousarray(sample.image.transpose(2, 0, 1))), target
 
 
-def _one_of(items: Sequence[Item], rng: np.random.Generator) -> Item:
+def _choose(items: Sequence[Item], rng: np.random.Generator) -> Item:
     return items[int(rng.integers(len(items)))]
 
 
-class _Shelf:
+class _WindowSampler:
     """A sampler over the files that the sources currently hold."""
 
     def __init__(self, sources: Sources) -> None:
@@ -96,45 +108,47 @@ class _Shelf:
         self._rendered = [found for found in map(list_shards, self._sources.rendered) if found]
         self._drawn = list_shards(self._sources.drawn)
 
-    def kinds(self) -> list[Kind]:
+    def kinds(self) -> list[SourceKind]:
         """Return the source types that have data and a nonzero sampling weight."""
         has = {
-            Kind.REAL: bool(self._sources.own),
-            Kind.RENDERED: bool(self._rendered),
-            Kind.DRAWN: bool(self._drawn),
-            Kind.PASTED: bool(self._sources.own) and bool(self._rendered or self._drawn),
+            SourceKind.REAL: bool(self._sources.photos),
+            SourceKind.RENDERED: bool(self._rendered),
+            SourceKind.DRAWN: bool(self._drawn),
+            SourceKind.PASTED: bool(self._sources.photos) and bool(self._rendered or self._drawn),
         }
-        return [kind for kind in Kind if has[kind] and self._sources.shares.get(kind, 0) > 0]
+        return [
+            kind for kind in SourceKind if has[kind] and self._sources.fractions.get(kind, 0) > 0
+        ]
 
-    def _photograph(self, rng: np.random.Generator) -> Window | None:
-        return _one_of(self._sources.own, rng).read()
+    def _sample_photo(self, rng: np.random.Generator) -> Window | None:
+        return _choose(self._sources.photos, rng).read()
 
     def draw(self, rng: np.random.Generator) -> Window | None:
         """Sample a random window, or return None if its file is unreadable."""
         kinds = self.kinds()
         if not kinds:
             return None
-        shares = np.array([self._sources.shares[kind] for kind in kinds])
-        kind = kinds[int(rng.choice(len(kinds), p=shares / shares.sum()))]
-        if kind is Kind.REAL:
-            return self._photograph(rng)
-        if kind is Kind.PASTED:
-            return self._pasted(rng)
-        files = self._drawn if kind is Kind.DRAWN else _one_of(self._rendered, rng)
-        return read_window(_one_of(files, rng))
+        weights = np.array([self._sources.fractions[kind] for kind in kinds])
+        kind = kinds[int(rng.choice(len(kinds), p=weights / weights.sum()))]
+        if kind is SourceKind.REAL:
+            return self._sample_photo(rng)
+        if kind is SourceKind.PASTED:
+            return self._sample_composite(rng)
+        files = self._drawn if kind is SourceKind.DRAWN else _choose(self._rendered, rng)
+        return read_window(_choose(files, rng))
 
-    def _pasted(self, rng: np.random.Generator) -> Window | None:
-        files = _one_of([files for files in (*self._rendered, self._drawn) if files], rng)
-        back = self._photograph(rng)
-        if back is None:
+    def _sample_composite(self, rng: np.random.Generator) -> Window | None:
+        files = _choose([files for files in (*self._rendered, self._drawn) if files], rng)
+        background = self._sample_photo(rng)
+        if background is None:
             return None
-        window, front = read_front(_one_of(files, rng), rng)
-        return paste(window, front, square_of(back, len(front), rng), rng)
+        window, foreground = read_foreground(_choose(files, rng), rng)
+        return paste(window, foreground, sample_square(background, len(foreground), rng), rng)
 
 
-def has_pictures(sources: Sources) -> bool:
+def has_images(sources: Sources) -> bool:
     """Return whether any source type with a nonzero sampling weight has images."""
-    return bool(_Shelf(sources).kinds())
+    return bool(_WindowSampler(sources).kinds())
 
 
 class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
@@ -154,20 +168,20 @@ class CropStream(IterableDataset[tuple[Tensor, dict[str, Tensor]]]):
             # Survive a signal sent to the whole process group, so the run can save a checkpoint.
             for each in (signal.SIGTERM, signal.SIGINT):
                 signal.signal(each, signal.SIG_IGN)
-        shelf = _Shelf(self.sources)
-        number = given = self.start
-        while number < given + MAX_FAILURES:
+        sampler = _WindowSampler(self.sources)
+        number = last_success = self.start
+        while number < last_success + MAX_FAILURES:
             if (number - self.start) % RELIST_EVERY == 0:
-                shelf.relist()
+                sampler.relist()
             rng = np.random.default_rng((self.seed, number))
             number += 1
             try:
-                window = shelf.draw(rng)
+                window = sampler.draw(rng)
             except (zipfile.BadZipFile, zlib.error, EOFError, OSError):
                 # The shard was corrupted or removed after it was listed, so try another.
                 continue
             if window is not None:
-                given = number
+                last_success = number
                 yield as_tensors(augment(window, self.settings, rng))
 
 
@@ -179,7 +193,7 @@ def collate(samples: list[tuple[Tensor, dict[str, Tensor]]]) -> Batch:
     return torch.stack([image for image, _ in samples]), [target for _, target in samples]
 
 
-def batches(stream: CropStream, batch_size: int) -> Iterator[Batch]:
+def iter_batches(stream: CropStream, batch_size: int) -> Iterator[Batch]:
     """Return an iterator of batches that one background process prepares."""
     loader = DataLoader(
         stream, batch_size, num_workers=1, prefetch_factor=3, collate_fn=collate,

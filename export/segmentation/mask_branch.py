@@ -18,26 +18,26 @@ from torch.nn import functional as F
 from torchvision.models.resnet import BasicBlock
 from torchvision.ops import roi_align
 
-from export.segmentation.backbone import CENTRE_PX, STRIDES
-from export.segmentation.certainty_head import CertaintyHead, short_axes
+from export.segmentation.backbone import CENTER_PX, STRIDES
+from export.segmentation.certainty_head import CertaintyHead, compute_minor_axes
 
 EDGE_SIGMA_CELLS = 0.6
 EDGE_WEIGHT = 4.0
 """The extra weight of a cell on the edge, relative to one far from it."""
 
 WIDTH_WEIGHT = 0.15
-NEARLY_RIGHT = 0.04
+WIDTH_ERROR_SCALE = 0.04
 """The relative width error at which the width loss starts to flatten."""
 
 BLUR_RADIUS = 2
-PLACE_CHANNELS = 3
+POSITION_CHANNELS = 3
 LOGIT_GAIN = 4.0
 """Without this gain, normalized features need thousands of steps to give confident logits."""
 MIN_CONTRAST = 0.05
 """Three gray levels, which keeps the noise in a flat box from being amplified."""
 
 
-def grow_boxes(boxes: Tensor, factor: float) -> Tensor:
+def expand_boxes(boxes: Tensor, factor: float) -> Tensor:
     """Scale (N, 4) boxes by `factor` about their centers."""
     low, high = boxes[:, :2], boxes[:, 2:]
     margin = (high - low) * (0.5 * (factor - 1.0))
@@ -65,7 +65,7 @@ def blur_cells(values: Tensor, sigma: float) -> Tensor:
     return F.conv2d(across, kernel.view(1, 1, -1, 1).expand(count, 1, -1, 1), groups=count)
 
 
-def soft_targets(masks: Tensor, windows: Tensor, cells: int) -> Tensor:
+def make_soft_targets(masks: Tensor, windows: Tensor, cells: int) -> Tensor:
     """Return the (N, C, cells, cells) fruitlet coverage of each cell's Gaussian window.
 
     Args:
@@ -82,7 +82,7 @@ def soft_targets(masks: Tensor, windows: Tensor, cells: int) -> Tensor:
     return blur_cells(averaged, EDGE_SIGMA_CELLS)
 
 
-def inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
+def compute_inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
     """Return (N, 1, cells, cells) weights: 1 where a cell's center is in the (H, W) image."""
     steps = (torch.arange(cells, device=windows.device) + 0.5) / cells
     x = windows[:, 0:1] + (windows[:, 2:3] - windows[:, 0:1]) * steps
@@ -92,7 +92,7 @@ def inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
     return (down[:, None, :, None] & across[:, None, None, :]).float()
 
 
-def mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
+def compute_mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
     """Return the edge-weighted cross-entropy against soft targets, or 0 if N is 0.
 
     `inside` is the (N, 1 or C, M, M) weight of each cell.
@@ -104,7 +104,7 @@ def mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
     return (each * weight).sum() / weight.sum().clamp(min=1.0)
 
 
-def width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
+def compute_width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
     """Return a loss on the masks' minor axes, from which the diameters are computed.
 
     Cross-entropy barely penalizes an edge that is off by a fifth of a cell all around, and it is
@@ -112,12 +112,12 @@ def width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
     are as for `compute_mask_loss`.
     """
     found, true = (
-        short_axes((each * inside).flatten(0, 1)) for each in (logits.sigmoid(), targets)
+        compute_minor_axes((each * inside).flatten(0, 1)) for each in (logits.sigmoid(), targets)
     )
-    return WIDTH_WEIGHT * torch.log1p((found / true - 1).abs() / NEARLY_RIGHT).mean()
+    return WIDTH_WEIGHT * torch.log1p((found / true - 1).abs() / WIDTH_ERROR_SCALE).mean()
 
 
-def window_places(cells: int, growth: float) -> Tensor:
+def make_position_channels(cells: int, growth: float) -> Tensor:
     """Return (1, 3, cells, cells) x, y and x^2 + y^2, in half box sizes from the center.
 
     When fruitlets touch, these channels let a convolution identify the one in the box.
@@ -137,7 +137,7 @@ class MaskShape:
     """Channels at full, half, quarter and eighth resolution."""
 
 
-def _convolution(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> nn.Sequential:
+def _conv_bn_relu(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> nn.Sequential:
     return nn.Sequential(
         nn.Conv2d(inputs, outputs, side, stride, side // 2, bias=False),
         nn.BatchNorm2d(outputs),
@@ -151,7 +151,7 @@ class _Up(nn.Module):
     def __init__(self, coarse_width: int, width: int) -> None:
         super().__init__()
         self.spread = nn.ConvTranspose2d(coarse_width, width, 2, 2)
-        self.joined = _convolution(width, width)
+        self.joined = _conv_bn_relu(width, width)
 
     def forward(self, coarse: Tensor, fine: Tensor) -> Tensor:
         joined: Tensor = self.joined(self.spread(coarse) + fine)
@@ -173,18 +173,22 @@ class MaskBranch(nn.Module):
         super().__init__()
         self.shape = shape
         full, half, quarter, eighth = shape.widths
-        self.at_full = _convolution(3 + PLACE_CHANNELS, full)
-        self.to_half = nn.Sequential(_convolution(full, half, 2), _convolution(half, half))
-        self.to_quarter = _convolution(half, quarter, 2)
-        self.meaning = _convolution(feature_width, quarter, side=1)
+        self.at_full = _conv_bn_relu(3 + POSITION_CHANNELS, full)
+        self.to_half = nn.Sequential(_conv_bn_relu(full, half, 2), _conv_bn_relu(half, half))
+        self.to_quarter = _conv_bn_relu(half, quarter, 2)
+        self.meaning = _conv_bn_relu(feature_width, quarter, side=1)
         self.at_quarter = BasicBlock(quarter, quarter)
         self.to_eighth = nn.Sequential(
-            _convolution(quarter, eighth, 2), BasicBlock(eighth, eighth), BasicBlock(eighth, eighth)
+            _conv_bn_relu(quarter, eighth, 2),
+            BasicBlock(eighth, eighth),
+            BasicBlock(eighth, eighth),
         )
         self.up = nn.ModuleList(_Up(*both) for both in pairwise(reversed(shape.widths)))
         self.out = nn.Conv2d(full, 2, 1)
         self.certainty = CertaintyHead(full)
-        self.register_buffer("places", window_places(shape.cells, shape.growth), persistent=False)
+        self.register_buffer(
+            "places", make_position_channels(shape.cells, shape.growth), persistent=False
+        )
 
     def forward(
         self, pixels: Tensor, features: Tensor, windows: list[Tensor]
@@ -194,20 +198,22 @@ class MaskBranch(nn.Module):
         `pixels` is (B, 3, H, W), normalized, and `features` is (B, width, H/4, W/4).
         """
         rois, cells = as_rois(windows), self.shape.cells
-        shifted = torch.cat([rois[:, :1], rois[:, 1:] - CENTRE_PX], dim=1)
+        shifted = torch.cat([rois[:, :1], rois[:, 1:] - CENTER_PX], dim=1)
         meaning = roi_align(features, shifted, cells // 4, 1.0 / STRIDES[0], 1, aligned=False)
-        own = _levelled(roi_align(pixels, rois, cells, 1.0, 2, aligned=True))
-        full = self.at_full(torch.cat([own, self.places.expand(own.shape[0], -1, -1, -1)], dim=1))
+        crops = _normalize_crops(roi_align(pixels, rois, cells, 1.0, 2, aligned=True))
+        full = self.at_full(
+            torch.cat([crops, self.places.expand(crops.shape[0], -1, -1, -1)], dim=1)
+        )
         half = self.to_half(full)
         quarter = self.at_quarter(self.to_quarter(half) + self.meaning(meaning))
-        seen = self.to_eighth(quarter)
+        decoded = self.to_eighth(quarter)
         for up, finer in zip(self.up, (quarter, half, full), strict=True):
-            seen = up(seen, finer)
-        logits: Tensor = LOGIT_GAIN * self.out(seen)
-        return logits, self.certainty(seen, logits)
+            decoded = up(decoded, finer)
+        logits: Tensor = LOGIT_GAIN * self.out(decoded)
+        return logits, self.certainty(decoded, logits)
 
 
-def _levelled(pixels: Tensor) -> Tensor:
+def _normalize_crops(pixels: Tensor) -> Tensor:
     """Normalize (N, 3, M, M) crops to remove color cast and equalize sun and shade."""
-    centred = pixels - pixels.mean(dim=(2, 3), keepdim=True)
-    return centred / (centred.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)
+    centered = pixels - pixels.mean(dim=(2, 3), keepdim=True)
+    return centered / (centered.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)

@@ -23,15 +23,15 @@ from torchvision.models.detection.rpn import RPNHead
 from torchvision.ops import MultiScaleRoIAlign
 
 from export.segmentation.backbone import LEVELS, STRIDES, ResidualBackbone
-from export.segmentation.certainty_head import certainty_loss
+from export.segmentation.certainty_head import compute_certainty_loss
 from export.segmentation.mask_branch import (
     MaskBranch,
     MaskShape,
-    grow_boxes,
-    inside_weight,
-    mask_loss,
-    soft_targets,
-    width_loss,
+    expand_boxes,
+    compute_inside_weight,
+    compute_mask_loss,
+    make_soft_targets,
+    compute_width_loss,
 )
 from export.segmentation.roi_ignore import IgnoringBoxHeads, IgnoringRpn
 
@@ -105,16 +105,16 @@ def _build_box_heads(shape: NetworkShape) -> IgnoringBoxHeads:
     )
 
 
-def jittered(boxes: Tensor) -> Tensor:
+def jitter_boxes(boxes: Tensor) -> Tensor:
     """Jitter (N, 4) boxes more than detection does, so masks rely on edges for size."""
     size = boxes[:, 2:] - boxes[:, :2]
     strength = torch.where(torch.rand(len(boxes), 1) < 0.2, 0.10, 0.05).to(boxes)
-    centre = 0.5 * (boxes[:, :2] + boxes[:, 2:]) + torch.randn_like(size) * strength * size
+    center = 0.5 * (boxes[:, :2] + boxes[:, 2:]) + torch.randn_like(size) * strength * size
     half = 0.5 * size * torch.exp(torch.randn_like(size) * strength * 1.5)
-    return torch.cat([centre - half, centre + half], dim=1)
+    return torch.cat([center - half, center + half], dim=1)
 
 
-def _chosen(target: Target) -> Tensor:
+def _sample_mask_indices(target: Target) -> Tensor:
     """Return the indices of up to MASKS_PER_IMAGE random fruitlets that have a mask."""
     count = len(target["masks"])
     return torch.randperm(count)[:MASKS_PER_IMAGE]
@@ -165,7 +165,9 @@ class FruitletMaskRCNN(nn.Module):
         proposals, losses = self.rpn(ImageList(padded, [size] * len(padded)), levels, targets)
         return proposals, losses
 
-    def losses(self, images: Tensor, targets: list[Target], stage: Stage) -> dict[str, Tensor]:
+    def compute_losses(
+        self, images: Tensor, targets: list[Target], stage: Stage
+    ) -> dict[str, Tensor]:
         """Return a stage's training losses by name, for (B, 3, H, W) RGB 0..255 images."""
         padded, features = self._encode(images)
         size = (images.shape[-2], images.shape[-1])
@@ -184,9 +186,9 @@ class FruitletMaskRCNN(nn.Module):
         size: tuple[int, int],
         targets: list[Target],
     ) -> dict[str, Tensor]:
-        chosen = [_chosen(t) for t in targets]
+        chosen = [_sample_mask_indices(t) for t in targets]
         windows = [
-            grow_boxes(jittered(t["boxes"][i]), self.shape.mask.growth)
+            expand_boxes(jitter_boxes(t["boxes"][i]), self.shape.mask.growth)
             for t, i in zip(targets, chosen, strict=True)
         ]
         everything = torch.cat(windows)
@@ -195,14 +197,14 @@ class FruitletMaskRCNN(nn.Module):
         masks = torch.cat([t["masks"][i] for t, i in zip(targets, chosen, strict=True)])
         logits, certainty = self.masks(padded, features[LEVELS[0]], windows)
         cells = self.shape.mask.cells
-        truth = soft_targets(masks, everything, cells)
+        truth = make_soft_targets(masks, everything, cells)
         # Third-party labels lack amodal masks, so exclude empty masks from the loss.
         known = (masks.flatten(2).amax(2) > 0).float()
-        inside = inside_weight(everything, size, cells) * known[:, :, None, None]
+        inside = compute_inside_weight(everything, size, cells) * known[:, :, None, None]
         return {
-            "loss_mask": mask_loss(logits, truth, inside),
-            "loss_width": width_loss(logits.float(), truth, inside),
-            "loss_certainty": certainty_loss(certainty, logits.float(), truth, inside),
+            "loss_mask": compute_mask_loss(logits, truth, inside),
+            "loss_width": compute_width_loss(logits.float(), truth, inside),
+            "loss_certainty": compute_certainty_loss(certainty, logits.float(), truth, inside),
         }
 
     def detect(self, image: Tensor) -> Detections:
@@ -211,7 +213,7 @@ class FruitletMaskRCNN(nn.Module):
         size = (image.shape[-2], image.shape[-1])
         proposals, _ = self._propose(padded, features, size, None)
         boxes, scores = self.box_heads.detect(features, proposals, size)
-        windows = grow_boxes(boxes[0], self.shape.mask.growth)
+        windows = expand_boxes(boxes[0], self.shape.mask.growth)
         logits, certainty = self.masks(padded, features[LEVELS[0]], [windows])
         fractions, sds = certainty[:, 0].sigmoid(), certainty[:, 1].exp()
         return Detections(boxes[0], scores[0], windows, logits, fractions, sds)

@@ -9,8 +9,8 @@ from fieldcam.types import ImageU8
 FloatMask = npt.NDArray[np.float32]
 
 
-def _chance(rng: np.random.Generator, share: float) -> bool:
-    return bool(rng.random() < share)
+def _chance(rng: np.random.Generator, fraction: float) -> bool:
+    return bool(rng.random() < fraction)
 
 
 def tint_fruit(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU8:
@@ -20,11 +20,11 @@ def tint_fruit(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> Im
     hsv[..., 1] = np.clip(hsv[..., 1] * rng.uniform(0.45, 1.6) + rng.normal(0, 10), 0, 255)
     hsv[..., 2] = np.clip(hsv[..., 2] * rng.uniform(0.75, 1.3), 0, 255)
     tinted = cv2.cvtColor(hsv.astype(np.uint8), cv2.COLOR_HSV2RGB)
-    share = fruit[..., None]
-    return (image * (1 - share) + tinted * share).astype(np.uint8)
+    fraction = fruit[..., None]
+    return (image * (1 - fraction) + tinted * fraction).astype(np.uint8)
 
 
-def _tone_table(rng: np.random.Generator) -> ImageU8:
+def _sample_tone_table(rng: np.random.Generator) -> ImageU8:
     """Sample a (256, 3) lookup table with random color cast, gamma, gain and contrast."""
     levels = np.linspace(0, 1, 256, dtype=np.float32)[:, None]
     cast = np.exp(rng.normal(0, 0.13, 3))
@@ -36,17 +36,17 @@ def _tone_table(rng: np.random.Generator) -> ImageU8:
     return np.asarray(np.clip(curve * 255.0, 0, 255), dtype=np.uint8)
 
 
-def _tone(image: ImageU8, rng: np.random.Generator) -> ImageU8:
-    table = _tone_table(rng)
+def _adjust_tone(image: ImageU8, rng: np.random.Generator) -> ImageU8:
+    table = _sample_tone_table(rng)
     channels = [cv2.LUT(np.ascontiguousarray(image[..., c]), table[:, c]) for c in range(3)]
     toned = np.stack(channels, axis=-1)
     if _chance(rng, 0.12):
-        grey = cv2.cvtColor(toned, cv2.COLOR_RGB2GRAY)[..., None].astype(np.float32)
-        toned = (toned + (grey - toned) * rng.uniform(0.3, 1.0)).astype(np.uint8)
+        gray = cv2.cvtColor(toned, cv2.COLOR_RGB2GRAY)[..., None].astype(np.float32)
+        toned = (toned + (gray - toned) * rng.uniform(0.3, 1.0)).astype(np.uint8)
     return np.asarray(toned, dtype=np.uint8)
 
 
-def _uneven_light(image: ImageU8, rng: np.random.Generator) -> ImageU8:
+def _add_dappled_light(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     """Add smooth light and dark patches, like sunlight through leaves."""
     cells = int(rng.integers(2, 8))
     field = np.exp(rng.normal(0, rng.uniform(0.1, 0.5), (cells, cells))).astype(np.float32)
@@ -55,7 +55,7 @@ def _uneven_light(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     return np.asarray(np.clip(image * light[..., None], 0, 255), dtype=np.uint8)
 
 
-def _hard_shadow(image: ImageU8, rng: np.random.Generator) -> ImageU8:
+def _add_hard_shadow(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     height, width = image.shape[:2]
     corners = rng.uniform(-0.2, 1.2, (int(rng.integers(3, 6)), 2)) * (width, height)
     shade = np.zeros((height, width), np.uint8)
@@ -65,21 +65,21 @@ def _hard_shadow(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     return (image * light[..., None]).astype(np.uint8)
 
 
-def _motion_kernel(rng: np.random.Generator) -> npt.NDArray[np.float32]:
+def _sample_motion_kernel(rng: np.random.Generator) -> npt.NDArray[np.float32]:
     # an even length would shift the image relative to its masks
     length = int(rng.choice([3, 5, 7]))
     kernel = np.zeros((length, length), np.float32)
     angle = rng.uniform(0, np.pi)
-    centre = (length - 1) / 2
-    for step in np.linspace(-centre, centre, 4 * length):
-        row, column = centre + step * np.sin(angle), centre + step * np.cos(angle)
+    center = (length - 1) / 2
+    for step in np.linspace(-center, center, 4 * length):
+        row, column = center + step * np.sin(angle), center + step * np.cos(angle)
         kernel[round(row), round(column)] = 1.0
     return np.asarray(kernel / kernel.sum(), dtype=np.float32)
 
 
 def _soften(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     if _chance(rng, 0.15):
-        blurred = cv2.filter2D(image, -1, _motion_kernel(rng))
+        blurred = cv2.filter2D(image, -1, _sample_motion_kernel(rng))
     else:
         blurred = cv2.GaussianBlur(image, (0, 0), float(rng.uniform(0.4, 1.8)))
     return np.asarray(blurred, dtype=np.uint8)
@@ -92,7 +92,7 @@ def _sharpen(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     return np.asarray(sharper, dtype=np.uint8)
 
 
-def _noise(image: ImageU8, rng: np.random.Generator) -> ImageU8:
+def _add_noise(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     height, width = image.shape[:2]
     grain = rng.standard_normal((height, width, 3), dtype=np.float32)
     if _chance(rng, 0.3):
@@ -101,7 +101,7 @@ def _noise(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     return np.clip(image + grain * level, 0, 255).astype(np.uint8)
 
 
-def _jpeg(image: ImageU8, rng: np.random.Generator) -> ImageU8:
+def _compress_jpeg(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     quality = int(rng.integers(35, 96))
     done, data = cv2.imencode(".jpg", image, [cv2.IMWRITE_JPEG_QUALITY, quality])
     if not done:
@@ -111,16 +111,16 @@ def _jpeg(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 
 def jitter(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU8:
     """Apply random lighting and camera effects to a crop."""
-    for share, change in (
+    for fraction, change in (
         (0.35, lambda i, r: tint_fruit(i, fruit, r)),
-        (0.25, _uneven_light),
-        (0.2, _hard_shadow),
-        (0.85, _tone),
+        (0.25, _add_dappled_light),
+        (0.2, _add_hard_shadow),
+        (0.85, _adjust_tone),
         (0.35, _soften),
         (0.1, _sharpen),
-        (0.6, _noise),
-        (0.25, _jpeg),
+        (0.6, _add_noise),
+        (0.25, _compress_jpeg),
     ):
-        if _chance(rng, share):
+        if _chance(rng, fraction):
             image = change(image, rng)
     return image

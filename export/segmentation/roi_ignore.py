@@ -12,7 +12,7 @@ IGNORE_COVER = 0.6
 VOTING_IOU = 0.5
 
 
-def on_ignored(boxes: Tensor, ignored: Tensor) -> Tensor:
+def overlaps_ignored(boxes: Tensor, ignored: Tensor) -> Tensor:
     """Return an (N,) mask of the (N, 4) boxes that overlap any of the (K, 4) ignored ones."""
     if not len(ignored):
         return torch.zeros(len(boxes), dtype=torch.bool, device=boxes.device)
@@ -33,9 +33,9 @@ class IgnoringRpn(RegionProposalNetwork):  # type: ignore[misc]
         """Return each anchor's label (1, 0 or -1) and its target box."""
         kept = [{"boxes": t["boxes"][t["labels"] > 0]} for t in targets]
         labels, matched = super().assign_targets_to_anchors(anchors, kept)
-        for own, boxes, target in zip(labels, anchors, targets, strict=True):
+        for assigned, boxes, target in zip(labels, anchors, targets, strict=True):
             ignored = target["boxes"][target["labels"] == IGNORED]
-            own[(own == 0) & on_ignored(boxes, ignored)] = IGNORED
+            assigned[(assigned == 0) & overlaps_ignored(boxes, ignored)] = IGNORED
         return labels, matched
 
 
@@ -52,8 +52,8 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
             [b[k] for b, k in zip(gt_boxes, kept, strict=True)],
             [c[k] for c, k in zip(gt_labels, kept, strict=True)],
         )
-        for own, boxes, truth, keep in zip(labels, proposals, gt_boxes, kept, strict=True):
-            own[(own == 0) & on_ignored(boxes, truth[~keep])] = IGNORED
+        for assigned, boxes, truth, keep in zip(labels, proposals, gt_boxes, kept, strict=True):
+            assigned[(assigned == 0) & overlaps_ignored(boxes, truth[~keep])] = IGNORED
         return matched, labels
 
     def box_losses(
@@ -66,8 +66,8 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
         """Return the classification and regression losses on a sample of the proposals."""
         chosen, _, labels, regression = self.select_training_samples(list(proposals), targets)
         logits, offsets = self.predict(features, chosen, size)
-        of_class, of_box = fastrcnn_loss(logits, offsets, labels, regression)
-        return {"loss_classifier": of_class, "loss_box_reg": of_box}
+        class_loss, box_loss = fastrcnn_loss(logits, offsets, labels, regression)
+        return {"loss_classifier": class_loss, "loss_box_reg": box_loss}
 
     def predict(
         self, features: dict[str, Tensor], proposals: list[Tensor], size: tuple[int, int]
@@ -89,10 +89,10 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
         every = self.box_coder.decode(offsets, proposals)[:, 1].split(counts)
         votes = torch.split(logits.softmax(dim=1)[:, 1], counts)
         ballots = zip(boxes, every, votes, strict=True)
-        return [voted(b, clip_boxes_to_image(e, size), v) for b, e, v in ballots], scores
+        return [vote_boxes(b, clip_boxes_to_image(e, size), v) for b, e, v in ballots], scores
 
 
-def voted(kept: Tensor, boxes: Tensor, scores: Tensor) -> Tensor:
+def vote_boxes(kept: Tensor, boxes: Tensor, scores: Tensor) -> Tensor:
     """Replace each (K, 4) kept box with the score-weighted mean of similar (N, 4) boxes.
 
     This is box voting (Gidaris and Komodakis 2015). It helps because the top score among

@@ -18,31 +18,38 @@ from torch import Tensor
 
 from export.checkpoints.long_run import (
     append_line,
-    going_on_without,
-    left_by_a_run,
+    warn_on_storage_error,
+    open_checkpoint,
     save_checkpoint,
-    told_to_stop,
+    handle_stop_signals,
 )
-from export.learning import Muon, fix_norms, update_average
-from export.segmentation.data import Batch, CropStream, Kind, Sources, batches, has_pictures
+from export.learning import Muon, freeze_batch_norms, update_average
+from export.segmentation.data import (
+    Batch,
+    CropStream,
+    SourceKind,
+    Sources,
+    iter_batches,
+    has_images,
+)
 from export.segmentation.mask_rcnn import FruitletMaskRCNN, NetworkShape, Stage
 from export.segmentation.own_labels import has_masks
 from export.segmentation.state import EMA_DECAY, Progress, load_weights, save_weights
-from export.segmentation.validation import deciding, validated
+from export.segmentation.validation import compute_stage_metric, validate_model
 from export.segmentation.window import CropSettings
 from fieldcam.cli.console import format_time_left
 from fieldcam.errors import InputError
 
 WARMUP_STEPS = 100
-LAST_RATE_SHARE = 0.01
+FINAL_RATE_FRACTION = 0.01
 CLIP_NORM = 5.0
 WEIGHT_DECAY = 0.02
-GENTLE_SHARE = 0.2
+SLOW_RATE_FRACTION = 0.2
 """The fraction of the peak learning rate used for layers that should change slowly."""
 
 
 @dataclass(frozen=True, slots=True)
-class Recipe:
+class SegmentationConfig:
     """All settings of a segmentation training run."""
 
     sources: Sources
@@ -60,7 +67,7 @@ class Recipe:
     held_minutes: tuple[float, ...] = (600.0, 600.0, 600.0)
     """The maximum time at the peak rate for each stage."""
     cooling_steps: int = 1500
-    measured_pictures: int = 60
+    validation_images: int = 60
     bfloat16: bool = False
     rate: float = 1e-3
     """The peak learning rate."""
@@ -71,21 +78,21 @@ class Recipe:
     keep_features: bool = False
     """Train only the heads, which avoids forgetting on small datasets and preserves the masks."""
 
-    def sources_of(self, stage: Stage) -> Sources:
+    def get_sources(self, stage: Stage) -> Sources:
         """Return a stage's sources, excluding box-only photos from the mask stage."""
-        if stage is Stage.MASKS and not any(map(has_masks, self.sources.own)):
-            return replace(self.sources, shares={**self.sources.shares, Kind.REAL: 0.0})
+        if stage is Stage.MASKS and not any(map(has_masks, self.sources.photos)):
+            return replace(self.sources, fractions={**self.sources.fractions, SourceKind.REAL: 0.0})
         return self.sources
 
-    def about(self) -> dict[str, Any]:
+    def to_metadata(self) -> dict[str, Any]:
         """Return the settings as plain values, without paths, for the log and the manifest."""
         return {
             "seed": self.seed,
             "batch": self.batch,
             "crop": asdict(self.crop),
-            "shares": {str(k): v for k, v in self.sources.shares.items()},
+            "shares": {str(k): v for k, v in self.sources.fractions.items()},
             "started_from": load_weights(self.start)[1] if self.start else None,
-            "own_pictures": len(self.sources.own),
+            "own_pictures": len(self.sources.photos),
             "stages": [stage.name.lower() for stage in self.stages],
             "keep_features": self.keep_features,
             "rate": self.rate,
@@ -97,13 +104,13 @@ class Recipe:
         }
 
 
-def rate_share(progress: Progress, cooling_steps: int) -> float:
+def compute_rate_factor(progress: Progress, cooling_steps: int) -> float:
     """Return the learning rate multiplier: warm-up, constant, then linear decay."""
     warm = min(1.0, (progress.step_in_stage + 1) / WARMUP_STEPS)
     if progress.cooling_from_step is None:
         return warm
     fallen = (progress.step_in_stage - progress.cooling_from_step) / cooling_steps
-    return max(LAST_RATE_SHARE, 1.0 - fallen)
+    return max(FINAL_RATE_FRACTION, 1.0 - fallen)
 
 
 def build_optimizer(
@@ -111,20 +118,20 @@ def build_optimizer(
 ) -> Muon:
     """Build the optimizer for a stage, and freeze all parameters that it does not train."""
     masks = list(model.masks.parameters())
-    features = [] if keep_features else model.backbone.later_features()
+    features = [] if keep_features else model.backbone.get_late_parameters()
     pyramid = [] if keep_features else list(model.backbone.pyramid.parameters())
     boxes = [*pyramid, *model.rpn.parameters(), *model.box_heads.parameters()]
-    learnt, gentle = {
+    trainable, slow = {
         Stage.BOXES: (boxes, features),
         Stage.ALL: (masks, [*boxes, *features]),
         Stage.MASKS: (masks, []),
     }[stage]
     model.requires_grad_(False)
-    for parameter in (*learnt, *gentle):
+    for parameter in (*trainable, *slow):
         parameter.requires_grad_(True)
     groups = [
-        {"params": learnt, "top": rate},
-        {"params": gentle, "top": rate * GENTLE_SHARE},
+        {"params": trainable, "top": rate},
+        {"params": slow, "top": rate * SLOW_RATE_FRACTION},
     ]
     return Muon(groups, lr=rate, weight_decay=WEIGHT_DECAY)
 
@@ -136,51 +143,51 @@ def as_floats(batch: Batch) -> tuple[Tensor, list[dict[str, Tensor]]]:
     return pixels, [{**t, "masks": t["masks"].float() / 255.0} for t in targets]
 
 
-def seconds_left(progress: Progress, recipe: Recipe) -> float:
+def estimate_seconds_left(progress: Progress, config: SegmentationConfig) -> float:
     """Estimate the remaining time, assuming that validation never stops improving."""
     step_s = progress.elapsed_s / max(progress.step, 1)
     held_s = progress.elapsed_s - progress.stage_start_s
-    begun, cooling_from = recipe.stages.index(progress.stage), progress.cooling_from_step
-    later = sum(60 * recipe.held_minutes[stage - 1] for stage in recipe.stages[begun + 1 :])
-    here = 60 * recipe.held_minutes[progress.stage - 1] - held_s
+    begun, cooling_from = config.stages.index(progress.stage), progress.cooling_from_step
+    later = sum(60 * config.held_minutes[stage - 1] for stage in config.stages[begun + 1 :])
+    here = 60 * config.held_minutes[progress.stage - 1] - held_s
     cooled = 0 if cooling_from is None else progress.step_in_stage - cooling_from
-    steps = recipe.cooling_steps * (len(recipe.stages) - begun) - cooled
+    steps = config.cooling_steps * (len(config.stages) - begun) - cooled
     return later + (max(here, 0) if cooling_from is None else 0) + steps * step_s
 
 
-class Run:
+class SegmentationTrainer:
     """A resumable segmentation training run, with its checkpoints and logs."""
 
-    def __init__(self, recipe: Recipe) -> None:
-        self.recipe = recipe
+    def __init__(self, config: SegmentationConfig) -> None:
+        self.config = config
         self.progress = Progress()
-        torch.manual_seed(recipe.seed)
-        fresh = load_weights(recipe.start)[0] if recipe.start else FruitletMaskRCNN(recipe.shape)
+        torch.manual_seed(config.seed)
+        fresh = load_weights(config.start)[0] if config.start else FruitletMaskRCNN(config.shape)
         self.model = fresh.to(memory_format=torch.channels_last)
         self.average = copy.deepcopy(self.model).eval().requires_grad_(False)
         self.optimizer = self._new_optimizer()
-        self.checkpoint = recipe.out / "last.pt"
-        self.weights = recipe.out / "model.safetensors"
+        self.checkpoint = config.out / "last.pt"
+        self.weights = config.out / "model.safetensors"
         """The file for the averaged weights and their metrics."""
         self.stopped = False
-        recipe.out.mkdir(parents=True, exist_ok=True)
-        if recipe.stages[0] is not Stage.BOXES:
-            self.start_stage(recipe.stages[0])
+        config.out.mkdir(parents=True, exist_ok=True)
+        if config.stages[0] is not Stage.BOXES:
+            self.start_stage(config.stages[0])
         if self.checkpoint.exists():
             self.load()
 
     @property
     def finished(self) -> bool:
         """Whether the last stage has completed its learning rate decay."""
-        return self._cooled() and self.progress.stage is self.recipe.stages[-1]
+        return self._has_decayed() and self.progress.stage is self.config.stages[-1]
 
-    def _cooled(self) -> bool:
-        since, steps = self.progress.cooling_from_step, self.recipe.cooling_steps
+    def _has_decayed(self) -> bool:
+        since, steps = self.progress.cooling_from_step, self.config.cooling_steps
         return since is not None and self.progress.step_in_stage >= since + steps
 
     def _new_optimizer(self) -> Muon:
-        recipe = self.recipe
-        return build_optimizer(self.model, self.progress.stage, recipe.rate, recipe.keep_features)
+        config = self.config
+        return build_optimizer(self.model, self.progress.stage, config.rate, config.keep_features)
 
     def save(self) -> None:
         """Save a checkpoint, warning if the disk is full."""
@@ -195,7 +202,7 @@ class Run:
 
     def load(self) -> None:
         """Restore the state from the last checkpoint."""
-        with left_by_a_run(self.checkpoint) as content:
+        with open_checkpoint(self.checkpoint) as content:
             kept = content["progress"]
             self.progress = Progress(**{**kept, "stage": Stage(kept["stage"])})
             self.model.load_state_dict(content["model"])
@@ -206,14 +213,14 @@ class Run:
 
     def log(self, **values: object) -> None:
         """Append one line to the log."""
-        append_line(self.recipe.out / "log.jsonl", {**asdict(self.progress), **values})
+        append_line(self.config.out / "log.jsonl", {**asdict(self.progress), **values})
 
-    def tell(self, what: str) -> None:
+    def report(self, status: str) -> None:
         """Print the run's progress on stderr."""
         progress = self.progress
-        left = format_time_left(seconds_left(progress, self.recipe))
+        left = format_time_left(estimate_seconds_left(progress, self.config))
         stage, most = progress.stage.name.lower(), " at most" if left else ""
-        sys.stderr.write(f"{stage}, step {progress.step}: {what}{left}{most}\n")
+        sys.stderr.write(f"{stage}, step {progress.step}: {status}{left}{most}\n")
 
     def start_stage(self, stage: Stage) -> None:
         """Start a stage from the averaged weights."""
@@ -230,19 +237,19 @@ class Run:
 
     def step(self, batch: Batch) -> dict[str, float]:
         """Perform one update and return the losses by name."""
-        share = rate_share(self.progress, self.recipe.cooling_steps)
+        factor = compute_rate_factor(self.progress, self.config.cooling_steps)
         for group in self.optimizer.param_groups:
-            group["lr"] = group["top"] * share
+            group["lr"] = group["top"] * factor
         self.model.train()
-        fix_norms(self.model if self.recipe.keep_features else self.model.backbone)
+        freeze_batch_norms(self.model if self.config.keep_features else self.model.backbone)
         images, targets = as_floats(batch)
-        with torch.autocast("cpu", torch.bfloat16, enabled=self.recipe.bfloat16):
+        with torch.autocast("cpu", torch.bfloat16, enabled=self.config.bfloat16):
             losses = self.model.losses(images, targets, self.progress.stage)
         total = torch.stack([loss.float() for loss in losses.values()]).sum()
         self.optimizer.zero_grad(set_to_none=True)
         total.backward()  # type: ignore[no-untyped-call]
-        learnt = [p for group in self.optimizer.param_groups for p in group["params"]]
-        norm = torch.nn.utils.clip_grad_norm_(learnt, CLIP_NORM)
+        trainable = [p for group in self.optimizer.param_groups for p in group["params"]]
+        norm = torch.nn.utils.clip_grad_norm_(trainable, CLIP_NORM)
         if torch.isfinite(norm):
             self.optimizer.step()
         self.progress.step += 1
@@ -251,47 +258,47 @@ class Run:
         update_average(self.average, self.model, self.progress.step_in_stage, EMA_DECAY)
         return {name: round(float(loss.detach()), 4) for name, loss in losses.items()}
 
-    def measure(self) -> float:
+    def validate(self) -> float:
         """Validate and save the averaged weights, and return the stage's deciding metric."""
-        found = validated(self.average, self.recipe.validation, self.recipe.measured_pictures)
+        found = validate_model(self.average, self.config.validation, self.config.validation_images)
         quality = {kind: asdict(scores) for kind, scores in found.items()}
         self.log(quality=quality)
-        about = {"recipe": self.recipe.about(), "progress": asdict(self.progress)}
-        save_weights(self.average, {**about, "quality": quality}, self.weights)
-        decides = deciding(found, self.progress.stage)
-        self.tell(f"validation {decides:.3f}")
-        return decides
+        metadata = {"recipe": self.config.to_metadata(), "progress": asdict(self.progress)}
+        save_weights(self.average, {**metadata, "quality": quality}, self.weights)
+        metric = compute_stage_metric(found, self.progress.stage)
+        self.report(f"validation {metric:.3f}")
+        return metric
 
-    def judge(self, figure: float) -> None:
+    def record_validation(self, metric: float) -> None:
         """Record a validation result, and start the decay if it has stopped improving."""
         progress = self.progress
         progress.since_best += 1
-        if figure > progress.best:
-            progress.best, progress.since_best = figure, 0
-        if progress.since_best > self.recipe.patience:
-            self._cool()
+        if metric > progress.best:
+            progress.best, progress.since_best = metric, 0
+        if progress.since_best > self.config.patience:
+            self._start_decay()
 
-    def _cool(self) -> None:
+    def _start_decay(self) -> None:
         if self.progress.cooling_from_step is None:
             self.progress.cooling_from_step = self.progress.step_in_stage
 
-    def _late(self) -> bool:
+    def _is_out_of_time(self) -> bool:
         held_s = self.progress.elapsed_s - self.progress.stage_start_s
-        return held_s >= 60 * self.recipe.held_minutes[self.progress.stage - 1]
+        return held_s >= 60 * self.config.held_minutes[self.progress.stage - 1]
 
     def stream(self) -> Iterator[Batch]:
         """Return batches starting from the run's current sample."""
-        recipe = self.recipe
-        sources = recipe.sources_of(self.progress.stage)
-        crops = CropStream(sources, recipe.crop, recipe.seed, self.progress.samples)
-        return batches(crops, recipe.batch)
+        config = self.config
+        sources = config.get_sources(self.progress.stage)
+        crops = CropStream(sources, config.crop, config.seed, self.progress.samples)
+        return iter_batches(crops, config.batch)
 
-    def end_of_stage(self) -> None:
+    def advance_stage(self) -> None:
         """Move to the next stage, if any, once the learning rate has decayed."""
-        later = self.recipe.stages[self.recipe.stages.index(self.progress.stage) + 1 :]
-        if later and self._cooled():
-            with going_on_without("The weights"):
-                self.measure()
+        later = self.config.stages[self.config.stages.index(self.progress.stage) + 1 :]
+        if later and self._has_decayed():
+            with warn_on_storage_error("The weights"):
+                self.validate()
             self.start_stage(later[0])
 
     def stop(self) -> None:
@@ -300,12 +307,12 @@ class Run:
 
     def train(self) -> None:
         """Run the stages until all are finished or a stop is requested."""
-        torch.set_num_threads(self.recipe.threads)
+        torch.set_num_threads(self.config.threads)
         while not self.finished and not self.stopped:
             self._train_stage(self.progress.stage)
         self.save()
         if self.finished:
-            self.measure()  # also retries if an earlier attempt failed here on a full disk
+            self.validate()  # also retries if an earlier attempt failed here on a full disk
 
     def _train_stage(self, stage: Stage) -> None:
         stream = self.stream()
@@ -323,34 +330,34 @@ class Run:
             self.progress.elapsed_s += now - last
             if self.progress.step % 20 == 0:
                 self.log(losses=losses, rate=self.optimizer.param_groups[0]["lr"])
-                self.tell(f"loss {sum(losses.values()):.2f}")
+                self.report(f"loss {sum(losses.values()):.2f}")
             elapsed_s = self.progress.elapsed_s
-            if elapsed_s - measured_s >= self.recipe.measure_every_s:
-                with going_on_without("The weights"):
-                    self.judge(self.measure())
+            if elapsed_s - measured_s >= self.config.measure_every_s:
+                with warn_on_storage_error("The weights"):
+                    self.record_validation(self.validate())
                 measured_s = elapsed_s
-            if self._late():
-                self._cool()
-            self.end_of_stage()
-            if elapsed_s - saved_s >= self.recipe.checkpoint_every_s:
+            if self._is_out_of_time():
+                self._start_decay()
+            self.advance_stage()
+            if elapsed_s - saved_s >= self.config.checkpoint_every_s:
                 self.save()
                 saved_s = elapsed_s
             last = time.monotonic()
 
 
-def train_until_stopped(recipe: Recipe) -> Run:
+def train_until_stopped(config: SegmentationConfig) -> SegmentationTrainer:
     """Start or resume training until it finishes or a stop signal arrives."""
-    for stage in recipe.stages:
-        if not has_pictures(recipe.sources_of(stage)):
+    for stage in config.stages:
+        if not has_images(config.get_sources(stage)):
             raise InputError(
                 f"Stage {stage.value} ({stage.name.lower()}) has no training images.",
                 "Provide --rendered or --drawn windows, or omit the stage with --stages.",
             )
-    run = Run(recipe)
+    run = SegmentationTrainer(config)
     if run.finished:
         sys.stderr.write(
-            f"The run in {recipe.out} has already finished. Use another --out to train again.\n"
+            f"The run in {config.out} has already finished. Use another --out to train again.\n"
         )
-    with told_to_stop(run.stop):
+    with handle_stop_signals(run.stop):
         run.train()
     return run

@@ -29,9 +29,9 @@ class Progress:
     """The step of the stage at which the rate started to decay, or None before that."""
 
 
-def save_weights(model: FruitletMaskRCNN, about: dict[str, Any], path: Path) -> None:
+def save_weights(model: FruitletMaskRCNN, metadata: dict[str, Any], path: Path) -> None:
     """Save the weights and shape as safetensors, with `metadata` for the manifest."""
-    save_tensors(model, asdict(model.shape), about, path)
+    save_tensors(model, asdict(model.shape), metadata, path)
 
 
 def load_weights(path: Path) -> tuple[FruitletMaskRCNN, dict[str, Any]]:

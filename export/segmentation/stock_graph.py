@@ -42,14 +42,14 @@ class StockGraph(Graph):
         size = (height, width)
         features = model.backbone(padded)
         proposals, _ = model.rpn(ImageList(padded, [size]), features)
-        boxes, scores, labels = self._boxes(features, proposals, size)
+        boxes, scores, labels = self._detect_boxes(features, proposals, size)
         heads = model.roi_heads
         pooled = heads.mask_roi_pool(features, [boxes], [size])
         logits = heads.mask_predictor(heads.mask_head(pooled))
         of_class = labels[:, None, None, None].expand(-1, 1, *logits.shape[-2:])
-        return boxes, scores, *framed(boxes, logits.gather(1, of_class))
+        return boxes, scores, *pad_masks(boxes, logits.gather(1, of_class))
 
-    def _boxes(
+    def _detect_boxes(
         self, features: dict[str, Tensor], proposals: list[Tensor], size: tuple[int, int]
     ) -> Outputs:
         heads = self.model.roi_heads
@@ -62,7 +62,7 @@ class StockGraph(Graph):
         return boxes[wanted], scores[wanted], labels[wanted]
 
 
-def framed(boxes: Tensor, logits: Tensor) -> tuple[Tensor, Tensor]:
+def pad_masks(boxes: Tensor, logits: Tensor) -> tuple[Tensor, Tensor]:
     """Pad masks by one cell; return (N, 4) windows and (N, 1, M + 2, M + 2) logits.
 
     The border logits are negative, and more so next to confident cells. The mask then ends where it
@@ -95,7 +95,7 @@ class Agreement:
         )
 
     @property
-    def holds(self) -> bool:
+    def is_within_limits(self) -> bool:
         """Whether the differences are too small to affect the sizes."""
         near = self.box_px <= BOX_LIMIT_PX and self.score <= SCORE_LIMIT
         return near and self.mask_overlap >= OVERLAP_LIMIT
@@ -108,36 +108,37 @@ class Agreement:
 
 
 @torch.no_grad()
-def agreement(graph: StockGraph, path: Path, images: Sequence[Tensor]) -> Agreement:
+def measure_agreement(graph: StockGraph, path: Path, images: Sequence[Tensor]) -> Agreement:
     """Compare PyTorch with onnxruntime on (3, H, W) images."""
     heads = graph.model.roi_heads
-    whole = Agreement()
-    for image, found in zip(images, run_exported(path, images), strict=True):
+    total = Agreement()
+    for image, actual in zip(images, run_exported(path, images), strict=True):
         source = [values.numpy() for values in graph(image)]
         scores = source[1]
         full = len(scores) == heads.detections_per_img
         # A detection right at the threshold may fall below it in the other runtime.
         clear = scores > (scores[-1] if full else heads.score_thresh) + SCORE_LIMIT
-        whole |= compared([values[clear] for values in source], found)
-    return whole
+        total |= compare_outputs([values[clear] for values in source], actual)
+    return total
 
 
-def compared(source: Sequence[np.ndarray], found: Sequence[np.ndarray]) -> Agreement:
+def compare_outputs(source: Sequence[np.ndarray], actual: Sequence[np.ndarray]) -> Agreement:
     """Compare two sets of graph outputs, matching each source box to the nearest one."""
     boxes, scores, _, masks = source
     if not len(boxes):
         return Agreement()
-    if not len(found[0]):
+    if not len(actual[0]):
         return Agreement(len(boxes), np.inf, 1.0, 0.0)
-    apart = np.abs(boxes[:, None] - found[0][None]).max(axis=2)
+    apart = np.abs(boxes[:, None] - actual[0][None]).max(axis=2)
     nearest = apart.argmin(axis=1)
-    mine, theirs = masks > 0, found[3][nearest] > 0
+    expected_masks, actual_masks = masks > 0, actual[3][nearest] > 0
     both, either = (
-        (way(mine, theirs)).sum(axis=(1, 2, 3)) for way in (np.logical_and, np.logical_or)
+        (operation(expected_masks, actual_masks)).sum(axis=(1, 2, 3))
+        for operation in (np.logical_and, np.logical_or)
     )
     return Agreement(
         len(boxes),
         float(apart.min(axis=1).max()),
-        float(np.abs(scores - found[1][nearest]).max()),
+        float(np.abs(scores - actual[1][nearest]).max()),
         float(np.where(either > 0, both / np.maximum(either, 1), 1.0).min()),
     )

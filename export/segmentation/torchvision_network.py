@@ -13,7 +13,7 @@ from torchvision.models.detection.rpn import RPNHead
 
 from fieldcam.errors import InputError
 
-BODIES = {4: "resnet18", 12: "resnet34", 18: "resnet50", 69: "resnet101", 108: "resnet152"}
+BACKBONES = {4: "resnet18", 12: "resnet34", 18: "resnet50", 69: "resnet101", 108: "resnet152"}
 """Backbone names, keyed by the number of convolutions in the third stage."""
 Positive = Annotated[float, msgspec.Meta(gt=0)]
 Count = Annotated[int, msgspec.Meta(gt=0)]
@@ -41,33 +41,37 @@ def read_arguments(path: Path) -> Arguments:
     """Of a YAML file; raises InputError."""
     try:
         return msgspec.yaml.decode(path.read_bytes(), type=Arguments)
-    except OSError as problem:
-        raise InputError(f"{path} cannot be read: {problem.strerror}.") from problem
-    except msgspec.DecodeError as problem:
+    except OSError as error:
+        raise InputError(f"{path} cannot be read: {error.strerror}.") from error
+    except msgspec.DecodeError as error:
         raise InputError(
-            f"{path} is not a valid torchvision configuration: {' '.join(str(problem).split())}.",
+            f"{path} is not a valid torchvision configuration: {' '.join(str(error).split())}.",
             f"The allowed keys are {', '.join(Arguments.__struct_fields__)}.",
-        ) from problem
+        ) from error
 
 
-def build_torchvision(weights: Mapping[str, Tensor], said: Arguments, from_coco: bool) -> MaskRCNN:
+def build_torchvision(
+    weights: Mapping[str, Tensor], arguments: Arguments, from_coco: bool
+) -> MaskRCNN:
     """Build the network in evaluation mode.
 
     Raises:
         LookupError: If a required parameter is missing or the backbone is unknown.
         RuntimeError: If the weights do not fit the network.
     """
-    given = msgspec.structs.asdict(said)
-    sizes, ratios = given.pop("anchor_sizes"), given.pop("aspect_ratios")
-    given["num_classes"] = len(weights["roi_heads.box_predictor.cls_score.bias"])
+    kwargs = msgspec.structs.asdict(arguments)
+    sizes, ratios = kwargs.pop("anchor_sizes"), kwargs.pop("aspect_ratios")
+    kwargs["num_classes"] = len(weights["roi_heads.box_predictor.cls_score.bias"])
     if "rpn.head.conv.1.0.weight" in weights:
-        model = maskrcnn_resnet50_fpn_v2(weights=None, weights_backbone=None, **given)
+        model = maskrcnn_resnet50_fpn_v2(weights=None, weights_backbone=None, **kwargs)
     else:
-        name = BODIES[sum(n.startswith("backbone.body.layer3.") and ".conv" in n for n in weights)]
+        name = BACKBONES[
+            sum(n.startswith("backbone.body.layer3.") and ".conv" in n for n in weights)
+        ]
         body = resnet_fpn_backbone(backbone_name=name, weights=None, norm_layer=nn.BatchNorm2d)
-        model = MaskRCNN(body, **given)
+        model = MaskRCNN(body, **kwargs)
     anchors = AnchorGenerator(sizes, (ratios,) * len(sizes))
-    _set_anchors(model, anchors, learnt=len(weights["rpn.head.cls_logits.bias"]))
+    _set_anchors(model, anchors, anchor_count=len(weights["rpn.head.cls_logits.bias"]))
     model.load_state_dict(weights)
     if from_coco:
         for norm in model.backbone.modules():
@@ -76,11 +80,11 @@ def build_torchvision(weights: Mapping[str, Tensor], said: Arguments, from_coco:
     return model.eval()
 
 
-def _set_anchors(model: MaskRCNN, anchors: AnchorGenerator, learnt: int) -> None:
-    if other := set(anchors.num_anchors_per_location()) - {learnt}:
+def _set_anchors(model: MaskRCNN, anchors: AnchorGenerator, anchor_count: int) -> None:
+    if other := set(anchors.num_anchors_per_location()) - {anchor_count}:
         raise InputError(
-            f"The network has {learnt} anchors per location, not {min(other)}.",
+            f"The network has {anchor_count} anchors per location, not {min(other)}.",
             "Set its anchor_sizes and aspect_ratios in a file passed to --config.",
         )
     model.rpn.anchor_generator = anchors
-    model.rpn.head = RPNHead(model.backbone.out_channels, learnt, len(model.rpn.head.conv))
+    model.rpn.head = RPNHead(model.backbone.out_channels, anchor_count, len(model.rpn.head.conv))

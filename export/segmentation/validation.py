@@ -14,13 +14,15 @@ from export.segmentation.window import Window, read_window
 Item = TypeVar("Item")
 
 
-def validated(model: FruitletMaskRCNN, kept: Sources, pictures: int) -> dict[str, CocoScores]:
+def validate_model(
+    model: FruitletMaskRCNN, sources: Sources, max_images: int
+) -> dict[str, CocoScores]:
     """Score up to `max_images` held-out images of each kind, omitting kinds with none."""
-    shards = [path for folder in kept.rendered for path in list_shards(folder)]
-    shards = shards or list_shards(kept.drawn)
+    shards = [path for folder in sources.rendered for path in list_shards(folder)]
+    shards = shards or list_shards(sources.drawn)
     kinds: dict[str, list[Callable[[], Window | None]]] = {
-        "photographs": [picture.read for picture in _evenly(kept.own, pictures)],
-        "rendered": [partial(read_window, path) for path in _evenly(shards, pictures)],
+        "photographs": [image.read for image in _subsample(sources.photos, max_images)],
+        "rendered": [partial(read_window, path) for path in _subsample(shards, max_images)],
     }
     return {
         kind: score_windows(model, (read() for read in each))
@@ -29,12 +31,12 @@ def validated(model: FruitletMaskRCNN, kept: Sources, pictures: int) -> dict[str
     }
 
 
-def deciding(found: Mapping[str, CocoScores], stage: Stage) -> float:
+def compute_stage_metric(scores: Mapping[str, CocoScores], stage: Stage) -> float:
     """Return the metric that ends a stage: box AP in the box stage, otherwise mask IoU."""
-    figures = [s.boxes["all"] if stage is Stage.BOXES else s.mask_iou for s in found.values()]
-    return mean([figure for figure in figures if figure is not None] or [0.0])
+    metrics = [s.boxes["all"] if stage is Stage.BOXES else s.mask_iou for s in scores.values()]
+    return mean([metric for metric in metrics if metric is not None] or [0.0])
 
 
-def _evenly(items: Sequence[Item], count: int) -> Sequence[Item]:
+def _subsample(items: Sequence[Item], count: int) -> Sequence[Item]:
     """Return at most `count` evenly spaced items."""
     return items[:: max(1, -(-len(items) // count))]

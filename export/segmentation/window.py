@@ -21,16 +21,16 @@ Box = tuple[float, float, float, float]
 """x0, y0, x1, y1."""
 
 MIN_VISIBLE_PX = 25.0
-MIN_VISIBLE_SHARE = 0.15
-MIN_BOX_SHARE = 0.45
+MIN_VISIBLE_FRACTION = 0.15
+MIN_BOX_FRACTION = 0.45
 """A box with less than this fraction inside the crop becomes an ignore region."""
 ELLIPSE_IOU = 0.94
 """A mask with at least this IoU with its moment ellipse is considered unoccluded."""
-FRUIT_SHARE = 0.85
+ON_FRUIT_FRACTION = 0.85
 """The fraction of crops that are positioned on a fruit."""
 
 
-def boxes_array(boxes: Sequence[Box] = ()) -> F32:
+def to_box_array(boxes: Sequence[Box] = ()) -> F32:
     """Convert boxes to an (N, 4) float32 array."""
     return np.array(boxes, np.float32).reshape(-1, 4)
 
@@ -45,9 +45,9 @@ class Window:
     """(H, W) label map: 0 for background, k for the visible pixels of fruitlet k."""
     whole: BoolMask
     """(K, H, W) amodal masks, including occluded parts; all False if unknown."""
-    boxes: F32 = field(default_factory=boxes_array)
+    boxes: F32 = field(default_factory=to_box_array)
     """(B, 4) boxes of fruit that has no mask."""
-    unknown: F32 = field(default_factory=boxes_array)
+    unknown: F32 = field(default_factory=to_box_array)
     """(U, 4) ignore regions, which may or may not be fruit."""
 
 
@@ -62,7 +62,7 @@ class Sample:
     """(N, 4) boxes around the visible parts, with ignored boxes last."""
     certain: int
     """The number of boxes that are fruit. The rest are excluded from the loss."""
-    hidden: ImageU8
+    occluded: ImageU8
     """(J, 2, H, W) masks of mostly occluded fruitlets, for the first J ignored boxes."""
 
 
@@ -85,19 +85,19 @@ def read_window(path: Path) -> Window:
     return Window(image, labels, whole)
 
 
-def tight_box(mask: ImageU8) -> tuple[int, int, int, int]:
+def compute_tight_box(mask: ImageU8) -> tuple[int, int, int, int]:
     """Return the pixel-edge x0, y0, x1, y1 of the pixels that are at least half covered."""
     x, y, width, height = cv2.boundingRect((mask > 127).astype(np.uint8))
     return x, y, x + width, y + height
 
 
-def _turn(array: ImageU8, turns: int, flip: bool) -> ImageU8:
+def _rotate_and_flip(array: ImageU8, turns: int, flip: bool) -> ImageU8:
     turned = np.rot90(array, turns)
     return np.ascontiguousarray(turned[:, ::-1] if flip else turned)
 
 
 @dataclass(frozen=True, slots=True)
-class Placement:
+class CropTransform:
     """The transform from a square of a window to a crop."""
 
     x: int
@@ -109,14 +109,14 @@ class Placement:
     turns: int
     flip: bool
 
-    def image(self, array: ImageU8) -> ImageU8:
+    def apply_to_image(self, array: ImageU8) -> ImageU8:
         """Apply the transform to an image, giving an antialiased (out, out[, 3]) array."""
         cut = array[self.y : self.y + self.side, self.x : self.x + self.side]
-        way = cv2.INTER_AREA if self.out < self.side else cv2.INTER_LINEAR
-        resized = cv2.resize(cut, (self.out, self.out), interpolation=way)
-        return _turn(np.asarray(resized, dtype=np.uint8), self.turns, self.flip)
+        interpolation = cv2.INTER_AREA if self.out < self.side else cv2.INTER_LINEAR
+        resized = cv2.resize(cut, (self.out, self.out), interpolation=interpolation)
+        return _rotate_and_flip(np.asarray(resized, dtype=np.uint8), self.turns, self.flip)
 
-    def boxes(self, boxes: F32) -> F32:
+    def apply_to_boxes(self, boxes: F32) -> F32:
         """Apply the transform to (N, 4) boxes, without clipping them."""
         moved = (boxes - np.array([self.x, self.y] * 2, np.float32)) * (self.out / self.side)
         for _ in range(self.turns):
@@ -129,38 +129,40 @@ class Placement:
         return np.asarray(moved, np.float32)
 
 
-def _corner(focus: float, side: int, room: int, rng: np.random.Generator) -> int:
+def _sample_start(focus: float, side: int, extent: int, rng: np.random.Generator) -> int:
     """Sample the start of a `side`-pixel span within `extent` that contains `focus`."""
     low = max(0, int(focus) - side + 1)
-    high = min(room - side, int(focus))
+    high = min(extent - side, int(focus))
     return int(rng.integers(low, high + 1))
 
 
-def _focus(window: Window, rng: np.random.Generator) -> tuple[float, float]:
+def _sample_focus(window: Window, rng: np.random.Generator) -> tuple[float, float]:
     """Sample an x, y position, usually on a fruit."""
     height, width = window.labels.shape
     fruit = np.flatnonzero(window.labels)
     spots = len(fruit) + len(window.boxes)
-    if not spots or rng.random() > FRUIT_SHARE:
+    if not spots or rng.random() > ON_FRUIT_FRACTION:
         return float(rng.integers(width)), float(rng.integers(height))
     if len(window.boxes) and (not len(fruit) or rng.random() < 0.5):
         x0, y0, x1, y1 = window.boxes[int(rng.integers(len(window.boxes)))]
-        middle = (x0 + x1) / 2, (y0 + y1) / 2
-        return float(np.clip(middle[0], 0, width - 1)), float(np.clip(middle[1], 0, height - 1))
+        center = (x0 + x1) / 2, (y0 + y1) / 2
+        return float(np.clip(center[0], 0, width - 1)), float(np.clip(center[1], 0, height - 1))
     row, column = divmod(int(rng.choice(fruit)), width)
     return float(column), float(row)
 
 
-def place(window: Window, settings: CropSettings, rng: np.random.Generator) -> Placement:
+def sample_transform(
+    window: Window, settings: CropSettings, rng: np.random.Generator
+) -> CropTransform:
     """Sample a square of the window at a random scale, usually one that contains fruit."""
     height, width = window.labels.shape
     low, high = np.log(settings.min_scale), np.log(settings.max_scale)
     scale = float(np.exp(rng.uniform(low, high)))
     side = min(round(settings.size_px / scale), height, width)
-    x, y = _focus(window, rng)
-    return Placement(
-        x=_corner(x, side, width, rng),
-        y=_corner(y, side, height, rng),
+    x, y = _sample_focus(window, rng)
+    return CropTransform(
+        x=_sample_start(x, side, width, rng),
+        y=_sample_start(y, side, height, rng),
         side=side,
         out=min(round(side * scale), settings.size_px),
         turns=int(rng.integers(0, 4)),
@@ -168,71 +170,77 @@ def place(window: Window, settings: CropSettings, rng: np.random.Generator) -> P
     )
 
 
-def _padded(array: ImageU8, size: int, fill: int) -> ImageU8:
-    room = size - array.shape[0]
-    if room == 0:
+def _pad(array: ImageU8, size: int, fill: int) -> ImageU8:
+    extent = size - array.shape[0]
+    if extent == 0:
         return array
-    widths = ((0, room), (0, room), (0, 0))[: array.ndim]
+    widths = ((0, extent), (0, extent), (0, 0))[: array.ndim]
     return np.pad(array, widths, constant_values=fill)
 
 
-def cut(window: Window, placement: Placement, size_px: int, fill: int = 40) -> Sample:
+def cut_crop(window: Window, transform: CropTransform, size_px: int, fill: int = 40) -> Sample:
     """Cut a crop with its targets, padding it with a flat border if it is too small."""
-    image = _padded(placement.image(window.image), size_px, fill)
-    kept, hidden = _masks(window, placement, size_px)
-    certain, uncertain = _cut_boxes(placement.boxes(window.boxes), placement.out)
-    _, unknown = _cut_boxes(placement.boxes(window.unknown), placement.out, least=np.inf)
-    boxes = [_mask_boxes(kept), certain, _mask_boxes(hidden), uncertain, unknown]
-    return Sample(image, kept, np.concatenate(boxes), len(kept) + len(certain), hidden)
+    image = _pad(transform.apply_to_image(window.image), size_px, fill)
+    kept, occluded = _crop_masks(window, transform, size_px)
+    certain, uncertain = _clip_boxes(transform.apply_to_boxes(window.boxes), transform.out)
+    _, unknown = _clip_boxes(
+        transform.apply_to_boxes(window.unknown), transform.out, min_fraction=np.inf
+    )
+    boxes = [_mask_boxes(kept), certain, _mask_boxes(occluded), uncertain, unknown]
+    return Sample(image, kept, np.concatenate(boxes), len(kept) + len(certain), occluded)
 
 
-def _masks(window: Window, placement: Placement, size_px: int) -> tuple[ImageU8, ImageU8]:
+def _crop_masks(window: Window, transform: CropTransform, size_px: int) -> tuple[ImageU8, ImageU8]:
     """Return the masks of sufficiently visible fruitlets, and of mostly occluded ones."""
     kept: list[ImageU8] = []
-    hidden: list[ImageU8] = []
-    zoom = (placement.out / placement.side) ** 2
+    occluded: list[ImageU8] = []
+    zoom = (transform.out / transform.side) ** 2
     for index, whole in enumerate(window.whole, start=1):
-        seen = placement.image((window.labels == index).astype(np.uint8) * 255)
-        area = float(seen.sum()) / 255.0
-        if seen.max() <= 127:
+        visible = transform.apply_to_image((window.labels == index).astype(np.uint8) * 255)
+        area = float(visible.sum()) / 255.0
+        if visible.max() <= 127:
             continue
-        outline = placement.image(whole.astype(np.uint8) * 255) if whole.any() else silhouette(seen)
-        pair = np.stack([_padded(seen, size_px, 0), _padded(outline, size_px, 0)])
-        (kept if seen_enough(area, float(whole.sum()) * zoom) else hidden).append(pair)
+        outline = (
+            transform.apply_to_image(whole.astype(np.uint8) * 255)
+            if whole.any()
+            else infer_amodal_mask(visible)
+        )
+        pair = np.stack([_pad(visible, size_px, 0), _pad(outline, size_px, 0)])
+        (kept if is_visible_enough(area, float(whole.sum()) * zoom) else occluded).append(pair)
     nothing = np.zeros((0, 2, size_px, size_px), np.uint8)
-    return np.stack(kept) if kept else nothing, np.stack(hidden) if hidden else nothing
+    return np.stack(kept) if kept else nothing, np.stack(occluded) if occluded else nothing
 
 
-def seen_enough(visible_px: float, whole_px: float) -> bool:
+def is_visible_enough(visible_px: float, whole_px: float) -> bool:
     """Return whether a fruitlet should be detected; `whole_px` is 0 if unknown."""
-    return visible_px >= MIN_VISIBLE_PX and visible_px >= MIN_VISIBLE_SHARE * whole_px
+    return visible_px >= MIN_VISIBLE_PX and visible_px >= MIN_VISIBLE_FRACTION * whole_px
 
 
-def silhouette(seen: ImageU8) -> ImageU8:
+def infer_amodal_mask(visible: ImageU8) -> ImageU8:
     """Infer an (H, W) amodal mask from a visible one, or return an empty mask.
 
     A visible mask that is an ellipse is assumed to be the whole fruitlet.
     """
-    y, x = np.nonzero(seen > 127)
-    from_middle = np.stack([x - x.mean(), y - y.mean()]).astype(np.float64)
-    spread = np.cov(from_middle) if len(x) > 1 else np.zeros((2, 2))
+    y, x = np.nonzero(visible > 127)
+    centered = np.stack([x - x.mean(), y - y.mean()]).astype(np.float64)
+    spread = np.cov(centered) if len(x) > 1 else np.zeros((2, 2))
     if np.linalg.det(spread) <= 0:
-        return np.zeros_like(seen)
-    distance = np.einsum("in,ij,jn->n", from_middle, np.linalg.inv(spread), from_middle)
+        return np.zeros_like(visible)
+    distance = np.einsum("in,ij,jn->n", centered, np.linalg.inv(spread), centered)
     inside = int((distance <= 4).sum())
     ellipse_px = 4 * np.pi * np.sqrt(np.linalg.det(spread))
     whole = inside / (len(x) + ellipse_px - inside) >= ELLIPSE_IOU
-    return seen if whole else np.zeros_like(seen)
+    return visible if whole else np.zeros_like(visible)
 
 
 def _mask_boxes(masks: ImageU8) -> F32:
-    return np.array([tight_box(m[0]) for m in masks], np.float32).reshape(-1, 4)
+    return np.array([compute_tight_box(m[0]) for m in masks], np.float32).reshape(-1, 4)
 
 
-def _cut_boxes(boxes: F32, side: int, least: float = MIN_BOX_SHARE) -> tuple[F32, F32]:
+def _clip_boxes(boxes: F32, side: int, min_fraction: float = MIN_BOX_FRACTION) -> tuple[F32, F32]:
     """Clip (N, 4) boxes to the crop; return those mostly inside and those partly inside."""
     inside = np.clip(boxes, 0, side)
     area = np.prod(inside[:, 2:] - inside[:, :2], axis=1)
     before = np.prod(boxes[:, 2:] - boxes[:, :2], axis=1).clip(1e-6)
-    enough = (area >= MIN_VISIBLE_PX) & (area >= least * before)
+    enough = (area >= MIN_VISIBLE_PX) & (area >= min_fraction * before)
     return inside[enough], inside[~enough & (area > 0)]

@@ -12,21 +12,21 @@ MISALIGNED_PX = 0.7
 """The largest vertical error of a drifted calibration, in network input pixels."""
 
 
-def disturb(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
+def augment_sample(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
     """Apply random lighting, blur, noise, a vertical shift and erased patches."""
-    look = _Look(rng, 1.0)
-    left, right = look.apply(sample.left), look.apply(sample.right)
+    curve = _ToneCurve(rng, 1.0)
+    left, right = curve.apply(sample.left), curve.apply(sample.right)
     if rng.random() < 0.7:
-        left = _Look(rng, 0.25).apply(left)
+        left = _ToneCurve(rng, 0.25).apply(left)
     if rng.random() < 0.5:
-        right = _shifted_down(right, float(rng.uniform(-MISALIGNED_PX, MISALIGNED_PX)))
+        right = _shift_down(right, float(rng.uniform(-MISALIGNED_PX, MISALIGNED_PX)))
     left, right = _soften(left, right, rng)
-    left, right = _with_noise(left, right, rng)
+    left, right = _add_noise(left, right, rng)
     changed = replace(sample, left=left, right=right)
-    return _with_patches_erased(changed, rng) if rng.random() < 0.4 else changed
+    return _erase_patches(changed, rng) if rng.random() < 0.4 else changed
 
 
-class _Look:
+class _ToneCurve:
     """A lookup table that combines random gamma, channel gains, contrast and offset."""
 
     def __init__(self, rng: np.random.Generator, strength: float) -> None:
@@ -42,7 +42,7 @@ class _Look:
         return cv2.LUT(image, self._table).astype(np.uint8)
 
 
-def _shifted_down(image: ImageU8, rows: float) -> ImageU8:
+def _shift_down(image: ImageU8, rows: float) -> ImageU8:
     height, width = image.shape[:2]
     move = np.array([[1, 0, 0], [0, 1, rows]], np.float64)
     moved = cv2.warpAffine(
@@ -55,23 +55,23 @@ def _soften(left: ImageU8, right: ImageU8, rng: np.random.Generator) -> tuple[Im
     if rng.random() > 0.4:
         return left, right
     both, extra = rng.uniform(0.1, 1.2), rng.uniform(0, 0.5)
-    return _blurred(left, both), _blurred(right, both + extra)
+    return _blur(left, both), _blur(right, both + extra)
 
 
-def _blurred(image: ImageU8, sigma: float) -> ImageU8:
+def _blur(image: ImageU8, sigma: float) -> ImageU8:
     return cv2.GaussianBlur(image, (0, 0), sigma).astype(np.uint8)
 
 
-def _with_noise(left: ImageU8, right: ImageU8, rng: np.random.Generator) -> tuple[ImageU8, ImageU8]:
+def _add_noise(left: ImageU8, right: ImageU8, rng: np.random.Generator) -> tuple[ImageU8, ImageU8]:
     sigma = abs(rng.normal(0, 3.5))
     noisy = [
-        np.clip(eye + sigma * rng.standard_normal(eye.shape, np.float32) + 0.5, 0, 255)
-        for eye in (left, right)
+        np.clip(image + sigma * rng.standard_normal(image.shape, np.float32) + 0.5, 0, 255)
+        for image in (left, right)
     ]
     return noisy[0].astype(np.uint8), noisy[1].astype(np.uint8)
 
 
-def _with_patches_erased(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
+def _erase_patches(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
     """Fill patches of the right image with one color and mark their matches as occluded."""
     height, width = sample.disparity.shape
     right, erased = sample.right.copy(), np.zeros((height, width), bool)
@@ -82,5 +82,5 @@ def _with_patches_erased(sample: StereoSample, rng: np.random.Generator) -> Ster
         erased[y : y + tall, x : x + wide] = True
     columns = np.arange(width) - np.nan_to_num(sample.disparity)
     matched = np.clip(np.rint(columns), 0, width - 1).astype(np.intp)
-    hidden = erased[np.arange(height)[:, None], matched] & np.isfinite(sample.disparity)
-    return replace(sample, right=right, seen=sample.seen & ~hidden)
+    occluded = erased[np.arange(height)[:, None], matched] & np.isfinite(sample.disparity)
+    return replace(sample, right=right, seen=sample.seen & ~occluded)

@@ -11,8 +11,8 @@ from torch import Tensor
 from torch.utils.data import Dataset
 
 from export.scenes.shards import list_shards
-from export.stereo.augment import disturb
-from export.stereo.sample import StereoSample, mirrored_swap, shrink
+from export.stereo.augment import augment_sample
+from export.stereo.sample import StereoSample, mirror_pair, shrink
 from export.stereo.scenes import LayeredScenes
 
 SEARCH_PX = 32.0
@@ -67,7 +67,9 @@ def read_shard(path: Path) -> StereoSample:
         )
 
 
-def cut(window: StereoSample, top: int, start: int, side: int, later: int) -> StereoSample:
+def cut_square(
+    window: StereoSample, top: int, start: int, side: int, shift_px: int
+) -> StereoSample:
     """Cut a square from the window, with the right crop moved `shift_px` to the right.
 
     Residual disparities increase by `shift_px`. Where the right crop leaves the window, the edge is
@@ -77,11 +79,11 @@ def cut(window: StereoSample, top: int, start: int, side: int, later: int) -> St
     rows, columns = np.arange(top, top + side), np.arange(start, start + side)
     part = window.at(*np.ix_(rows, columns))
     column = np.nan_to_num(columns - part.disparity, nan=-1.0)
-    from_right = np.clip(columns + later, 0, width - 1)
+    from_right = np.clip(columns + shift_px, 0, width - 1)
     return replace(
         part,
         right=window.right[np.ix_(rows, from_right)],
-        disparity=part.disparity + np.float32(later),
+        disparity=part.disparity + np.float32(shift_px),
         seen=part.seen & (column >= 0) & (column <= width - 1),
     )
 
@@ -95,10 +97,10 @@ def random_crop(window: StereoSample, rng: np.random.Generator, side: int) -> St
         scale = max(1.0, smallest)
     source = min(height, round(SHRINK * side / scale))
     top, start = (int(n) for n in rng.integers(0, height - source + 1, 2))
-    later = int(rng.integers(-JITTER_PX, JITTER_PX + 1)) if rng.random() < 0.7 else 0
-    crop = cut(window, top, start, source, later)
+    shift_px = int(rng.integers(-JITTER_PX, JITTER_PX + 1)) if rng.random() < 0.7 else 0
+    crop = cut_square(window, top, start, source, shift_px)
     if rng.random() < 0.5:
-        crop = mirrored_swap(crop)
+        crop = mirror_pair(crop)
     small = shrink(crop, side, side)
     return small if rng.random() > 0.3 else small.at(slice(None, None, -1))
 
@@ -114,8 +116,8 @@ def to_batch(samples: list[StereoSample]) -> StereoBatch:
     matched = np.stack([sample.seen for sample in samples]) & known & inside
     decided = np.stack([sample.decided for sample in samples])
     return StereoBatch(
-        left=_images([sample.left for sample in samples]),
-        right=_images([sample.right for sample in samples]),
+        left=_stack_images([sample.left for sample in samples]),
+        right=_stack_images([sample.right for sample in samples]),
         disparity=torch.from_numpy(disparity.astype(np.float32))[:, None],
         known=torch.from_numpy(known)[:, None],
         matched=torch.from_numpy(matched.astype(np.float32))[:, None],
@@ -124,7 +126,7 @@ def to_batch(samples: list[StereoSample]) -> StereoBatch:
     )
 
 
-def _images(images: list[np.ndarray[tuple[int, ...], np.dtype[np.uint8]]]) -> Tensor:
+def _stack_images(images: list[np.ndarray[tuple[int, ...], np.dtype[np.uint8]]]) -> Tensor:
     stacked = np.ascontiguousarray(np.stack(images).transpose(0, 3, 1, 2))
     return torch.from_numpy(stacked)
 
@@ -133,12 +135,12 @@ class StereoBatches(Dataset[StereoBatch]):
     """Training batches by number, deterministic for a given seed and folder content."""
 
     def __init__(
-        self, folder: Path, seed: int, drawn_share: float, photographs: Sequence[Path] = ()
+        self, folder: Path, seed: int, synthetic_fraction: float, photographs: Sequence[Path] = ()
     ) -> None:
         self._folder = folder
         self._photographs = list(photographs)
         self._seed = seed
-        self._drawn_share = drawn_share
+        self._synthetic_fraction = synthetic_fraction
         self._shards: list[Path] = []
         self._listed = -1
         self._drawn = -1
@@ -161,20 +163,20 @@ class StereoBatches(Dataset[StereoBatch]):
         return to_batch([self._sample(rng, side) for _ in range(pairs)])
 
     def _sample(self, rng: np.random.Generator, side: int) -> StereoSample:
-        if self._shards and rng.random() > self._drawn_share:
+        if self._shards and rng.random() > self._synthetic_fraction:
             path = self._shards[int(rng.integers(len(self._shards)))]
-            return disturb(random_crop(read_shard(path), rng, side), rng)
-        return disturb(self._scenes.draw(rng, side, SEARCH_PX), rng)
+            return augment_sample(random_crop(read_shard(path), rng, side), rng)
+        return augment_sample(self._scenes.draw(rng, side, SEARCH_PX), rng)
 
 
-def validation_batches(folder: Path, limit: int, side: int = 224) -> Iterator[StereoBatch]:
+def iter_validation_batches(folder: Path, limit: int, side: int = 224) -> Iterator[StereoBatch]:
     """Yield unaugmented center crops at half resolution, or synthetic pairs if none exist."""
     shards = list_shards(folder)[:limit]
     for path in shards:
         window = read_shard(path)
         source = round(SHRINK * side)
         corner = (window.disparity.shape[0] - source) // 2
-        yield to_batch([shrink(cut(window, corner, corner, source, 0), side, side)])
+        yield to_batch([shrink(cut_square(window, corner, corner, source, 0), side, side)])
     if not shards:
         yield from drawn_batches(limit, side)
 
@@ -185,9 +187,9 @@ def drawn_batches(count: int, side: int = 224) -> Iterator[StereoBatch]:
     rng = np.random.default_rng(2**31 - 1)
     for _ in range(count):
         sample = scenes.draw(rng, side, SEARCH_PX)
-        noise = [rng.normal(0, 2, eye.shape) for eye in (sample.left, sample.right)]
+        noise = [rng.normal(0, 2, image.shape) for image in (sample.left, sample.right)]
         left, right = (
-            np.clip(eye + grain, 0, 255).astype(np.uint8)
-            for eye, grain in zip((sample.left, sample.right), noise, strict=True)
+            np.clip(image + grain, 0, 255).astype(np.uint8)
+            for image, grain in zip((sample.left, sample.right), noise, strict=True)
         )
         yield to_batch([replace(sample, left=left, right=right)])

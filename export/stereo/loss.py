@@ -13,10 +13,10 @@ from export.stereo.data import StereoBatch
 GAMMA = 0.9
 """The weight of an iteration relative to the next, at the paper's 16 iterations."""
 
-UNSEEN_WEIGHT = 0.4
+OCCLUDED_WEIGHT = 0.4
 """The weight of occluded pixels, whose disparity must be inferred from their surroundings."""
 
-RIGHT_PX = 2.0
+CORRECT_PX = 2.0
 """An error below this, in input pixels, counts as correct for the confidence target."""
 
 FRUIT_WEIGHT = 10.0
@@ -43,39 +43,42 @@ class StereoLoss:
         return self.sequence + CONFIDENCE_WEIGHT * self.confidence + MATCHING_WEIGHT * self.matching
 
 
-def stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
+def compute_stereo_loss(prediction: StereoPrediction, batch: StereoBatch) -> StereoLoss:
     """Compute the sequence error and the confidence and matching cross-entropies.
 
     The confidence target is whether the estimate is correct, not whether the right camera sees the
     pixel, because a surface often continues predictably behind an edge.
     """
     seen = batch.matched * batch.decided
-    weight = batch.known * (UNSEEN_WEIGHT + (1 - UNSEEN_WEIGHT) * seen)
+    weight = batch.known * (OCCLUDED_WEIGHT + (1 - OCCLUDED_WEIGHT) * seen)
     weight = weight * (1 + (FRUIT_WEIGHT - 1) * batch.fruit)
     weight = weight / weight.sum().clamp(min=1)
-    sequence = weighed_up(
-        [(weight * penalty(found - batch.disparity)).sum() for found in prediction.disparities]
+    sequence = sum_over_iterations(
+        [
+            (weight * penalize_error(disparity - batch.disparity)).sum()
+            for disparity in prediction.disparities
+        ]
     )
     error = (prediction.disparities[-1].detach() - batch.disparity).abs()
-    right = (batch.known & (error < RIGHT_PX)).float()
-    each = nnf.binary_cross_entropy_with_logits(prediction.confidence, right, reduction="none")
+    correct = (batch.known & (error < CORRECT_PX)).float()
+    each = nnf.binary_cross_entropy_with_logits(prediction.confidence, correct, reduction="none")
     confidence = (each * batch.decided).sum() / batch.decided.sum().clamp(min=1)
-    return StereoLoss(sequence, confidence, matching_loss(prediction.volume, batch))
+    return StereoLoss(sequence, confidence, compute_matching_loss(prediction.volume, batch))
 
 
-def penalty(error_px: Tensor) -> Tensor:
+def penalize_error(error_px: Tensor) -> Tensor:
     """Apply an elementwise L1 penalty that is three times as steep near zero error."""
     return error_px.abs() + 2 * FINE_PX * torch.log1p(error_px.abs() / FINE_PX)
 
 
-def weighed_up(terms: Sequence[Tensor]) -> Tensor:
+def sum_over_iterations(terms: Sequence[Tensor]) -> Tensor:
     """Sum the terms of all iterations, weighting later ones more."""
     last = len(terms) - 1
     gamma = GAMMA ** (15 / max(last, 1))
     return torch.stack([gamma ** (last - i) * term for i, term in enumerate(terms)]).sum()
 
 
-def matching_loss(volume: Tensor, batch: StereoBatch) -> Tensor:
+def compute_matching_loss(volume: Tensor, batch: StereoBatch) -> Tensor:
     """Return the cross-entropy of each left cell's correlations against its true match.
 
     This loss is not in the paper. It trains the encoder directly instead of through the iterations.

@@ -10,28 +10,28 @@ from torch.utils.data import DataLoader, Subset
 
 from export.raft import RaftStereo
 from export.scenes.shards import list_shards
-from export.stereo.data import StereoBatch, StereoBatches, drawn_batches, validation_batches
-from export.stereo.run import Judged
+from export.stereo.data import StereoBatch, StereoBatches, drawn_batches, iter_validation_batches
+from export.stereo.run import Validation
 
-DRAWN, RENDERED = 6, 12
+SYNTHETIC_VALIDATION_PAIRS, RENDERED_VALIDATION_PAIRS = 6, 12
 """The numbers of synthetic and rendered pairs in each validation."""
 
 
 @dataclass(frozen=True, slots=True)
-class RenderedPairs:
+class RenderedPairSource:
     """Rendered windows from DATA/train and DATA/val, mixed with synthetic pairs."""
 
     data: Path
     seed: int
     iterations: int
-    drawn_share: float
+    synthetic_fraction: float
     photographs: tuple[Path, ...]
     workers: int
 
     def batches(self, first: int) -> Iterator[StereoBatch]:
         """Yield batches from number `first` on, prepared by worker processes."""
         train = self.data / "train"
-        data = StereoBatches(train, self.seed, self.drawn_share, self.photographs)
+        data = StereoBatches(train, self.seed, self.synthetic_fraction, self.photographs)
         # A forked process would deadlock on thread pools that it does not inherit.
         yield from DataLoader(
             Subset(data, range(first, len(data))),
@@ -41,30 +41,34 @@ class RenderedPairs:
             prefetch_factor=4 if self.workers else None,
         )
 
-    def judge(self, model: RaftStereo) -> Judged:
+    def validate(self, model: RaftStereo) -> Validation:
         """Measure the errors on held-out rendered windows and on synthetic pairs."""
-        kinds: dict[str, Iterable[StereoBatch]] = {"drawn": drawn_batches(DRAWN)}
+        kinds: dict[str, Iterable[StereoBatch]] = {
+            "drawn": drawn_batches(SYNTHETIC_VALIDATION_PAIRS)
+        }
         folder = self.data / "val"
         if list_shards(folder):
-            kinds["rendered"] = validation_batches(folder, RENDERED)
-        found = {kind: measure(model, each, self.iterations) for kind, each in kinds.items()}
+            kinds["rendered"] = iter_validation_batches(folder, RENDERED_VALIDATION_PAIRS)
+        found = {kind: measure_errors(model, each, self.iterations) for kind, each in kinds.items()}
         report = {
             f"{kind}_{k}": round(v, 4) for kind, each in found.items() for k, v in each.items()
         }
-        return Judged(report, sum(each["epe_px"] for each in found.values()))
+        return Validation(report, sum(each["epe_px"] for each in found.values()))
 
-    def about(self) -> dict[str, Any]:
+    def to_metadata(self) -> dict[str, Any]:
         """Return the data mix for the weights' metadata."""
         windows = len(list_shards(self.data / "train"))
         return {
-            "drawn_share": self.drawn_share,
+            "drawn_share": self.synthetic_fraction,
             "photographs": len(self.photographs),
             "windows": windows,
         }
 
 
 @torch.no_grad()
-def measure(model: RaftStereo, batches: Iterable[StereoBatch], iterations: int) -> dict[str, float]:
+def measure_errors(
+    model: RaftStereo, batches: Iterable[StereoBatch], iterations: int
+) -> dict[str, float]:
     """Return end-point errors of matched pixels (input px) and the confidence accuracy."""
     model.eval()
     errors, hits, signed = [], [], []

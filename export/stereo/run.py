@@ -12,25 +12,25 @@ from typing import Any, Protocol
 
 import torch
 
-from export.checkpoints.long_run import append_line, going_on_without, told_to_stop
-from export.learning import fix_norms, update_average
-from export.own_pairs.reprojection import ReprojectionLoss, reprojection_loss
-from export.own_pairs.windows import UnlabelledBatch
+from export.checkpoints.long_run import append_line, warn_on_storage_error, handle_stop_signals
+from export.learning import freeze_batch_norms, update_average
+from export.own_pairs.reprojection import ReprojectionLoss, compute_reprojection_loss
+from export.own_pairs.windows import UnlabeledBatch
 from export.raft import RaftStereo
 from export.stereo.data import StereoBatch
-from export.stereo.loss import StereoLoss, stereo_loss
+from export.stereo.loss import StereoLoss, compute_stereo_loss
 from export.stereo.state import EMA_DECAY, TrainingState, load_network, save_network
 from fieldcam.cli.console import format_time_left
 
 SAVE_EVERY_S = 120.0
-TELL_EVERY = 10
+REPORT_EVERY = 10
 CLIP_NORM = 1.0
-Batch = StereoBatch | UnlabelledBatch
+Batch = StereoBatch | UnlabeledBatch
 Loss = StereoLoss | ReprojectionLoss
 
 
 @dataclass(frozen=True, slots=True)
-class StereoRecipe:
+class StereoConfig:
     """The settings of a stereo training run."""
 
     out: Path
@@ -47,7 +47,7 @@ class StereoRecipe:
     patience: int | None = None
     """Validations without improvement before stopping early, or None to use all the time."""
 
-    def about(self) -> dict[str, Any]:
+    def to_metadata(self) -> dict[str, Any]:
         """Return the settings that affect the weights as plain values, without paths."""
         return {
             "seed": self.seed,
@@ -59,40 +59,40 @@ class StereoRecipe:
 
 
 @dataclass(frozen=True, slots=True)
-class Judged:
+class Validation:
     """Validation metrics, and the single objective to minimize."""
 
     quality: dict[str, Any]
-    decides: float
+    objective: float
 
 
-class Pairs(Protocol):
+class PairSource(Protocol):
     """The training and validation data of a run."""
 
     def batches(self, first: int) -> Iterable[Batch]:
         """Yield batches endlessly, starting at batch number `first`."""
         ...
 
-    def judge(self, model: RaftStereo) -> Judged: ...
+    def validate(self, model: RaftStereo) -> Validation: ...
 
-    def about(self) -> dict[str, Any]:
+    def to_metadata(self) -> dict[str, Any]:
         """Return plain values that describe the data for the manifest."""
         ...
 
 
-class StereoRun:
+class StereoTrainer:
     """A stereo training run that can be stopped at any time and resumed."""
 
-    def __init__(self, recipe: StereoRecipe, pairs: Pairs, network: RaftStereo) -> None:
-        self.recipe, self._pairs = recipe, pairs
-        recipe.out.mkdir(parents=True, exist_ok=True)
+    def __init__(self, config: StereoConfig, pairs: PairSource, network: RaftStereo) -> None:
+        self.config, self._pairs = config, pairs
+        config.out.mkdir(parents=True, exist_ok=True)
         self.state = TrainingState(
-            network.to(memory_format=torch.channels_last), recipe.rate, recipe.seed
+            network.to(memory_format=torch.channels_last), config.rate, config.seed
         )
-        self.checkpoint = recipe.out / "stereo.pt"
-        self.weights = recipe.out / "stereo.safetensors"
+        self.checkpoint = config.out / "stereo.pt"
+        self.weights = config.out / "stereo.safetensors"
         """The file for the best weights so far and their metrics."""
-        self._log = recipe.out / "stereo.jsonl"
+        self._log = config.out / "stereo.jsonl"
         self.stopped = False
         if self.checkpoint.exists():
             self.state.restore(self.checkpoint)
@@ -100,8 +100,8 @@ class StereoRun:
     @property
     def finished(self) -> bool:
         """Whether the time is used up or validation has stopped improving."""
-        progress, patience = self.state.progress, self.recipe.patience
-        late = progress.seconds >= 60 * self.recipe.minutes
+        progress, patience = self.state.progress, self.config.patience
+        late = progress.seconds >= 60 * self.config.minutes
         return late or (patience is not None and progress.since_best >= patience)
 
     def stop(self) -> None:
@@ -110,12 +110,12 @@ class StereoRun:
 
     def train_until_stopped(self) -> None:
         """Train until the run finishes or a stop signal arrives."""
-        with told_to_stop(self.stop):
+        with handle_stop_signals(self.stop):
             self.train()
 
     def train(self) -> None:
         """Train until the run is finished or a stop is requested."""
-        torch.set_num_threads(self.recipe.threads)
+        torch.set_num_threads(self.config.threads)
         progress = self.state.progress
         saved = measured = progress.seconds
         before = monotonic()
@@ -125,54 +125,58 @@ class StereoRun:
             now = monotonic()
             progress.seconds += now - before
             before = now
-            if progress.seconds - measured > self.recipe.measure_every_s and not self.finished:
+            if progress.seconds - measured > self.config.measure_every_s and not self.finished:
                 measured = progress.seconds
-                with going_on_without("The weights"):
-                    self._measure()
+                with warn_on_storage_error("The weights"):
+                    self._validate()
             if progress.seconds - saved > SAVE_EVERY_S:
                 saved = progress.seconds
                 self.state.save(self.checkpoint)
         self.state.save(self.checkpoint)
         if not self.stopped:
-            self._measure()  # also retries if an earlier attempt failed here on a full disk
+            self._validate()  # also retries if an earlier attempt failed here on a full disk
 
     def _step(self, batch: Batch) -> None:
         """Perform one update, with the learning rate set by the elapsed time."""
-        progress, recipe = self.state.progress, self.recipe
-        share = progress.seconds / (60 * recipe.minutes)
-        rate = self.state.set_rate(share)
+        progress, config = self.state.progress, self.config
+        fraction = progress.seconds / (60 * config.minutes)
+        rate = self.state.set_rate(fraction)
         # Fewer iterations are enough while the features are still being learned.
-        iterations = max(3, recipe.iterations - (share < 0.3) - (share < 0.6))
-        fixed_norms = recipe.start is not None
-        loss = step(self.state, batch, iterations, fixed_norms, recipe.bfloat16)
+        iterations = max(3, config.iterations - (fraction < 0.3) - (fraction < 0.6))
+        fixed_norms = config.start is not None
+        loss = train_step(self.state, batch, iterations, fixed_norms, config.bfloat16)
         progress.batches += 1
-        if progress.batches % TELL_EVERY == 0:
+        if progress.batches % REPORT_EVERY == 0:
             terms = {each.name: round(float(getattr(loss, each.name)), 4) for each in fields(loss)}
             append_line(self._log, {**asdict(progress), "rate": round(rate, 7), **terms})
-            self._tell(f"loss {float(loss.total):.2f}")
+            self._report(f"loss {float(loss.total):.2f}")
 
-    def _measure(self) -> None:
+    def _validate(self) -> None:
         """Validate the averaged weights and save them if they are the best so far."""
         progress = self.state.progress
-        judged = self._pairs.judge(self.state.average)
-        append_line(self._log, {"batches": progress.batches, **judged.quality})
-        self._tell(f"validation {judged.decides:.3f}")
-        if judged.decides < progress.best:
-            recipe = self.recipe.about() | self._pairs.about() | {"batches": progress.batches}
-            about = {"recipe": recipe, "quality": judged.quality}
-            save_network(self.state.average, about, self.weights)
-            progress.best, progress.since_best = judged.decides, 0
+        validation = self._pairs.validate(self.state.average)
+        append_line(self._log, {"batches": progress.batches, **validation.quality})
+        self._report(f"validation {validation.objective:.3f}")
+        if validation.objective < progress.best:
+            config = (
+                self.config.to_metadata()
+                | self._pairs.to_metadata()
+                | {"batches": progress.batches}
+            )
+            metadata = {"recipe": config, "quality": validation.quality}
+            save_network(self.state.average, metadata, self.weights)
+            progress.best, progress.since_best = validation.objective, 0
         else:
             progress.since_best += 1
 
-    def _tell(self, what: str) -> None:
+    def _report(self, status: str) -> None:
         """Print the run's progress on stderr."""
         progress = self.state.progress
-        left = format_time_left(60 * self.recipe.minutes - progress.seconds)
-        sys.stderr.write(f"step {progress.batches}: {what}{left}{' at most' if left else ''}\n")
+        left = format_time_left(60 * self.config.minutes - progress.seconds)
+        sys.stderr.write(f"step {progress.batches}: {status}{left}{' at most' if left else ''}\n")
 
 
-def step(
+def train_step(
     state: TrainingState,
     batch: Batch,
     iterations: int,
@@ -185,14 +189,14 @@ def step(
     """
     state.model.train()
     if fixed_norms:
-        fix_norms(state.model)
+        freeze_batch_norms(state.model)
     with torch.autocast("cpu", torch.bfloat16, enabled=bfloat16):
         prediction = state.model(batch.left.float(), batch.right.float(), iterations)
     loss: Loss
     if isinstance(batch, StereoBatch):
-        loss = stereo_loss(prediction, batch)
+        loss = compute_stereo_loss(prediction, batch)
     else:
-        loss = reprojection_loss(prediction, batch)
+        loss = compute_reprojection_loss(prediction, batch)
     state.optimizer.zero_grad(set_to_none=True)
     loss.total.backward()  # type: ignore[no-untyped-call]
     norm = torch.nn.utils.clip_grad_norm_(state.model.parameters(), CLIP_NORM)

@@ -32,9 +32,9 @@ class StereoSample:
     fruit: BoolMask
     """(h, w) mask of fruitlet pixels, whose disparity matters most."""
 
-    def at(self, *place: slice | npt.NDArray[np.intp]) -> Self:
+    def at(self, *index: slice | npt.NDArray[np.intp]) -> Self:
         """Return a sample with the same index applied to every array."""
-        return type(self)(*(getattr(self, each.name)[place] for each in fields(self)))
+        return type(self)(*(getattr(self, each.name)[index] for each in fields(self)))
 
 
 def sample_columns(x: FloatMap, values: FloatMap) -> FloatMap:
@@ -48,7 +48,9 @@ def sample_columns(x: FloatMap, values: FloatMap) -> FloatMap:
     return np.asarray(found, np.float32)
 
 
-def _corners(size: int, factor: float, limit: int) -> tuple[npt.NDArray[np.intp], FloatMap]:
+def _interpolation_taps(
+    size: int, factor: float, limit: int
+) -> tuple[npt.NDArray[np.intp], FloatMap]:
     """Return the lower source index and the interpolation weight for each output pixel."""
     at = np.clip(factor * (np.arange(size) + 0.5) - 0.5, 0, limit - 1.001)
     whole = at.astype(np.intp)
@@ -64,8 +66,8 @@ def shrink(sample: StereoSample, height: int, width: int) -> StereoSample:
     """
     full_height, full_width = sample.disparity.shape
     factor = full_width / width
-    rows, down = _corners(height, full_height / height, full_height)
-    columns, along = _corners(width, factor, full_width)
+    rows, down = _interpolation_taps(height, full_height / height, full_height)
+    columns, along = _interpolation_taps(width, factor, full_width)
     corners = [(i, j) for i in (0, 1) for j in (0, 1)]
     around = [sample.at(rows[:, None] + i, columns[None, :] + j) for i, j in corners]
     weights = [
@@ -81,8 +83,8 @@ def shrink(sample: StereoSample, height: int, width: int) -> StereoSample:
     decided: BoolMask = np.all([each.decided for each in around], axis=0)
     decided &= ~np.any(seen, axis=0) | (everywhere & np.isfinite(agreed))
     return StereoSample(
-        _averaged(sample.left, height, width),
-        _averaged(sample.right, height, width),
+        _resize_area(sample.left, height, width),
+        _resize_area(sample.right, height, width),
         agreed,
         everywhere,
         decided,
@@ -90,11 +92,11 @@ def shrink(sample: StereoSample, height: int, width: int) -> StereoSample:
     )
 
 
-def _averaged(image: ImageU8, height: int, width: int) -> ImageU8:
+def _resize_area(image: ImageU8, height: int, width: int) -> ImageU8:
     return cv2.resize(image, (width, height), interpolation=cv2.INTER_AREA).astype(np.uint8)
 
 
-def mirrored_swap(sample: StereoSample) -> StereoSample:
+def mirror_pair(sample: StereoSample) -> StereoSample:
     """Mirror a pair by swapping the images and flipping each horizontally.
 
     Pixels that only the right camera saw have no ground truth and unknown visibility. The right
@@ -102,30 +104,30 @@ def mirrored_swap(sample: StereoSample) -> StereoSample:
     disparity(x).
     """
     width = sample.disparity.shape[1]
-    carried = _carry_over(np.where(sample.seen, sample.disparity, np.nan))
+    warped = _warp_to_right(np.where(sample.seen, sample.disparity, np.nan))
     columns = np.arange(width, dtype=np.float32)
-    refined = carried
+    refined = warped
     for _ in range(2):
         refined = sample_columns(columns + refined, sample.disparity)
-    steady = np.abs(refined - carried) < AGREEMENT_PX
+    steady = np.abs(refined - warped) < AGREEMENT_PX
     disparity = np.where(steady, refined, np.nan)
     fruit = sample_columns(columns + refined, sample.fruit.astype(np.float32)) > 0.5
     swapped = StereoSample(sample.right, sample.left, disparity, steady, steady, fruit & steady)
     return swapped.at(slice(None), slice(None, None, -1))
 
 
-def visible_in_right(disparity: FloatMap) -> BoolMask:
+def find_unoccluded(disparity: FloatMap) -> BoolMask:
     """Return an (h, w) mask of known disparities that are unoccluded in the right view."""
     width = disparity.shape[1]
     columns = np.rint(np.arange(width) - np.nan_to_num(disparity)).astype(np.intp)
     inside = (columns >= 0) & (columns < width) & np.isfinite(disparity)
     rows = np.arange(len(disparity))[:, None]
-    nearest = _carry_over(disparity)[rows, np.clip(columns, 0, width - 1)]
-    hidden = np.nan_to_num(nearest) > np.nan_to_num(disparity) + AGREEMENT_PX
-    return np.asarray(inside & ~hidden, np.bool_)
+    nearest = _warp_to_right(disparity)[rows, np.clip(columns, 0, width - 1)]
+    occluded = np.nan_to_num(nearest) > np.nan_to_num(disparity) + AGREEMENT_PX
+    return np.asarray(inside & ~occluded, np.bool_)
 
 
-def _carry_over(disparity: FloatMap) -> FloatMap:
+def _warp_to_right(disparity: FloatMap) -> FloatMap:
     """Warp (h, w) disparities to the right view with a z-buffer; NaN marks holes."""
     height, width = disparity.shape
     rows, columns = np.nonzero(np.isfinite(disparity))

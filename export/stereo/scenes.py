@@ -20,7 +20,7 @@ ATLAS_PX = 768
 TEXTURES = 24
 """The number of textures in one set of scenes."""
 
-PHOTOGRAPH_SHARE = 0.75
+PHOTO_FRACTION = 0.75
 """The fraction of textures taken from photos, if there are any."""
 
 
@@ -40,7 +40,7 @@ class _Layer:
     texture: ImageU8
 
 
-def noise_atlas(rng: np.random.Generator) -> ImageU8:
+def make_noise_texture(rng: np.random.Generator) -> ImageU8:
     """Make an (ATLAS_PX, ATLAS_PX, 3) texture of multiscale noise in random colors."""
     total = np.zeros((ATLAS_PX, ATLAS_PX, 3), np.float32)
     fall = rng.uniform(0.4, 1.0)
@@ -58,7 +58,7 @@ def noise_atlas(rng: np.random.Generator) -> ImageU8:
     return np.asarray(np.clip(color + gain * (total - total.mean()), 0, 255), np.uint8)
 
 
-def photograph_atlas(path: Path, rng: np.random.Generator) -> ImageU8 | None:
+def make_photo_texture(path: Path, rng: np.random.Generator) -> ImageU8 | None:
     """Make an (ATLAS_PX, ATLAS_PX, 3) texture from a photo, or None if it is corrupted."""
     data = np.fromfile(path, np.uint8)
     image = cv2.imdecode(data, cv2.IMREAD_COLOR_RGB) if len(data) else None
@@ -66,21 +66,23 @@ def photograph_atlas(path: Path, rng: np.random.Generator) -> ImageU8 | None:
         return None
     zoom = float(np.exp(rng.uniform(np.log(0.6), np.log(2.0))))
     size = (round(image.shape[1] * zoom), round(image.shape[0] * zoom))
-    way = cv2.INTER_AREA if zoom < 1 else cv2.INTER_CUBIC
-    turned = np.rot90(cv2.resize(image, size, interpolation=way), int(rng.integers(4)))
+    interpolation = cv2.INTER_AREA if zoom < 1 else cv2.INTER_CUBIC
+    turned = np.rot90(cv2.resize(image, size, interpolation=interpolation), int(rng.integers(4)))
     height, width = turned.shape[:2]
     y, x = (int(rng.integers(0, max(n - ATLAS_PX, 0) + 1)) for n in (height, width))
     part = np.ascontiguousarray(turned[y : y + ATLAS_PX, x : x + ATLAS_PX])
-    below, beside = ATLAS_PX - part.shape[0], ATLAS_PX - part.shape[1]
-    return np.asarray(cv2.copyMakeBorder(part, 0, below, 0, beside, cv2.BORDER_REFLECT), np.uint8)
+    pad_bottom, pad_right = ATLAS_PX - part.shape[0], ATLAS_PX - part.shape[1]
+    return np.asarray(
+        cv2.copyMakeBorder(part, 0, pad_bottom, 0, pad_right, cv2.BORDER_REFLECT), np.uint8
+    )
 
 
-def _texture(photographs: list[Path], rng: np.random.Generator) -> ImageU8:
-    if photographs and rng.random() < PHOTOGRAPH_SHARE:
-        atlas = photograph_atlas(photographs[int(rng.integers(len(photographs)))], rng)
+def _sample_texture(photographs: list[Path], rng: np.random.Generator) -> ImageU8:
+    if photographs and rng.random() < PHOTO_FRACTION:
+        atlas = make_photo_texture(photographs[int(rng.integers(len(photographs)))], rng)
         if atlas is not None:
             return atlas
-    return noise_atlas(rng)
+    return make_noise_texture(rng)
 
 
 class LayeredScenes:
@@ -90,11 +92,11 @@ class LayeredScenes:
         self, seed: int, textures: int = TEXTURES, photographs: list[Path] | None = None
     ) -> None:
         rng = np.random.default_rng(seed)
-        self._textures = [_texture(photographs or [], rng) for _ in range(textures)]
+        self._textures = [_sample_texture(photographs or [], rng) for _ in range(textures)]
 
     def draw(self, rng: np.random.Generator, size: int, search_px: float) -> StereoSample:
         """Draw a (size, size) pair whose disparities are mostly within +/- `search_px`."""
-        layers = self._layers(rng, size, search_px)
+        layers = self._sample_layers(rng, size, search_px)
         left, nearest, disparity = _render(layers, size, 0)
         right, seen_by_right, _ = _render(layers, size, 1)
         matched = np.rint(np.arange(size) - disparity).astype(np.intp)
@@ -104,16 +106,20 @@ class LayeredScenes:
         decided = np.ones((size, size), bool)
         return StereoSample(left, right, disparity, same | ~inside, decided, ~decided)
 
-    def _layers(self, rng: np.random.Generator, size: int, search_px: float) -> list[_Layer]:
+    def _sample_layers(self, rng: np.random.Generator, size: int, search_px: float) -> list[_Layer]:
         count = int(rng.integers(4, 26))
         spread = search_px * rng.uniform(0.3, 1.0)
-        middle = rng.uniform(-0.4, 0.4) * search_px
-        bases = np.sort(np.clip(middle + rng.normal(0, spread / 2, count), -search_px, search_px))
+        mean_disparity = rng.uniform(-0.4, 0.4) * search_px
+        bases = np.sort(
+            np.clip(mean_disparity + rng.normal(0, spread / 2, count), -search_px, search_px)
+        )
         if rng.random() < 0.3:
             bases[0] -= rng.uniform(0, 2 * search_px)
-        return [self._layer(rng, size, float(base), i == 0) for i, base in enumerate(bases)]
+        return [self._sample_layer(rng, size, float(base), i == 0) for i, base in enumerate(bases)]
 
-    def _layer(self, rng: np.random.Generator, size: int, base: float, background: bool) -> _Layer:
+    def _sample_layer(
+        self, rng: np.random.Generator, size: int, base: float, background: bool
+    ) -> _Layer:
         slant = rng.normal(0, 0.04, 2) * (rng.random() < 0.7)
         center = rng.uniform(0, size, 2)
         long = rng.uniform(0.05, 0.3) * size
@@ -134,17 +140,17 @@ class LayeredScenes:
 
 
 def _render(
-    layers: list[_Layer], size: int, eye: int
+    layers: list[_Layer], size: int, view: int
 ) -> tuple[ImageU8, npt.NDArray[np.int16], FloatMap]:
     """Render one view; return its image, visible layer indices and left-view disparity."""
-    picture = np.zeros((size, size, 3), np.float32)
+    image = np.zeros((size, size, 3), np.float32)
     nearest = np.zeros((size, size), np.int16)
     disparity = np.zeros((size, size), np.float32)
     for index, layer in enumerate(layers):
         reach = size if layer.squareness == 0 else max(layer.radii) + 2
-        shift = eye * layer.base
+        shift = view * layer.base
         x0, x1 = (
-            int(np.clip(layer.center[0] - shift + side * (reach + 12 * eye), 0, size))
+            int(np.clip(layer.center[0] - shift + side * (reach + 12 * view), 0, size))
             for side in (-1, 1)
         )
         y0, y1 = (int(np.clip(layer.center[1] + side * reach, 0, size)) for side in (-1, 1))
@@ -153,22 +159,22 @@ def _render(
         if x1 - x0 < 1 or y1 - y0 < 1:
             continue
         window = (slice(y0, y1), slice(x0, x1))
-        color, cover, moved = _paint(layer, (x0, y0, x1, y1), eye)
-        picture[window] += cover[..., None] * (color - picture[window])
-        inside = cover > 0.5
+        color, coverage, moved = _paint(layer, (x0, y0, x1, y1), view)
+        image[window] += coverage[..., None] * (color - image[window])
+        inside = coverage > 0.5
         nearest[window][inside] = index
         disparity[window][inside] = moved[inside]
-    return np.clip(picture, 0, 255).astype(np.uint8), nearest, disparity
+    return np.clip(image, 0, 255).astype(np.uint8), nearest, disparity
 
 
 def _paint(
-    layer: _Layer, window: tuple[int, int, int, int], eye: int
+    layer: _Layer, window: tuple[int, int, int, int], view: int
 ) -> tuple[FloatMap, FloatMap, FloatMap]:
     """Return a layer's color, coverage (0 to 1) and disparity in a window of one view."""
     x0, y0, x1, y1 = window
     x, y = np.meshgrid(np.arange(x0, x1, dtype=np.float32), np.arange(y0, y1, dtype=np.float32))
     moved = _disparity_at(layer, x, y)
-    if eye:
+    if view:
         seen = x
         for _ in range(6 if layer.bulge else 3):
             x = seen + moved
@@ -181,9 +187,9 @@ def _paint(
         return color.astype(np.float32), np.ones_like(x), moved
     radius = _radius(layer, x, y)
     edge = min(layer.radii)
-    cover = np.clip((1 - radius) * edge + 0.5, 0, 1)
+    coverage = np.clip((1 - radius) * edge + 0.5, 0, 1)
     shade = np.clip(1.1 - 0.5 * np.minimum(radius, 1) ** 2, 0, 1.2) if layer.bulge else 1.0
-    return color * np.asarray(shade, np.float32)[..., None], cover, moved
+    return color * np.asarray(shade, np.float32)[..., None], coverage, moved
 
 
 def _radius(layer: _Layer, x: FloatMap, y: FloatMap) -> FloatMap:

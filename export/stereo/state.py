@@ -8,13 +8,13 @@ from typing import Any
 
 import torch
 
-from export.checkpoints.long_run import left_by_a_run, save_checkpoint
+from export.checkpoints.long_run import open_checkpoint, save_checkpoint
 from export.checkpoints.weights_file import load_model, save_tensors
 from export.learning import Muon
 from export.raft import RaftConfig, RaftStereo
 
-WARM_UP_SHARE = 0.03
-FINAL_RATE_SHARE = 0.02
+WARM_UP_FRACTION = 0.03
+FINAL_RATE_FRACTION = 0.02
 EMA_DECAY = 0.995
 
 
@@ -41,14 +41,14 @@ class TrainingState:
         self.progress = Progress()
         self._peak_rate = peak_rate
 
-    def set_rate(self, share: float) -> float:
+    def set_rate(self, fraction: float) -> float:
         """Set and return the warm-up and cosine rate for a `fraction` (0 to 1) of the time."""
-        if share < WARM_UP_SHARE:
-            rate = self._peak_rate * (0.1 + 0.9 * share / WARM_UP_SHARE)
+        if fraction < WARM_UP_FRACTION:
+            rate = self._peak_rate * (0.1 + 0.9 * fraction / WARM_UP_FRACTION)
         else:
-            fallen = (min(share, 1.0) - WARM_UP_SHARE) / (1 - WARM_UP_SHARE)
+            fallen = (min(fraction, 1.0) - WARM_UP_FRACTION) / (1 - WARM_UP_FRACTION)
             cosine = 0.5 * (1 + math.cos(math.pi * fallen))
-            rate = self._peak_rate * (FINAL_RATE_SHARE + (1 - FINAL_RATE_SHARE) * cosine)
+            rate = self._peak_rate * (FINAL_RATE_FRACTION + (1 - FINAL_RATE_FRACTION) * cosine)
         for group in self.optimizer.param_groups:
             group["lr"] = rate
         return rate
@@ -65,16 +65,16 @@ class TrainingState:
 
     def restore(self, path: Path) -> None:
         """Restore a checkpoint of the same configuration, or raise WeightsError."""
-        with left_by_a_run(path) as saved:
+        with open_checkpoint(path) as saved:
             self.model.load_state_dict(saved["model"])
             self.average.load_state_dict(saved["average"])
             self.optimizer.load_state_dict(saved["optimizer"])
             self.progress = Progress(**saved["progress"])
 
 
-def save_network(model: RaftStereo, about: dict[str, Any], path: Path) -> None:
+def save_network(model: RaftStereo, metadata: dict[str, Any], path: Path) -> None:
     """Save the weights and configuration as safetensors."""
-    save_tensors(model, model.config.as_dict(), about, path)
+    save_tensors(model, model.config.as_dict(), metadata, path)
 
 
 def load_network(path: Path) -> tuple[RaftStereo, dict[str, Any]]:

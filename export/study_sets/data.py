@@ -8,7 +8,7 @@ from datetime import date, timedelta
 from typing import Any
 
 from export.study_captures import DAYS, VIEWS, Job, StudySet
-from export.study_sets.sights import sights
+from export.study_sets.sights import load_dropped_visibility
 from fieldcam.growth.evaluation import NamedCluster
 from fieldcam.growth.tracks import ClusterVisit, View
 from fieldcam.report.scoring import WELL_VISIBLE
@@ -37,12 +37,12 @@ class StudyCluster:
     @property
     def named(self) -> NamedCluster:
         """The cluster with its fruitlets named by their true IDs."""
-        names = {place: str(id_) for place, id_ in self.identities.items()}
+        names = {ref: str(id_) for ref, id_ in self.identities.items()}
         return NamedCluster(
-            self.plan.tag_id, self.visits, names, out_of_sight=frozenset(self._out_of_sight())
+            self.plan.tag_id, self.visits, names, out_of_sight=frozenset(self._iter_unobservable())
         )
 
-    def _out_of_sight(self) -> Iterator[tuple[str, date]]:
+    def _iter_unobservable(self) -> Iterator[tuple[str, date]]:
         for day, visit in zip(DAYS, self.visits, strict=True):
             for fruitlet in (f for f in self.plan.fruitlets if not f.is_present(day)):
                 seen = max(self.visible[view.id].get(fruitlet.id, 0.0) for view in visit.views)
@@ -50,47 +50,49 @@ class StudyCluster:
                     yield str(fruitlet.id), visit.day
 
 
-def day_of(day: int) -> date:
+def to_study_date(day: int) -> date:
     """Return the calendar date of a study day."""
     return FIRST_DAY + timedelta(days=day)
 
 
-def study_clusters(
-    of: StudySet, stereo: str = "raft", views: int = VIEWS, clusters: int | None = None
+def load_study_clusters(
+    study_set: StudySet, stereo: str = "raft", views: int = VIEWS, clusters: int | None = None
 ) -> Iterator[StudyCluster]:
     """Yield the clusters that have been captured on every study day."""
-    for index, plan in enumerate(of.block().clusters[:clusters]):
-        if all(Job(of, index, day, 0).path.exists() for day in DAYS):
-            yield _cluster(of, index, plan, stereo, views)
+    for index, plan in enumerate(study_set.plan_block().clusters[:clusters]):
+        if all(Job(study_set, index, day, 0).path.exists() for day in DAYS):
+            yield _load_cluster(study_set, index, plan, stereo, views)
 
 
-def with_counts(cluster: StudyCluster) -> StudyCluster:
+def add_operator_counts(cluster: StudyCluster) -> StudyCluster:
     """Add the operator's counts of dropped and occluded fruitlets to each visit."""
-    return replace(cluster, visits=tuple(_counted(cluster, k) for k in range(len(DAYS))))
+    return replace(cluster, visits=tuple(_count_missing(cluster, k) for k in range(len(DAYS))))
 
 
-def _counted(cluster: StudyCluster, visit: int) -> ClusterVisit:
+def _count_missing(cluster: StudyCluster, visit: int) -> ClusterVisit:
     """Count the dropped and occluded fruitlets among those seen on earlier visits."""
-    known = set().union(*(_shown(cluster, k) for k in range(visit)))
-    missing = known - _shown(cluster, visit)
+    known = set().union(*(_find_detected_ids(cluster, k) for k in range(visit)))
+    missing = known - _find_detected_ids(cluster, visit)
     hangs = {f.id: [f.is_present(day) for day in DAYS] for f in cluster.plan.fruitlets}
     fell = sum(hangs[k][visit - 1] and not hangs[k][visit] for k in missing)
     hidden = sum(hangs[k][visit] for k in missing)
     return replace(cluster.visits[visit], fallen=fell, hidden=hidden)
 
 
-def _shown(cluster: StudyCluster, visit: int) -> set[int]:
-    pictures = {view.id for view in cluster.visits[visit].views}
-    return {k for place, k in cluster.identities.items() if place.reading in pictures}
+def _find_detected_ids(cluster: StudyCluster, visit: int) -> set[int]:
+    view_ids = {view.id for view in cluster.visits[visit].views}
+    return {k for ref, k in cluster.identities.items() if ref.reading in view_ids}
 
 
-def _cluster(of: StudySet, index: int, plan: ClusterPlan, stereo: str, views: int) -> StudyCluster:
+def _load_cluster(
+    study_set: StudySet, index: int, plan: ClusterPlan, stereo: str, views: int
+) -> StudyCluster:
     identities: dict[FruitletRef, int] = {}
     visible: dict[str, dict[int, float]] = {}
     visits = []
     for day in DAYS:
         seen = []
-        for job in (Job(of, index, day, view) for view in range(views)):
+        for job in (Job(study_set, index, day, view) for view in range(views)):
             if not job.path.exists():
                 continue
             name = f"{index}/{day}/{job.view}"
@@ -100,6 +102,6 @@ def _cluster(of: StudySet, index: int, plan: ClusterPlan, stereo: str, views: in
             identities |= {FruitletRef(name, int(k)): v for k, v in kept["identities"].items()}
             visible[name] = {
                 f["id"]: f["visible_fraction"] for f in document["truth"] if f["id"] >= 0
-            } | dict(sights(job))
-        visits.append(ClusterVisit(day_of(day), tuple(seen)))
+            } | dict(load_dropped_visibility(job))
+        visits.append(ClusterVisit(to_study_date(day), tuple(seen)))
     return StudyCluster(plan, tuple(visits), identities, visible)

@@ -15,10 +15,10 @@ from fieldcam.vision.regions import REGION_MM
 
 MARGIN_PX = 64
 """Allows for error in the detected tag position and the wider crop of the right image."""
-GREY = 70
+GRAY = 70
 
 
-def photograph(
+def render_tag_region(
     block: BlockPlan, cluster_index: int, day: float, view: int
 ) -> tuple[StereoPair, Truth]:
     """Render a rectified pair and its ground truth, only in the region around the tag.
@@ -28,14 +28,16 @@ def photograph(
     """
     aimed = frame_cluster(block, cluster_index, day, view, Faults())
     renderer, camera = aimed.renderer, aimed.renderer.calibration
-    region, beside = _regions(renderer)
-    left, right = renderer.view(0.0, region), renderer.view(camera.baseline_mm, beside)
+    region, right_region = _find_render_regions(renderer)
+    left, right = renderer.view(0.0, region), renderer.view(camera.baseline_mm, right_region)
     first, second = expose(aimed.shot, left, right, camera)
-    pair = StereoPair(_framed(first, region, camera), _framed(second, beside, camera))
+    pair = StereoPair(
+        _embed_in_frame(first, region, camera), _embed_in_frame(second, right_region, camera)
+    )
     return pair, compute_truth(renderer, left, right)
 
 
-def _regions(renderer: Renderer) -> tuple[Region, Region]:
+def _find_render_regions(renderer: Renderer) -> tuple[Region, Region]:
     """Return the regions to render in the left and right images."""
     c = renderer.calibration
     tag_mm = renderer.pose.apply(renderer.scene.tag_center_mm)
@@ -51,7 +53,7 @@ def _regions(renderer: Renderer) -> tuple[Region, Region]:
     return around(column), around(column - shift)
 
 
-def _framed(picture: ImageU8, region: Region, camera: Calibration) -> ImageU8:
-    whole = np.full((camera.height_px, camera.width_px, 3), GREY, np.uint8)
-    whole[region.slices] = picture
+def _embed_in_frame(image: ImageU8, region: Region, camera: Calibration) -> ImageU8:
+    whole = np.full((camera.height_px, camera.width_px, 3), GRAY, np.uint8)
+    whole[region.slices] = image
     return whole

@@ -22,7 +22,7 @@ from fieldcam.simulator.scene import build_scene
 POINTS = 200
 
 
-def sights(job: Job) -> Mapping[int, float]:
+def load_dropped_visibility(job: Job) -> Mapping[int, float]:
     """Return the fraction of each dropped fruitlet that would be visible if still attached.
 
     A capture that would not show a fruitlet cannot show that it dropped. Each dropped fruitlet is
@@ -32,13 +32,13 @@ def sights(job: Job) -> Mapping[int, float]:
     path = job.path.with_name(f"sights_{job.path.name}")
     if not path.exists():
         attempts = json.loads(gzip.decompress(job.path.read_bytes()))["attempts"]
-        write_document(path, _looked_for(job, job.view + VIEWS * (attempts - 1)))
+        write_document(path, _compute_dropped_visibility(job, job.view + VIEWS * (attempts - 1)))
     document = json.loads(gzip.decompress(path.read_bytes()))
-    return {int(id_): share for id_, share in document.items()}
+    return {int(id_): fraction for id_, fraction in document.items()}
 
 
-def _looked_for(job: Job, view: int) -> dict[str, float]:
-    block = job.of.block()
+def _compute_dropped_visibility(job: Job, view: int) -> dict[str, float]:
+    block = job.study_set.plan_block()
     plan = block.clusters[job.cluster]
     fallen = [f.id for f in plan.fruitlets if not f.is_present(job.day)]
     if not fallen:
@@ -49,12 +49,12 @@ def _looked_for(job: Job, view: int) -> dict[str, float]:
     for fruitlet in build_scene(whole, job.day).fruitlets:
         if fruitlet.id in fallen:
             center = renderer.pose.apply(fruitlet.center_mm)
-            front = _front(center, fruitlet.diameter_mm / 2)
+            front = _sample_front_surface(center, fruitlet.diameter_mm / 2)
             found[str(fruitlet.id)] = round(float(renderer.is_visible_from(front, 0.0).mean()), 3)
     return found
 
 
-def _front(center_mm: F32, radius_mm: float) -> F32:
+def _sample_front_surface(center_mm: F32, radius_mm: float) -> F32:
     """Return (POINTS, 3) points on the front surface, evenly spaced in the image."""
     disk = disk_points(POINTS)
     toward = -center_mm / np.linalg.norm(center_mm)

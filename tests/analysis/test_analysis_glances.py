@@ -29,7 +29,7 @@ from fieldcam.worker.supervisor import PreviewJob, WorkQueue
 RANGE_MM = 440.0
 
 
-def test_a_preview_is_looked_at_before_the_pairs_that_wait(watch: Watch, gate: Path) -> None:
+def test_preview_is_analyzed_before_queued_captures(watch: Watch, gate: Path) -> None:
     watched = watch("Waiting", data=gate)
     order: list[str] = []
     future = watched.submit(pair("nothing"), Expectation())
@@ -42,7 +42,7 @@ def test_a_preview_is_looked_at_before_the_pairs_that_wait(watch: Watch, gate: P
     assert order == ["preview", "pair"]
 
 
-def test_previews_leave_the_status_as_it_is(watch: Watch) -> None:
+def test_previews_do_not_change_the_status(watch: Watch) -> None:
     watched = watch()
     watched.wait_for(AnalysisState.READY)
     for number in range(5):
@@ -50,7 +50,7 @@ def test_previews_leave_the_status_as_it_is(watch: Watch) -> None:
     assert watched.heard == [AnalysisStatus(AnalysisState.READY)]
 
 
-def test_a_preview_that_ends_the_process_costs_no_pair(watch: Watch) -> None:
+def test_preview_crash_loses_no_capture(watch: Watch) -> None:
     watched = watch()
     error = watched.supervisor.find_tags(Path("segfault.pnm"), 1).exception(LONG_S)
     assert type(error) is AnalysisError
@@ -58,21 +58,21 @@ def test_a_preview_that_ends_the_process_costs_no_pair(watch: Watch) -> None:
     assert watched.settled().restarts == 1
 
 
-def test_a_preview_that_cannot_be_read_is_said(watch: Watch) -> None:
+def test_unreadable_preview_is_reported(watch: Watch) -> None:
     watched = watch()
     error = watched.supervisor.find_tags(Path("refuse.pnm"), 1).exception(LONG_S)
     assert isinstance(error, ImageReadError)
     assert watched.reads()
 
 
-def test_a_closed_analysis_looks_at_nothing(watch: Watch) -> None:
+def test_closed_worker_rejects_previews(watch: Watch) -> None:
     watched = watch()
     watched.supervisor.close()
     error = watched.supervisor.find_tags(Path("nothing.pnm"), 1).exception(LONG_S)
     assert isinstance(error, WorkerStoppedError)
 
 
-def test_a_newer_preview_takes_the_place_of_the_one_that_waits() -> None:
+def test_newer_preview_replaces_the_queued_one() -> None:
     queue = WorkQueue(Wakeup(), lambda status: None, tries=2)
     first, second, third, fourth = (PreviewJob(FindTags(Path("p"), n)) for n in range(4))
     queue.submit_preview(first)
@@ -99,7 +99,7 @@ def preview(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_shrunk_picture_gives_the_whole_cameras_range(preview: Path) -> None:
+def test_downscaled_preview_gives_the_true_range(preview: Path) -> None:
     (tag,) = VisionBackend(WorkerConfig(CAMERA)).find_tags(preview, 3)
     assert tag.id == 17
     assert tag.range_mm == pytest.approx(RANGE_MM, rel=0.02)
@@ -107,7 +107,7 @@ def test_a_shrunk_picture_gives_the_whole_cameras_range(preview: Path) -> None:
     assert tag.translation_mm[:2] == pytest.approx((0, 0), abs=1)
 
 
-def test_a_file_may_describe_the_camera(preview: Path, tmp_path: Path) -> None:
+def test_calibration_can_come_from_a_file(preview: Path, tmp_path: Path) -> None:
     path = tmp_path / "calibration.yml"
     path.write_text(
         "image_width: 640\nimage_height: 480\n"
@@ -118,7 +118,7 @@ def test_a_file_may_describe_the_camera(preview: Path, tmp_path: Path) -> None:
     assert tag.range_mm == pytest.approx(RANGE_MM, rel=0.02)
 
 
-def test_a_previews_own_calibration_goes_first(preview: Path, tmp_path: Path) -> None:
+def test_preview_calibration_takes_precedence(preview: Path, tmp_path: Path) -> None:
     """The worker may have been started before the camera was calibrated."""
     path = tmp_path / "calibration.yml"
     path.write_text(
@@ -130,18 +130,18 @@ def test_a_previews_own_calibration_goes_first(preview: Path, tmp_path: Path) ->
         assert tag.range_mm == pytest.approx(2 * RANGE_MM, rel=0.02)
 
 
-def test_without_a_camera_the_tag_is_read_all_the_same(preview: Path) -> None:
+def test_tag_is_detected_without_calibration(preview: Path) -> None:
     (tag,) = VisionBackend(WorkerConfig(None)).find_tags(preview, 3)
     assert (tag.id, tag.range_mm) == (17, None)
 
 
-def test_a_preview_that_is_gone_is_said(tmp_path: Path) -> None:
+def test_missing_preview_is_reported(tmp_path: Path) -> None:
     with pytest.raises(ImageReadError):
         VisionBackend(WorkerConfig(CAMERA)).find_tags(tmp_path / "gone.pnm", 3)
 
 
 @pytest.mark.parametrize("camera", [CAMERA, None])
-def test_tags_arrive_as_they_were_seen(camera: Calibration | None) -> None:
+def test_tags_round_trip(camera: Calibration | None) -> None:
     corners = IMAGE_CORNERS * 20 + 60
     tags = detect_tags(draw_tag(corners, (120, 120)), camera)
     (document,) = FrameDecoder().feed(encode_frame(encode_reply(tags)))
@@ -149,6 +149,6 @@ def test_tags_arrive_as_they_were_seen(camera: Calibration | None) -> None:
 
 
 @pytest.mark.parametrize("tags", [None, 1, [1], [{}], [{"id": 1, "center_px": [1]}]])
-def test_tags_that_are_none_are_refused(tags: object) -> None:
+def test_invalid_tags_are_rejected(tags: object) -> None:
     with pytest.raises(ProtocolError):
         decode_reply(json.dumps({"is": "tags", "tags": tags}).encode())

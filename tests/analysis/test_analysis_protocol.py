@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made.readings import TAG, made_fruitlet, made_reading
+from made.readings import TAG, made_fruitlet, make_analysis_result
 
 from fieldcam import errors
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
@@ -73,7 +73,7 @@ json_values = st.recursive(
 
 
 @given(st.lists(requests, max_size=3))
-def test_requests_arrive_as_they_were_sent(sent: list[Request]) -> None:
+def test_requests_round_trip(sent: list[Request]) -> None:
     stream = b"".join(map(encode_request, sent))
     assert list(read_requests(BytesIO(stream))) == sent
     assert list(read_requests(BytesIO(stream[:-1]))) == sent[:-1]
@@ -83,7 +83,7 @@ def test_requests_arrive_as_they_were_sent(sent: list[Request]) -> None:
     st.lists(st.binary(min_size=1, max_size=99), max_size=5),
     st.lists(st.integers(0, 200), max_size=20),
 )
-def test_documents_come_whole_out_of_any_pieces(documents: list[bytes], cuts: list[int]) -> None:
+def test_fragmented_messages_are_reassembled(documents: list[bytes], cuts: list[int]) -> None:
     stream = b"".join(encode_frame(document) for document in documents)
     edges = [0, *sorted(cut for cut in cuts if cut < len(stream)), len(stream)]
     frames = FrameDecoder()
@@ -94,7 +94,7 @@ def test_documents_come_whole_out_of_any_pieces(documents: list[bytes], cuts: li
 
 
 @given(st.binary(max_size=300))
-def test_fuzz_any_bytes_are_waited_for_or_refused(data: bytes) -> None:
+def test_fuzz_any_bytes_are_buffered_or_rejected(data: bytes) -> None:
     try:
         for document in FrameDecoder().feed(data):
             decode_reply(document)
@@ -103,35 +103,37 @@ def test_fuzz_any_bytes_are_waited_for_or_refused(data: bytes) -> None:
 
 
 @given(json_values.map(lambda value: json.dumps(value).encode()) | st.binary(max_size=50))
-def test_a_document_that_is_no_reply_is_refused(document: bytes) -> None:
+def test_invalid_reply_is_rejected(document: bytes) -> None:
     with pytest.raises(ProtocolError):
         decode_reply(document)
 
 
 @pytest.mark.parametrize("reading", [None, 1, [], {}, {"schema": 1}, {"schema": 99}])
-def test_a_reading_that_is_none_is_refused(reading: object) -> None:
+def test_invalid_result_is_rejected(reading: object) -> None:
     with pytest.raises(ProtocolError):
         decode_reply(json.dumps({"is": "reading", "reading": reading}).encode())
 
 
 @pytest.mark.parametrize("length", [0, MAX_BYTES + 1, 2**32 - 1])
-def test_a_length_that_no_reading_has_is_refused_at_once(length: int) -> None:
+def test_implausible_length_is_rejected_immediately(length: int) -> None:
     with pytest.raises(ProtocolError):
         list(FrameDecoder().feed(struct.pack(">I", length)))
 
 
-def test_not_a_number_does_not_travel() -> None:
+def test_nan_is_rejected() -> None:
     nan = float("nan")
     for answer in (
-        made_reading([made_fruitlet(0, (100.0, 100.0), nan)]),
+        make_analysis_result([made_fruitlet(0, (100.0, 100.0), nan)]),
         (replace(TAG, decision_margin=nan),),
     ):
         with pytest.raises(ValueError):
             encode_reply(answer)
 
 
-def test_a_reading_arrives_as_the_text_that_is_stored() -> None:
-    reading = made_reading([made_fruitlet(0, (100.0, 100.0))], expectation=Expectation(17, 5))
+def test_result_arrives_in_its_stored_encoding() -> None:
+    reading = make_analysis_result(
+        [made_fruitlet(0, (100.0, 100.0))], expectation=Expectation(17, 5)
+    )
     (document,) = FrameDecoder().feed(encode_frame(encode_reply(reading)))
     reply = decode_reply(document)
     assert isinstance(reply, EncodedResult)
@@ -145,31 +147,31 @@ def leaves(kind: type[FieldcamError]) -> list[type[FieldcamError]]:
 @pytest.mark.parametrize(
     "kind", [kind for kind in leaves(FieldcamError) if kind.__module__ == errors.__name__]
 )
-def test_each_error_of_ours_arrives_as_itself(kind: type[FieldcamError]) -> None:
+def test_fieldcam_errors_keep_their_type(kind: type[FieldcamError]) -> None:
     error = decode_reply(encode_reply(kind("It is so.", "Do this.")))
     assert type(error) is kind
     assert (error.message, error.hint) == ("It is so.", "Do this.")
 
 
 @pytest.mark.parametrize("name", ["SystemExit", "ExitCode", "IntEnum", "no such thing"])
-def test_an_error_of_nobodys_arrives_as_a_failed_analysis(name: str) -> None:
+def test_unknown_error_becomes_analysis_failure(name: str) -> None:
     document = {"is": "error", "error": name, "message": "m", "hint": "h"}
     assert type(decode_reply(json.dumps(document).encode())) is AnalysisError
 
 
 @pytest.mark.parametrize("name", [os.fsdecode(b"caf\xe9.yml"), "caf\ud800.yml"])
-def test_an_error_may_name_what_is_no_text(name: str) -> None:
+def test_error_may_contain_undecodable_text(name: str) -> None:
     error = decode_reply(encode_reply(ImageReadError(f"{name} is corrupted.")))
     assert isinstance(error, ImageReadError)
     assert error.message == "caf?.yml is corrupted."
 
 
-def test_done_is_done() -> None:
+def test_empty_reply_round_trips() -> None:
     assert decode_reply(encode_reply(None)) is None
 
 
 @given(st.lists(st.floats(0, 30), max_size=60), st.integers(0, 6), st.floats(1, 100))
-def test_no_span_ever_holds_more_restarts_than_allowed(
+def test_restart_limit_holds_in_every_window(
     pauses_s: list[float], limit: int, span_s: float
 ) -> None:
     now_s = 0.0

@@ -55,7 +55,7 @@ def ends_within(pid: int, seconds: float) -> float | None:
     return perf_counter() - started if ended else None
 
 
-def test_pairs_are_read_in_their_order_but_urgent_ones_first(watch: Watch, gate: Path) -> None:
+def test_captures_are_analyzed_in_order_with_urgent_ones_first(watch: Watch, gate: Path) -> None:
     watched = watch("Waiting", data=gate)
     done: list[str] = []
     futures = []
@@ -73,7 +73,7 @@ def test_pairs_are_read_in_their_order_but_urgent_ones_first(watch: Watch, gate:
     assert watched.wait_for(AnalysisState.READY) == AnalysisStatus(AnalysisState.READY)
 
 
-def test_the_limits_are_those_of_the_design() -> None:
+def test_limits_match_the_design() -> None:
     limits = WorkerLimits()
     assert (limits.pair_s, limits.restarts, limits.span_s, limits.tries) == (10, 5, 60, 2)
 
@@ -88,7 +88,7 @@ LOSSES = {
 }
 
 
-def test_a_lost_process_costs_only_its_own_pair(watch: Watch) -> None:
+def test_worker_crash_loses_only_its_capture(watch: Watch) -> None:
     watched = watch(limits=WorkerLimits(pair_s=LONG_S, restarts=100, tries=1))
     good = [watched.submit(pair("nothing"), Expectation())]
     bad = {}
@@ -106,7 +106,7 @@ def test_a_lost_process_costs_only_its_own_pair(watch: Watch) -> None:
     assert LOSSES["forged"] in status.last_error
 
 
-def test_a_pair_that_crashed_twice_is_only_tried_again_when_asked_for(watch: Watch) -> None:
+def test_capture_that_crashed_twice_is_retried_only_on_request(watch: Watch) -> None:
     watched = watch()
     watched.error("segfault")
     assert watched.wait_for(AnalysisState.RESTARTING, 2).restarts == 2
@@ -117,7 +117,7 @@ def test_a_pair_that_crashed_twice_is_only_tried_again_when_asked_for(watch: Wat
     assert asked.exception(LONG_S) is not None
 
 
-def test_a_pair_that_takes_too_long_is_ended(watch: Watch) -> None:
+def test_slow_analysis_times_out(watch: Watch) -> None:
     watched = watch(limits=HASTY)
     for key in ("hang", "hang_with_interpreter"):
         assert watched.reads()  # The first analysis may take longer.
@@ -127,7 +127,7 @@ def test_a_pair_that_takes_too_long_is_ended(watch: Watch) -> None:
     assert watched.wait_for(AnalysisState.RESTARTING, 2).restarts == 2
 
 
-def test_errors_of_ours_come_back_as_themselves_from_a_process_that_goes_on(watch: Watch) -> None:
+def test_fieldcam_errors_keep_their_type_and_the_worker_alive(watch: Watch) -> None:
     watched = watch()
     error = watched.error("refuse")
     assert type(error) is ImageReadError
@@ -137,7 +137,7 @@ def test_errors_of_ours_come_back_as_themselves_from_a_process_that_goes_on(watc
     assert watched.supervisor.status.restarts == 0
 
 
-def test_what_libraries_print_goes_to_the_log(
+def test_library_output_goes_to_the_log(
     watch: Watch, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     watched = watch()
@@ -149,7 +149,7 @@ def test_what_libraries_print_goes_to_the_log(
     assert capfd.readouterr() == ("", "")
 
 
-def test_missing_networks_are_said_and_do_not_stop_the_process(watch: Watch) -> None:
+def test_missing_networks_are_reported_without_stopping_worker(watch: Watch) -> None:
     watched = watch("Untouched")
     assert type(watched.error("nothing")) is ModelError
     status = watched.supervisor.status
@@ -157,7 +157,7 @@ def test_missing_networks_are_said_and_do_not_stop_the_process(watch: Watch) -> 
     assert status.restarts == 0
 
 
-def test_after_too_many_restarts_it_is_off_until_it_is_started_again(watch: Watch) -> None:
+def test_too_many_restarts_disable_the_worker_until_restarted(watch: Watch) -> None:
     watched = watch("Falling", WorkerLimits(restarts=1))
     waiting = watched.submit(pair("nothing"), Expectation())
     status = watched.wait_for(AnalysisState.STOPPED)
@@ -169,7 +169,7 @@ def test_after_too_many_restarts_it_is_off_until_it_is_started_again(watch: Watc
     assert watched.wait_for(AnalysisState.STOPPED, 2).restarts == 2
 
 
-def test_a_process_that_leaves_by_itself_is_not_started_again(watch: Watch) -> None:
+def test_worker_that_exits_voluntarily_is_not_restarted(watch: Watch) -> None:
     watched = watch("Leaving")
     status = watched.wait_for(AnalysisState.STOPPED)
     assert (status.restarts, status.last_error) == (0, "The analysis exited unexpectedly.")
@@ -177,9 +177,7 @@ def test_a_process_that_leaves_by_itself_is_not_started_again(watch: Watch) -> N
     watched.wait_for(AnalysisState.READY, 2)
 
 
-def test_an_idle_process_that_dies_is_replaced_before_the_next_pair(
-    watch: Watch, gate: Path
-) -> None:
+def test_dead_idle_worker_is_replaced_before_the_next_capture(watch: Watch, gate: Path) -> None:
     watched = watch()
     future = watched.submit(pair("nothing", gate), Expectation())
     pid = int(gate.read_text())
@@ -193,14 +191,12 @@ def test_an_idle_process_that_dies_is_replaced_before_the_next_pair(
     assert watched.reads()
 
 
-def test_an_idle_process_that_answers_no_more_is_replaced(watch: Watch) -> None:
+def test_unresponsive_idle_worker_is_replaced(watch: Watch) -> None:
     watched = watch("Deaf", WorkerLimits(pair_s=0.3, ping_every_s=0.3))
     assert "longer than 0.3 s" in watched.wait_for(AnalysisState.RESTARTING).last_error
 
 
-def test_an_idle_process_is_asked_whether_it_lives_and_nobody_is_told(
-    watch: Watch, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_idle_worker_is_pinged_silently(watch: Watch, monkeypatch: pytest.MonkeyPatch) -> None:
     asked: SimpleQueue[Request] = SimpleQueue()
     ask = WorkerProcess.ask
 
@@ -219,7 +215,7 @@ def test_an_idle_process_is_asked_whether_it_lives_and_nobody_is_told(
     ("work", "state", "answers"),
     [("Scripted", AnalysisState.READY, False), ("Falling", AnalysisState.STOPPED, True)],
 )
-def test_it_answers_until_nothing_was_heard_for_too_long_or_it_is_known_to_be_off(
+def test_worker_counts_as_responsive_until_silent_or_off(
     watch: Watch, monkeypatch: pytest.MonkeyPatch, work: str, state: AnalysisState, answers: bool
 ) -> None:
     watched = watch(work, WorkerLimits(restarts=1))
@@ -230,7 +226,7 @@ def test_it_answers_until_nothing_was_heard_for_too_long_or_it_is_known_to_be_of
 
 
 @pytest.mark.parametrize("key", ["hang", "hang_with_interpreter"])
-def test_closing_does_not_wait_for_a_hung_analysis(watch: Watch, gate: Path, key: str) -> None:
+def test_close_does_not_wait_for_a_hung_worker(watch: Watch, gate: Path, key: str) -> None:
     watched = watch()
     busy = watched.submit(pair(key, gate), Expectation())
     waiting = watched.submit(pair("nothing"), Expectation())
@@ -244,7 +240,7 @@ def test_closing_does_not_wait_for_a_hung_analysis(watch: Watch, gate: Path, key
     assert watched.supervisor.status.state is AnalysisState.STOPPED
 
 
-def test_closing_leaves_nothing_open(watch: Watch) -> None:
+def test_close_leaks_no_descriptors_or_threads(watch: Watch) -> None:
     def descriptors() -> int:
         return len(os.listdir("/proc/self/fd"))  # noqa: PTH208 - only their number counts
 
@@ -255,7 +251,7 @@ def test_closing_leaves_nothing_open(watch: Watch) -> None:
     assert (descriptors(), threading.active_count()) == (before, threads)
 
 
-def test_it_may_be_closed_from_its_own_thread(watch: Watch) -> None:
+def test_supervisor_can_be_closed_from_its_own_thread(watch: Watch) -> None:
     watched = watch()
     closed = threading.Event()
 
@@ -268,7 +264,7 @@ def test_it_may_be_closed_from_its_own_thread(watch: Watch) -> None:
     watched.wait_for(AnalysisState.STOPPED)
 
 
-def test_a_log_that_cannot_be_written_stops_nothing(
+def test_unwritable_log_does_not_stop_analysis(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("PYTHONPATH", f"{HERE}{os.pathsep}{HERE.parent}")
@@ -277,7 +273,7 @@ def test_a_log_that_cannot_be_written_stops_nothing(
         assert supervisor.submit(pair("chatter"), Expectation()).result(LONG_S)
 
 
-def test_an_interpreter_that_cannot_be_started_is_said(
+def test_interpreter_start_failure_is_reported(
     watch: Watch, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(watched_analysis, "PYTHON", ("/nowhere/python", "-P"))
@@ -287,7 +283,7 @@ def test_an_interpreter_that_cannot_be_started_is_said(
     assert "Cannot start the analysis: No such file" in watched.heard[0].last_error
 
 
-def test_an_import_goes_on_over_a_crash(watch: Watch, tmp_path: Path) -> None:
+def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:
     watched = watch()
     tags = {17: "nothing 1", 18: "segfault", 19: "nothing 2"}
 
@@ -343,7 +339,7 @@ def parent(monkeypatch: pytest.MonkeyPatch) -> Callable[..., subprocess.Popen[st
 
 
 @pytest.mark.parametrize("key", ["hang", "hang_with_interpreter", "nothing"])
-def test_the_process_dies_with_its_parent(
+def test_worker_dies_with_its_parent(
     parent: Callable[..., subprocess.Popen[str]],
     gate: Path,
     note: Callable[[str], None],
@@ -357,7 +353,7 @@ def test_the_process_dies_with_its_parent(
         note(f"analysis process ({key}) ended {lived_s * 1000:.0f} ms after kill -9 of the app")
 
 
-def test_the_app_that_forgets_to_close_can_end(
+def test_app_can_exit_without_closing_the_supervisor(
     parent: Callable[..., subprocess.Popen[str]], gate: Path
 ) -> None:
     with parent("hang", gate) as app:
@@ -367,7 +363,7 @@ def test_the_app_that_forgets_to_close_can_end(
         assert ends_within(pid, LONG_S) is not None
 
 
-def test_the_apps_side_loads_no_vision_library() -> None:
+def test_supervisor_loads_no_vision_library() -> None:
     code = "import fieldcam.worker.supervisor, sys; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     loaded = {name.split(".")[0] for name in done.stdout.split()}
@@ -375,7 +371,7 @@ def test_the_apps_side_loads_no_vision_library() -> None:
 
 
 @pytest.mark.slow
-def test_every_pair_is_answered_over_two_hundred_kills(watch: Watch, gate: Path) -> None:
+def test_every_capture_is_answered_across_200_kills(watch: Watch, gate: Path) -> None:
     watched = watch(limits=WorkerLimits(pair_s=LONG_S, restarts=10_000, tries=1))
     random = Random(1)
     reader = os.open(gate, os.O_RDONLY | os.O_NONBLOCK)
@@ -395,7 +391,7 @@ def test_every_pair_is_answered_over_two_hundred_kills(watch: Watch, gate: Path)
 
 
 @pytest.mark.slow
-def test_no_process_outlives_an_app_that_is_killed_at_any_moment(
+def test_no_worker_outlives_a_killed_app(
     parent: Callable[..., subprocess.Popen[str]], tmp_path: Path
 ) -> None:
     random = Random(2)

@@ -24,13 +24,13 @@ from fieldcam.worker.analyzer import CaptureAnalyzer, VisionBackend
 from fieldcam.worker.supervisor import Supervisor
 
 
-def test_the_warm_up_costs_less_than_a_pair(pipeline: FakePipeline) -> None:
+def test_warm_up_uses_a_small_pair(pipeline: FakePipeline) -> None:
     VisionBackend(WorkerConfig(CAMERA)).warm_up()
     ((pair, camera, *_),) = pipeline.asked
     assert pair.size_px == (camera.width_px, camera.height_px) == (320, 240)
 
 
-def test_a_folder_as_camera_rectifies(tmp_path: Path, pipeline: FakePipeline) -> None:
+def test_calibration_folder_enables_rectification(tmp_path: Path, pipeline: FakePipeline) -> None:
     camera = {"image_width": 64, "image_height": 48, "distortion_model": "plumb_bob"}
     matrix = [80.0, 0, 32, 0, 80, 24, 0, 0, 1]
     for name, shift in (("left", 0.0), ("right", -4.8)):
@@ -48,15 +48,13 @@ def test_a_folder_as_camera_rectifies(tmp_path: Path, pipeline: FakePipeline) ->
     np.testing.assert_array_equal(pair.left, image)
 
 
-def test_a_calibration_that_is_none_is_said_at_the_warm_up(
-    tmp_path: Path, pipeline: FakePipeline
-) -> None:
+def test_invalid_calibration_is_reported_at_warm_up(tmp_path: Path, pipeline: FakePipeline) -> None:
     with pytest.raises(CalibrationError):
         VisionBackend(WorkerConfig(tmp_path)).warm_up()
 
 
 @pytest.mark.slow
-def test_a_process_of_its_own_reads_the_same(tmp_path: Path) -> None:
+def test_subprocess_gives_the_same_result(tmp_path: Path) -> None:
     saved = save(tmp_path, self_test.make_synthetic_pair())
     expectation = Expectation(self_test.TAG_ID, 3)
     pipeline = Pipeline.from_models(find_models())

@@ -89,7 +89,7 @@ def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCaptur
         return store.save(raw, visit=visit, calibration=calibration)
 
 
-def test_a_pair_that_ends_its_process_costs_only_itself(tmp_path: Path) -> None:
+def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
     deeds = ("nothing 1", "segfault", "refuse", "stumble", "nothing 2")
     with local_pool(WorkerConfig(None), 2, tmp_path / "logs/pool.log") as pool:
         scripts = replace(pool, task=read_scripted)
@@ -104,7 +104,7 @@ def test_a_pair_that_ends_its_process_costs_only_itself(tmp_path: Path) -> None:
             scripts.outcome(promised["stumble"])
 
 
-def test_a_pair_that_hangs_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hung_analysis_is_terminated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pools, "PAIR_TIMEOUT_S", 0.5)
     with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
         scripts = replace(pool, task=read_scripted)
@@ -112,9 +112,7 @@ def test_a_pair_that_hangs_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPa
             scripts.outcome(scripts.submit(scripted("hang"), EXPECTED))
 
 
-def test_a_cluster_is_given_all_that_a_reading_takes(
-    tmp_path: Path, pipeline: FakePipeline
-) -> None:
+def test_cluster_receives_all_analysis_inputs(tmp_path: Path, pipeline: FakePipeline) -> None:
     noise = np.random.default_rng(1).integers(0, 256, (48, 64, 3)).astype(np.uint8)
     noisy = StereoPair(noise, noise[::-1].copy())
     pairs = [stored(tmp_path / str(own), noisy, own_calibration=own) for own in (True, False)]
@@ -137,7 +135,7 @@ def test_a_cluster_is_given_all_that_a_reading_takes(
         assert (sent.pair.torn, sent.calibration) == (read.pair.torn, read.calibration)
 
 
-def test_a_worker_of_another_version_is_refused(tmp_path: Path) -> None:
+def test_worker_with_another_version_is_rejected(tmp_path: Path) -> None:
     noise = np.random.default_rng(1).integers(0, 256, (48, 64, 3)).astype(np.uint8)
     parcel = PackedCapture.from_saved(
         stored(tmp_path, StereoPair(noise, noise), own_calibration=False)
@@ -147,7 +145,7 @@ def test_a_worker_of_another_version_is_refused(tmp_path: Path) -> None:
         analyze_remotely(kit, parcel, EXPECTED)
 
 
-def test_a_cluster_that_is_not_there_is_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreachable_cluster_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "CONNECT_TIMEOUT_S", 0.3)
     with (
         pytest.raises(RemoteUnreachableError, match="No Dask scheduler responds at"),
@@ -157,7 +155,7 @@ def test_a_cluster_that_is_not_there_is_said(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @pytest.mark.slow
-def test_a_pair_is_read_the_same_everywhere(tmp_path: Path) -> None:
+def test_all_pools_give_the_same_result(tmp_path: Path) -> None:
     saved = stored(tmp_path, self_test.make_synthetic_pair(), own_calibration=False)
     setup = WorkerConfig(self_test.CAMERA)
 
@@ -176,7 +174,7 @@ def test_a_pair_is_read_the_same_everywhere(tmp_path: Path) -> None:
         assert read(pool) == here
 
 
-def test_a_pair_that_hangs_ends_its_worker_and_not_the_cluster() -> None:
+def test_hung_analysis_kills_its_worker_but_not_the_cluster() -> None:
     """The worker's supervisor restarts it, and the capture is retried on another worker."""
     hang = (
         "from time import sleep; from fieldcam.worker import parcels;"

@@ -59,19 +59,19 @@ def read_again(values: ImageU8, image: ImageU8) -> ImageU8:
 
 
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
-def test_a_good_night_picture_is_whole(image: ImageU8) -> None:
+def test_good_night_image_has_no_hole(image: ImageU8) -> None:
     assert not has_hole(image)
     assert not is_truncated(image)
 
 
-def test_nights_are_as_black_as_real_ones() -> None:
+def test_synthetic_night_images_are_as_dark_as_real_ones() -> None:
     black = [float((image == 0).mean()) for image in NIGHTS.values()]
     assert 0.4 < max(black) < 0.7
 
 
 @pytest.mark.parametrize("first", [180, 260, 340])
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
-def test_rows_given_again_are_seen_by_night(image: ImageU8, first: int) -> None:
+def test_repeated_rows_are_detected_at_night(image: ImageU8, first: int) -> None:
     torn = stored(image)
     torn[first : first + 60] = torn[first - 1]
     assert has_hole(read_again(torn, image))
@@ -80,7 +80,7 @@ def test_rows_given_again_are_seen_by_night(image: ImageU8, first: int) -> None:
 @pytest.mark.parametrize("from_end", [False, True])
 @pytest.mark.parametrize("share", [0.3, 0.45, 0.6, 0.7])
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
-def test_a_lost_end_is_seen_by_night(image: ImageU8, share: float, from_end: bool) -> None:
+def test_truncation_is_detected_at_night(image: ImageU8, share: float, from_end: bool) -> None:
     torn = stored(image)
     flat = torn.reshape(-1)
     at = int(flat.size * share) // 512 * 512 + 15
@@ -93,7 +93,7 @@ def test_a_lost_end_is_seen_by_night(image: ImageU8, share: float, from_end: boo
     "fill", [b"\0", b"\xff", b"\x55\xaa", b"\xde\xad\xbe\xef", bytes(range(16))], ids=repr
 )
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
-def test_a_fill_that_comes_again_is_a_hole(image: ImageU8, fill: bytes, kib: int) -> None:
+def test_repeating_fill_pattern_is_a_hole(image: ImageU8, fill: bytes, kib: int) -> None:
     torn = stored(image)
     flat = torn.reshape(-1)
     for share in (0.35, 0.5):
@@ -115,13 +115,13 @@ def edged(rows: int, slope: float, value: int) -> ImageU8:
 
 @pytest.mark.parametrize("value", [0, 255])
 @pytest.mark.parametrize("slope", [1 / 200, 1 / 20, -1 / 200, 1 / 3])
-def test_what_ends_aslant_is_no_hole(value: int, slope: float) -> None:
+def test_slanted_edge_is_not_a_hole(value: int, slope: float) -> None:
     assert not is_truncated(edged(200, slope, value))
     assert not has_hole(edged(200, slope, value)[::-1])
 
 
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
-def test_a_sensors_margin_by_night_is_none(image: ImageU8) -> None:
+def test_sensor_margin_at_night_is_not_a_hole(image: ImageU8) -> None:
     for rows in (slice(None, 30), slice(-30, None)):
         margin = image[100:440].copy()
         margin[rows] = 0
@@ -131,7 +131,7 @@ def test_a_sensors_margin_by_night_is_none(image: ImageU8) -> None:
 
 @pytest.mark.parametrize(("channels", "kib"), [(1, 4), (1, 64), (3, 4), (3, 64), (3, 256)])
 @pytest.mark.parametrize("value", [0, 255, 90])
-def test_a_run_of_one_value_is_a_hole(channels: int, value: int, kib: int) -> None:
+def test_constant_run_is_a_hole(channels: int, value: int, kib: int) -> None:
     torn = night(channels)
     middle = torn.nbytes // 2 // 512 * 512
     torn.reshape(-1)[middle : middle + kib * 1024] = value
@@ -140,9 +140,7 @@ def test_a_run_of_one_value_is_a_hole(channels: int, value: int, kib: int) -> No
 
 @pytest.mark.parametrize("channels", [1, 3])
 @pytest.mark.parametrize("from_end", [False, True])
-def test_a_raw_image_without_its_beginning_or_end_is_cut_short(
-    channels: int, from_end: bool
-) -> None:
+def test_raw_image_missing_its_start_or_end_is_truncated(channels: int, from_end: bool) -> None:
     torn = night(channels)
     flat = torn.reshape(-1)
     middle = flat.size // 2 // 512 * 512 + 15
@@ -151,7 +149,7 @@ def test_a_raw_image_without_its_beginning_or_end_is_cut_short(
 
 
 @pytest.mark.parametrize("bayer", [False, True])
-def test_rows_that_a_transfer_gave_again_are_a_hole(bayer: bool) -> None:
+def test_repeated_rows_are_a_hole(bayer: bool) -> None:
     torn = night(1)
     for row in range(300, 340):
         torn[row] = torn[298 + row % 2 if bayer else 299]
@@ -179,12 +177,12 @@ def drawn() -> ImageU8:
     [night(1), night(3), white_card(), upscaled(), drawn(), np.zeros((HEIGHT, WIDTH), np.uint8)],
     ids=["grey", "colour", "white card", "upscaled", "drawn", "black"],
 )
-def test_a_whole_picture_has_no_hole(whole: ImageU8) -> None:
+def test_complete_image_has_no_hole(whole: ImageU8) -> None:
     assert not has_hole(whole)
     assert not is_truncated(whole)
 
 
-def test_the_black_margin_of_a_rectified_picture_is_none() -> None:
+def test_black_rectification_margin_is_not_a_hole() -> None:
     margin = night()
     margin[:30] = 0
     eyes = {"left": (Path("a.png"), margin), "right": (Path("a.JPG"), margin)}
@@ -200,7 +198,9 @@ def test_the_black_margin_of_a_rectified_picture_is_none() -> None:
     ) == ("right",)
 
 
-def test_a_stored_pair_says_which_eye_is_torn(tmp_path: Path, pipeline: FakePipeline) -> None:
+def test_stored_pair_reports_which_image_is_incomplete(
+    tmp_path: Path, pipeline: FakePipeline
+) -> None:
     left = night()
     left.reshape(-1)[400_000 : 400_000 + 262_144] = 0
     saved = save(tmp_path, StereoPair(left, night()))
@@ -208,7 +208,7 @@ def test_a_stored_pair_says_which_eye_is_torn(tmp_path: Path, pipeline: FakePipe
     assert pipeline.asked[0].pair.torn == ("left",)
 
 
-def test_the_verdict_has_a_reason_of_its_own() -> None:
+def test_incomplete_image_has_its_own_verdict_reason() -> None:
     assert codes(evidence()) == set()
     assert codes(evidence(torn=("left",))) == {"torn"}
     assert codes(evidence(torn=("left", "right"), fruitlets=())) == {"torn", "no_fruitlets"}

@@ -13,8 +13,8 @@ from typing import Any, cast
 import numpy as np
 import pytest
 from fake_pipeline import FakePipeline
-from made.readings import CAMERA, TAG, disc_mask, made_fruitlet, made_reading
-from recorded_pairs import AtOnce, Encoding
+from made.readings import CAMERA, TAG, disc_mask, made_fruitlet, make_analysis_result
+from recorded_pairs import ImmediateAnalyzer, Encoding
 
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit
 from fieldcam.cli import main
@@ -71,11 +71,13 @@ def first_fruitlet(expectation: Expectation | None) -> AnalysisResult:
     """Return a result with only the first of the two fruitlets, always 9.1 mm."""
     assert expectation is not None and expectation.tag_id is not None
     fruitlets = [made_fruitlet(0, (100.0, 100.0), 9.1)]
-    return made_reading(fruitlets, tag=replace(TAG, id=expectation.tag_id), expectation=expectation)
+    return make_analysis_result(
+        fruitlets, tag=replace(TAG, id=expectation.tag_id), expectation=expectation
+    )
 
 
 @dataclass
-class Unsteady(FakePipeline):
+class FlakyPipeline(FakePipeline):
     """A pipeline that sometimes times out, or is stopped."""
 
     too_slow: set[int] = field(default_factory=set)
@@ -98,10 +100,10 @@ class Unsteady(FakePipeline):
 
 
 @dataclass(frozen=True)
-class AnalysisAtOnce(AtOnce):
+class InlineAnalysis(ImmediateAnalyzer):
     """An analysis that runs a fake pipeline in the calling thread."""
 
-    pipeline: Unsteady
+    pipeline: FlakyPipeline
 
     @property
     def status(self) -> AnalysisStatus:
@@ -124,7 +126,7 @@ class AnalysisAtOnce(AtOnce):
 @pytest.fixture
 def pipeline(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Unsteady:
+) -> FlakyPipeline:
     folder = tmp_path / "models"
     folder.mkdir()
     (folder / "net.onnx").write_bytes(b"network")
@@ -132,16 +134,16 @@ def pipeline(
     entry |= {"search_px": 32, "multiple": 16, "scale": 0.5}
     manifest = {"schema": 1, "segmentation": entry, "stereo": entry}
     (folder / "manifest.json").write_text(json.dumps(manifest))
-    fake = Unsteady(first_fruitlet)
+    fake = FlakyPipeline(first_fruitlet)
 
     def start(
         setup: WorkerConfig,
         data: Path,
         changed: Callable[[AnalysisState], None],
         limits: WorkerLimits,
-    ) -> AnalysisAtOnce:
+    ) -> InlineAnalysis:
         direct = CaptureAnalyzer(cast(Pipeline, fake), setup.camera, Settings())
-        return AnalysisAtOnce(Encoding(direct), fake)
+        return InlineAnalysis(Encoding(direct), fake)
 
     monkeypatch.setattr("fieldcam.session.wiring.start_analysis", start)
     monkeypatch.setattr("fieldcam.simulator.capture", fake_capture)
@@ -151,8 +153,8 @@ def pipeline(
 WALK = ["demo", "--headless", "--clusters", "2", "--days", "0,2"]
 
 
-def test_the_document_holds_each_stop_beside_its_truth(
-    tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
+def test_json_has_each_stop_with_ground_truth(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([*WALK, "--json", "--data", str(tmp_path)]) == ExitCode.OK
     document: dict[str, Any] = json.loads(capsys.readouterr().out)
@@ -167,17 +169,15 @@ def test_the_document_holds_each_stop_beside_its_truth(
     assert document["summary"]["bias_mm"] == pytest.approx((0.1 - 0.9) / 2)
 
 
-def test_the_second_visit_expects_what_the_first_one_counted(
-    tmp_path: Path, pipeline: Unsteady
-) -> None:
+def test_second_visit_expects_count_of_first(tmp_path: Path, pipeline: FlakyPipeline) -> None:
     main([*WALK, "--data", str(tmp_path)])
     tags = [cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters]
     expected = [Expectation(tag) for tag in tags] + [Expectation(tag, 1) for tag in tags]
     assert [asked.expectation for asked in pipeline.asked] == expected
 
 
-def test_without_a_terminal_the_demo_needs_no_screen(
-    tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
+def test_demo_runs_headless_without_terminal(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([*WALK[:1], *WALK[2:], "--data", str(tmp_path)]) == ExitCode.OK
     assert "captures: 4" in capsys.readouterr().out
@@ -193,9 +193,9 @@ def test_without_a_terminal_the_demo_needs_no_screen(
         ({3, 4, 5}, 3, 2),
     ],
 )
-def test_what_was_not_read_is_tried_again(
+def test_failed_analysis_is_retried(
     tmp_path: Path,
-    pipeline: Unsteady,
+    pipeline: FlakyPipeline,
     capsys: pytest.CaptureFixture[str],
     too_slow: set[int],
     read: int,
@@ -212,8 +212,8 @@ def test_what_was_not_read_is_tried_again(
     assert sum(row["action"] == "accept" for row in kept) == read
 
 
-def test_pictures_of_an_analysis_that_is_off_are_stored_and_told(
-    tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
+def test_captures_are_stored_when_worker_is_stopped(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     pipeline.off = True
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
@@ -222,9 +222,9 @@ def test_pictures_of_an_analysis_that_is_off_are_stored_and_told(
     assert err.count("The analysis has stopped.") == 4
 
 
-def test_a_camera_that_goes_ends_the_walk_after_what_it_gave(
+def test_camera_loss_ends_walk_and_keeps_captures(
     tmp_path: Path,
-    pipeline: Unsteady,
+    pipeline: FlakyPipeline,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -245,8 +245,8 @@ def test_a_camera_that_goes_ends_the_walk_after_what_it_gave(
     assert [row["action"] for row in kept] == ["accept"]
 
 
-def test_a_full_disk_ends_the_walk_before_any_picture(
-    tmp_path: Path, pipeline: Unsteady, monkeypatch: pytest.MonkeyPatch
+def test_full_disk_ends_walk_before_first_capture(
+    tmp_path: Path, pipeline: FlakyPipeline, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(space: DiskSpace) -> None:
         raise StorageFullError("Only 3 MB are free.")
@@ -256,8 +256,8 @@ def test_a_full_disk_ends_the_walk_before_any_picture(
     assert pipeline.asked == []
 
 
-def test_a_row_that_was_walked_is_walked_again(
-    tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
+def test_completed_row_can_be_walked_again(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Every run prints the sizes of all captures, even after an interruption."""
     for times in (1, 2):
@@ -268,8 +268,8 @@ def test_a_row_that_was_walked_is_walked_again(
         assert len(fetch_rows(database, "SELECT id FROM current_route")) == 1
 
 
-def test_people_are_told_that_nothing_here_is_real(
-    tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
+def test_output_says_that_data_is_simulated(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     main([*WALK, "--data", str(tmp_path)])
     out = capsys.readouterr().out
@@ -278,7 +278,9 @@ def test_people_are_told_that_nothing_here_is_real(
     assert "+0.10" in out
 
 
-def test_every_picture_is_kept_and_marked_as_simulated(tmp_path: Path, pipeline: Unsteady) -> None:
+def test_captures_are_stored_and_marked_as_simulated(
+    tmp_path: Path, pipeline: FlakyPipeline
+) -> None:
     main([*WALK, "--data", str(tmp_path)])
     database = connect_read_only(tmp_path / DATABASE_NAME)
     kept = fetch_rows(
@@ -291,15 +293,15 @@ def test_every_picture_is_kept_and_marked_as_simulated(tmp_path: Path, pipeline:
     assert all(Objects(tmp_path).path(row["left_file"]).is_file() for row in kept)
 
 
-def test_a_folder_of_real_captures_takes_no_demo(
-    tmp_path: Path, pipeline: Unsteady, capsys: pytest.CaptureFixture[str]
+def test_demo_refuses_folder_with_real_captures(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "fieldcam-data.json").write_text('{"schema": 1, "kind": "field"}')
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.STORAGE
     assert "holds field captures" in capsys.readouterr().err
 
 
-def test_the_simulated_camera_is_unplugged_after_its_walk(pipeline: Unsteady) -> None:
+def test_the_simulated_camera_is_unplugged_after_its_walk(pipeline: FlakyPipeline) -> None:
     block = BlockPlan.plan(seed=1, clusters=1)
     with SimulatedCamera(block, [SimulatedVisit(0, 2)]) as camera:
         with pytest.raises(CameraUnpluggedError):

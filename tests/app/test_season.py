@@ -31,18 +31,18 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def test_nothing_is_wrong_with_its_rows_and_files(folder: Path) -> None:
+def test_season_passes_verification(folder: Path) -> None:
     assert main(["--data", str(folder), "verify"]) == ExitCode.OK
 
 
-def test_it_is_left_before_a_cluster_that_asks(folder: Path) -> None:
+def test_season_stops_before_cluster_that_needs_confirmation(folder: Path) -> None:
     with closing(open_read_only(folder)) as store:
         here = load_resume_state(store.database)
         assert here is not None
         assert (here.tag_id, len(here.undecided)) == (57, 1)
 
 
-def test_the_frost_does_what_a_second_spray_would_have(folder: Path) -> None:
+def test_frost_has_effect_of_second_spray(folder: Path) -> None:
     with closing(open_read_only(folder)) as store:
         block = find_block(store.database, BLOCK.name)
         assert block is not None
@@ -57,7 +57,7 @@ def test_the_frost_does_what_a_second_spray_would_have(folder: Path) -> None:
     assert not codes & {"few_clusters", "soon_after_spray", "read_otherwise", "tags_changed"}
 
 
-def test_set_up_undoes_what_the_operator_said_alone(folder: Path, tmp_path: Path) -> None:
+def test_setup_undoes_only_operator_entries(folder: Path, tmp_path: Path) -> None:
     copy = copytree(folder, tmp_path / "season")
     with open_store(copy, DataKind.SIMULATED) as store:
         setup = WalkSetup(store)
@@ -70,7 +70,7 @@ def test_set_up_undoes_what_the_operator_said_alone(folder: Path, tmp_path: Path
         assert replace(setup.get_state(), free_bytes=0) == before
 
 
-def test_it_is_made_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_season_is_created_atomically(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def cut_off(path: Path) -> None:
         (path / "objects").mkdir(parents=True)
         raise KeyboardInterrupt
@@ -81,7 +81,7 @@ def test_it_is_made_whole_or_not_at_all(tmp_path: Path, monkeypatch: pytest.Monk
     assert not list(tmp_path.iterdir())
 
 
-def test_the_season_has_tags(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_season_cannot_be_untagged(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = "demo", "--season", "--without-tags", "--headless"
     assert main(["--data", str(tmp_path / "new"), *options]) == ExitCode.BAD_INPUT
     assert (
@@ -91,7 +91,7 @@ def test_the_season_has_tags(tmp_path: Path, capsys: pytest.CaptureFixture[str])
     assert not (tmp_path / "new").exists()
 
 
-def test_without_a_terminal_it_says_where_the_season_lies(
+def test_without_terminal_prints_season_path(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["--data", str(folder), "demo", "--season", "--json"]) == ExitCode.OK

@@ -35,7 +35,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
         yield opened
 
 
-def test_the_next_day_comes_when_the_first_one_is_done(store: Store) -> None:
+def test_next_day_starts_when_first_is_done(store: Store) -> None:
     block = ensure_tagged_block(store, 1, ROW, "by hand")
     assert ensure_tagged_block(store, 1, ROW, "by hand") == block
     day, visit = find_due_visit(store, block, ROW.first_day, (0, 2, 4))
@@ -48,7 +48,7 @@ def test_the_next_day_comes_when_the_first_one_is_done(store: Store) -> None:
     assert find_due_visit(store, block, ROW.first_day, (0, 2, 4))[0] == 2
 
 
-def test_a_day_with_an_undecided_picture_is_gone_on_with(store: Store) -> None:
+def test_day_with_undecided_capture_is_resumed(store: Store) -> None:
     block = ensure_tagged_block(store, 1, ROW, "by hand")
     _, visit = find_due_visit(store, block, ROW.first_day, (0, 2))
     store.append(*(Skip(visit, tag_id) for tag_id in ROW.tag_ids[1:]))
@@ -67,7 +67,7 @@ class NoRenderer:
         """Do nothing, because there is nothing to release."""
 
 
-class Unseeing:
+class BlindCamera:
     """A camera that never returns an image."""
 
     def make_first(self, tag_id: int, deadline_s: float) -> None:
@@ -75,7 +75,7 @@ class Unseeing:
 
 
 @pytest.mark.parametrize("walked", [0, 1, 2])
-def test_the_demo_says_what_comes_after_the_day(
+def test_demo_shows_next_step_after_day(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, walked: int
 ) -> None:
     """The test is parametrized by how many of the two days were already walked."""
@@ -96,7 +96,7 @@ def test_the_demo_says_what_comes_after_the_day(
 
     def camera(pictures: object, taken: dict[int, int]) -> VirtualCamera:
         cameras.append(taken)
-        return cast(VirtualCamera, Unseeing())
+        return cast(VirtualCamera, BlindCamera())
 
     def run(start: Callable[[Listener], None], found: Sequence[str], *_: object) -> None:
         lines.extend(found)
@@ -120,7 +120,7 @@ def test_the_demo_says_what_comes_after_the_day(
     assert any(str(tmp_path) in line for line in lines) == (walked == 2)
 
 
-def test_at_a_terminal_the_demo_is_the_app(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_demo_opens_app_in_terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[tuple[object, ...]] = []
     monkeypatch.setattr(demo, "is_terminal", lambda: True)
     monkeypatch.setattr(demo, "load_verified_models", lambda data: None)
@@ -132,6 +132,6 @@ def test_at_a_terminal_the_demo_is_the_app(tmp_path: Path, monkeypatch: pytest.M
     assert asked == [(tmp_path, 1, 3, (0, 3))]
 
 
-def test_who_waits_for_a_rendered_picture_is_told_why() -> None:
+def test_banner_explains_rendering_delay() -> None:
     taking = replace(AIM, camera=CameraState.EXPOSING, delay_notice=simulated.DELAY_NOTICE)
     assert "The demo is rendering the photo" in build_banner(taking).message

@@ -6,12 +6,12 @@ import cv2
 import numpy as np
 import pytest
 from rendered_boards import (
-    Head,
+    Rig,
     Pose,
     photograph,
     printed_charuco,
     printed_checkerboard,
-    random_head,
+    random_rig,
 )
 
 from fieldcam.calibration.boards import (
@@ -43,8 +43,8 @@ Pictures = dict[Board, tuple[ImageU8, ImageU8]]
 
 
 @pytest.fixture(scope="module")
-def head() -> Head:
-    return random_head(np.random.default_rng(3)).shrunk(2)
+def head() -> Rig:
+    return random_rig(np.random.default_rng(3)).shrunk(2)
 
 
 def held(range_mm: float = 420.0, x_mm: float = -50.0, turn_deg: float = 8.0) -> Pose:
@@ -56,20 +56,20 @@ def held(range_mm: float = 420.0, x_mm: float = -50.0, turn_deg: float = 8.0) ->
 
 
 @pytest.fixture(scope="module")
-def pictures(head: Head) -> Pictures:
+def pictures(head: Rig) -> Pictures:
     """The left and right images of each board."""
     rng = np.random.default_rng(1)
     return {board: photograph(head, printed, held(), rng) for board, printed in PRINTED.items()}
 
 
 @pytest.mark.parametrize("board", [CHECKERBOARD, CHARUCO], ids=lambda board: str(board.kind))
-def test_corners_lie_where_they_are(head: Head, pictures: Pictures, board: Board) -> None:
+def test_corners_are_accurate(head: Rig, pictures: Pictures, board: Board) -> None:
     view = detect_board(board, BoardPair("1", *pictures[board]))
     assert not isinstance(view, FailedDetection) and len(view.board_mm) == 40
     pose, right = held(), head.right_pose(held())
     # OpenCV may number the corners of a checkerboard from either end.
     counted = (view.board_mm, view.board_mm[::-1])
-    true = [head.left.seen(at @ pose.rotation.T + pose.place_mm) for at in counted]
+    true = [head.left.project(at @ pose.rotation.T + pose.place_mm) for at in counted]
     board_mm = min(
         zip(true, counted, strict=True), key=lambda c: np.abs(c[0] - view.left_px).max()
     )[1]
@@ -77,18 +77,18 @@ def test_corners_lie_where_they_are(head: Head, pictures: Pictures, board: Board
         (view.left_px, head.left, pose),
         (view.right_px, head.right, right),
     ):
-        off = places - lens.seen(board_mm @ own.rotation.T + own.place_mm)
+        off = places - lens.project(board_mm @ own.rotation.T + own.place_mm)
         assert np.sqrt((off**2).mean()) < 0.06
         assert np.abs(off).max() < 0.25
 
 
-def test_a_part_of_a_charuco_board_is_enough(head: Head) -> None:
+def test_partial_charuco_board_is_enough(head: Rig) -> None:
     left, right = photograph(head, PRINTED[CHARUCO], held(x_mm=-190.0), np.random.default_rng(1))
     view = detect_board(CHARUCO, BoardPair("1", left, right))
     assert not isinstance(view, FailedDetection) and 9 <= len(view.board_mm) < 40
 
 
-def test_a_charuco_board_as_it_was_drawn_before_opencv_4_6(head: Head, pictures: Pictures) -> None:
+def test_legacy_charuco_layout_is_detected(head: Rig, pictures: Pictures) -> None:
     older = printed_charuco(9, 6, 20.0, older=True)
     view = detect_board(
         CHARUCO, BoardPair("1", *photograph(head, older, held(), np.random.default_rng(1)))
@@ -98,7 +98,7 @@ def test_a_charuco_board_as_it_was_drawn_before_opencv_4_6(head: Head, pictures:
     assert np.abs(view.left_px - now.left_px).max() < 0.3
 
 
-def test_a_board_with_markers_of_another_family_is_named(head: Head) -> None:
+def test_wrong_marker_family_is_named(head: Rig) -> None:
     other = printed_charuco(9, 6, 20.0, cv2.aruco.DICT_ARUCO_ORIGINAL)
     pair = BoardPair("1", *photograph(head, other, held(), np.random.default_rng(1)))
     with pytest.raises(CalibrationError) as refused:
@@ -110,7 +110,7 @@ def test_a_board_with_markers_of_another_family_is_named(head: Head) -> None:
 
 
 @pytest.mark.parametrize("blind_to", DETECTION_FLAGS)
-def test_a_checkerboard_is_looked_for_in_more_than_one_way(
+def test_checkerboard_detection_tries_several_flags(
     pictures: Pictures, monkeypatch: pytest.MonkeyPatch, blind_to: int
 ) -> None:
     """OpenCV finds some boards only with this flag, others only without."""
@@ -123,7 +123,7 @@ def test_a_checkerboard_is_looked_for_in_more_than_one_way(
     assert len(find_corners(CHECKERBOARD, pictures[CHECKERBOARD][0]).ids) == 40
 
 
-def test_a_checkerboard_seen_from_the_other_side_is_turned_back(pictures: Pictures) -> None:
+def test_reversed_checkerboard_corners_are_reordered(pictures: Pictures) -> None:
     left, right = pictures[CHECKERBOARD]
     found = find_corners(CHECKERBOARD, left), find_corners(CHECKERBOARD, right)
     turned = Corners(found[1].ids, found[1].positions_px[::-1].copy())
@@ -142,7 +142,7 @@ def test_a_checkerboard_seen_from_the_other_side_is_turned_back(pictures: Pictur
         ((0, 1), "neither camera sees the board"),
     ],
 )
-def test_what_an_eye_does_not_see_is_said(
+def test_camera_that_misses_the_board_is_reported(
     pictures: Pictures, blind: tuple[int, ...], why: str
 ) -> None:
     eyes = list(pictures[CHARUCO])
@@ -160,9 +160,7 @@ def test_what_an_eye_does_not_see_is_said(
         (BoardKind.CHARUCO, 9, 41, "cannot be used"),
     ],
 )
-def test_a_board_that_cannot_work_is_refused(
-    kind: BoardKind, columns: int, rows: int, words: str
-) -> None:
+def test_invalid_board_is_rejected(kind: BoardKind, columns: int, rows: int, words: str) -> None:
     with pytest.raises(InputError, match=words):
         Board(kind, columns, rows, 20.0)
 
@@ -192,7 +190,7 @@ def printed(board: Board, paper: Paper) -> ImageU8:
     ],
     ids=["checkerboard", "charuco", "turned", "upright"],
 )
-def test_a_printed_board_is_found_at_its_size(board: Board, paper: Paper) -> None:
+def test_printed_board_has_the_right_size(board: Board, paper: Paper) -> None:
     corners = find_corners(board, printed(board, paper))
     assert len(corners.ids) == len(board.corners_mm)
     spots, expected_mm = corners.positions_px / PX_PER_MM, board.corners_mm[corners.ids]
@@ -203,6 +201,6 @@ def test_a_printed_board_is_found_at_its_size(board: Board, paper: Paper) -> Non
         )
 
 
-def test_a_board_larger_than_the_paper_is_refused() -> None:
+def test_board_larger_than_the_paper_is_rejected() -> None:
     with pytest.raises(InputError, match="does not fit on a4"):
         make_board_sheet(Board(BoardKind.CHARUCO, 12, 9, 30.0), Paper.A4)

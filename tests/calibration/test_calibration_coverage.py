@@ -2,7 +2,7 @@
 
 import numpy as np
 import pytest
-from rendered_boards import Head, Lens, Pose
+from rendered_boards import Rig, Lens, Pose
 
 from fieldcam.calibration.boards import Board, BoardKind, BoardView
 from fieldcam.calibration.coverage import (
@@ -19,7 +19,7 @@ BOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 SIZE = (1440, 1080)
 MIDDLE_MM = np.array([90.0, 60.0, 0.0])
 LENS = Lens(1728.0, 1728.0, 719.5, 539.5, (0.0, 0.0, 0.0, 0.0, 0.0))
-HEAD = Head(LENS, LENS, np.eye(3), np.array([-60.0, 0.0, 0.0]))
+HEAD = Rig(LENS, LENS, np.eye(3), np.array([-60.0, 0.0, 0.0]))
 TILTED_DEG = 30.0
 AXES = {
     Tilt.UPPER: (1.0, 0.0),
@@ -44,14 +44,14 @@ def held(tilt: Tilt, range_mm: float, left_x_px: float, y_px: float) -> BoardVie
     return BoardView(
         "1",
         BOARD.corners_mm,
-        LENS.seen(BOARD.corners_mm @ pose.rotation.T + pose.place_mm).astype(np.float32),
-        LENS.seen(BOARD.corners_mm @ right.rotation.T + right.place_mm).astype(np.float32),
+        LENS.project(BOARD.corners_mm @ pose.rotation.T + pose.place_mm).astype(np.float32),
+        LENS.project(BOARD.corners_mm @ right.rotation.T + right.place_mm).astype(np.float32),
     )
 
 
 @pytest.mark.parametrize("tilt", list(AXES))
 @pytest.mark.parametrize("range_mm", [320.0, 450.0, 600.0])
-def test_tilt_and_range_are_told_before_the_camera_is_known(tilt: Tilt, range_mm: float) -> None:
+def test_tilt_and_range_are_estimated_without_calibration(tilt: Tilt, range_mm: float) -> None:
     view = held(tilt, range_mm, 800.0, 540.0)
     pose = estimate_rough_pose(view.board_mm, view.left_px, SIZE)
     assert pose is not None and pose.tilt is tilt
@@ -67,7 +67,7 @@ def test_nothing_is_covered_before_the_first_view() -> None:
     assert len(found.next_hints) == 3
 
 
-def test_one_view_covers_where_it_is() -> None:
+def test_one_view_covers_its_own_cells() -> None:
     view = held(Tilt.LEFT, 420.0, 900.0, 540.0)
     pose = estimate_rough_pose(view.board_mm, view.left_px, SIZE)
     assert pose is not None
@@ -80,7 +80,7 @@ def test_one_view_covers_where_it_is() -> None:
     assert len(found.missing_distances) == 2
 
 
-def test_the_same_view_again_is_not_kept() -> None:
+def test_duplicate_view_is_not_kept() -> None:
     guide = Guide(SIZE, enough=20)
     first = guide.consider(held(Tilt.LEFT, 420.0, 900.0, 540.0))
     again = guide.consider(held(Tilt.LEFT, 421.0, 902.0, 540.0))
@@ -91,7 +91,7 @@ def test_the_same_view_again_is_not_kept() -> None:
     )
 
 
-def test_whoever_follows_the_guide_comes_to_an_end() -> None:
+def test_following_the_guide_completes_coverage() -> None:
     """The board is held exactly as each instruction says."""
     guide = Guide(SIZE, enough=16)
     rng = np.random.default_rng(5)

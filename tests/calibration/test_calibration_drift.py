@@ -46,13 +46,13 @@ def test_a_wrong_baseline_shows_as_a_wrong_size(factor: float) -> None:
     assert compute_tag_size_error(GOOD, camera) == pytest.approx(factor - 1, abs=1e-6)
 
 
-def test_swapped_eyes_have_a_negative_disparity_and_no_size() -> None:
+def test_swapped_cameras_give_negative_disparity_and_no_size() -> None:
     swapped = (GOOD[1], GOOD[0])
     assert tag_disparity_px(swapped) < 0
     assert compute_tag_size_error(swapped, CAMERA) is None
 
 
 @pytest.mark.parametrize("shift_px", [-1.5, 0.0, 0.8])
-def test_turned_eyes_show_as_different_rows(shift_px: float) -> None:
+def test_rotated_camera_shows_as_row_disagreement(shift_px: float) -> None:
     match = (seen(17, 5.0), seen(17, -55.0, shift_px))
     assert row_disagreement_px(match) == pytest.approx(abs(shift_px), abs=1e-9)

@@ -66,7 +66,7 @@ def assert_camera(found: Calibration, expected: Calibration = CAMERA) -> None:
 
 
 @pytest.mark.parametrize("entries", [LAYOUT_A, LAYOUT_B], ids=["A", "B"])
-def test_both_layouts_of_the_right_eye_are_read(tmp_path: Path, entries: dict[str, object]) -> None:
+def test_both_right_camera_layouts_are_read(tmp_path: Path, entries: dict[str, object]) -> None:
     assert_camera(load_rectified(write(tmp_path / "right.yml", entries)))
 
 
@@ -118,7 +118,7 @@ def test_the_real_cameras_files_are_read(
         ({"M1": 1, "M2": 2}, "--rectify"),
     ],
 )
-def test_an_impossible_rectified_camera_is_refused(
+def test_impossible_rectified_camera_is_rejected(
     tmp_path: Path, entries: dict[str, object], words: str
 ) -> None:
     with pytest.raises(CalibrationError) as refused:
@@ -139,7 +139,7 @@ def test_an_impossible_rectified_camera_is_refused(
         (b"a: " + b"x" * 2_000_000, "too large"),
     ],
 )
-def test_what_is_no_calibration_file_is_refused(tmp_path: Path, content: bytes, words: str) -> None:
+def test_non_calibration_file_is_rejected(tmp_path: Path, content: bytes, words: str) -> None:
     path = tmp_path / "right.yml"
     path.write_bytes(content)
     for load in (load_rectified, load_stereo_rig):
@@ -183,7 +183,7 @@ def write_opencv(path: Path, entries: Mapping[str, Entry]) -> Path:
     return path
 
 
-def test_opencvs_folder_needs_the_image_size_from_the_caller(tmp_path: Path) -> None:
+def test_opencv_folder_needs_an_explicit_image_size(tmp_path: Path) -> None:
     intrinsics, extrinsics = opencv_parts()
     write_opencv(tmp_path / "intrinsics.yml", intrinsics)
     write_opencv(tmp_path / "extrinsics.yml", extrinsics)
@@ -204,9 +204,7 @@ def test_opencvs_folder_needs_the_image_size_from_the_caller(tmp_path: Path) -> 
     "names",
     ["M1 D1 M2 D2", "K1 D1 K2 D2", "cameraMatrix1 distCoeffs1 cameraMatrix2 distCoeffs2"],
 )
-def test_one_opencv_file_without_rectification_is_completed(
-    tmp_path: Path, names: str, version: str
-) -> None:
+def test_missing_rectification_is_computed(tmp_path: Path, names: str, version: str) -> None:
     intrinsics, extrinsics = opencv_parts()
     renamed = dict(zip(names.split(), intrinsics.values(), strict=True))
     pose = {name: extrinsics[name] for name in ("R", "T")}
@@ -238,7 +236,7 @@ def test_one_opencv_file_without_rectification_is_completed(
         ({"image_width": -3}, "image size"),
     ],
 )
-def test_an_impossible_raw_camera_is_refused(
+def test_impossible_raw_camera_is_rejected(
     tmp_path: Path, changes: dict[str, Entry], words: str
 ) -> None:
     intrinsics, extrinsics = opencv_parts()
@@ -249,7 +247,7 @@ def test_an_impossible_raw_camera_is_refused(
     assert words in str(refused.value)
 
 
-def test_a_folder_with_both_eyes_files(tmp_path: Path) -> None:
+def test_folder_with_left_and_right_files_is_read(tmp_path: Path) -> None:
     left = {**with_projection(p3=0.0, p2=CX + 12.0)}
     write(tmp_path / "left.yml", left)
     write(tmp_path / "right.yml", LAYOUT_B)
@@ -259,7 +257,7 @@ def test_a_folder_with_both_eyes_files(tmp_path: Path) -> None:
     assert rig.rectified.baseline_mm == pytest.approx(BASELINE_M * 1000)
 
 
-def test_swapped_files_of_the_eyes_are_refused(tmp_path: Path) -> None:
+def test_swapped_left_and_right_files_are_rejected(tmp_path: Path) -> None:
     write(tmp_path / "left.yml", LAYOUT_A)
     write(tmp_path / "right.yml", with_projection(p3=0.0))
     with pytest.raises(CalibrationError, match="eyes swapped"):

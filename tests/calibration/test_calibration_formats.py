@@ -28,19 +28,19 @@ CASES = SAMPLES / "calibration"
 RIGHT = Calibration(1440, 1080, 1716.03, 732.9, 488.7, 60.18)
 
 
-def assert_right_eye(found: Calibration, expected: Calibration = RIGHT) -> None:
+def assert_right_camera(found: Calibration, expected: Calibration = RIGHT) -> None:
     assert astuple(found) == pytest.approx(astuple(expected), abs=1e-3)
 
 
 @pytest.mark.parametrize(
     "name", ["ros1_echo.yml", "ros2_echo.yml", "ost.txt", "calibrationdata.tar.gz"]
 )
-def test_a_right_eye_is_read_as_ros_prints_and_keeps_it(name: str) -> None:
-    assert_right_eye(load_rectified(CASES / name))
+def test_ros_camera_info_is_read(name: str) -> None:
+    assert_right_camera(load_rectified(CASES / name))
 
 
 @pytest.mark.parametrize("code", ["utf-16", "utf-16-le", "utf-16-be", "utf-8-sig", "latin-1"])
-def test_an_echo_is_read_in_whatever_code_it_was_redirected(tmp_path: Path, code: str) -> None:
+def test_rostopic_echo_is_read_in_any_encoding(tmp_path: Path, code: str) -> None:
     text = (
         (CASES / "ros2_echo.yml")
         .read_text()
@@ -48,10 +48,10 @@ def test_an_echo_is_read_in_whatever_code_it_was_redirected(tmp_path: Path, code
     )
     path = tmp_path / "right.yml"
     path.write_bytes(text.replace("\n", "\r\n").encode(code))
-    assert_right_eye(load_rectified(path))
+    assert_right_camera(load_rectified(path))
 
 
-def test_one_eye_alone_is_no_raw_pair() -> None:
+def test_single_camera_is_not_a_raw_pair() -> None:
     for name in ("ros1_echo.yml", "ost.txt"):
         with pytest.raises(
             CalibrationError, match="describes one camera, but --rectify needs both"
@@ -59,11 +59,11 @@ def test_one_eye_alone_is_no_raw_pair() -> None:
             load_stereo_rig(CASES / name)
 
 
-def test_an_echo_that_goes_on_or_was_cut_is_one_camera(tmp_path: Path) -> None:
+def test_repeated_or_truncated_echo_is_one_camera(tmp_path: Path) -> None:
     text = (CASES / "ros1_echo.yml").read_text()
     path = tmp_path / "right.yml"
     path.write_text(text + text.replace("seq: 1", "seq: 2") + text[:200])
-    assert_right_eye(load_rectified(path))
+    assert_right_camera(load_rectified(path))
     for other in (text.replace("1440", "1920"), text.replace("x_offset: 0", "x_offset: 4")):
         path.write_text(text + other)
         with pytest.raises(CalibrationError, match="several different cameras"):
@@ -71,25 +71,25 @@ def test_an_echo_that_goes_on_or_was_cut_is_one_camera(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["ros1_echo.yml", "ros2_echo.yml"])
-def test_a_print_may_be_cut_anywhere(tmp_path: Path, name: str) -> None:
+def test_printed_calibration_may_be_truncated_anywhere(tmp_path: Path, name: str) -> None:
     text = (CASES / name).read_text()
     path = tmp_path / "right.yml"
     for end in range(len(text)):
         path.write_text(text + text[:end])
-        assert_right_eye(load_rectified(path))
+        assert_right_camera(load_rectified(path))
 
 
 @pytest.mark.parametrize(
     "text", ["camera_info:\n{}", "topic: /right/camera_info\nmessage:\n{}"], ids=["alone", "beside"]
 )
-def test_a_camera_may_stand_under_a_name(tmp_path: Path, text: str) -> None:
+def test_camera_may_be_nested_under_a_name(tmp_path: Path, text: str) -> None:
     inner = (CASES / "ros1_echo.yml").read_text().replace("---", "")
     path = tmp_path / "right.yml"
     path.write_text(text.format("".join(f"  {line}\n" for line in inner.splitlines())))
-    assert_right_eye(load_rectified(path))
+    assert_right_camera(load_rectified(path))
 
 
-def test_kalibrs_camchain_is_a_raw_pair(tmp_path: Path) -> None:
+def test_kalibr_camchain_is_a_raw_pair(tmp_path: Path) -> None:
     rig = load_stereo_rig(CASES / "kalibr_camchain.yaml")
     assert rig.rectified.baseline_mm == pytest.approx(60.18, abs=0.01)
     assert rig.size_px == (1440, 1080)
@@ -108,7 +108,7 @@ def test_kalibrs_camchain_is_a_raw_pair(tmp_path: Path) -> None:
         ("cam0:", "cam2: {}\ncam0:", "more than two cameras"),
     ],
 )
-def test_kalibrs_other_cameras_are_named(
+def test_unsupported_kalibr_cameras_are_named(
     tmp_path: Path, before: str, after: str, words: str
 ) -> None:
     path = tmp_path / "camchain.yaml"
@@ -118,23 +118,23 @@ def test_kalibrs_other_cameras_are_named(
     assert words in str(refused.value)
 
 
-def both_eyes_ost() -> str:
+def make_stereo_ost() -> str:
     right = (CASES / "ost.txt").read_text()
     left = right.replace("/right", "/left").replace("-103.270685", "0.000000")
     return left + right
 
 
-def test_ost_of_both_eyes_is_a_raw_pair(tmp_path: Path) -> None:
+def test_stereo_ost_file_is_a_raw_pair(tmp_path: Path) -> None:
     path = tmp_path / "ost.txt"
-    path.write_text(both_eyes_ost())
-    assert_right_eye(load_stereo_rig(path).rectified)
-    assert_right_eye(load_rectified(path))
+    path.write_text(make_stereo_ost())
+    assert_right_camera(load_stereo_rig(path).rectified)
+    assert_right_camera(load_rectified(path))
 
 
 def moved_left(before: str, after: str) -> str:
     """Return a stereo file in which the left camera's projection is changed."""
     right = (CASES / "ost.txt").read_text()
-    begin, projection = both_eyes_ost().removesuffix(right).split("projection")
+    begin, projection = make_stereo_ost().removesuffix(right).split("projection")
     return f"{begin}projection{projection.replace(before, after)}{right}"
 
 
@@ -172,12 +172,12 @@ def as_two_files(path: Path, text: str) -> Path:
         ("732.900000", "732.950000", ""),
     ],
 )
-def test_rectified_eyes_have_one_centre_and_one_focal_length(
+def test_rectified_cameras_must_match_in_center_and_focal_length(
     tmp_path: Path, written: Callable[[Path, str], Path], before: str, after: str, words: str
 ) -> None:
     path = written(tmp_path, moved_left(before, after))
     if not words:
-        assert_right_eye(load_rectified(path))
+        assert_right_camera(load_rectified(path))
         return
     with pytest.raises(CalibrationError) as refused:
         load_rectified(path)
@@ -186,9 +186,9 @@ def test_rectified_eyes_have_one_centre_and_one_focal_length(
 
 
 @pytest.mark.parametrize("mode", ["w:gz", "w:bz2", "w:xz", "w"])
-def test_a_tarball_of_both_eyes_is_a_raw_pair(tmp_path: Path, mode: str) -> None:
+def test_stereo_tarball_is_a_raw_pair(tmp_path: Path, mode: str) -> None:
     path = tmp_path / "calibrationdata"
-    ost, picture = both_eyes_ost().encode(), bytes(3_000_000)
+    ost, picture = make_stereo_ost().encode(), bytes(3_000_000)
     with tarfile.open(path, mode) as archive:  # type: ignore[call-overload]
         for name, content in (("left-0000.png", picture), ("ost.txt", ost)):
             member = tarfile.TarInfo(name)
@@ -196,24 +196,24 @@ def test_a_tarball_of_both_eyes_is_a_raw_pair(tmp_path: Path, mode: str) -> None
             archive.addfile(member, io.BytesIO(content))
     found = load_camera(path)
     assert not isinstance(found, Calibration)
-    assert_right_eye(found.rectified)
+    assert_right_camera(found.rectified)
 
 
-def test_what_lies_beside_a_whole_camera_may_be_anything(tmp_path: Path) -> None:
-    (tmp_path / "left.txt").write_text(both_eyes_ost().replace("/right", "/other"))
-    (tmp_path / "ost.txt").write_text(both_eyes_ost())
+def test_unrelated_entries_are_ignored(tmp_path: Path) -> None:
+    (tmp_path / "left.txt").write_text(make_stereo_ost().replace("/right", "/other"))
+    (tmp_path / "ost.txt").write_text(make_stereo_ost())
     (tmp_path / "camchain.yaml").write_bytes(b"\x00\xff{")
-    assert_right_eye(load_stereo_rig(tmp_path).rectified)
+    assert_right_camera(load_stereo_rig(tmp_path).rectified)
 
 
-def test_binning_and_a_cut_out_are_applied(tmp_path: Path) -> None:
+def test_binning_and_roi_are_applied(tmp_path: Path) -> None:
     half = Calibration(720, 540, 858.015, 366.2, 244.1, 60.18)
-    assert_right_eye(load_rectified(CASES / "binning2.yml"), half)
+    assert_right_camera(load_rectified(CASES / "binning2.yml"), half)
     text = (CASES / "ros1_echo.yml").read_text()
     path = tmp_path / "right.yml"
     cut = "x_offset: 100, y_offset: 20, height: 800, width: 1200"
     path.write_text(text.replace("x_offset: 0, y_offset: 0, height: 0, width: 0", cut))
-    assert_right_eye(load_rectified(path), Calibration(1200, 800, 1716.03, 632.9, 468.7, 60.18))
+    assert_right_camera(load_rectified(path), Calibration(1200, 800, 1716.03, 632.9, 468.7, 60.18))
     path.write_text(text.replace("x_offset: 0", "x_offset: 2000"))
     with pytest.raises(CalibrationError, match=r"cuts .* out of a picture of 1440 x 1080"):
         load_rectified(path)
@@ -226,14 +226,14 @@ def test_binning_and_a_cut_out_are_applied(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("written", ["roi:", "roi: null", "roi: None", "roi: {}", "roi: ''"])
-def test_a_cut_out_of_nothing_is_none(tmp_path: Path, written: str) -> None:
+def test_empty_roi_is_ignored(tmp_path: Path, written: str) -> None:
     text = (CASES / "ros1_echo.yml").read_text()
     path = tmp_path / "right.yml"
     path.write_text(re.sub("roi:.*", written, text))
-    assert_right_eye(load_rectified(path))
+    assert_right_camera(load_rectified(path))
 
 
-def test_a_picture_that_is_binned_already_names_the_binning(tmp_path: Path) -> None:
+def test_already_binned_image_error_names_the_binning(tmp_path: Path) -> None:
     text = (CASES / "binning2.yml").read_text()
     path = tmp_path / "right.yml"
     path.write_text(text.replace("1080", "540").replace("1440", "720"))
@@ -244,7 +244,7 @@ def test_a_picture_that_is_binned_already_names_the_binning(tmp_path: Path) -> N
         ) as refused:
             load(file, (720, 540))
         assert "remove binning_x" in refused.value.hint
-    assert_right_eye(
+    assert_right_camera(
         load_rectified(CASES / "binning2.yml", (720, 540)),
         Calibration(720, 540, 858.015, 366.2, 244.1, 60.18),
     )
@@ -274,7 +274,7 @@ KNOWN_NAMES = "K1 K2 D1 D2"
         "Camera_1_Matrix Camera_2_Matrix Camera_1_Distortion Camera_2_Distortion",
     ],
 )
-def test_two_raw_eyes_by_other_names_are_told(tmp_path: Path, names: str) -> None:
+def test_raw_pair_with_other_key_names_is_reported(tmp_path: Path, names: str) -> None:
     path = tmp_path / "stereo.yml"
     path.write_text(opencv(names))
     for load in (load_rectified, load_stereo_rig):
@@ -294,7 +294,7 @@ def test_two_raw_eyes_by_other_names_are_told(tmp_path: Path, names: str) -> Non
         "has synced: double-sphere", "model: Kannala Brandt", "type: omni", "camera: fov",
     ],
 )  # fmt: skip
-def test_another_lens_is_told_under_any_name(tmp_path: Path, entry: str) -> None:
+def test_unsupported_lens_model_is_reported_under_any_key(tmp_path: Path, entry: str) -> None:
     path = tmp_path / "stereo.yml"
     path.write_text(opencv(KNOWN_NAMES, f"{entry}\n"))
     with pytest.raises(CalibrationError, match="not a pinhole"):
@@ -316,7 +316,7 @@ def test_another_lens_is_told_under_any_name(tmp_path: Path, entry: str) -> None
         (-2.4, "mm 25", None),
     ],
 )
-def test_lengths_are_what_the_file_says(
+def test_length_units_come_from_the_file(
     tmp_path: Path, shift: float, units: str, baseline_mm: float | None
 ) -> None:
     path = tmp_path / "stereo.yml"
@@ -344,7 +344,7 @@ def test_a_raw_pair_is_binned_too(tmp_path: Path) -> None:
     binning=st.integers(1, 4),
     at=st.tuples(st.integers(0, 200), st.integers(0, 200)),
 )
-def test_a_window_moves_a_pixel_to_the_middle_of_what_was_binned(
+def test_binned_pixel_maps_to_the_center_of_its_bin(
     x: int, y: int, binning: int, at: tuple[int, int]
 ) -> None:
     seen = SensorWindow(x, y, 800, 800, binning, binning)
@@ -360,7 +360,7 @@ def test_a_fisheye_lens_is_refused_by_name() -> None:
 
 
 @pytest.mark.parametrize("units", ["", "units: mm\n", "units: m\n"])
-def test_lengths_in_board_squares_are_told_without_a_circle(tmp_path: Path, units: str) -> None:
+def test_lengths_in_board_squares_get_an_actionable_hint(tmp_path: Path, units: str) -> None:
     for name in ("intrinsics.yml", "extrinsics.yml"):
         text = (CASES / "opencv_board_squares" / name).read_text()
         (tmp_path / name).write_text(text + (units if name == "extrinsics.yml" else ""))
@@ -391,9 +391,7 @@ def test_lengths_in_board_squares_are_told_without_a_circle(tmp_path: Path, unit
         (b"header: 1\n---\nheader: 2\n", "has no entry P"),
     ],
 )
-def test_what_is_no_camera_of_this_kind_is_named(
-    tmp_path: Path, content: bytes, words: str
-) -> None:
+def test_unsupported_camera_is_named(tmp_path: Path, content: bytes, words: str) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(content)
     with pytest.raises(CalibrationError) as refused:
@@ -414,7 +412,7 @@ BOMBS = {
 
 
 @pytest.mark.parametrize("name", BOMBS)
-def test_bombs_are_refused_at_once(tmp_path: Path, name: str) -> None:
+def test_resource_bombs_are_rejected_quickly(tmp_path: Path, name: str) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(BOMBS[name])
     began_s = time.process_time()
@@ -424,11 +422,11 @@ def test_bombs_are_refused_at_once(tmp_path: Path, name: str) -> None:
     assert len(str(refused.value)) < 400
 
 
-def test_a_part_that_is_named_twice_is_read(tmp_path: Path) -> None:
+def test_yaml_alias_is_read(tmp_path: Path) -> None:
     """PyYAML writes an alias when both cameras use the same array."""
     text = (CASES / "ros2_echo.yml").read_text().replace("k:\n", "k: &id001\n")
     path = tmp_path / "right.yml"
     path.write_text(text.replace("---\n", "copy: *id001\n"))
-    assert_right_eye(load_rectified(path))
+    assert_right_camera(load_rectified(path))
     entries = open_documents(path)[WHOLE].entries
     assert entries["copy"] == entries["k"]

@@ -97,13 +97,13 @@ PATTERNS = {
 
 
 @pytest.mark.parametrize("pixel_format", list(PATTERNS))
-def test_bayer_patterns_keep_their_colours(pixel_format: PixelFormat) -> None:
+def test_bayer_patterns_keep_their_colors(pixel_format: PixelFormat) -> None:
     channels = np.tile(np.array(PATTERNS[pixel_format]), (10, 10))
     raw = np.array(COLOUR, np.uint8)[channels]
     assert (demosaic(raw, pixel_format)[4:-4, 4:-4] == COLOUR).all()
 
 
-def test_develop_gives_three_channels_whatever_the_format() -> None:
+def test_every_pixel_format_converts_to_three_channels() -> None:
     grey = np.full((20, 20), 70, np.uint8)
     raw = RawPair(grey, grey, PixelFormat.MONO8, datetime.now(UTC), 0, 0, "L", "R", 1)
     assert (demosaic_pair(raw).left == np.full((20, 20, 3), 70)).all()

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 from rendered_boards import (
     Array,
-    Head,
+    Rig,
     Pose,
     printed_checkerboard,
-    random_head,
+    random_rig,
     random_poses,
 )
 
@@ -25,15 +25,15 @@ STEP_MM = np.array([3.0, 0.0, 8.0])
 
 
 def view(
-    rng: np.random.Generator, head: Head, pose: Pose, name: str, right: Pose | None = None
+    rng: np.random.Generator, head: Rig, pose: Pose, name: str, right: Pose | None = None
 ) -> BoardView:
     """Return the board's corners as both cameras would detect them."""
     other = head.right_pose(right or pose)
     return BoardView(
         name,
         BOARD.corners_mm,
-        _found(rng, head.left.seen(BOARD.corners_mm @ pose.rotation.T + pose.place_mm)),
-        _found(rng, head.right.seen(BOARD.corners_mm @ other.rotation.T + other.place_mm)),
+        _found(rng, head.left.project(BOARD.corners_mm @ pose.rotation.T + pose.place_mm)),
+        _found(rng, head.right.project(BOARD.corners_mm @ other.rotation.T + other.place_mm)),
     )
 
 
@@ -41,7 +41,7 @@ def _found(rng: np.random.Generator, places: Array) -> Pixels:
     return (places + rng.normal(0, NOISE_PX, places.shape)).astype(np.float32)
 
 
-def views(rng: np.random.Generator, head: Head, count: int = 16) -> Iterator[BoardView]:
+def views(rng: np.random.Generator, head: Rig, count: int = 16) -> Iterator[BoardView]:
     poses = random_poses(rng, head, printed_checkerboard(9, 6, 20.0), count)
     yield from (view(rng, head, pose, str(i)) for i, pose in enumerate(poses, 1))
 
@@ -50,7 +50,7 @@ def solved(found: Iterator[BoardView] | list[BoardView]) -> CalibrationResult:
     return calibrate(BOARD, BoardDetections(tuple(found), (), (1440, 1080)))
 
 
-def assert_is(result: CalibrationResult, head: Head) -> None:
+def assert_is(result: CalibrationResult, head: Rig) -> None:
     for lens, true in ((result.camera.left, head.left), (result.camera.right, head.right)):
         assert lens.camera_matrix[0, 0] == pytest.approx(true.fx, rel=2e-3)
         assert lens.camera_matrix[1, 1] == pytest.approx(true.fy, rel=2e-3)
@@ -62,9 +62,9 @@ def assert_is(result: CalibrationResult, head: Head) -> None:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_the_camera_comes_out_as_it_is(seed: int) -> None:
+def test_camera_parameters_are_recovered(seed: int) -> None:
     rng = np.random.default_rng(seed)
-    head = random_head(rng)
+    head = random_rig(rng)
     result = solved(views(rng, head))
     assert_is(result, head)
     assert len(result.kept) == 16
@@ -74,9 +74,9 @@ def test_the_camera_comes_out_as_it_is(seed: int) -> None:
     assert probe.range_mm(probe.disparity_px(pose.place_mm[2])) == pytest.approx(pose.place_mm[2])
 
 
-def test_what_the_others_contradict_does_not_count() -> None:
+def test_outlier_views_are_dropped() -> None:
     rng = np.random.default_rng(11)
-    head = random_head(rng)
+    head = random_rig(rng)
     good = list(views(rng, head, 14))
     pose = Pose(np.eye(3), np.array([-70.0, -50.0, 430.0]))
     moved = view(
@@ -108,12 +108,12 @@ def refused(found: list[BoardView]) -> str:
 
 def test_too_few_views_are_refused() -> None:
     rng = np.random.default_rng(2)
-    assert "in 7 of the pairs" in refused(list(views(rng, random_head(rng), 7)))
+    assert "in 7 of the pairs" in refused(list(views(rng, random_rig(rng), 7)))
 
 
-def test_one_pose_over_and_over_is_refused() -> None:
+def test_repeated_pose_is_rejected() -> None:
     rng = np.random.default_rng(2)
-    head = random_head(rng)
+    head = random_rig(rng)
     tilted = next(iter(random_poses(rng, head, printed_checkerboard(9, 6, 20.0), 1)))
     for pose in (tilted, Pose(np.eye(3), np.array([-70.0, -50.0, 430.0]))):
         held = [replace(pose, place_mm=pose.place_mm + i * STEP_MM) for i in range(12)]
@@ -121,18 +121,18 @@ def test_one_pose_over_and_over_is_refused() -> None:
         assert "tilted the same way" in refused(found)
 
 
-def test_swapped_eyes_are_refused() -> None:
+def test_swapped_cameras_are_rejected() -> None:
     rng = np.random.default_rng(2)
     swapped = [
         replace(each, left_px=each.right_px, right_px=each.left_px)
-        for each in views(rng, random_head(rng))
+        for each in views(rng, random_rig(rng))
     ]
     assert "cameras are swapped" in refused(swapped)
 
 
-def test_eyes_above_each_other_are_refused() -> None:
+def test_vertically_stacked_cameras_are_rejected() -> None:
     rng = np.random.default_rng(2)
-    head = random_head(rng)
+    head = random_rig(rng)
     stacked = replace(head, translation_mm=np.array([1.0, -60.0, 0.5]))
     assert "side by side" in refused(list(views(rng, stacked)))
 
@@ -142,14 +142,14 @@ def test_an_implausible_square_is_refused(factor: float) -> None:
     rng = np.random.default_rng(2)
     scaled = [
         replace(each, board_mm=each.board_mm * np.float32(factor))
-        for each in views(rng, random_head(rng))
+        for each in views(rng, random_rig(rng))
     ]
     assert "--square-mm" in refused(scaled)
 
 
-def test_views_that_only_contradict_each_other_are_refused() -> None:
+def test_inconsistent_views_are_rejected() -> None:
     rng = np.random.default_rng(2)
-    head = random_head(rng)
+    head = random_rig(rng)
     found = list(views(rng, head, 12))
     spoiled = [
         replace(each, right_px=each.right_px + rng.normal(0, 40, 2).astype("f4")) if i % 2 else each
@@ -180,7 +180,7 @@ def fisheye_views(
 
 
 @pytest.mark.parametrize("focal_px", [450.0, 600.0])
-def test_a_fisheye_lens_is_told_and_no_more_pictures_asked_for(focal_px: float) -> None:
+def test_fisheye_lens_is_reported_without_asking_for_more_views(focal_px: float) -> None:
     with pytest.raises(CalibrationError, match="has fisheye distortion") as caught:
         solved(fisheye_views(np.random.default_rng(2), focal_px))
     assert caught.value.hint.startswith("More images will not help")

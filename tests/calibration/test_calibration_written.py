@@ -12,7 +12,7 @@ import yaml
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from recorded_pairs import write_calibration
-from rendered_boards import Head, random_head
+from rendered_boards import Rig, random_rig
 
 from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
@@ -25,7 +25,7 @@ from fieldcam.store.calibrations import find_current_calibration, get_next_calib
 from fieldcam.types import Calibration
 
 
-def camera_of(head: Head) -> RawStereo:
+def camera_of(head: Rig) -> RawStereo:
     """Return the rig's parameters as an exact calibration."""
     lenses = [
         Lens(
@@ -39,14 +39,14 @@ def camera_of(head: Head) -> RawStereo:
 
 
 def write(folder: Path, seed: int) -> StereoRig:
-    camera = camera_of(random_head(np.random.default_rng(seed)))
+    camera = camera_of(random_rig(np.random.default_rng(seed)))
     rig = compute_rectified_rig(camera)
     for name, content in format_calibration_files(camera, rig).items():
         (folder / name).write_bytes(content)
     return rig
 
 
-def assert_same_eye(found: RigLens, expected: RigLens) -> None:
+def assert_same_side(found: RigLens, expected: RigLens) -> None:
     assert np.allclose(found.camera_matrix, expected.camera_matrix, rtol=1e-12)
     assert np.allclose(found.distortion, expected.distortion, rtol=1e-12)
     assert np.allclose(found.rotation, expected.rotation, atol=1e-12)
@@ -62,10 +62,10 @@ SERIAL = st.text(st.characters(min_codepoint=33, max_codepoint=126), min_size=1,
 @given(left=SERIAL, right=SERIAL)
 @example(left="0", right="'")
 @example(left='"', right="\\")
-def test_the_heads_serial_numbers_are_read_back(
+def test_serial_numbers_round_trip(
     tmp_path_factory: pytest.TempPathFactory, left: str, right: str
 ) -> None:
-    camera = camera_of(random_head(np.random.default_rng(1)))
+    camera = camera_of(random_rig(np.random.default_rng(1)))
     path = tmp_path_factory.mktemp("calibration") / "calibration.yml"
     files = format_calibration_files(camera, compute_rectified_rig(camera), (left, right))
     path.write_bytes(files["calibration.yml"])
@@ -78,9 +78,7 @@ def test_the_heads_serial_numbers_are_read_back(
 
 @settings(max_examples=20)
 @given(seed=st.integers(0, 10_000))
-def test_every_layout_is_read_back_the_same(
-    tmp_path_factory: pytest.TempPathFactory, seed: int
-) -> None:
+def test_every_layout_round_trips(tmp_path_factory: pytest.TempPathFactory, seed: int) -> None:
     folder = tmp_path_factory.mktemp("calibration")
     written = write(folder, seed)
     assert_same_camera(load_rectified(folder / "right.yml"), written.rectified)
@@ -90,8 +88,8 @@ def test_every_layout_is_read_back_the_same(
     for rig in rigs:
         assert isinstance(rig, StereoRig)
         assert_same_camera(rig.rectified, written.rectified)
-        assert_same_eye(rig.left, written.left)
-        assert_same_eye(rig.right, written.right)
+        assert_same_side(rig.left, written.left)
+        assert_same_side(rig.right, written.right)
 
 
 def test_opencv_reads_its_own_layout(tmp_path: Path) -> None:
@@ -102,7 +100,7 @@ def test_opencv_reads_its_own_layout(tmp_path: Path) -> None:
     assert storage.getNode("P2").mat()[0, 3] < 0
 
 
-def test_the_right_eye_holds_the_baseline_in_metres(tmp_path: Path) -> None:
+def test_right_camera_file_holds_the_baseline_in_meters(tmp_path: Path) -> None:
     rig = write(tmp_path, 1)
     left, right = (
         yaml.safe_load((tmp_path / f"{eye}.yml").read_text()) for eye in ("left", "right")
@@ -112,7 +110,7 @@ def test_the_right_eye_holds_the_baseline_in_metres(tmp_path: Path) -> None:
     assert (left["width"], left["height"]) == rig.size_px
 
 
-def test_a_folder_is_whole_or_absent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_folder_is_written_atomically(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     target = tmp_path / "deep" / "calibration"
     files = {"left.yml": b"left", "right.yml": b"right"}
     synced: list[int] = []
@@ -136,7 +134,7 @@ def test_a_folder_is_whole_or_absent(tmp_path: Path, monkeypatch: pytest.MonkeyP
     assert (target / "left.yml").read_bytes() == b"left"
 
 
-def test_the_highest_number_is_in_use_whatever_the_clock_said(tmp_path: Path) -> None:
+def test_highest_number_is_active_regardless_of_timestamp(tmp_path: Path) -> None:
     assert find_current_calibration(tmp_path) is None
     for number, day in ((1, "2026-05-01"), (2, "2026-05-09"), (10, "2019-01-01")):
         write_calibration(tmp_path / "calibrations" / f"{number:04d}-{day}" / "calibration.yml")

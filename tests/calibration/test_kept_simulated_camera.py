@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from made.readings import CAMERA
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.rig import format_rectified_calibration
@@ -13,7 +13,7 @@ from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.types import Calibration
 
 
-def test_the_file_says_what_the_camera_is(tmp_path: Path) -> None:
+def test_calibration_file_describes_the_camera(tmp_path: Path) -> None:
     file = tmp_path / "calibration.yml"
     file.write_bytes(format_rectified_calibration(CAMERA))
     found = load_camera(file)
@@ -22,11 +22,11 @@ def test_the_file_says_what_the_camera_is(tmp_path: Path) -> None:
     assert found.baseline_mm == pytest.approx(CAMERA.baseline_mm)
 
 
-def test_it_goes_with_each_picture(tmp_path: Path) -> None:
+def test_calibration_is_stored_with_each_capture(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         known = store_fixed_calibration(store, CAMERA)
         assert known is not None and known.problem == "" and known.check_serials(("L", "R")) == ""
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         completed = known.attach_to(walk.take(walk.visit(), 11))
         assert completed.calibration == store.objects.path(known.name)
         assert known.attach_to(completed) is completed

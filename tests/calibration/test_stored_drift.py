@@ -4,15 +4,17 @@ from dataclasses import replace
 
 import pytest
 from made.evidence import codes, evidence, in_right, make_tag
-from made.readings import made_reading
+from made.readings import make_analysis_result
 
 from fieldcam.calibration.drift import TAG_SIZE_BIAS, TagSizes, collect_tag_sizes
 from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Settings
 from fieldcam.types.serialization import dump_result, load_result
 
 
-def reading(error: float | None, printed_mm: float = TAG_SIZE_MM) -> AnalysisResult:
-    return replace(made_reading(), tag_size_error=error, settings=Settings(tag_size_mm=printed_mm))
+def make_tag_result(error: float | None, printed_mm: float = TAG_SIZE_MM) -> AnalysisResult:
+    return replace(
+        make_analysis_result(), tag_size_error=error, settings=Settings(tag_size_mm=printed_mm)
+    )
 
 
 @pytest.mark.parametrize(
@@ -21,27 +23,29 @@ def reading(error: float | None, printed_mm: float = TAG_SIZE_MM) -> AnalysisRes
 def test_device_and_verdict_agree(wider: float) -> None:
     found = evidence(right_tag=in_right(make_tag(), wider=wider))
     assert found.tag_size_error == pytest.approx(wider, abs=1e-6)
-    drifted = collect_tag_sizes([reading(found.tag_size_error)] * 3).drifted
+    drifted = collect_tag_sizes([make_tag_result(found.tag_size_error)] * 3).drifted
     assert drifted == bool(codes(found) & {"calibration_drift", "mispaired"})
 
 
-def test_a_reading_keeps_what_its_tag_measured() -> None:
+def test_result_stores_the_tag_size_error() -> None:
     for error in (None, -0.0123):
-        assert load_result(dump_result(reading(error))).tag_size_error == error
+        assert load_result(dump_result(make_tag_result(error))).tag_size_error == error
 
 
-def test_readings_that_do_not_tell_are_left_out() -> None:
-    assert collect_tag_sizes([reading(None), reading(None)]) == TagSizes(())
+def test_results_without_a_tag_size_are_excluded() -> None:
+    assert collect_tag_sizes([make_tag_result(None), make_tag_result(None)]) == TagSizes(())
     assert TagSizes(()).measured_mm is None and TagSizes(()).drift is None
 
 
-def test_cards_of_another_size_are_not_mixed_with_these() -> None:
-    found = collect_tag_sizes([reading(0.01, 30.0), reading(0.07), reading(0.03, 30.0)])
+def test_different_tag_sizes_are_not_mixed() -> None:
+    found = collect_tag_sizes(
+        [make_tag_result(0.01, 30.0), make_tag_result(0.07), make_tag_result(0.03, 30.0)]
+    )
     assert found == TagSizes((0.01, 0.03), 30.0)
     assert found.measured_mm == pytest.approx(30.6)
 
 
-def test_drift_is_told_from_the_median_of_enough_pictures() -> None:
+def test_drift_is_the_median_of_enough_captures() -> None:
     assert TagSizes((0.05, 0.05)).drift is None and not TagSizes((0.05, 0.05)).drifted
     assert not TagSizes((TAG_SIZE_BIAS, TAG_SIZE_BIAS, 0.05)).drifted
     assert TagSizes((0.05, 0.04, TAG_SIZE_BIAS)).drifted

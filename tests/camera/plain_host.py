@@ -22,7 +22,7 @@ PATIENCE_MS = 3000
 _SPACE = "{http://www.genicam.org/GenApi/Version_1_1}"
 
 
-class NotDone(Exception):
+class CommandError(Exception):
     """A command returned a status other than success."""
 
 
@@ -90,7 +90,7 @@ class PlainHost:
         ]
         return b"".join(pieces)
 
-    def learn(self) -> None:
+    def load_addresses(self) -> None:
         """Load the addresses of all registers from the XML."""
         file = self.file()
         if file.startswith(b"PK"):
@@ -148,5 +148,5 @@ class PlainHost:
     def _done(self, code: int, payload: bytes) -> bytes:
         status, answer = self.command(code, payload)
         if status:
-            raise NotDone(f"{status:04X}")
+            raise CommandError(f"{status:04X}")
         return answer

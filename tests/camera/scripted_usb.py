@@ -26,7 +26,7 @@ HEADER = struct.Struct("<IHHHH")
 U3VC = 0x43563355
 
 
-class Mishap(Enum):
+class CommandFault(Enum):
     """A fault injected into one command."""
 
     LOST = auto()
@@ -42,9 +42,9 @@ class Mishap(Enum):
 
 
 FAULTS = {
-    Mishap.STALLED: EndpointStalledError("stalled"),
-    Mishap.BABBLE: TransferOverflowError("overflow"),
-    Mishap.BROKEN_LINK: LinkError("link"),
+    CommandFault.STALLED: EndpointStalledError("stalled"),
+    CommandFault.BABBLE: TransferOverflowError("overflow"),
+    CommandFault.BROKEN_LINK: LinkError("link"),
 }
 
 
@@ -54,7 +54,7 @@ class ScriptedControl:
 
     memory: dict[int, int] = field(default_factory=dict)
     """Bytes by address; access to other addresses is refused."""
-    mishaps: Iterable[Mishap | None] = ()
+    mishaps: Iterable[CommandFault | None] = ()
     refusal: Callable[[int, int], int] = lambda address, length: 0
     """A function that returns the status for a command's address and length."""
     gone: DeviceError | None = None
@@ -81,7 +81,7 @@ class ScriptedControl:
         answer = self._answer(command, request_id, data[HEADER.size :])
         mishap = self._mishaps.popleft() if self._mishaps else None
         self._answers.extend([*self._late, *self._spoil(mishap, answer, request_id)])
-        self._late = [answer] if mishap is Mishap.LATE else []
+        self._late = [answer] if mishap is CommandFault.LATE else []
 
     def read(self, into: Bytes, timeout_s: float) -> int:
         assert timeout_s > 0
@@ -112,18 +112,18 @@ class ScriptedControl:
             raise self.gone
 
     def _spoil(
-        self, mishap: Mishap | None, answer: bytes, request_id: int
+        self, mishap: CommandFault | None, answer: bytes, request_id: int
     ) -> list[bytes | TransferError]:
-        if mishap in (Mishap.LOST, Mishap.LATE):
+        if mishap in (CommandFault.LOST, CommandFault.LATE):
             return []
-        if mishap is Mishap.PENDING:
+        if mishap is CommandFault.PENDING:
             pending = HEADER.pack(U3VC, 0, 0x0805, 4, request_id) + struct.pack("<HH", 0, 500)
             return [pending, pending, answer]
-        if mishap is Mishap.GARBAGE:
+        if mishap is CommandFault.GARBAGE:
             return [b"\xff" * 40, b"", answer]
-        if mishap is Mishap.CUT_OFF:
+        if mishap is CommandFault.CUT_OFF:
             return [answer[:-1]]
-        if mishap is Mishap.BUSY:
+        if mishap is CommandFault.BUSY:
             return [HEADER.pack(U3VC, 0x8007, 0x0801, 0, request_id)]
         if mishap is not None:
             return [FAULTS[mishap]]

@@ -28,7 +28,7 @@ PATIENCE_S = 60.0
 
 
 @dataclass
-class ToldPictures:
+class GatedImageSource:
     """An image source that responds immediately or blocks until released."""
 
     may: Event = field(default_factory=Event)
@@ -47,20 +47,20 @@ class ToldPictures:
 
 
 @pytest.fixture
-def pictures() -> ToldPictures:
-    found = ToldPictures()
+def pictures() -> GatedImageSource:
+    found = GatedImageSource()
     found.may.set()
     return found
 
 
 @pytest.fixture
-def camera(pictures: ToldPictures) -> Iterator[VirtualCamera]:
+def camera(pictures: GatedImageSource) -> Iterator[VirtualCamera]:
     with VirtualCamera(pictures) as opened:
         yield opened
         pictures.may.set()
 
 
-def test_the_first_picture_is_there_before_its_shutter(pictures: ToldPictures) -> None:
+def test_first_image_is_prefetched(pictures: GatedImageSource) -> None:
     pictures.may.clear()
     camera = VirtualCamera(pictures)
     Timer(0.2, pictures.may.set).start()
@@ -72,8 +72,8 @@ def test_the_first_picture_is_there_before_its_shutter(pictures: ToldPictures) -
         pictures.may.set()
 
 
-def test_what_is_aimed_at_and_its_neighbour_are_made_ahead(
-    pictures: ToldPictures, camera: VirtualCamera
+def test_current_and_next_clusters_are_prefetched(
+    pictures: GatedImageSource, camera: VirtualCamera
 ) -> None:
     camera.aim(9)
     assert camera.capture(PATIENCE_S).simulated
@@ -83,15 +83,15 @@ def test_what_is_aimed_at_and_its_neighbour_are_made_ahead(
     assert CaptureRequest(9, 1) not in pictures.asked[: pictures.asked.index(CaptureRequest(10, 0))]
 
 
-def test_the_same_cluster_again_is_another_view(
-    pictures: ToldPictures, camera: VirtualCamera
+def test_repeated_cluster_gives_a_new_view(
+    pictures: GatedImageSource, camera: VirtualCamera
 ) -> None:
     for _ in range(2):
         camera.capture(PATIENCE_S)
     assert {CaptureRequest(8, 0), CaptureRequest(8, 1)} <= set(pictures.asked)
 
 
-def test_views_go_on_where_an_earlier_walk_stopped(pictures: ToldPictures) -> None:
+def test_views_continue_from_an_earlier_walk(pictures: GatedImageSource) -> None:
     with VirtualCamera(pictures, {8: 4}) as camera:
         camera.capture(PATIENCE_S)
         camera.aim(9)
@@ -100,9 +100,7 @@ def test_views_go_on_where_an_earlier_walk_stopped(pictures: ToldPictures) -> No
     assert CaptureRequest(8, 0) not in pictures.asked
 
 
-def test_pictures_that_take_too_long_are_said(
-    pictures: ToldPictures, camera: VirtualCamera
-) -> None:
+def test_rendering_timeout_is_reported(pictures: GatedImageSource, camera: VirtualCamera) -> None:
     camera.capture(PATIENCE_S)
     pictures.may.clear()
     camera.aim(10)
@@ -111,7 +109,7 @@ def test_pictures_that_take_too_long_are_said(
     assert caught.value.hint
 
 
-def test_a_slow_camera_gives_one_picture_less(
+def test_slow_camera_misses_one_capture(
     camera: VirtualCamera, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(virtual, "SLOW_S", 0.01)
@@ -132,8 +130,8 @@ def test_an_unplugged_camera_is_gone_until_it_is_plugged_in(camera: VirtualCamer
     assert camera.open().capture(PATIENCE_S).simulated
 
 
-def test_the_cable_can_be_pulled_in_the_middle_of_a_picture(
-    pictures: ToldPictures, camera: VirtualCamera
+def test_cable_can_be_pulled_during_a_capture(
+    pictures: GatedImageSource, camera: VirtualCamera
 ) -> None:
     camera.capture(PATIENCE_S)
     pictures.may.clear()
@@ -144,8 +142,8 @@ def test_the_cable_can_be_pulled_in_the_middle_of_a_picture(
 
 
 @pytest.mark.parametrize("mishap", [each for each in CameraFault if each not in CONNECTION_FAULTS])
-def test_a_mishap_spoils_one_picture(
-    pictures: ToldPictures, camera: VirtualCamera, mishap: CameraFault
+def test_fault_affects_one_capture(
+    pictures: GatedImageSource, camera: VirtualCamera, mishap: CameraFault
 ) -> None:
     camera.capture(PATIENCE_S)
     camera.inject_fault(mishap)
@@ -157,9 +155,7 @@ def test_a_mishap_spoils_one_picture(
     FaultKind(mishap.value)  # The simulator accepts this value.
 
 
-def test_the_preview_is_the_picture_that_comes_next(
-    pictures: ToldPictures, camera: VirtualCamera
-) -> None:
+def test_preview_shows_the_next_capture(pictures: GatedImageSource, camera: VirtualCamera) -> None:
     camera.capture(PATIENCE_S)
     pictures.may.clear()
     camera.aim(10)
@@ -172,16 +168,14 @@ def test_the_preview_is_the_picture_that_comes_next(
     assert (preview.downsample, preview.flash_ready) == (PREVIEW_DOWNSAMPLE, False)
 
 
-def test_a_picture_that_cannot_be_made_is_said(
-    pictures: ToldPictures, camera: VirtualCamera
-) -> None:
+def test_rendering_failure_is_reported(pictures: GatedImageSource, camera: VirtualCamera) -> None:
     pictures.damaged = True
     camera.aim(10)
     with pytest.raises(ImageReadError):
         camera.capture(PATIENCE_S)
 
 
-def test_who_walks_up_sees_the_cluster_grow() -> None:
+def test_cluster_grows_in_preview_on_approach() -> None:
     picture = np.zeros((90, 120), np.uint8)
     picture[30:60, 40:80] = 255
     shares = [
@@ -191,7 +185,7 @@ def test_who_walks_up_sees_the_cluster_grow() -> None:
     assert shares[0] < shares[1] < shares[2] == shares[3] == pytest.approx(1 / 9, abs=0.01)
 
 
-def test_its_own_shutter_can_be_pressed(camera: VirtualCamera) -> None:
+def test_shutter_button_can_be_pressed(camera: VirtualCamera) -> None:
     heard: list[str] = []
     camera.press()
     camera.watch_shutter(lambda: heard.append("pressed"))
@@ -199,7 +193,7 @@ def test_its_own_shutter_can_be_pressed(camera: VirtualCamera) -> None:
     assert heard == ["pressed"]
 
 
-def test_each_mishap_is_a_command_of_the_palette(camera: VirtualCamera) -> None:
+def test_each_fault_has_a_palette_command(camera: VirtualCamera) -> None:
     commands = {trick.name: trick for trick in build_camera_commands(camera, CameraFault)}
     assert len(commands) == len(CameraFault) + 2
     pressed: list[str] = []
@@ -216,18 +210,18 @@ def test_each_mishap_is_a_command_of_the_palette(camera: VirtualCamera) -> None:
 
 
 @pytest.mark.parametrize(("named", "told"), [("", 0), ("none", 0), ("gpsd", 1)])
-def test_a_receiver_that_is_named_for_nothing_is_told(named: str, told: int) -> None:
+def test_unused_gps_setting_is_reported(named: str, told: int) -> None:
     assert len([*iter_gps_notices({"FIELDCAM_GPS": named})]) == told
 
 
-def test_a_closed_camera_takes_no_pictures(camera: VirtualCamera) -> None:
+def test_closed_camera_cannot_capture(camera: VirtualCamera) -> None:
     camera.close()
     camera.close()
     with pytest.raises(CameraUnpluggedError):
         camera.capture(1)
 
 
-def test_the_orchards_process_plans_the_same_block_and_can_be_ended() -> None:
+def test_orchard_process_plans_the_same_block_and_can_be_stopped() -> None:
     orchard = OrchardProcess(partial(plan_block, 1, 2))
     tags = tuple(cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters)
     assert orchard.row.tag_ids == OrchardDay(orchard, 2).tag_ids == tags
@@ -236,7 +230,7 @@ def test_the_orchards_process_plans_the_same_block_and_can_be_ended() -> None:
         orchard.request_capture(SimulatedVisit(0, 0))
 
 
-def test_a_day_in_the_orchard_names_the_fault() -> None:
+def test_simulated_day_passes_on_the_fault() -> None:
     asked: list[SimulatedVisit] = []
 
     class Asked:

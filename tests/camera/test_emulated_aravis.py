@@ -11,7 +11,7 @@ from emulated_camera.descriptors import Identity
 from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, stereo_head
+from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
 TOOL = "arv-tool-0.8"
 PYTHON = Path("/usr/bin/python3")
@@ -78,7 +78,7 @@ print(json.dumps({
 
 @pytest.fixture
 def plugged(served_bus: PluggedBus) -> PluggedBus:
-    stereo_head(served_bus.bus, Shape.TWO_DEVICES, SOURCE, Sensor()).plug()
+    make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SOURCE, Sensor()).plug()
     return served_bus
 
 
@@ -96,13 +96,13 @@ def tool(served: PluggedBus, *arguments: str) -> str:
     return done.stdout
 
 
-def test_it_finds_both_devices(plugged: PluggedBus) -> None:
+def test_aravis_finds_both_devices(plugged: PluggedBus) -> None:
     assert sorted(tool(plugged).splitlines()) == [
         f"{name(Identity(serial))} (USB3)" for serial in (LEFT_SERIAL, RIGHT_SERIAL)
     ]
 
 
-def test_it_reads_every_feature(plugged: PluggedBus) -> None:
+def test_aravis_reads_every_feature(plugged: PluggedBus) -> None:
     found = tool(plugged, "-n", LEFT, "values")
     for line in (
         "'DeviceModelName' = 'Flash Eye 1440'",
@@ -117,7 +117,7 @@ def test_it_reads_every_feature(plugged: PluggedBus) -> None:
         assert line in found, line
 
 
-def test_it_writes_what_it_then_reads(plugged: PluggedBus) -> None:
+def test_aravis_reads_back_written_values(plugged: PluggedBus) -> None:
     tool(plugged, "-n", LEFT, "control", "Width=1024", "ExposureTime=750", "Gain=6.5")
     tool(plugged, "-n", LEFT, "control", "LineSelector=Line1", "LineSource=ExposureActive")
     found = tool(plugged, "-n", LEFT, "values")
@@ -132,7 +132,7 @@ def test_it_writes_what_it_then_reads(plugged: PluggedBus) -> None:
 
 
 @pytest.mark.parametrize("mode", ["SYNC", "ASYNC"])
-def test_it_streams_without_a_failure(plugged: PluggedBus, mode: str) -> None:
+def test_aravis_streams_without_failures(plugged: PluggedBus, mode: str) -> None:
     found = streamed(plugged, mode)
     assert (found["exposure_us"], found["rate_hz"]) == (400.0, 100.0)
     assert found["size"] == [1440, 1080, 1440 * 1080 + 8 + 2 * 16]

@@ -19,10 +19,10 @@ from emulated_camera.descriptors import Speed
 from emulated_camera.faults import Fault
 from emulated_camera.pictures import gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, stereo_head
+from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 from hypothesis import given
 from hypothesis import strategies as st
-from plain_host import ACK, OUT, NotDone, PlainHost, cameras
+from plain_host import ACK, OUT, CommandError, PlainHost, cameras
 
 SOURCE = gradients(64, 48, 8)
 EYE = Sensor(width_px=64, height_px=48)
@@ -35,7 +35,7 @@ def bus() -> UsbBus:
 
 @pytest.fixture
 def camera(bus: UsbBus) -> Camera:
-    head = stereo_head(bus, Shape.SIDE_BY_SIDE, SOURCE, EYE)
+    head = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, EYE)
     head.plug()
     return head.cameras[0]
 
@@ -43,19 +43,19 @@ def camera(bus: UsbBus) -> Camera:
 @pytest.fixture
 def host(bus: UsbBus, camera: Camera) -> Iterator[PlainHost]:
     (found,) = cameras(EmulatedBackend(bus))
-    found.learn()
+    found.load_addresses()
     yield found
     found.close()
 
 
-def test_two_devices_are_told_apart_by_their_serial_numbers(bus: UsbBus) -> None:
-    stereo_head(bus, Shape.TWO_DEVICES, SOURCE, EYE).plug()
+def test_devices_are_distinguished_by_serial_number(bus: UsbBus) -> None:
+    make_emulated_rig(bus, Shape.TWO_DEVICES, SOURCE, EYE).plug()
     found = cameras(EmulatedBackend(bus))
     assert [host.serial for host in found] == [LEFT_SERIAL, RIGHT_SERIAL]
     assert found[0].device.address != found[1].device.address
 
 
-def test_the_descriptors_say_what_it_is(host: PlainHost) -> None:
+def test_descriptors_identify_a_usb3_vision_device(host: PlainHost) -> None:
     configuration = host.device.get_active_configuration()
     kinds = [(i.bInterfaceClass, i.bInterfaceSubClass, i.bInterfaceProtocol) for i in configuration]
     assert kinds == [(0xEF, 5, 0), (0xEF, 5, 1), (0xEF, 5, 2)]
@@ -70,7 +70,7 @@ def test_the_descriptors_say_what_it_is(host: PlainHost) -> None:
     assert host.device.speed == 4
 
 
-def test_a_usb_2_port_shows_everywhere(bus: UsbBus, camera: Camera) -> None:
+def test_usb_2_speed_is_reported_consistently(bus: UsbBus, camera: Camera) -> None:
     bus.unplug(camera)
     bus.plug(camera, Speed.HIGH)
     (host,) = cameras(EmulatedBackend(bus))
@@ -81,9 +81,9 @@ def test_a_usb_2_port_shows_everywhere(bus: UsbBus, camera: Camera) -> None:
 
 
 @pytest.mark.parametrize("kind", FileKind)
-def test_the_manifest_leads_to_the_file_with_its_hash(bus: UsbBus, kind: FileKind) -> None:
+def test_manifest_points_to_the_file_and_its_hash(bus: UsbBus, kind: FileKind) -> None:
     eye = Sensor(width_px=64, height_px=48, file_kind=kind)
-    stereo_head(bus, Shape.SIDE_BY_SIDE, SOURCE, eye).plug()
+    make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, eye).plug()
     (host,) = cameras(EmulatedBackend(bus))
     entry = host.read(host.number(0x1D0, 8) + 8, 64)
     file = host.file()
@@ -92,7 +92,7 @@ def test_the_manifest_leads_to_the_file_with_its_hash(bus: UsbBus, kind: FileKin
     assert file.startswith(b"PK" if kind is FileKind.ZIPPED else b"<?xml")
 
 
-def test_every_name_in_the_xml_leads_somewhere(camera: Camera) -> None:
+def test_every_xml_reference_resolves(camera: Camera) -> None:
     root = ElementTree.fromstring(camera.xml)
     names = {node.attrib["Name"] for node in root}
     assert len(names) == len(list(root))
@@ -159,29 +159,29 @@ def test_a_wrong_length_is_an_invalid_header(host: PlainHost) -> None:
 )
 def test_values_out_of_range_are_refused(host: PlainHost, name: str, value: float) -> None:
     before = host.get(name)
-    with pytest.raises(NotDone, match="8002"):
+    with pytest.raises(CommandError, match="8002"):
         host.put(name, value)
     assert host.get(name) == before
 
 
-def test_the_size_is_locked_while_transport_parameters_are(host: PlainHost) -> None:
+def test_size_is_locked_with_transport_parameters(host: PlainHost) -> None:
     host.put("TLParamsLocked", 1)
-    with pytest.raises(NotDone, match="8006"):
+    with pytest.raises(CommandError, match="8006"):
         host.put("Width", 32)
     host.put("TLParamsLocked", 0)
     host.put("Width", 32)
     assert host.get("PayloadSize") == 32 * 48
 
 
-def test_the_frame_rate_is_there_only_where_it_is_limited(host: PlainHost) -> None:
+def test_frame_rate_is_available_only_when_enabled(host: PlainHost) -> None:
     host.put("AcquisitionFrameRateEnable", 0)
-    with pytest.raises(NotDone, match="8006"):
+    with pytest.raises(CommandError, match="8006"):
         host.put("AcquisitionFrameRate", 10.0)
     host.put("AcquisitionFrameRateEnable", 1)
     host.put("AcquisitionFrameRate", 10.0)
 
 
-def test_the_user_set_brings_the_defaults_back(host: PlainHost) -> None:
+def test_user_set_restores_defaults(host: PlainHost) -> None:
     host.put("ExposureTime", 900.0)
     host.put("UserSetSelector", 1)
     host.put("UserSetSave", 1)
@@ -215,7 +215,7 @@ def acks(host: PlainHost, request: int) -> list[tuple[int, int, int]]:
         (Fault.BUSY, [(0x8007, 0x0801, 9)]),
     ],
 )
-def test_faults_of_the_control_channel(
+def test_control_channel_faults(
     host: PlainHost,
     camera: Camera,
     fault: Fault | None,
@@ -227,7 +227,7 @@ def test_faults_of_the_control_channel(
     assert acks(host, 10) == [(0, 0x0801, 10)]
 
 
-def test_a_reset_takes_it_off_the_bus_for_a_while(
+def test_reset_disconnects_the_camera_temporarily(
     bus: UsbBus, camera: Camera, host: PlainHost
 ) -> None:
     host.put("ExposureTime", 900.0)
@@ -237,12 +237,12 @@ def test_a_reset_takes_it_off_the_bus_for_a_while(
     with bus.changed:
         bus.clock.wait(bus.changed, 1_000_000_000)
     (again,) = cameras(EmulatedBackend(bus))
-    again.learn()
+    again.load_addresses()
     assert struct.unpack("<d", again.read(again.registers["ExposureTime"][0], 8)) == (500.0,)
 
 
 FUZZED = UsbBus(SteppedClock())
-FUZZED.plug(stereo_head(FUZZED, Shape.SIDE_BY_SIDE, SOURCE, EYE).cameras[0])
+FUZZED.plug(make_emulated_rig(FUZZED, Shape.SIDE_BY_SIDE, SOURCE, EYE).cameras[0])
 
 
 @given(st.binary(max_size=1100) | st.builds(command, st.integers(0, 0xFFFF), st.binary()))

@@ -17,7 +17,7 @@ from emulated_camera.faults import Fault
 from emulated_camera.orders import Orders
 from emulated_camera.pictures import gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import HEAD_SERIAL, Shape, StereoHead, stereo_head
+from emulated_camera.shapes import HEAD_SERIAL, Shape, EmulatedRig, make_emulated_rig
 
 ROOT = Path(__file__).resolve().parents[2]
 RUN = (sys.executable, "-m", "tests.emulated_camera", "--gradients", "--usb2")
@@ -36,8 +36,8 @@ raise SystemExit(9)
 
 
 @pytest.fixture
-def head() -> StereoHead:
-    found = stereo_head(
+def head() -> EmulatedRig:
+    found = make_emulated_rig(
         UsbBus(SteppedClock()),
         Shape.SIDE_BY_SIDE,
         gradients(64, 48, 8),
@@ -53,28 +53,30 @@ def nexts() -> list[str]:
 
 
 @pytest.fixture
-def orders(head: StereoHead, nexts: list[str], tmp_path: Path) -> Iterator[Orders]:
+def orders(head: EmulatedRig, nexts: list[str], tmp_path: Path) -> Iterator[Orders]:
     with closing(Orders(tmp_path / "orders", head, lambda: nexts.append("next"))) as found:
         yield found
 
 
-def test_orders_plug_and_arm(orders: Orders, head: StereoHead, nexts: list[str]) -> None:
+def test_commands_plug_devices_and_arm_faults(
+    orders: Orders, head: EmulatedRig, nexts: list[str]
+) -> None:
     bus, camera = head.head.bus, head.cameras[0]
-    orders.carry_out("unplug")
+    orders.execute("unplug")
     assert not bus.plugged
-    orders.carry_out("plug usb2")
+    orders.execute("plug usb2")
     assert [plugged.speed for plugged in bus.plugged] == [Speed.HIGH]
-    orders.carry_out("dark 2")
+    orders.execute("dark 2")
     assert [camera.faults.strikes(Fault.DARK) for _ in range(3)] == [True, True, False]
-    orders.carry_out("next")
+    orders.execute("next")
     assert nexts == ["next"]
     with pytest.raises(ValueError, match="bogus"):
-        orders.carry_out("bogus")
+        orders.execute("bogus")
 
 
-def test_addresses_have_seven_bits_and_no_two_devices_share_one(head: StereoHead) -> None:
+def test_addresses_are_unique_and_seven_bits(head: EmulatedRig) -> None:
     bus = head.head.bus
-    hub = stereo_head(bus, Shape.SIDE_BY_SIDE, gradients(64, 48, 8), Sensor()).cameras[0]
+    hub = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, gradients(64, 48, 8), Sensor()).cameras[0]
     (first,) = bus.plugged
     addresses = []
     for _ in range(300):
@@ -85,15 +87,15 @@ def test_addresses_have_seven_bits_and_no_two_devices_share_one(head: StereoHead
     assert all(one != other for one, other in pairwise(addresses))
 
 
-def test_without_the_preload_it_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_preload_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(plugged_bus, "PRELOAD", Path("/nowhere/preload.so"))
-    reason = plugged_bus.why_not()
+    reason = plugged_bus.find_unsupported_reason()
     assert reason
     assert "apt install umockdev" in reason
 
 
-def test_a_command_runs_with_the_head_plugged_in() -> None:
-    if reason := plugged_bus.why_not():
+def test_command_runs_with_the_rig_plugged_in() -> None:
+    if reason := plugged_bus.find_unsupported_reason():
         pytest.skip(reason)
     done = subprocess.run(
         [*RUN, "--shape", "side-by-side", "--", sys.executable, "-c", CLIENT],
@@ -110,7 +112,7 @@ WAITING = "import os, time; print(os.environ['UMOCKDEV_DIR'], flush=True); time.
 
 @pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGTERM])
 def test_a_closed_terminal_leaves_no_folder_behind(number: signal.Signals) -> None:
-    if reason := plugged_bus.why_not():
+    if reason := plugged_bus.find_unsupported_reason():
         pytest.skip(reason)
     with subprocess.Popen(
         [*RUN, "--", sys.executable, "-c", WAITING], cwd=ROOT, stdout=subprocess.PIPE, text=True

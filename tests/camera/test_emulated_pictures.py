@@ -8,7 +8,7 @@ import pytest
 from emulated_camera.pictures import Darkroom, Development, gradients, mosaic
 
 
-def test_a_mosaic_holds_red_green_and_blue_where_the_pattern_says() -> None:
+def test_mosaic_follows_the_bayer_pattern() -> None:
     image = np.zeros((4, 6, 3), np.uint8)
     image[:] = (10, 20, 30)
     found = mosaic(image)
@@ -18,7 +18,7 @@ def test_a_mosaic_holds_red_green_and_blue_where_the_pattern_says() -> None:
     assert np.array_equal(again, image)
 
 
-def test_gradients_have_a_positive_disparity_and_tell_exposures_apart() -> None:
+def test_gradients_have_positive_disparity_and_vary_by_exposure() -> None:
     source = gradients(64, 48, 10)
     left, right = source(3)
     assert np.array_equal(left[:, 10:], right[:, :-10])
@@ -26,7 +26,7 @@ def test_gradients_have_a_positive_disparity_and_tell_exposures_apart() -> None:
     assert source(3)[0] is source(11)[0]
 
 
-def test_the_darkroom_scales_clips_and_keeps() -> None:
+def test_exposure_model_scales_clips_and_caches() -> None:
     darkroom = Darkroom()
     picture = np.full((2, 2), 100, np.uint8)
     double = Development(2.0, black_level=5.0, red=0.5, blue=2.0)
@@ -38,13 +38,13 @@ def test_the_darkroom_scales_clips_and_keeps() -> None:
 
 
 @pytest.mark.slow
-def test_the_orchard_goes_from_cluster_to_cluster() -> None:
+def test_orchard_advances_through_clusters() -> None:
     from emulated_camera.orchard import Orchard
 
     with closing(Orchard(seed=5, clusters=2, day=0)) as orchard:
         first = orchard(0)
         assert [eye.shape for eye in first] == [(1080, 1440), (1080, 1440)]
-        assert orchard.go_on() == orchard.tag_ids[1]
+        assert orchard.advance() == orchard.tag_ids[1]
         assert not np.array_equal(orchard(1)[0], first[0])
-        assert orchard.go_on() == orchard.tag_ids[0]
+        assert orchard.advance() == orchard.tag_ids[0]
         assert np.array_equal(orchard(2)[0], first[0])

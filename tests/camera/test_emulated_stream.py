@@ -15,8 +15,8 @@ from emulated_camera.descriptors import Speed
 from emulated_camera.faults import Fault
 from emulated_camera.pictures import NOMINAL_US, gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import Shape, StereoHead, stereo_head
-from plain_host import EVENTS, Block, NotDone, PlainHost, cameras
+from emulated_camera.shapes import Shape, EmulatedRig, make_emulated_rig
+from plain_host import EVENTS, Block, CommandError, PlainHost, cameras
 
 WIDTH, HEIGHT, DISPARITY = 1440, 1080, 96
 SOURCE = gradients(WIDTH, HEIGHT, DISPARITY)
@@ -24,13 +24,13 @@ LINE1, LINE2 = 1, 2
 Image = npt.NDArray[np.uint8]
 
 
-def opened(shape: Shape, eye: Sensor | None = None) -> tuple[StereoHead, list[PlainHost]]:
+def opened(shape: Shape, eye: Sensor | None = None) -> tuple[EmulatedRig, list[PlainHost]]:
     bus = UsbBus(SteppedClock())
-    head = stereo_head(bus, shape, SOURCE, eye or Sensor())
+    head = make_emulated_rig(bus, shape, SOURCE, eye or Sensor())
     head.plug()
     hosts = cameras(EmulatedBackend(bus))
     for host in hosts:
-        host.learn()
+        host.load_addresses()
     return head, hosts
 
 
@@ -59,7 +59,7 @@ def started(host: PlainHost) -> None:
     host.put("AcquisitionStart", 1)
 
 
-def ready(shape: Shape, eye: Sensor | None = None) -> tuple[StereoHead, list[PlainHost]]:
+def ready(shape: Shape, eye: Sensor | None = None) -> tuple[EmulatedRig, list[PlainHost]]:
     """Return a rig whose first camera waits for a software trigger and fires the flash."""
     head, hosts = opened(shape, eye)
     triggered(hosts[0])
@@ -96,7 +96,7 @@ def test_one_trigger_fires_two_devices_over_the_wire() -> None:
         assert_pair(image(blocks[0].payload), image(blocks[1].payload), ordinal)
 
 
-def test_both_eyes_beside_each_other_in_one_block() -> None:
+def test_side_by_side_images_come_in_one_block() -> None:
     _, (host,) = ready(Shape.SIDE_BY_SIDE)
     block = shot(host)
     assert (block.width, block.height) == (2 * WIDTH, HEIGHT)
@@ -104,7 +104,7 @@ def test_both_eyes_beside_each_other_in_one_block() -> None:
     assert_pair(both[:, :WIDTH], both[:, WIDTH:])
 
 
-def test_two_components_alternate_and_share_a_timestamp() -> None:
+def test_two_components_alternate_with_one_timestamp() -> None:
     _, (host,) = opened(Shape.ALTERNATING)
     triggered(host)
     strobed(host)
@@ -130,7 +130,7 @@ def chunks(payload: bytes) -> dict[int, bytes]:
     return found
 
 
-def test_chunks_tell_of_the_exposure() -> None:
+def test_chunks_describe_the_exposure() -> None:
     _, (host,) = opened(Shape.SIDE_BY_SIDE)
     triggered(host)
     strobed(host)
@@ -160,7 +160,7 @@ def brightness(change: Callable[[PlainHost], None]) -> float:
     return float(image(shot(host).payload, 2 * WIDTH).mean())
 
 
-def test_exposure_gain_black_level_and_strobe_act_on_the_picture() -> None:
+def test_exposure_gain_black_level_and_strobe_affect_the_image() -> None:
     normal = brightness(lambda host: None)
     assert brightness(lambda host: host.put("ExposureTime", 150.0)) == pytest.approx(
         normal / 2, rel=0.02
@@ -178,7 +178,7 @@ def timed_strobe(host: PlainHost) -> None:
     host.put("TimerDuration", 100.0)
 
 
-def test_white_balance_acts_on_its_own_colour() -> None:
+def test_white_balance_affects_only_its_channel() -> None:
     _, (host,) = opened(Shape.SIDE_BY_SIDE)
     triggered(host)
     strobed(host)
@@ -190,7 +190,7 @@ def test_white_balance_acts_on_its_own_colour() -> None:
     assert blue.mean() == pytest.approx(green.mean(), rel=0.03)
 
 
-def test_a_region_of_interest_is_cut_out() -> None:
+def test_region_of_interest_is_cropped() -> None:
     _, (host, _) = opened(Shape.TWO_DEVICES)
     triggered(host)
     strobed(host)
@@ -203,7 +203,7 @@ def test_a_region_of_interest_is_cut_out() -> None:
     assert np.abs(found - expected).max() <= 6
 
 
-def test_without_a_trigger_it_runs_at_its_frame_rate() -> None:
+def test_camera_free_runs_without_a_trigger() -> None:
     _, (host,) = opened(Shape.SIDE_BY_SIDE)
     host.put("AcquisitionFrameRate", 20.0)
     host.put("ExposureAuto", 0)
@@ -218,7 +218,7 @@ def test_without_a_trigger_it_runs_at_its_frame_rate() -> None:
     assert again == 0
 
 
-def test_a_trigger_while_busy_is_not_seen() -> None:
+def test_trigger_while_busy_is_ignored() -> None:
     head, (host,) = ready(Shape.SIDE_BY_SIDE)
     host.put("TriggerSoftware", 1)
     assert shot(host).block_id == 0
@@ -227,7 +227,7 @@ def test_a_trigger_while_busy_is_not_seen() -> None:
     assert head.cameras[0].shutter.missed == 1
 
 
-def test_what_a_slow_host_does_not_fetch_is_lost_with_its_id() -> None:
+def test_slow_host_loses_blocks_and_their_ids() -> None:
     _, (host,) = opened(Shape.SIDE_BY_SIDE, Sensor(blocks_kept=2))
     host.put("AcquisitionFrameRate", 100.0)
     started(host)
@@ -243,10 +243,12 @@ def test_clocks_drift_apart() -> None:
     bus = UsbBus(clock)
     latched = []
     for ppm in (0.0, 50.0):
-        camera = stereo_head(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor(drift_ppm=ppm)).cameras[0]
+        camera = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor(drift_ppm=ppm)).cameras[
+            0
+        ]
         bus.plug(camera)
         (host,) = cameras(EmulatedBackend(bus))
-        host.learn()
+        host.load_addresses()
         with bus.changed:
             clock.wait(bus.changed, 10_000_000_000)
         host.put("TimestampLatch", 1)
@@ -256,12 +258,12 @@ def test_clocks_drift_apart() -> None:
     assert latched[1] - latched[0] == pytest.approx(500_000, rel=0.01)
 
 
-def test_usb_2_takes_its_time() -> None:
+def test_usb_2_limits_bandwidth() -> None:
     bus = UsbBus(SteppedClock())
-    head = stereo_head(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    head = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     bus.plug(head.cameras[0], Speed.HIGH)
     (host,) = cameras(EmulatedBackend(bus))
-    host.learn()
+    host.load_addresses()
     triggered(host)
     started(host)
     before_ns = bus.clock.now_ns()
@@ -270,7 +272,7 @@ def test_usb_2_takes_its_time() -> None:
 
 
 @pytest.mark.parametrize("limited", [False, True], ids=["the link is slow", "it is told to be"])
-def test_a_slow_link_takes_its_time(limited: bool) -> None:
+def test_slow_link_limits_bandwidth(limited: bool) -> None:
     head, (host,) = opened(Shape.SIDE_BY_SIDE, Sensor(bytes_per_s=None if limited else 10e6))
     triggered(host)
     if limited:
@@ -289,7 +291,7 @@ def test_a_slow_camera_answers_late() -> None:
     assert 0.08 <= (head.head.now_ns() - before_ns) / 1e9 < 0.09
 
 
-def test_a_single_frame_is_one() -> None:
+def test_single_frame_mode_gives_one_frame() -> None:
     _, (host,) = opened(Shape.SIDE_BY_SIDE)
     host.put("AcquisitionMode", 0)
     started(host)
@@ -308,7 +310,7 @@ def test_transfer_sizes_that_do_not_fit_are_refused(offset: int, value: int, sta
     sirm = host.number(host.number(0x1D8, 8) + 0x20, 8)
     host.write(sirm + 4, 0)
     host.write(sirm + offset, value)
-    with pytest.raises(NotDone, match=status):
+    with pytest.raises(CommandError, match=status):
         host.write(sirm + 4, 1)
 
 
@@ -348,7 +350,7 @@ REST = 2 * WIDTH * HEIGHT - 2 * MIB
         (Fault.SILENT, []),
     ],
 )
-def test_faults_of_the_stream(fault: Fault | None, expected: list[int | bytes]) -> None:
+def test_stream_faults(fault: Fault | None, expected: list[int | bytes]) -> None:
     head, (host,) = ready(Shape.SIDE_BY_SIDE)
     if fault:
         head.cameras[0].faults.arm(fault)
@@ -360,7 +362,7 @@ def test_faults_of_the_stream(fault: Fault | None, expected: list[int | bytes]) 
     assert shot(host).block_id == (0 if fault is Fault.SILENT else 1)
 
 
-def test_halting_the_stream_endpoint_drops_what_waits() -> None:
+def test_halting_the_stream_endpoint_drops_queued_data() -> None:
     _, (host,) = ready(Shape.SIDE_BY_SIDE)
     host.put("TriggerSoftware", 1)
     host.transfer(1024)
@@ -385,7 +387,7 @@ def events(host: PlainHost) -> list[tuple[int, int]]:
         found.append((number, value))
 
 
-def test_events_come_where_they_are_wanted() -> None:
+def test_events_are_sent_only_when_enabled() -> None:
     head, (host,) = ready(Shape.SIDE_BY_SIDE)
     camera = head.cameras[0]
     eirm = host.number(host.number(0x1D8, 8) + 0x2C, 8)

@@ -15,9 +15,9 @@ from emulated_camera.bus import UsbBus
 from emulated_camera.descriptors import Speed
 from emulated_camera.faults import ALWAYS, Fault
 from emulated_camera.pictures import gradients
-from emulated_camera.plugged_bus import PluggedBus, why_not
+from emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, stereo_head
+from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 from emulated_camera.uevents import murmur_hash
 from emulated_camera.usbfs import IN_PIECES, WHOLE
 
@@ -95,7 +95,7 @@ def answer(served: PluggedBus, script: str) -> str:
 
 
 def test_libusb_finds_two_devices_and_reads_their_registers(served_bus: PluggedBus) -> None:
-    stereo_head(served_bus.bus, Shape.TWO_DEVICES, SOURCE, Sensor()).plug()
+    make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SOURCE, Sensor()).plug()
     script = """
 for host in cameras():
     special = host.device.get_active_configuration().interfaces()[0].extra_descriptors
@@ -108,7 +108,7 @@ for host in cameras():
 
 @pytest.mark.parametrize("capabilities", [WHOLE, IN_PIECES], ids=["whole", "pieces"])
 def test_a_triggered_pair_arrives_whole(capabilities: int, tmp_path: Path) -> None:
-    if reason := why_not():
+    if reason := find_unsupported_reason():
         pytest.skip(reason)
     script = f"""
 (host,) = cameras()
@@ -127,7 +127,7 @@ for ordinal in range(3):
 open({str(tmp_path / "payload")!r}, "wb").write(block.payload)
 """
     with PluggedBus(UsbBus(), capabilities) as served:
-        stereo_head(served.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
+        make_emulated_rig(served.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
         lines = answer(served, script).splitlines()
     assert lines == [f"{ordinal} 0 3110400 3110400" for ordinal in range(3)]
     both = np.frombuffer((tmp_path / "payload").read_bytes(), np.uint8).reshape(1080, 2880)
@@ -135,7 +135,7 @@ open({str(tmp_path / "payload")!r}, "wb").write(block.payload)
 
 
 def test_unplugging_in_mid_frame_and_plugging_in_again(served_bus: PluggedBus) -> None:
-    head = stereo_head(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     head.plug()
     head.cameras[0].faults.arm(Fault.UNPLUG_MID_FRAME)
     script = """
@@ -166,8 +166,8 @@ print(again.block().status)
         assert running.ended() == 0
 
 
-def test_every_program_hears_what_is_plugged_in(served_bus: PluggedBus) -> None:
-    head = stereo_head(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+def test_every_process_gets_hotplug_events(served_bus: PluggedBus) -> None:
+    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     script = """
 await_devices(0)
 print("listens")
@@ -183,13 +183,13 @@ print("heard")
             assert (first.line(), second.line()) == ("heard", "heard")
 
 
-def test_what_the_kernel_would_refuse(served_bus: PluggedBus) -> None:
+def test_invalid_requests_fail_as_in_the_kernel(served_bus: PluggedBus) -> None:
     bus = served_bus.bus
     for port, fault in enumerate((Fault.IN_USE, Fault.KERNEL_DRIVER)):
-        camera = stereo_head(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).cameras[0]
+        camera = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).cameras[0]
         camera.faults.arm(fault, ALWAYS)
         assert bus.plug(camera).port == port + 1
-    locked = stereo_head(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).cameras[0]
+    locked = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).cameras[0]
     bus.plug(locked, Speed.HIGH, permitted=False)
     script = """
 devices = sorted(usb.core.find(find_all=True), key=lambda device: device.port_numbers)
@@ -202,8 +202,8 @@ usb.util.claim_interface(devices[1], 0)
     assert answer(served_bus, script).splitlines() == ["4 EBUSY", "4 EBUSY", "3 EACCES", "True"]
 
 
-def test_what_one_program_holds_no_other_can_claim(served_bus: PluggedBus) -> None:
-    stereo_head(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
+def test_claimed_interface_is_exclusive(served_bus: PluggedBus) -> None:
+    make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
     hold = """
 (host,) = cameras()
 usb.util.claim_interface(host.device, 0)
@@ -235,10 +235,8 @@ for number in range(3):
     ("fault", "expected"),
     [(Fault.STALL, "EPIPE"), (Fault.BABBLE, "EOVERFLOW"), (Fault.LINK_ERROR, "EIO")],
 )
-def test_faults_reach_pyusb_as_its_errors(
-    served_bus: PluggedBus, fault: Fault, expected: str
-) -> None:
-    head = stereo_head(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+def test_faults_become_pyusb_errors(served_bus: PluggedBus, fault: Fault, expected: str) -> None:
+    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     head.plug()
     head.cameras[0].faults.arm(fault)
     script = """
@@ -256,21 +254,21 @@ print(host.block().status)
     assert answer(served_bus, script).splitlines() == [expected, "0"]
 
 
-def test_transfers_above_the_kernels_memory_are_refused() -> None:
-    if reason := why_not():
+def test_transfers_above_the_usbfs_limit_are_rejected() -> None:
+    if reason := find_unsupported_reason():
         pytest.skip(reason)
     script = """
 (host,) = cameras()
 print(error_of(lambda: host.transfer(1 << 20)), host.number(0x1CC))
 """
     with PluggedBus(UsbBus(), limit_bytes=1 << 19) as served:
-        stereo_head(served.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
+        make_emulated_rig(served.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
         # libusb 1.0.26 reports EIO for every submit error except a lost device.
         assert answer(served, script) in ("EIO 100", "ENOMEM 100")
 
 
-def test_a_client_that_is_killed_leaves_nothing_behind(served_bus: PluggedBus) -> None:
-    stereo_head(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
+def test_killed_client_leaks_nothing(served_bus: PluggedBus) -> None:
+    make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor()).plug()
     before = threading.active_count()
     with client(served_bus, "(host,) = cameras()\nprint(host.serial)\ninput()") as running:
         assert running.line() == HEAD_SERIAL
@@ -302,8 +300,8 @@ print(len(os.listdir("/proc/self/fd")) < 20)
 """
 
 
-def test_pulling_the_plug_at_any_moment_leaves_nothing_behind(served_bus: PluggedBus) -> None:
-    head = stereo_head(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
+    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     head.plug()
     before = threading.active_count(), len(list(OPEN_FILES.iterdir()))
     rng = random.Random(7)
@@ -326,7 +324,7 @@ def test_pulling_the_plug_at_any_moment_leaves_nothing_behind(served_bus: Plugge
 @pytest.mark.parametrize(
     ("text", "expected"), [(b"usb", 91735525), (b"usb_device", 670627084), (b"tty", 2331676872)]
 )
-def test_the_hash_is_the_one_that_libudev_filters_by(text: bytes, expected: int) -> None:
+def test_hash_matches_libudev(text: bytes, expected: int) -> None:
     # Computed with umockdev's own function.
     assert murmur_hash(text) == expected
 
@@ -371,7 +369,7 @@ print(COUNT / took, COUNT * 3.1104 / took, max(last) + 1 - COUNT)
 def test_thirty_pairs_a_second_for_a_minute(
     served_bus: PluggedBus, shape: Shape, note: Callable[[str], None]
 ) -> None:
-    stereo_head(served_bus.bus, shape, SOURCE, Sensor()).plug()
+    make_emulated_rig(served_bus.bus, shape, SOURCE, Sensor()).plug()
     pairs, megabytes, lost = map(float, answer(served_bus, RATE).split())
     note(f"{shape}: {pairs:.2f} pairs/s, {megabytes:.1f} MB/s through libusb, {lost:.0f} lost")
     assert pairs > 29.9

@@ -170,12 +170,12 @@ def test_a_feature_file_is_read(data: bytes) -> None:
         (zipped()[:60], "damaged"),
     ],
 )
-def test_what_is_no_feature_file_is_refused(data: bytes, words: str) -> None:
+def test_invalid_feature_file_is_rejected(data: bytes, words: str) -> None:
     with pytest.raises(FeatureFileError, match=words):
         load_feature_file(data)
 
 
-def test_a_zip_that_lies_about_its_size_is_refused() -> None:
+def test_zip_with_a_false_size_is_rejected() -> None:
     """Both headers of the zip bomb give its size as 1 byte."""
     bomb = zipped(SMALL + b" " * (64 * 2**20))
     size = (len(SMALL) + 64 * 2**20).to_bytes(4, "little")
@@ -184,9 +184,7 @@ def test_a_zip_that_lies_about_its_size_is_refused() -> None:
 
 
 @pytest.mark.parametrize("path", sorted(CAMERA_XML.iterdir()), ids=lambda path: path.name)
-def test_files_as_cameras_carry_them_are_listed(
-    path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_camera_file_variants_are_listed(path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["camera", "features", "--xml", str(path), "--json"]) == ExitCode.OK
     assert json.loads(capsys.readouterr().out)["features"]
 
@@ -257,7 +255,7 @@ def test_fuzz_changed_files_are_answered_or_refused(data: st.DataObject) -> None
 
 
 @given(data=st.data())
-def test_fuzz_references_crossed_at_random_are_answered_or_refused(data: st.DataObject) -> None:
+def test_fuzz_random_references_resolve_or_are_rejected(data: st.DataObject) -> None:
     """The files are well-formed, but their references are arbitrary and may be cyclic."""
     names = [b"Sel", b"R", b"Bit", b"Text", b"Real", b"F", b"K", b"At", b"I", b"On", b"Go", b"S1"]
     content = RICH
@@ -326,7 +324,7 @@ COSTLY = {
 
 
 @pytest.mark.parametrize("name", COSTLY)
-def test_what_costs_more_than_a_cameras_file_is_bounded(name: str) -> None:
+def test_expensive_file_has_bounded_cost(name: str) -> None:
     began_s = time.process_time()
     for registers in (NoCamera(), MemoryRegisters()):
         with suppress(FieldcamError):
@@ -336,7 +334,7 @@ def test_what_costs_more_than_a_cameras_file_is_bounded(name: str) -> None:
     assert time.process_time() - began_s < 5
 
 
-def test_a_write_reaches_a_long_chain_at_once() -> None:
+def test_write_propagates_quickly_through_a_long_chain() -> None:
     nodes = [
         f'<Integer Name="n{i}"><pValue>n{i + 1}</pValue><pInvalidator>n{i // 2}</pInvalidator>'
         "</Integer>"
@@ -348,13 +346,13 @@ def test_a_write_reaches_a_long_chain_at_once() -> None:
     assert time.process_time() - began_s < 1.5
 
 
-def test_a_list_that_takes_too_long_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_listing_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.camera.genapi.node_map.MAX_LISTING_CPU_S", 0.0)
     (width,) = declared_entries(NodeMap(load_feature_file(SMALL), NoCamera()))
     assert width["problem"] == "Skipped because the previous features took too long."
 
 
-def test_what_one_feature_gets_wrong_does_not_hide_the_others() -> None:
+def test_broken_feature_does_not_hide_the_others() -> None:
     """The enumeration's register matches no entry, and the step's register holds NaN."""
     features = node_map(
         '<Category Name="Root"><pFeature>Hidden</pFeature><pFeature>Real</pFeature></Category>',
@@ -371,7 +369,7 @@ def test_what_one_feature_gets_wrong_does_not_hide_the_others() -> None:
     assert (real["value"], real["increment"]) == (2.0, None)
 
 
-def test_a_constant_that_is_no_number_does_not_hide_the_others() -> None:
+def test_non_numeric_constant_does_not_hide_other_features() -> None:
     features = node_map(
         '<Category Name="Root"><pFeature>Odd</pFeature><pFeature>Even</pFeature></Category>',
         '<Integer Name="Odd"><Value>many</Value></Integer>',
@@ -382,7 +380,7 @@ def test_a_constant_that_is_no_number_does_not_hide_the_others() -> None:
     assert even["value"] == 2
 
 
-def test_what_a_category_names_and_the_file_lacks_is_listed_in_its_place(
+def test_missing_category_member_is_listed_in_position(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     path = tmp_path / "cut.xml"
@@ -429,7 +427,7 @@ def test_a_real_cameras_file_is_listed(
     assert entries["TriggerSoftware"]["access"] == "WO"
 
 
-def test_the_listing_says_what_needs_the_camera(
+def test_listing_marks_features_that_need_the_camera(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "camera.xml"
@@ -445,7 +443,7 @@ def test_the_listing_says_what_needs_the_camera(
 @pytest.mark.parametrize(
     ("content", "words"), [(None, "There is no feature file"), (b"x", "not valid XML")]
 )
-def test_a_bad_file_ends_in_one_sentence(
+def test_bad_file_gives_a_one_line_error(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], content: bytes | None, words: str
 ) -> None:
     path = tmp_path / "camera.xml"

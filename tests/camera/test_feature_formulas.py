@@ -112,7 +112,7 @@ def test_float_formulas(text: str, value: float) -> None:
         (FLOAT_DOMAIN, "1e19 & 1", "64-bit"),
     ],
 )
-def test_no_result_is_said(domain: Domain, text: str, words: str) -> None:
+def test_undefined_result_is_reported(domain: Domain, text: str, words: str) -> None:
     with pytest.raises(FeatureAccessError, match=words):
         parse_formula(text, domain).evaluate(VARIABLES.get)
 
@@ -136,12 +136,12 @@ def test_no_result_is_said(domain: Domain, text: str, words: str) -> None:
         ("1+" * 20_000 + "1", "characters"),
     ],
 )
-def test_what_is_no_formula_is_refused(text: str, words: str) -> None:
+def test_invalid_formula_is_rejected(text: str, words: str) -> None:
     with pytest.raises(FeatureFileError, match=words):
         whole(text)
 
 
-def test_a_long_sum_is_no_deep_one() -> None:
+def test_long_sum_does_not_hit_the_depth_limit() -> None:
     assert whole("+".join(["1"] * 5000)) == 5000
 
 
@@ -154,7 +154,7 @@ PARTS = st.sampled_from(
 
 
 @given(parts=st.lists(PARTS, max_size=40), domain=st.sampled_from([INTEGER_DOMAIN, FLOAT_DOMAIN]))
-def test_fuzz_any_formula_has_a_result_or_one_sentence(parts: list[str], domain: Domain) -> None:
+def test_fuzz_any_formula_evaluates_or_is_rejected(parts: list[str], domain: Domain) -> None:
     try:
         result = parse_formula("".join(parts), domain).evaluate(VARIABLES.get)
     except FieldcamError as error:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
-from scripted_usb import Mishap, ScriptedControl
+from scripted_usb import CommandFault, ScriptedControl
 
 from fieldcam.camera.usb3vision.control import (
     ATTEMPTS,
@@ -33,7 +33,7 @@ def opened(camera: ScriptedControl, limits: ChannelLimits | None = None) -> Cont
     return channel
 
 
-def test_commands_are_packed_as_the_standard_lays_them_out() -> None:
+def test_commands_are_packed_per_the_standard() -> None:
     read = bytes.fromhex("55335643 0040 0008 0c00 3412 8877665544332211 0000 4000".replace(" ", ""))
     assert pack_read(0x1234, 0x1122334455667788, 64) == read
     write = bytes.fromhex("55335643 0040 0208 0a00 0100 0400000000000000 aabb".replace(" ", ""))
@@ -48,14 +48,14 @@ def test_acknowledgements_are_parsed() -> None:
 
 
 @given(st.binary(max_size=60))
-def test_fuzz_any_bytes_are_an_acknowledgement_or_none(packet: bytes) -> None:
+def test_fuzz_any_bytes_parse_as_an_ack_or_none(packet: bytes) -> None:
     for candidate in (packet, struct.pack("<I", 0x43563355) + packet):
         ack = parse_ack(candidate)
         assert ack is None or ack.payload in candidate
 
 
 @given(st.integers(0, 900), st.integers(0, 124), st.integers(16, 200), st.integers(24, 200))
-def test_memory_is_read_and_written_whole_in_chunks_of_any_size(
+def test_memory_round_trips_with_any_chunk_size(
     offset: int, length: int, ack_bytes: int, command_bytes: int
 ) -> None:
     camera = ScriptedControl()
@@ -70,12 +70,12 @@ def test_memory_is_read_and_written_whole_in_chunks_of_any_size(
 
 
 @pytest.mark.parametrize("ack_bytes", [512, 1024, 1536])
-def test_an_answer_of_whole_packets_is_not_waited_for_in_vain(ack_bytes: int) -> None:
+def test_reply_of_full_packets_does_not_time_out(ack_bytes: int) -> None:
     channel = opened(ScriptedControl(), ChannelLimits(1024, 2048))
     assert channel.read(BASE, ack_bytes - 12) == (DATA * 2)[: ack_bytes - 12]
 
 
-def test_request_ids_go_round_without_zero(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_request_ids_wrap_around_and_skip_zero(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("random.randint", lambda lowest, highest: highest - 1)
     camera = ScriptedControl()
     channel = opened(camera)
@@ -84,9 +84,9 @@ def test_request_ids_go_round_without_zero(monkeypatch: pytest.MonkeyPatch) -> N
     assert [request_id for _, request_id, _, _ in camera.requests] == [0xFFFF, 1, 2]
 
 
-@pytest.mark.parametrize("mishap", list(Mishap))
+@pytest.mark.parametrize("mishap", list(CommandFault))
 @pytest.mark.parametrize("times", [1, ATTEMPTS - 1])
-def test_a_mishap_costs_attempts_but_no_answer(mishap: Mishap, times: int) -> None:
+def test_transient_fault_is_retried(mishap: CommandFault, times: int) -> None:
     camera = ScriptedControl(mishaps=[mishap] * times)
     channel = opened(camera)
     assert channel.read(BASE, 16) == DATA[:16]
@@ -94,9 +94,14 @@ def test_a_mishap_costs_attempts_but_no_answer(mishap: Mishap, times: int) -> No
     assert not camera.halted
 
 
-@example([Mishap.LATE] * ATTEMPTS)
-@given(st.lists(st.sampled_from([None, Mishap.LATE, Mishap.LOST, Mishap.CUT_OFF]), max_size=12))
-def test_a_stale_answer_is_never_taken_for_another(mishaps: list[Mishap | None]) -> None:
+@example([CommandFault.LATE] * ATTEMPTS)
+@given(
+    st.lists(
+        st.sampled_from([None, CommandFault.LATE, CommandFault.LOST, CommandFault.CUT_OFF]),
+        max_size=12,
+    )
+)
+def test_stale_reply_is_ignored(mishaps: list[CommandFault | None]) -> None:
     channel = opened(ScriptedControl(mishaps=mishaps))
     for offset in range(0, 40, 4):
         try:
@@ -106,7 +111,7 @@ def test_a_stale_answer_is_never_taken_for_another(mishaps: list[Mishap | None])
 
 
 def test_a_stall_is_cleared_on_both_endpoints() -> None:
-    camera = ScriptedControl(mishaps=[Mishap.STALLED, None, Mishap.LOST])
+    camera = ScriptedControl(mishaps=[CommandFault.STALLED, None, CommandFault.LOST])
     channel = opened(camera)
     channel.read(BASE, 4)
     channel.read(BASE, 4)
@@ -114,9 +119,16 @@ def test_a_stall_is_cleared_on_both_endpoints() -> None:
 
 
 @pytest.mark.parametrize(
-    "mishap", [Mishap.LOST, Mishap.CUT_OFF, Mishap.STALLED, Mishap.BABBLE, Mishap.BROKEN_LINK]
+    "mishap",
+    [
+        CommandFault.LOST,
+        CommandFault.CUT_OFF,
+        CommandFault.STALLED,
+        CommandFault.BABBLE,
+        CommandFault.BROKEN_LINK,
+    ],
 )
-def test_a_camera_that_never_answers_is_silent(mishap: Mishap) -> None:
+def test_unresponsive_camera_raises(mishap: CommandFault) -> None:
     camera = ScriptedControl(mishaps=[mishap] * 20)
     with pytest.raises(CameraUnresponsiveError) as caught:
         opened(camera).read(BASE, 4)
@@ -124,8 +136,8 @@ def test_a_camera_that_never_answers_is_silent(mishap: Mishap) -> None:
     assert len(camera.requests) == ATTEMPTS
 
 
-def test_a_camera_that_fell_silent_is_tried_once_until_it_answers() -> None:
-    lost = Mishap.LOST
+def test_unresponsive_camera_gets_one_attempt_until_it_replies() -> None:
+    lost = CommandFault.LOST
     camera = ScriptedControl(mishaps=[*[lost] * (ATTEMPTS + 1), None, lost, lost])
     channel = opened(camera)
     asked = []
@@ -138,14 +150,14 @@ def test_a_camera_that_fell_silent_is_tried_once_until_it_answers() -> None:
         assert channel.read(BASE + offset, 4) == DATA[offset : offset + 4]
 
 
-def test_a_camera_that_stays_busy_is_named_busy() -> None:
-    camera = ScriptedControl(mishaps=[Mishap.BUSY] * 20)
+def test_persistently_busy_camera_is_reported_as_busy() -> None:
+    camera = ScriptedControl(mishaps=[CommandFault.BUSY] * 20)
     with pytest.raises(CameraRefusedError, match="busy"):
         opened(camera).read(BASE, 4)
 
 
-@pytest.mark.parametrize("mishap", [Mishap.LOST, Mishap.CUT_OFF, Mishap.STALLED])
-def test_what_makes_the_camera_act_is_sent_once(mishap: Mishap) -> None:
+@pytest.mark.parametrize("mishap", [CommandFault.LOST, CommandFault.CUT_OFF, CommandFault.STALLED])
+def test_non_idempotent_write_is_sent_once(mishap: CommandFault) -> None:
     camera = ScriptedControl(mishaps=[mishap])
     channel = opened(camera)
     with (
@@ -157,8 +169,8 @@ def test_what_makes_the_camera_act_is_sent_once(mishap: Mishap) -> None:
     assert channel.read(BASE, 4) == b"\x01\0\0\0"
 
 
-def test_what_a_busy_camera_refused_is_sent_again_and_reads_always_are() -> None:
-    camera = ScriptedControl(mishaps=[Mishap.BUSY, None, Mishap.LOST])
+def test_reads_and_busy_rejections_are_retried() -> None:
+    camera = ScriptedControl(mishaps=[CommandFault.BUSY, None, CommandFault.LOST])
     channel = opened(camera)
     with channel.without_retries():
         channel.write(BASE, b"\x01\0\0\0")
@@ -188,7 +200,7 @@ def test_a_refusal_says_what_was_refused(
 
 
 @pytest.mark.parametrize(("address", "length"), [(-4, 4), (2**64 - 2, 4), (2**70, 4), (0, -1)])
-def test_addresses_that_no_camera_has_are_refused_unasked(address: int, length: int) -> None:
+def test_invalid_addresses_are_rejected_without_a_request(address: int, length: int) -> None:
     camera = ScriptedControl()
     with pytest.raises(CameraRefusedError, match="Invalid register range"):
         opened(camera).read(address, length)
@@ -197,22 +209,22 @@ def test_addresses_that_no_camera_has_are_refused_unasked(address: int, length: 
     assert not camera.requests
 
 
-def only_words(address: int, length: int) -> int:
+def require_alignment(address: int, length: int) -> int:
     return GencpStatus.BAD_ALIGNMENT if address % 4 or length % 4 else 0
 
 
 @given(st.integers(0, 800), st.integers(0, 200))
-def test_odd_reads_work_on_a_camera_of_whole_words(offset: int, length: int) -> None:
-    channel = opened(ScriptedControl(refusal=only_words))
+def test_unaligned_reads_work_on_an_aligned_only_camera(offset: int, length: int) -> None:
+    channel = opened(ScriptedControl(refusal=require_alignment))
     assert channel.read(BASE + offset, length) == DATA[offset : offset + length]
 
 
-def test_a_camera_that_refuses_even_whole_words_is_believed() -> None:
+def test_refusal_of_an_aligned_read_is_raised() -> None:
     channel = opened(ScriptedControl(refusal=lambda address, length: GencpStatus.BAD_ALIGNMENT))
     with pytest.raises(CameraRefusedError, match="bad alignment"):
         channel.read(BASE, 4)
 
 
-def test_a_status_of_the_makers_own_is_shown_as_a_number() -> None:
+def test_vendor_status_is_shown_as_a_number() -> None:
     assert describe_status(0x8006) == "access denied (0x8006)"
     assert describe_status(0xC123) == "a status of its own (0xC123)"

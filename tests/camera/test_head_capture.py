@@ -64,7 +64,7 @@ def assert_pair(pair: RawPair) -> None:
 
 
 @pytest.mark.parametrize("shape", Shape)
-def test_each_way_to_carry_a_pair_gives_pairs_and_previews(tmp_path: Path, shape: Shape) -> None:
+def test_every_layout_gives_pairs_and_previews(tmp_path: Path, shape: Shape) -> None:
     bench = Bench(tmp_path, shape)
     with bench.opened() as head:
         for ordinal in (1, 2, 3):
@@ -79,7 +79,7 @@ def test_each_way_to_carry_a_pair_gives_pairs_and_previews(tmp_path: Path, shape
     assert bench.backend.open_handles == 0
 
 
-def test_the_preview_follows_the_light_of_the_day(bench: Bench) -> None:
+def test_preview_exposure_adapts_to_ambient_light(bench: Bench) -> None:
     with bench.opened(QUICK + "preview_us = 100\n") as head:
         means = []
         for _ in range(4):
@@ -112,7 +112,7 @@ OUTCOMES: list[tuple[Fault, type[DeviceError]]] = [
 
 
 @pytest.mark.parametrize(("fault", "leaf"), OUTCOMES, ids=lambda value: str(value))
-def test_what_spoils_a_pair_is_said_and_the_next_one_is_whole(
+def test_corrupt_pair_is_reported_and_the_next_is_intact(
     bench: Bench, fault: Fault, leaf: type[DeviceError]
 ) -> None:
     with bench.opened() as head:
@@ -141,9 +141,7 @@ HARMLESS = (
 
 
 @pytest.mark.parametrize("fault", HARMLESS)
-def test_what_the_driver_cures_costs_no_picture_and_no_second_flash(
-    bench: Bench, fault: Fault
-) -> None:
+def test_recovered_fault_needs_no_retake_or_second_flash(bench: Bench, fault: Fault) -> None:
     with bench.opened() as head:
         head.capture(DEADLINE_S)
         for skip in range(4):
@@ -152,7 +150,7 @@ def test_what_the_driver_cures_costs_no_picture_and_no_second_flash(
         assert bench.emulated.head.flashes == 5
 
 
-def test_a_follower_that_misses_its_trigger_is_named_and_stays_in_step(bench: Bench) -> None:
+def test_follower_that_misses_a_trigger_is_named_and_resyncs(bench: Bench) -> None:
     with bench.opened() as head:
         head.capture(DEADLINE_S)
         bench.cameras[1].faults.arm(Fault.SILENT)
@@ -162,7 +160,7 @@ def test_a_follower_that_misses_its_trigger_is_named_and_stays_in_step(bench: Be
             assert_pair(head.capture(DEADLINE_S))
 
 
-def test_a_late_picture_is_never_taken_for_the_next(bench: Bench) -> None:
+def test_late_frame_is_not_used_for_the_next_capture(bench: Bench) -> None:
     with bench.opened() as head:
         head.capture(DEADLINE_S)
         with pytest.raises(CaptureTimeoutError):
@@ -179,7 +177,7 @@ def refused(registers: Registers) -> ClockSample:
 
 
 @pytest.mark.parametrize("latched", [True, False], ids=["by the feature", "not at all"])
-def test_cameras_without_the_register_that_latches_their_clock(
+def test_cameras_without_a_timestamp_latch_work(
     bench: Bench, latched: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(eyes, "latch_clock", refused)
@@ -196,7 +194,7 @@ def test_cameras_without_the_register_that_latches_their_clock(
             assert_pair(head.capture(DEADLINE_S))
 
 
-def test_swapped_eyes_are_swapped_back_by_the_file(bench: Bench) -> None:
+def test_settings_file_corrects_swapped_cameras(bench: Bench) -> None:
     for camera in bench.cameras:
         camera.faults.arm(Fault.SWAPPED_EYES, ALWAYS)
     with bench.opened() as head:
@@ -209,7 +207,7 @@ def test_swapped_eyes_are_swapped_back_by_the_file(bench: Bench) -> None:
         assert_pair(head.capture(DEADLINE_S))
 
 
-def test_nothing_stays_of_an_earlier_file(bench: Bench) -> None:
+def test_earlier_settings_do_not_persist(bench: Bench) -> None:
     with bench.opened() as head:
         before = [camera.settings.snapshot() for camera in bench.cameras]
     odd = 'pixel_format = "Mono8"\nwhite_balance_red = 3\nthroughput_bytes_per_s = 5000000\n'
@@ -220,7 +218,7 @@ def test_nothing_stays_of_an_earlier_file(bench: Bench) -> None:
         assert head.capture(DEADLINE_S).pixel_format is PixelFormat.BAYER_RG8
 
 
-def test_a_head_that_goes_before_it_answers_its_trigger_is_starved(
+def test_disconnect_on_trigger_is_reported_as_low_power(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     usual = NodeMap.command
@@ -238,12 +236,12 @@ def test_a_head_that_goes_before_it_answers_its_trigger_is_starved(
             head.capture(DEADLINE_S)
 
 
-def test_a_line_that_is_not_there_is_told(tmp_path: Path) -> None:
+def test_missing_io_line_is_reported(tmp_path: Path) -> None:
     with Bench(tmp_path).opened(QUICK + 'charged_line = "Line99"\n') as head:
         assert any("Line99" in note for note in head.notes)
 
 
-def test_an_unplugged_head_is_found_again_by_its_serials_and_set_up_as_before(bench: Bench) -> None:
+def test_replugged_rig_is_found_by_serial_and_reconfigured(bench: Bench) -> None:
     with bench.opened(QUICK + "exposure_us = 250\ngain_db = 2\n") as head:
         assert "as the left camera" in head.notes[0]
         head.capture(DEADLINE_S)
@@ -263,7 +261,7 @@ def test_an_unplugged_head_is_found_again_by_its_serials_and_set_up_as_before(be
         assert bench.cameras[0].settings.snapshot() == before
 
 
-def test_one_missing_eye_is_named(bench: Bench) -> None:
+def test_missing_camera_is_named(bench: Bench) -> None:
     with bench.opened():
         pass
     bench.bus.unplug(bench.cameras[1])
@@ -271,7 +269,7 @@ def test_one_missing_eye_is_named(bench: Bench) -> None:
         bench.finder.open()
 
 
-def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
+def test_unresponsive_camera_is_released_quickly_and_recovers(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(bootstrap, "_MIN_RESPONSE_S", 0.01)
@@ -292,7 +290,7 @@ def test_a_camera_that_fell_silent_is_soon_given_back_and_works_again(
         assert_pair(head.capture(DEADLINE_S))
 
 
-def test_what_a_crashed_program_left_running_is_stopped(bench: Bench) -> None:
+def test_stream_left_running_by_a_crash_is_stopped(bench: Bench) -> None:
     crashed = bench.finder.open()
     crashed.capture(DEADLINE_S)
     # Simulate a process that exited and lost its handles without stopping anything.
@@ -304,7 +302,9 @@ def test_what_a_crashed_program_left_running_is_stopped(bench: Bench) -> None:
 @pytest.mark.parametrize(
     ("fault", "leaf"), [(Fault.IN_USE, CameraBusyError), (Fault.KERNEL_DRIVER, None)]
 )
-def test_a_held_camera(bench: Bench, fault: Fault, leaf: type[DeviceError] | None) -> None:
+def test_camera_in_use_is_reported(
+    bench: Bench, fault: Fault, leaf: type[DeviceError] | None
+) -> None:
     bench.arm(fault)
     if leaf is not None:
         with pytest.raises(leaf):
@@ -314,7 +314,7 @@ def test_a_held_camera(bench: Bench, fault: Fault, leaf: type[DeviceError] | Non
     assert bench.backend.open_handles == 0
 
 
-def test_a_forbidden_camera_prints_the_rule(bench: Bench) -> None:
+def test_permission_error_shows_the_udev_rule(bench: Bench) -> None:
     bench.emulated.unplug()
     for camera in bench.cameras:
         bench.bus.plug(camera, permitted=False)
@@ -323,14 +323,14 @@ def test_a_forbidden_camera_prints_the_rule(bench: Bench) -> None:
     assert "ef0500" in caught.value.hint
 
 
-def test_a_usb_2_port_is_told_and_works(bench: Bench) -> None:
+def test_usb_2_port_works_with_a_warning(bench: Bench) -> None:
     bench.emulated.plug(Speed.HIGH)
     with bench.opened() as head:
         assert sum("USB 2" in note for note in head.notes) == 2
         assert_pair(head.capture(DEADLINE_S))
 
 
-def test_what_a_camera_lacks_is_told_and_pictures_are_taken(bench: Bench) -> None:
+def test_missing_features_are_reported_and_capture_works(bench: Bench) -> None:
     wrong = 'pixel_format = "BayerRG12p"\nexposure_us = 5\nwhite_balance_red = 40\n'
     with bench.opened(QUICK + wrong) as head:
         told = " ".join(head.notes)
@@ -339,21 +339,21 @@ def test_what_a_camera_lacks_is_told_and_pictures_are_taken(bench: Bench) -> Non
         head.capture(DEADLINE_S)
 
 
-def test_a_trigger_that_the_camera_does_not_have_is_an_error(bench: Bench) -> None:
+def test_unsupported_trigger_is_an_error(bench: Bench) -> None:
     bench.write(QUICK + 'trigger = "Line9"\n')
     with pytest.raises(DeviceError, match="TriggerSource"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
 
-def test_a_layout_that_the_pictures_do_not_look_like_is_told(tmp_path: Path) -> None:
+def test_layout_that_does_not_match_the_images_is_reported(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.ALTERNATING)
     for layout, doubts in ((f'layout = "{Shape.SIDE_BY_SIDE}"\n', 1), ("", 0)):
         with bench.opened(QUICK + layout) as head:
             assert sum("alternating left and right views" in n for n in head.notes) == doubts
 
 
-def test_a_camera_that_another_program_cut_is_known_by_its_own_size(tmp_path: Path) -> None:
+def test_camera_cropped_by_another_program_uses_its_full_size(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
     with bench.opened() as head:
         bench.cameras[0].settings.register("Width").integer = HEIGHT
@@ -361,7 +361,7 @@ def test_a_camera_that_another_program_cut_is_known_by_its_own_size(tmp_path: Pa
         assert_pair(head.capture(DEADLINE_S))
 
 
-def test_a_layout_of_two_devices_for_one_that_carries_both_is_named(tmp_path: Path) -> None:
+def test_two_device_layout_on_a_single_device_is_reported(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
     bench.write('layout = "two-devices"\n')
     with pytest.raises(CameraUnpluggedError, match="Only one of the rig's two cameras") as caught:
@@ -369,7 +369,7 @@ def test_a_layout_of_two_devices_for_one_that_carries_both_is_named(tmp_path: Pa
     assert "side by side" in caught.value.hint and "`layout`" in caught.value.hint
 
 
-def test_pictures_that_the_layout_waits_for_in_vain_point_to_it(tmp_path: Path) -> None:
+def test_timeout_from_a_wrong_layout_names_the_setting(tmp_path: Path) -> None:
     with (
         Bench(tmp_path).opened(QUICK + 'layout = "alternating"\n') as head,
         pytest.raises(CaptureTimeoutError, match="1 of 2 images") as caught,
@@ -378,14 +378,14 @@ def test_pictures_that_the_layout_waits_for_in_vain_point_to_it(tmp_path: Path) 
     assert "`layout`" in caught.value.hint
 
 
-def test_one_eye_alone_is_no_head(bench: Bench) -> None:
+def test_single_camera_is_not_a_rig(bench: Bench) -> None:
     bench.bus.unplug(bench.cameras[1])
     with pytest.raises(UnsupportedCameraError, match="one eye"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
 
-def test_a_timer_lights_the_flash_as_long_as_told(bench: Bench) -> None:
+def test_timer_controls_the_flash_duration(bench: Bench) -> None:
     timed = 'strobe_source = "Timer0Active"\nflash_us = 150\n'
     with bench.opened(QUICK + timed) as head:
         half = head.capture(DEADLINE_S).left.mean()
@@ -393,7 +393,7 @@ def test_a_timer_lights_the_flash_as_long_as_told(bench: Bench) -> None:
         assert 0.4 < half / head.capture(DEADLINE_S).left.mean() < 0.65
 
 
-def test_a_line_that_triggers_gives_the_picture_taken_before_it_was_asked_for(bench: Bench) -> None:
+def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
     with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as head:
         taken: list[RawPair] = []
         pressed = threading.Event()
@@ -411,7 +411,7 @@ def test_a_line_that_triggers_gives_the_picture_taken_before_it_was_asked_for(be
             head.capture(BRIEF_S)
 
 
-def test_the_heads_own_shutter_is_heard_between_pictures(bench: Bench) -> None:
+def test_shutter_button_is_detected_between_captures(bench: Bench) -> None:
     pressed = threading.Semaphore(0)
     with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
         head.watch_shutter(lambda: pressed.release())
@@ -430,7 +430,7 @@ def wait_until(true: Callable[[], bool]) -> None:
         time.sleep(0.01)
 
 
-def test_a_head_that_nobody_uses_is_given_back_and_woken_by_the_next_picture(bench: Bench) -> None:
+def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
     with bench.opened(QUICK + "rest_after_s = 1\n") as head:
         head.capture(DEADLINE_S)
         wait_until(lambda: bench.backend.open_handles == 0)
@@ -439,7 +439,7 @@ def test_a_head_that_nobody_uses_is_given_back_and_woken_by_the_next_picture(ben
         assert bench.backend.open_handles == 2
 
 
-def test_a_camera_that_came_during_the_rest_is_not_taken_for_an_eye(bench: Bench) -> None:
+def test_camera_added_while_idle_is_not_adopted(bench: Bench) -> None:
     with bench.opened(QUICK + "rest_after_s = 1\n") as head:
         head.capture(DEADLINE_S)
         wait_until(lambda: bench.backend.open_handles == 0)
@@ -450,7 +450,7 @@ def test_a_camera_that_came_during_the_rest_is_not_taken_for_an_eye(bench: Bench
         assert not other.shutter.running
 
 
-def test_a_layout_that_is_mended_counts_from_the_next_opening_on(bench: Bench) -> None:
+def test_corrected_layout_applies_on_the_next_open(bench: Bench) -> None:
     with bench.opened() as head:
         assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
     with bench.opened(QUICK + 'layout = "side-by-side"\n') as head:
@@ -460,7 +460,7 @@ def test_a_layout_that_is_mended_counts_from_the_next_opening_on(bench: Bench) -
         assert_pair(head.capture(DEADLINE_S))
 
 
-def test_a_flash_line_is_dark_while_aiming(bench: Bench) -> None:
+def test_flash_is_off_during_preview(bench: Bench) -> None:
     with bench.opened() as head:
         head.preview(DEADLINE_S)
         strobe = LINES[STROBE_LINE]
@@ -469,20 +469,20 @@ def test_a_flash_line_is_dark_while_aiming(bench: Bench) -> None:
         assert bench.cameras[0].settings.chosen("LineSource", strobe) == "ExposureActive"
 
 
-def test_settings_that_cannot_be_are_refused_before_anything_is_opened(bench: Bench) -> None:
+def test_invalid_settings_are_rejected_before_opening(bench: Bench) -> None:
     bench.write("exposure = 3\n")
     with pytest.raises(CameraSettingsError, match="exposure_us"):
         bench.finder.open()
 
 
-def test_a_leader_that_is_no_eye_is_refused(bench: Bench) -> None:
+def test_leader_with_an_invalid_image_is_rejected(bench: Bench) -> None:
     bench.write('leader = "EMU-OTHER"\n')
     with pytest.raises(CameraSettingsError, match="not one of this rig's cameras"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
 
-def test_endless_faults_of_the_link_end_in_an_error(bench: Bench) -> None:
+def test_persistent_link_faults_raise(bench: Bench) -> None:
     with bench.opened() as head:
         bench.arm(Fault.LINK_ERROR, ALWAYS)
         for _ in range(3):
@@ -492,7 +492,7 @@ def test_endless_faults_of_the_link_end_in_an_error(bench: Bench) -> None:
         assert_pair(head.capture(DEADLINE_S))
 
 
-def test_what_was_set_and_went_wrong_is_in_a_log_of_its_own(bench: Bench) -> None:
+def test_setup_and_errors_go_to_the_camera_log(bench: Bench) -> None:
     with camera_log(bench.folder / "logs"), bench.opened() as head:
         bench.arm(Fault.DISCARDED)
         with pytest.raises(IncompleteFrameError):
@@ -540,7 +540,7 @@ def test_internal_error_in_the_button_thread_is_raised(
             head.check_connected()
 
 
-def test_error_in_the_rest_thread_is_passed_on() -> None:
+def test_error_in_the_idle_thread_is_propagated() -> None:
     errors: SimpleQueue[Exception] = SimpleQueue()
 
     def fail() -> None:

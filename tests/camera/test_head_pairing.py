@@ -55,7 +55,7 @@ chances = st.randoms(use_true_random=False)
 
 
 @given(twins, twins, st.integers(0, 600), st.integers(-3, 3), chances)
-def test_two_cameras_are_paired_by_their_clocks_whatever_they_counted(
+def test_frames_are_paired_by_timestamp_not_block_id(
     left: Twin, right: Twin, trigger: int, apart: int, chance: random.Random
 ) -> None:
     halves = []
@@ -67,7 +67,7 @@ def test_two_cameras_are_paired_by_their_clocks_whatever_they_counted(
     assert (pair is not None) == (apart == 0)
 
 
-def test_without_a_clock_the_first_blocks_after_a_loss_align_the_counts() -> None:
+def test_without_a_clock_block_ids_realign_after_a_loss() -> None:
     pairing = PAIRINGS[StereoLayout.TWO_DEVICES]()
 
     def paired(left: int, right: int) -> bool:
@@ -89,7 +89,7 @@ def test_without_a_clock_the_first_blocks_after_a_loss_align_the_counts() -> Non
     ],
     ids=["whole", "a left one lost", "a right one lost", "two lost"],
 )
-def test_alternate_blocks_pair_with_their_neighbour_only(
+def test_alternating_blocks_pair_only_with_their_neighbor(
     first: int, received: Sequence[tuple[int, int]], expected: list[int | None]
 ) -> None:
     pairing = PAIRINGS[StereoLayout.ALTERNATING]()
@@ -100,7 +100,7 @@ def test_alternate_blocks_pair_with_their_neighbour_only(
 
 
 @given(twins, chances, st.integers(1, 30), st.integers(0, 600))
-def test_a_fitted_clock_tells_host_time_to_a_few_milliseconds(
+def test_fitted_clock_gives_host_time_within_milliseconds(
     twin: Twin, chance: random.Random, count: int, later_s: int
 ) -> None:
     at_ns = HOST_EPOCH_NS + (count - 1) * SECOND_NS
@@ -111,19 +111,19 @@ def test_a_fitted_clock_tells_host_time_to_a_few_milliseconds(
     assert error_ns < 5_000_000 + later_s * 3e-4 * 1e9
 
 
-def test_a_drift_that_was_seen_is_kept() -> None:
+def test_observed_drift_is_kept() -> None:
     drift = 5e-5
     samples = [ClockSample(s * 10**9, round(s * 10**9 * (1 + drift)), 20_000) for s in range(21)]
     at_ns = fit_clock(samples).to_host_ns(600 * 10**9)
     assert abs(at_ns - 600 * 10**9 * (1 + drift)) < 1_000_000
 
 
-def test_two_latches_in_a_second_tell_nothing_of_the_drift() -> None:
+def test_close_samples_do_not_estimate_drift() -> None:
     samples = [ClockSample(0, 0, 1_000_000), ClockSample(10**9, 10**9 + 900_000, 1_000_000)]
     assert abs(fit_clock(samples).to_host_ns(600 * 10**9) - 600 * 10**9) < 1_000_000
 
 
-def test_a_long_latch_weighs_little() -> None:
+def test_slow_latch_has_low_weight() -> None:
     sure = [ClockSample(10**9 * s, 7 + 10**9 * s, 50_000) for s in range(5)]
     slow = ClockSample(5 * 10**9, 7 + 5 * 10**9 + 40_000_000, 40_000_000)
     at_ns = fit_clock([*sure, slow]).to_host_ns(5 * 10**9)
@@ -134,7 +134,7 @@ def test_a_long_latch_weighs_little() -> None:
     ("layout", "axis", "shape"),
     [(StereoLayout.SIDE_BY_SIDE, 1, (6, 8)), (StereoLayout.STACKED, 0, (8, 6))],
 )
-def test_one_image_of_both_eyes_is_split_without_a_copy(
+def test_side_by_side_image_is_split_without_a_copy(
     layout: StereoLayout, axis: int, shape: tuple[int, int]
 ) -> None:
     image: ImageU8 = np.arange(48, dtype=np.uint8).reshape(shape)
@@ -156,7 +156,7 @@ def test_one_image_of_both_eyes_is_split_without_a_copy(
         (7, PixelFormat.MONO8, False),
     ],
 )
-def test_an_image_is_split_only_where_both_halves_begin_alike(
+def test_image_is_split_only_if_halves_have_the_same_phase(
     width: int, pixel_format: PixelFormat, fits: bool
 ) -> None:
     received = [[half(0, shape=(4, width), pixel_format=pixel_format)]]
@@ -168,7 +168,7 @@ def test_an_image_is_split_only_where_both_halves_begin_alike(
             pairing.pair(received)
 
 
-def test_a_pair_becomes_what_the_store_takes() -> None:
+def test_pair_converts_to_the_stored_type() -> None:
     pair = FramePair(half(1), half(2))
     raw = to_raw_pair(pair, datetime.now(UTC), ("A", "B"), 4)
     assert raw.left is pair.left.image
@@ -178,6 +178,6 @@ def test_a_pair_becomes_what_the_store_takes() -> None:
 
 
 @pytest.mark.parametrize("other", [half(0, shape=(4, 9)), half(0, pixel_format=PixelFormat.MONO8)])
-def test_unlike_halves_are_no_pair(other: SideFrame) -> None:
+def test_mismatched_frames_are_not_a_pair(other: SideFrame) -> None:
     with pytest.raises(PairMismatchError):
         to_raw_pair(FramePair(half(0), other), datetime.now(UTC), ("A", "B"), 0)

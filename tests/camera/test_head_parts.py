@@ -65,7 +65,7 @@ def test_features_are_set_and_read_back() -> None:
     assert (registers.memory[0], registers.memory[4]) == (1, 3)
 
 
-def test_an_automatic_that_is_a_switch_is_off_where_it_should_be() -> None:
+def test_boolean_auto_feature_is_turned_off() -> None:
     registers = MemoryRegisters(bytearray(b"\x01" * 16))
     switch = "<Boolean Name='GainAuto'><pValue>ModeReg</pValue></Boolean>"
     nodes = (register("ModeReg", 0, Length=1), switch)
@@ -82,7 +82,7 @@ def test_an_automatic_that_is_a_switch_is_off_where_it_should_be() -> None:
         (Adjustment("BalanceRatio", 2.0), "no feature BalanceRatio"),
     ],
 )
-def test_what_a_camera_lacks_is_a_sentence_or_an_error(wanted: Adjustment, words: str) -> None:
+def test_missing_feature_gives_a_note_or_an_error(wanted: Adjustment, words: str) -> None:
     done = adjust(node_map(*MAP), [wanted, Adjustment("Gain", 2)])
     assert len(done.warnings) == 1 and words in done.warnings[0]
     assert done.values == {"Gain": 2}
@@ -99,12 +99,12 @@ class Rounding(MemoryRegisters):
         super().write(address, bytes((data[0] & 0xFE, *data[1:])))
 
 
-def test_what_the_camera_made_of_a_value_is_told() -> None:
+def test_value_changed_by_the_camera_is_reported() -> None:
     done = adjust(node_map(*MAP, registers=Rounding()), [Adjustment("Gain", 5)])
     assert done.warnings == ["Gain was set to 5 but reads back as 4."]
 
 
-def test_each_lack_is_said_once_and_names_its_line() -> None:
+def test_each_missing_feature_is_reported_once_with_its_line() -> None:
     registers = register("SelectorReg", 0), register("ModeReg", 4, AccessMode="RO")
     features = node_map(*registers, SELECTOR, MODE)
 
@@ -119,7 +119,7 @@ def test_each_lack_is_said_once_and_names_its_line() -> None:
     assert lacks("Line9") == ["LineSelector cannot be 'Line9': it accepts Line0, Line1."]
 
 
-def test_a_camera_that_refuses_its_event_channel_is_looked_at_instead() -> None:
+def test_refused_event_channel_falls_back_to_polling() -> None:
     def events() -> None:
         raise CameraRefusedError("The camera refused to give 4 bytes.")
 
@@ -131,7 +131,7 @@ def test_a_camera_that_refuses_its_event_channel_is_looked_at_instead() -> None:
     assert monitors.detect_by_event(cast(RigCamera, camera), "Line1") is None
 
 
-def test_a_button_without_events_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_button_without_events_is_polled(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(monitors, "POLL_EVERY_S", 0.0)
     registers = MemoryRegisters()
     status = "<Boolean Name='LineStatus'><pValue>StatusReg</pValue></Boolean>"
@@ -163,7 +163,7 @@ def line_features(*sources: str, extra: str = "") -> tuple[NodeMap, MemoryRegist
     return node_map(*nodes, registers=registers), registers
 
 
-def test_the_flash_is_kept_dark_by_what_the_camera_offers() -> None:
+def test_flash_is_disabled_with_an_available_line_source() -> None:
     """`Off` is optional in the standard: Flea3 and Grasshopper3 do not have it."""
     cases = (
         (("ExposureActive", "Off"), USER_OUTPUT, "Off", (1, 1)),
@@ -181,7 +181,7 @@ def test_the_flash_is_kept_dark_by_what_the_camera_offers() -> None:
         assert features.enumeration("LineMode").value == "Output"
 
 
-def test_no_other_line_is_touched_to_keep_a_flash_dark() -> None:
+def test_disabling_the_flash_changes_no_other_line() -> None:
     for line, words in (("Line7", "takes Line0, Line1"), ("", "fires its flash on its own")):
         features, registers = line_features("ExposureActive", "Off")
         before = bytes(registers.memory)
@@ -190,7 +190,7 @@ def test_no_other_line_is_touched_to_keep_a_flash_dark() -> None:
         assert bytes(registers.memory) == before
 
 
-def test_a_selector_without_the_usual_entry_is_set_to_what_serves_as_well() -> None:
+def test_selector_falls_back_to_an_equivalent_entry() -> None:
     selector = enumeration("GainSelector", "ModeReg", "Tap2", "Red", "AnalogAll")
     registers = MemoryRegisters()
     features = node_map(*MAP, selector, registers=registers)
@@ -213,7 +213,7 @@ def test_a_refused_write_names_its_feature() -> None:
 
 
 @given(st.floats(0, 255), st.floats(20, MAX_PREVIEW_US))
-def test_the_preview_comes_to_its_brightness_and_stays_there(light: float, start: float) -> None:
+def test_preview_brightness_converges(light: float, start: float) -> None:
     per_us, exposure_us = light / 1000, start
     for _ in range(6):
         exposure_us = next_exposure_us(exposure_us, min(255.0, per_us * exposure_us))
@@ -238,7 +238,7 @@ def test_the_preview_comes_to_its_brightness_and_stays_there(light: float, start
         (40.0, 40.0, True),
     ],
 )
-def test_only_a_picture_that_is_black_is_called_unlit(
+def test_only_a_black_image_counts_as_unlit(
     mean: float, ambient: float | None, fired: bool
 ) -> None:
     assert has_flash(mean, ambient) is fired
@@ -260,7 +260,7 @@ def test_brightness_is_the_mean_of_any_size(height: int, width: int) -> None:
         (PixelFormat.BAYER_BG8, (1, 1)),
     ],
 )
-def test_a_mosaic_keeps_its_colours(pixel_format: PixelFormat, red: tuple[int, int]) -> None:
+def test_bayer_preview_keeps_its_colors(pixel_format: PixelFormat, red: tuple[int, int]) -> None:
     image = np.full((1080, 1440), 50, np.uint8)
     image[red[0] :: 2, red[1] :: 2] = 200
     image[1 - red[0] :: 2, 1 - red[1] :: 2] = 10
@@ -269,7 +269,7 @@ def test_a_mosaic_keeps_its_colours(pixel_format: PixelFormat, red: tuple[int, i
     assert np.all(small == (200, 50, 10))
 
 
-def test_grey_and_colour_pictures_are_thinned_out() -> None:
+def test_gray_and_color_previews_are_subsampled() -> None:
     small, step = make_preview_image(np.zeros((100, 4000), np.uint8), PixelFormat.MONO8)
     assert (small.shape, step) == ((17, 667), 6)
     small, step = make_preview_image(np.zeros((100, 100, 3), np.uint8), PixelFormat.RGB8)
@@ -297,7 +297,7 @@ def test_grey_and_colour_pictures_are_thinned_out() -> None:
         (StereoLayout.SIDE_BY_SIDE, (2880, 1080), 2, "side, but look like the left and the right"),
     ],
 )
-def test_a_layout_that_the_image_does_not_look_like_is_doubted(
+def test_layout_that_does_not_match_the_image_gives_a_warning(
     carrying: StereoLayout, size_px: tuple[int, int], sources: int, words: str
 ) -> None:
     doubt = check_layout(carrying, size_px, sources)
@@ -311,14 +311,14 @@ def attached(serial: str, trouble: CameraPermissionError | None = None) -> Attac
     return AttachedCamera(names, (1, 2), 1, 5, (1,), LinkSpeed.SUPER, 112, trouble)
 
 
-def test_unknown_eyes_are_ordered_by_serial_wherever_they_are_plugged_in() -> None:
+def test_unconfigured_cameras_are_ordered_by_serial() -> None:
     for order in ("BA", "AB"):
         chosen, notes = choose_cameras(RigSettings(), [attached(serial) for serial in order])
         assert [camera.names.serial for camera in chosen] == ["A", "B"]
         assert "Using A as the left camera" in notes[0]
 
 
-def test_the_only_other_camera_is_the_right_one_where_left_alone_is_named() -> None:
+def test_right_camera_is_inferred_if_only_left_is_set() -> None:
     chosen, notes = choose_cameras(RigSettings(left="B"), [attached("A"), attached("B")])
     assert [camera.names.serial for camera in chosen] == ["B", "A"]
     assert notes == ["Using A as the right camera, because camera.toml names only the left."]
@@ -342,11 +342,11 @@ def test_the_only_other_camera_is_the_right_one_where_left_alone_is_named() -> N
         ),
     ],
 )
-def test_a_missing_eye_is_named(settings: RigSettings, plugged: str, words: str) -> None:
+def test_missing_camera_is_named(settings: RigSettings, plugged: str, words: str) -> None:
     with pytest.raises(CameraUnpluggedError, match=words):
         choose_cameras(settings, [attached(serial) for serial in plugged])
 
 
-def test_an_eye_whose_name_may_not_be_read_is_no_missing_one() -> None:
+def test_camera_with_an_unreadable_serial_is_not_missing() -> None:
     with pytest.raises(CameraPermissionError):
         choose_cameras(RigSettings(left="A"), [attached("", CameraPermissionError("No.", "Rule."))])

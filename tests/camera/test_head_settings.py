@@ -28,7 +28,7 @@ def parsed(text: str) -> RigSettings:
     return parse_settings(text.encode(), "camera.toml")
 
 
-def test_all_that_is_given_is_taken() -> None:
+def test_all_settings_are_parsed() -> None:
     found = parsed(WHOLE)
     assert (found.left, found.right, found.layout) == ("A", "B", StereoLayout.TWO_DEVICES)
     assert (found.leader, found.exposure_us, found.gain_db) == ("B", 250.0, 1.5)
@@ -59,14 +59,14 @@ def test_all_that_is_given_is_taken() -> None:
         ('left = "A"\nright = "B"\nlayout = "stacked"', "the stacked layout has only one"),
     ],
 )
-def test_what_is_wrong_is_said_in_one_sentence(text: str, words: str) -> None:
+def test_invalid_setting_gives_a_one_line_error(text: str, words: str) -> None:
     with pytest.raises(CameraSettingsError, match=words) as caught:
         parsed(text)
     assert "\n" not in caught.value.message or "TOML" in caught.value.message
     assert caught.value.message.startswith("camera.toml ")
 
 
-def test_a_flash_that_needs_no_line_leaves_all_lines_to_others() -> None:
+def test_flash_without_a_line_reserves_no_line() -> None:
     found = parsed('strobe_line = ""\nshutter_line = "Line1"\ntrigger = "Line1"')
     assert found.shutter_line == found.trigger == "Line1"
 
@@ -79,7 +79,7 @@ def test_fuzz_any_bytes_are_settings_or_refused(content: bytes) -> None:
         assert error.hint
 
 
-def test_the_data_folders_file_goes_before_the_users(
+def test_data_folder_file_overrides_the_user_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
@@ -100,13 +100,13 @@ def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
         load_settings(tmp_path)
 
 
-def test_a_feature_file_lies_beside_camera_toml_or_anywhere(tmp_path: Path) -> None:
+def test_feature_file_path_is_relative_or_absolute(tmp_path: Path) -> None:
     for named, expected in (("ace.zip", tmp_path / "ace.zip"), ("/x/ace.xml", Path("/x/ace.xml"))):
         (tmp_path / "camera.toml").write_text(f'feature_file = "{named}"')
         assert load_settings(tmp_path).feature_file == expected
 
 
-def test_the_operators_page_shows_a_whole_file_of_all_keys() -> None:
+def test_operator_guide_shows_every_key() -> None:
     shown = re.search(r"```toml\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
     assert shown is not None
     keys = {line.lstrip("# ").split(" ")[0] for line in shown[1].splitlines() if " = " in line}

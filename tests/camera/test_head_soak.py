@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 import pytest
 from emulated_camera.pictures import gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import Shape, stereo_head
+from emulated_camera.shapes import Shape, make_emulated_rig
 from emulated_head import QUICK, Bench
 
 from fieldcam.errors import DeviceError
@@ -64,7 +64,7 @@ def one_cycle(bench: Bench, rng: random.Random) -> int:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", [Shape.TWO_DEVICES, Shape.SIDE_BY_SIDE])
-def test_plugs_pulled_at_random_moments_leak_nothing(
+def test_random_unplugging_leaks_nothing(
     shape: Shape, tmp_path: Path, note: Callable[[str], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
@@ -87,7 +87,7 @@ def test_plugs_pulled_at_random_moments_leak_nothing(
 def test_thirty_triggered_pairs_a_second(
     served_bus: PluggedBus, shape: Shape, tmp_path: Path, note: Callable[[str], None]
 ) -> None:
-    stereo_head(served_bus.bus, shape, gradients(1440, 1080), Sensor()).plug()
+    make_emulated_rig(served_bus.bus, shape, gradients(1440, 1080), Sensor()).plug()
     (tmp_path / "camera.toml").write_text(QUICK)
     done = subprocess.run(
         [sys.executable, str(ROOT / "tests/camera/head_rate.py"), str(tmp_path), str(SECONDS)],

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from emulated_camera.faults import Fault
-from emulated_camera.shapes import Shape, stereo_head
+from emulated_camera.shapes import Shape, make_emulated_rig
 from emulated_camera.uevents import Listeners
 from emulated_head import DISPARITY, QUICK, SCENE, SMALL
 
@@ -75,10 +75,10 @@ def head_process(served: PluggedBus, data: Path) -> Iterator[Callable[[], str]]:
 @pytest.mark.parametrize(
     "shape", [Shape.TWO_DEVICES, pytest.param(Shape.SIDE_BY_SIDE, marks=pytest.mark.slow)]
 )
-def test_pairs_come_and_trouble_is_named(
+def test_pairs_arrive_and_errors_are_named(
     served_bus: PluggedBus, shape: Shape, tmp_path: Path
 ) -> None:
-    head = stereo_head(served_bus.bus, shape, SCENE, SMALL)
+    head = make_emulated_rig(served_bus.bus, shape, SCENE, SMALL)
     head.plug()
     with head_process(served_bus, tmp_path) as shoot:
         assert [shoot(), shoot()] == ["pair True True"] * 2
@@ -90,10 +90,10 @@ def test_pairs_come_and_trouble_is_named(
         assert shoot() == "pair True True"
 
 
-def test_a_head_is_found_again_though_the_system_told_nothing(
+def test_rig_is_found_again_without_a_hotplug_event(
     served_bus: PluggedBus, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    head = stereo_head(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL)
+    head = make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL)
     head.plug()
     with head_process(served_bus, tmp_path) as shoot:
         assert shoot() == "pair True True"
@@ -118,8 +118,8 @@ print(look(), *{look() for _ in range(5)})
 """
 
 
-def test_looking_at_the_bus_leaves_nothing_open(served_bus: PluggedBus) -> None:
-    stereo_head(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL).plug()
+def test_enumeration_leaves_nothing_open(served_bus: PluggedBus) -> None:
+    make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL).plug()
     environment = {**served_bus.environment, "PYTHONPATH": str(ROOT), "LIBUSB_DEBUG": "2"}
     done = subprocess.run(
         [sys.executable, "-c", LOOKS], env=environment, capture_output=True, text=True

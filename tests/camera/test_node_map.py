@@ -57,7 +57,7 @@ def test_registers_are_read_in_both_byte_orders(settings: dict[str, str | int], 
     sign=st.sampled_from(["Signed", "Unsigned"]),
     data=st.data(),
 )
-def test_what_is_written_to_some_bits_is_read_back_and_leaves_the_others(
+def test_bit_field_write_preserves_other_bits(
     length: int, bits: tuple[int, int], order: str, sign: str, data: st.DataObject
 ) -> None:
     lsb, msb = (bit % (8 * length) for bit in bits)
@@ -156,7 +156,7 @@ def test_an_integer_outside_its_range_is_refused(value: int, words: str) -> None
     assert features.integer("WidthReg").value == 20
 
 
-def test_a_list_of_values_is_all_that_is_allowed() -> None:
+def test_value_set_restricts_allowed_values() -> None:
     features = node_map(constant("X", 3, "<ValidValueSet>1;3;9</ValidValueSet>"))
     with pytest.raises(FeatureAccessError, match=r"1, 3, 9\."):
         features.integer("X").value = 4
@@ -164,7 +164,7 @@ def test_a_list_of_values_is_all_that_is_allowed() -> None:
     assert features.integer("X").value == 9
 
 
-def test_floats_are_bounded_and_not_held_to_their_increment() -> None:
+def test_floats_are_bounded_but_ignore_their_increment() -> None:
     features = node_map(
         constant("X", 5.5, "<Min>1</Min><Max>9</Max><Inc>0.5</Inc><Unit>us</Unit>", tag="Float")
     )
@@ -226,7 +226,7 @@ MODE = (
 )
 
 
-def test_an_enumeration_takes_what_is_available() -> None:
+def test_enumeration_accepts_only_available_entries() -> None:
     features = node_map(MODE)
     mode = features.enumeration("Mode")
     mode.value = "On"
@@ -238,7 +238,7 @@ def test_an_enumeration_takes_what_is_available() -> None:
     assert mode.number() == 9
 
 
-def test_an_enumeration_says_what_the_camera_holds_instead() -> None:
+def test_enumeration_reports_an_unknown_register_value() -> None:
     features = node_map(
         '<Enumeration Name="Mode"><EnumEntry Name="Off"><Value>3</Value></EnumEntry>'
         "<pValue>R</pValue></Enumeration>",
@@ -249,7 +249,7 @@ def test_an_enumeration_says_what_the_camera_holds_instead() -> None:
         _ = features.enumeration("Mode").value
 
 
-def test_a_boolean_has_its_own_numbers() -> None:
+def test_boolean_uses_its_on_and_off_values() -> None:
     features = node_map(
         '<Boolean Name="On"><pValue>R</pValue><OnValue>5</OnValue><OffValue>2</OffValue></Boolean>',
         register("R", 0),
@@ -289,7 +289,7 @@ def test_a_command_is_polled_until_it_is_done() -> None:
         features.command("Go").run(deadline_s=0)
 
 
-def test_a_command_that_cannot_be_read_is_done() -> None:
+def test_write_only_command_counts_as_done() -> None:
     features = node_map(
         '<Command Name="Go"><pValue>R</pValue></Command>', register("R", 0, AccessMode="WO")
     )
@@ -312,7 +312,7 @@ def test_a_command_that_cannot_be_read_is_done() -> None:
         ("<pIsImplemented>One</pIsImplemented><pIsLocked>Zero</pIsLocked>", "RW", "RW"),
     ],
 )
-def test_access_is_what_all_conditions_leave(
+def test_access_is_the_intersection_of_all_conditions(
     conditions: str, declared: str, access: Access
 ) -> None:
     features = node_map(
@@ -332,7 +332,7 @@ def test_access_is_what_all_conditions_leave(
             feature.value = 1
 
 
-def test_a_formula_over_what_is_not_there_is_not_available() -> None:
+def test_formula_with_an_unavailable_input_is_unavailable() -> None:
     features = node_map(
         constant("Zero", 0),
         constant("Gone", 5, "<pIsAvailable>Zero</pIsAvailable>"),
@@ -366,7 +366,7 @@ def test_caching_is_as_declared(caching: str, reads: int) -> None:
     assert len(registers.reads) == reads
 
 
-def test_what_is_written_is_forgotten_wherever_it_was_read() -> None:
+def test_write_invalidates_overlapping_caches() -> None:
     registers = MemoryRegisters()
     features = node_map(register("Whole", 0), register("Part", 2, Length=1), registers=registers)
     assert features.integer("Whole").value == 0
@@ -396,7 +396,7 @@ def test_an_invalidator_makes_a_node_read_again(reference: str) -> None:
     assert features.integer("Calm").value == 0
 
 
-def test_a_selector_makes_what_it_selects_be_read_again() -> None:
+def test_selector_invalidates_selected_features() -> None:
     registers = MemoryRegisters()
     features = node_map(
         constant("Sel", 0, "<pSelected>Gain</pSelected>"),
@@ -411,7 +411,7 @@ def test_a_selector_makes_what_it_selects_be_read_again() -> None:
     assert features.integer("Sel").selected == ("Gain",)
 
 
-def test_refreshing_asks_the_camera_again() -> None:
+def test_refresh_rereads_the_camera() -> None:
     registers = MemoryRegisters()
     features = node_map(
         '<Integer Name="X"><pValue>R</pValue></Integer>', register("R", 0), registers=registers
@@ -450,7 +450,7 @@ def test_an_index_chooses_among_values() -> None:
     assert features.integer("Else").value == 7
 
 
-def test_a_value_is_copied_to_all_that_ask_for_it() -> None:
+def test_value_is_written_to_all_copies() -> None:
     features = node_map(
         '<Integer Name="X"><pValue>A</pValue><pValueCopy>B</pValueCopy></Integer>',
         register("A", 0),
@@ -474,7 +474,7 @@ def test_entries_of_a_structure_are_registers() -> None:
     assert features["Low"].access is Access.READ_WRITE
 
 
-def test_what_only_an_image_brings_is_no_register() -> None:
+def test_chunk_feature_is_not_a_register() -> None:
     features = node_map(
         '<Port Name="Frame"><ChunkID>0504000A</ChunkID></Port>',
         register("FrameId", 2, pPort="Frame", Length=2),
@@ -483,7 +483,7 @@ def test_what_only_an_image_brings_is_no_register() -> None:
     assert features.integer("ChunkFrameID").access is Access.NOT_AVAILABLE
 
 
-def test_an_address_that_is_no_whole_number_is_refused() -> None:
+def test_non_integer_address_is_rejected() -> None:
     huge = constant("Huge", 1e300, tag="Float")
     for place in ("<pAddress>Huge</pAddress>", "<pIndex>Huge</pIndex>", "<pLength>Huge</pLength>"):
         with pytest.raises(FeatureAccessError, match="64-bit integer, not"):
@@ -512,7 +512,7 @@ def test_a_broken_node_is_named(nodes: str, words: str) -> None:
         _ = node_map(nodes).integer("X").value
 
 
-def test_a_file_that_goes_round_in_wide_circles_is_refused() -> None:
+def test_file_with_exponential_fan_out_is_rejected() -> None:
     knife = (
         '<IntSwissKnife Name="K{0}"><pVariable Name="A">K{1}</pVariable><Formula>A + A</Formula>'
         "</IntSwissKnife>"
@@ -527,7 +527,7 @@ def test_a_file_that_goes_round_in_wide_circles_is_refused() -> None:
         _ = node_map(*deep, constant("K3000", 1)).integer("K0").value
 
 
-def test_a_feature_of_another_kind_is_missing() -> None:
+def test_feature_of_another_type_counts_as_missing() -> None:
     features = node_map(*WIDTH)
     for absent in ("Height", "Device"):
         assert absent not in features
@@ -552,7 +552,7 @@ class Unplugged(MemoryRegisters):
         raise CameraUnpluggedError("No camera answers.")
 
 
-def test_what_the_channel_raises_comes_through() -> None:
+def test_channel_errors_propagate() -> None:
     features = node_map(register("X", 0), registers=Unplugged())
     for _ in range(2):
         with pytest.raises(CameraUnpluggedError):

@@ -42,7 +42,7 @@ def captures(recording: Path) -> tuple[CaptureFile, ...]:
     return read_capture_folder(recording).captures
 
 
-class Here:
+class InProcessDecoder:
     """An in-process decoder."""
 
     def picture(self, request: CaptureFile) -> RawPair:
@@ -51,10 +51,10 @@ class Here:
 
 def recorded(captures: tuple[CaptureFile, ...]) -> Iterator[RecordedDay]:
     for taken in group_by_day(captures).values():
-        yield RecordedDay(cast(CaptureProcess[None], Here()), taken)
+        yield RecordedDay(cast(CaptureProcess[None], InProcessDecoder()), taken)
 
 
-def test_a_tags_views_come_in_their_order_and_then_again(
+def test_views_of_a_tag_repeat_in_order(
     captures: tuple[CaptureFile, ...],
 ) -> None:
     first, second = recorded(captures)
@@ -71,7 +71,7 @@ def test_a_tags_views_come_in_their_order_and_then_again(
     assert pairs[0].taken_at.date() == FIRST
 
 
-def test_the_camera_takes_what_it_is_aimed_at(captures: tuple[CaptureFile, ...]) -> None:
+def test_camera_captures_the_current_tag(captures: tuple[CaptureFile, ...]) -> None:
     day = next(recorded(captures))
     with VirtualCamera(day) as camera:
         camera.aim(9)
@@ -79,7 +79,7 @@ def test_the_camera_takes_what_it_is_aimed_at(captures: tuple[CaptureFile, ...])
         assert (camera.serials, camera.calibration) == (("replay-left", "replay-right"), None)
 
 
-def test_pairs_are_decoded_beside_the_app(captures: tuple[CaptureFile, ...]) -> None:
+def test_pairs_are_decoded_in_a_subprocess(captures: tuple[CaptureFile, ...]) -> None:
     with closing(ReplayProcess()) as process:
         assert process.request_capture(captures[0]).left[0, 0, 0] == 10
         captures[1].right.unlink()
@@ -90,7 +90,7 @@ def test_pairs_are_decoded_beside_the_app(captures: tuple[CaptureFile, ...]) -> 
         process.request_capture(captures[0])
 
 
-def test_days_without_a_calibration_are_left_out_where_others_have_one(
+def test_uncalibrated_days_are_skipped_if_others_are_calibrated(
     captures: tuple[CaptureFile, ...],
 ) -> None:
     assert list(group_by_day(captures)) == [FIRST, SECOND]
@@ -98,7 +98,7 @@ def test_days_without_a_calibration_are_left_out_where_others_have_one(
     assert list(group_by_day([*captures[:-1], *calibrated])) == [SECOND]
 
 
-def test_the_next_recorded_day_comes_when_the_first_one_is_done(
+def test_next_recorded_day_follows_the_first(
     captures: tuple[CaptureFile, ...], tmp_path: Path
 ) -> None:
     days = group_by_day(captures)
@@ -113,7 +113,7 @@ def test_the_next_recorded_day_comes_when_the_first_one_is_done(
 
 
 @pytest.mark.parametrize("terminal", [True, False])
-def test_a_folder_is_walked_at_a_terminal_only(
+def test_replay_requires_a_terminal(
     recording: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, terminal: bool
 ) -> None:
     asked: list[tuple[object, ...]] = []

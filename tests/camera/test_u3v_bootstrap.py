@@ -61,7 +61,7 @@ def test_registers_are_found_by_their_pointers() -> None:
     assert (sirm.leader_bytes, sirm.trailer_bytes) == (52, 32)
 
 
-def test_a_camera_may_leave_out_its_stream_its_events_and_its_serial_number() -> None:
+def test_stream_events_and_serial_number_are_optional() -> None:
     scripted = camera()
     scripted.put(SBRM + 4, bytes(8))
     scripted.refusal = lambda address, length: 0x8001 if address == 0x144 else 0
@@ -86,7 +86,7 @@ def test_an_impossible_alignment_is_refused() -> None:
         read_sirm(opened(scripted), SIRM)
 
 
-def test_the_clock_is_latched_between_two_readings_of_the_hosts() -> None:
+def test_clock_is_latched_between_two_host_timestamps() -> None:
     scripted = camera()
     sample = latch_clock(opened(scripted))
     assert sample.device_ns == 123_456_789_000
@@ -94,7 +94,7 @@ def test_the_clock_is_latched_between_two_readings_of_the_hosts() -> None:
     assert [request[2:] for request in scripted.requests] == [(0x1F8, 4), (0x1F0, 8)]
 
 
-def test_a_camera_without_a_latch_is_said_to_refuse() -> None:
+def test_missing_latch_is_reported_as_a_refusal() -> None:
     scripted = camera()
     scripted.refusal = lambda address, length: 0x8001 if address == 0x1F8 else 0
     with pytest.raises(CameraRefusedError):
@@ -145,7 +145,7 @@ GOOD = (
 )
 
 
-def test_a_broken_newest_description_is_followed_by_the_older_good_one(tmp_path: Path) -> None:
+def test_broken_newest_description_falls_back_to_an_older_one(tmp_path: Path) -> None:
     scripted = camera()
     older = struct.pack("<Q", FILE + 0x1000)
     entries = [entry(b"<torn", version=3), entry(GOOD, version=2, file_format=1)]
@@ -159,7 +159,7 @@ def test_a_broken_newest_description_is_followed_by_the_older_good_one(tmp_path:
     assert described.note.startswith("Using an older description: The feature file is no proper")
 
 
-def test_a_file_given_by_hand_serves_a_camera_whose_own_cannot_be_read(tmp_path: Path) -> None:
+def test_feature_file_replaces_an_unreadable_description(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, b"<torn")
     entries = sort_newest_first(manifest(scripted, entry(b"<torn")))
@@ -177,7 +177,7 @@ def test_a_file_given_by_hand_serves_a_camera_whose_own_cannot_be_read(tmp_path:
     assert described.note.startswith("maker.xml is used: The feature file is not valid XML")
 
 
-def test_a_camera_that_describes_itself_serves_without_the_given_file(tmp_path: Path) -> None:
+def test_self_describing_camera_does_not_need_the_feature_file(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, GOOD)
     entries = sort_newest_first(manifest(scripted, entry(GOOD, file_format=5)))
@@ -185,7 +185,7 @@ def test_a_camera_that_describes_itself_serves_without_the_given_file(tmp_path: 
     assert (described.document.model, described.note) == ("Old", "")
 
 
-def test_a_description_is_read_once_and_then_kept(tmp_path: Path) -> None:
+def test_description_is_read_once_and_cached(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
     (chosen,) = sort_newest_first(manifest(scripted, entry()))
@@ -195,7 +195,7 @@ def test_a_description_is_read_once_and_then_kept(tmp_path: Path) -> None:
     assert not scripted.requests
 
 
-def test_a_damaged_kept_description_is_fetched_again(tmp_path: Path) -> None:
+def test_corrupt_cached_description_is_fetched_again(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
     (chosen,) = sort_newest_first(manifest(scripted, entry()))
@@ -207,7 +207,7 @@ def test_a_damaged_kept_description_is_fetched_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("sha1", [bytes(20), b"\x11" * 20], ids=["none", "of something else"])
-def test_a_description_without_its_hash_is_never_kept(tmp_path: Path, sha1: bytes) -> None:
+def test_description_without_a_hash_is_not_cached(tmp_path: Path, sha1: bytes) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
     chosen = parse_manifest_entry(entry()[:24] + sha1 + bytes(20))
@@ -215,7 +215,7 @@ def test_a_description_without_its_hash_is_never_kept(tmp_path: Path, sha1: byte
     assert not list(tmp_path.iterdir())
 
 
-def test_a_cache_that_cannot_be_written_is_no_error(tmp_path: Path) -> None:
+def test_unwritable_cache_is_not_an_error(tmp_path: Path) -> None:
     scripted = camera()
     scripted.put(FILE, XML)
     blocked = tmp_path / "file"
@@ -226,7 +226,7 @@ def test_a_cache_that_cannot_be_written_is_no_error(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("length", [0, FEATURES.max_bytes + 1, 1 << 60])
-def test_an_impossible_length_is_refused_unread(tmp_path: Path, length: int) -> None:
+def test_impossible_length_is_rejected_before_any_request(tmp_path: Path, length: int) -> None:
     scripted = camera()
     content = entry()
     impossible = content[:16] + struct.pack("<Q", length) + content[24:]
@@ -242,7 +242,7 @@ def test_fuzz_any_manifest_entry_is_parsed(content: bytes) -> None:
     assert parsed.length < 1 << 64
 
 
-def test_descriptions_are_kept_in_the_users_cache(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_descriptions_go_in_the_user_cache(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", "/somewhere")
     assert get_cache_folder() == Path("/somewhere/fieldcam/descriptions")
     monkeypatch.setenv("XDG_CACHE_HOME", "relative")
@@ -263,13 +263,11 @@ OTHER = bytes((5, 0x24, 9, 1, 2))
         *((none, (0,) * 5) for none in (b"", OTHER, bytes(20), b"\x02\x24\x01")),
     ],
 )
-def test_names_are_found_as_far_as_a_cameras_descriptor_goes(
-    extra: bytes, indices: tuple[int, ...]
-) -> None:
+def test_names_are_read_from_a_truncated_descriptor(extra: bytes, indices: tuple[int, ...]) -> None:
     assert name_indices(extra) == indices
 
 
 @given(st.binary(max_size=60))
-def test_fuzz_any_descriptors_end(extra: bytes) -> None:
+def test_fuzz_descriptor_parsing_terminates(extra: bytes) -> None:
     for candidate in (extra, extra + WHOLE, bytes((20, 0x24, 1)) + extra):
         assert len(name_indices(candidate)) == 5

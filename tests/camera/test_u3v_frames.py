@@ -61,7 +61,7 @@ def assembled(
     return [outcome for outcome in outcomes if outcome is not None]
 
 
-def told(outcomes: list[UsbFrame | IncompleteFrame]) -> list[tuple[int, bool]]:
+def summarize_outcomes(outcomes: list[UsbFrame | IncompleteFrame]) -> list[tuple[int, bool]]:
     """Return each block's ID and whether it arrived with the correct bytes."""
     for outcome in outcomes:
         if isinstance(outcome, UsbFrame):
@@ -103,7 +103,7 @@ def test_an_images_size_follows_from_its_leader(pixel_format: int, padding: int,
     assert ImageInfo(pixel_format, WIDTH, HEIGHT, padding).size_bytes == size
 
 
-def test_the_plan_of_the_measured_camera() -> None:
+def test_transfer_plan_matches_the_measured_camera() -> None:
     plan = plan_transfers(Sirm(1024, 3_110_400, 52, 32))
     assert (plan.payload, plan.payload_count, plan.final) == (1 << 20, 2, 1_013_760)
     assert (plan.leader, plan.trailer) == (1024, 1024)
@@ -133,7 +133,7 @@ def test_an_impossible_stream_is_refused(sirm: Sirm) -> None:
 
 @pytest.mark.parametrize("length", [1, 1023, 1024, 4096, 4097, 5 * 1024, 13_000])
 @pytest.mark.parametrize("ending", ["short", "padded", "empty packet", "nothing"])
-def test_frames_of_any_length_come_whole(length: int, ending: str) -> None:
+def test_frames_of_any_length_arrive_intact(length: int, ending: str) -> None:
     """This holds however the camera terminates data that fills its last packet."""
     payload = PAYLOAD[:length]
     plan = plan_transfers(Sirm(2048, length, 52, 32), TRANSFER)
@@ -149,7 +149,7 @@ def test_frames_of_any_length_come_whole(length: int, ending: str) -> None:
     assert all(isinstance(o, UsbFrame) and o.payload.tobytes() == payload for o in outcomes)
 
 
-def test_a_trailer_behind_whole_packets_does_not_count_as_data() -> None:
+def test_trailer_after_full_packets_is_not_counted_as_data() -> None:
     plan = plan_transfers(Sirm(1024, 2058, 52, 32), TRANSFER)
     sent = [leader(3, 2058, 1), bytes(2048), trailer(3, 2058, 1)]
     (outcome,) = assembled(sent, FrameAssembler(plan, FramePool(plan.capacity, 1)))
@@ -189,10 +189,10 @@ DAMAGE: dict[str, Callable[[list[bytes]], Sequence[bytes | TransferError]]] = {
 
 
 @pytest.mark.parametrize("damage", DAMAGE.values(), ids=DAMAGE)
-def test_a_damaged_frame_is_never_handed_on_and_the_next_one_is(
+def test_damaged_frame_is_dropped_and_the_next_is_delivered(
     damage: Callable[[list[bytes]], Sequence[bytes | TransferError]],
 ) -> None:
-    outcomes = told(assembled([*block(0), *damage(block(1)), *block(2), *block(3)]))
+    outcomes = summarize_outcomes(assembled([*block(0), *damage(block(1)), *block(2), *block(3)]))
     assert outcomes[0] == (0, True)
     assert (1, True) not in outcomes
     assert outcomes[-2:] == [(2, True), (3, True)]
@@ -241,7 +241,7 @@ pieces = st.one_of(
 
 
 @given(st.lists(pieces, max_size=25))
-def test_fuzz_after_any_transfers_the_second_next_frame_comes_whole(
+def test_fuzz_stream_recovers_within_two_frames(
     noise: list[bytes | TransferError],
 ) -> None:
     outcomes = assembled([*noise, *block(100), *block(101)])
@@ -253,7 +253,7 @@ def test_fuzz_after_any_transfers_the_second_next_frame_comes_whole(
             assert len(outcome.payload) == len(PAYLOAD)
 
 
-def test_memory_is_used_again_only_when_nothing_refers_to_it() -> None:
+def test_buffer_is_reused_only_when_unreferenced() -> None:
     pool = FramePool(4096, 1)
     first = pool.take()
     address = first.ctypes.data

@@ -56,7 +56,7 @@ def frame(payload: bytes, pixel_format: int, width: int, height: int, padding: i
 
 
 @given(st.sampled_from(ALL), st.integers(1, 4), st.integers(1, 4), st.data())
-def test_every_coding_gives_the_highest_eight_bits(
+def test_every_encoding_gives_the_highest_eight_bits(
     case: tuple[str, PixelFormat, int], groups: int, height: int, data: st.DataObject
 ) -> None:
     coding, mosaic, value = case
@@ -76,7 +76,7 @@ def test_all_codings_are_tested() -> None:
 
 
 @pytest.mark.parametrize(("value", "order"), [(0x02180014, [0, 1, 2]), (0x02180015, [2, 1, 0])])
-def test_colours_come_as_rgb(value: int, order: list[int]) -> None:
+def test_color_is_decoded_as_rgb(value: int, order: list[int]) -> None:
     pixels = np.arange(2 * 5 * 3, dtype=np.uint8).reshape(2, 5, 3)
     padded = np.pad(pixels.reshape(2, 15), ((0, 0), (0, 1)))
     image, pixel_format = decode_frame(frame(padded.tobytes(), value, 5, 2, padding=1))
@@ -102,7 +102,7 @@ def test_eight_bit_images_are_not_copied(value: int, padding: int) -> None:
         (UsbFrame(Leader(1, 0x1001, 0, None), np.zeros(8, np.uint8)), "type 0x1001"),
     ],
 )
-def test_what_is_no_image_is_refused(received: UsbFrame, words: str) -> None:
+def test_non_image_payload_is_rejected(received: UsbFrame, words: str) -> None:
     with pytest.raises(UnsupportedCameraError, match=words):
         decode_frame(received)
 

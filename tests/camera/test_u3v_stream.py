@@ -72,7 +72,7 @@ def test_arming_stops_sets_up_resets_and_starts() -> None:
     assert values == (1024, 1 << 20, 0, 13_312, 0, 1024)
 
 
-def test_a_picture_of_a_crashed_session_is_not_taken_for_a_new_one() -> None:
+def test_stale_frame_from_a_crashed_session_is_discarded() -> None:
     setup = Setup(leader(0, WIDTH, HEIGHT), PAYLOAD, trailer(0, len(PAYLOAD), HEIGHT))
     assert setup.stream.receive(1.0).leader.block_id == 0
 
@@ -95,7 +95,7 @@ def test_a_frame_that_began_in_time_is_waited_for(monkeypatch: pytest.MonkeyPatc
     [whole(0)[:1], whole(0)[:2], [whole(0)[0], LinkError("x")], [whole(0)[0], whole(0)[2]]],
     ids=["leader", "no trailer", "link", "no data"],
 )
-def test_a_spoiled_frame_is_told_at_once_and_the_next_one_follows(
+def test_corrupt_frame_is_reported_and_the_next_follows(
     transfers: Sequence[bytes | TransferError],
 ) -> None:
     setup = Setup(*transfers)
@@ -106,7 +106,7 @@ def test_a_spoiled_frame_is_told_at_once_and_the_next_one_follows(
     assert setup.stream.counts.incomplete == 1
 
 
-def test_one_stall_is_cleared_and_a_second_one_arms_the_stream_anew() -> None:
+def test_one_stall_is_cleared_and_a_second_rearms_the_stream() -> None:
     setup = Setup(EndpointStalledError("first"), *whole(0))
     setup.pipe.acts.clear()
     setup.control.requests.clear()
@@ -130,20 +130,20 @@ def test_repeated_overflow_makes_the_transfers_smaller() -> None:
     assert bytes(setup.control.memory[place + i] for i in range(4)) == struct.pack("<I", 1 << 19)
 
 
-def test_a_bus_error_of_an_unplugged_camera_is_told_as_unplugged() -> None:
+def test_bus_error_after_unplugging_is_reported_as_unplugged() -> None:
     setup = Setup(leader(0, WIDTH, HEIGHT), LinkError("first sign"))
     setup.control.gone = CameraUnpluggedError("gone")
     with pytest.raises(CameraUnpluggedError):
         setup.stream.receive(1.0)
 
 
-def test_endless_faults_end() -> None:
+def test_persistent_faults_raise() -> None:
     setup = Setup(*[LinkError("bad cable")] * (MAX_FAULTS + 1))
     with pytest.raises(LinkError, match="bad cable"):
         setup.stream.receive(1.0)
 
 
-def test_late_frames_are_thrown_away_before_a_trigger() -> None:
+def test_late_frames_are_flushed_before_a_trigger() -> None:
     setup = Setup(*whole(0), whole(1)[0], *whole(2))
     assert setup.stream.flush() == 3
     setup.pipe.send(*whole(3))
@@ -151,7 +151,7 @@ def test_late_frames_are_thrown_away_before_a_trigger() -> None:
     assert setup.stream.flush() == 0
 
 
-def test_disarming_throws_the_rest_away_and_stops() -> None:
+def test_disarming_flushes_and_stops() -> None:
     setup = Setup(*whole(0), *whole(1))
     setup.stream.receive(1.0)
     setup.stream.disarm()
@@ -173,7 +173,7 @@ def event(number: int, data: bytes = b"") -> bytes:
 
 
 @given(st.integers(0, 0xFFFF), st.binary(max_size=40))
-def test_events_are_known_whatever_they_tell(number: int, data: bytes) -> None:
+def test_events_are_recognized_with_any_payload(number: int, data: bytes) -> None:
     packet = event(number, data)
     assert is_event(packet + b"behind")
     assert not is_event(packet[:-1]) and not is_event(b"\0" + packet) and not is_event(data)

@@ -56,7 +56,7 @@ STRINGS = {1: "Orchard Optics", 2: "Twin", 3: "A-17", 4: "GUID-17", 5: "right", 
 
 
 @dataclass
-class Face:
+class FakeInterface:
     """A USB interface."""
 
     protocol: int
@@ -66,16 +66,16 @@ class Face:
     subclass: int = 0x05
 
 
-CONTROL = Face(0, (0x04, 0x85), INFO)
-EVENT = Face(1, (0x86,))
-STREAM = Face(2, (0x8B,))
+CONTROL = FakeInterface(0, (0x04, 0x85), INFO)
+EVENT = FakeInterface(1, (0x86,))
+STREAM = FakeInterface(2, (0x8B,))
 
 
 @dataclass
 class FakeDevice:
     """A device as pyusb sees it through a backend."""
 
-    faces: tuple[Face, ...] = (CONTROL, EVENT, STREAM)
+    faces: tuple[FakeInterface, ...] = (CONTROL, EVENT, STREAM)
     strings: dict[int, str] = field(default_factory=lambda: dict(STRINGS))
     speed: int = 4
     address: int = 7
@@ -87,7 +87,7 @@ class FakeDevice:
     sent: bytes = b""
 
 
-class Described(SimpleNamespace):
+class FakeDescriptor(SimpleNamespace):
     """A backend descriptor whose unspecified fields are 0."""
 
     extra_descriptors: tuple[int, ...] | list[int] = ()
@@ -113,7 +113,7 @@ class FakeBackend(usb.backend.IBackend):
         return iter(self.devices)
 
     def get_device_descriptor(self, dev: FakeDevice) -> SimpleNamespace:
-        return Described(
+        return FakeDescriptor(
             bMaxPacketSize0=9,
             bcdUSB=0x300,
             idVendor=0x1AB2,
@@ -134,7 +134,7 @@ class FakeBackend(usb.backend.IBackend):
             raise IndexError(config)
         self._call(dev, "descriptor")
         interfaces = len(dev.faces)
-        return Described(bNumInterfaces=interfaces, bConfigurationValue=1, bMaxPower=112)
+        return FakeDescriptor(bNumInterfaces=interfaces, bConfigurationValue=1, bMaxPower=112)
 
     def get_interface_descriptor(
         self, dev: FakeDevice, intf: int, alt: int, config: int
@@ -142,7 +142,7 @@ class FakeBackend(usb.backend.IBackend):
         if alt:
             raise IndexError(alt)
         face = dev.faces[intf]
-        return Described(
+        return FakeDescriptor(
             bInterfaceNumber=intf,
             bNumEndpoints=len(face.endpoints),
             bInterfaceClass=face.usb_class,
@@ -155,7 +155,7 @@ class FakeBackend(usb.backend.IBackend):
         self, dev: FakeDevice, ep: int, intf: int, alt: int, config: int
     ) -> SimpleNamespace:
         address = dev.faces[intf].endpoints[ep]
-        return Described(bEndpointAddress=address, bmAttributes=2, wMaxPacketSize=1024)
+        return FakeDescriptor(bEndpointAddress=address, bmAttributes=2, wMaxPacketSize=1024)
 
     def open_device(self, dev: FakeDevice) -> FakeDevice:
         self._call(dev, "open")
@@ -233,12 +233,12 @@ def only(device: FakeDevice) -> AttachedCamera:
     [
         (CONTROL, EVENT, STREAM),
         (STREAM, EVENT, CONTROL),
-        (Face(0, (0x02, 0x82), usb_class=8, subclass=6), CONTROL, STREAM),
-        (Face(2, (0x83,), subclass=4), CONTROL, STREAM, STREAM),
+        (FakeInterface(0, (0x02, 0x82), usb_class=8, subclass=6), CONTROL, STREAM),
+        (FakeInterface(2, (0x83,), subclass=4), CONTROL, STREAM, STREAM),
     ],
     ids=["usual", "turned round", "with storage", "with foreign ones"],
 )
-def test_interfaces_are_found_by_what_they_are_for(faces: tuple[Face, ...]) -> None:
+def test_interfaces_are_found_by_protocol(faces: tuple[FakeInterface, ...]) -> None:
     ((_, interfaces),) = find_camera_devices(FakeBackend(FakeDevice(faces)))
     assert faces[interfaces.control] is CONTROL
     assert faces[interfaces.stream] is STREAM
@@ -253,19 +253,19 @@ def test_interfaces_are_found_by_what_they_are_for(faces: tuple[Face, ...]) -> N
     [
         FakeDevice((CONTROL, EVENT)),
         FakeDevice((STREAM,)),
-        FakeDevice((Face(0, (0x04,)), STREAM)),
-        FakeDevice((CONTROL, Face(2, (0x0B,)))),
-        FakeDevice((Face(0, (0x04, 0x85), usb_class=3), STREAM)),
+        FakeDevice((FakeInterface(0, (0x04,)), STREAM)),
+        FakeDevice((CONTROL, FakeInterface(2, (0x0B,)))),
+        FakeDevice((FakeInterface(0, (0x04, 0x85), usb_class=3), STREAM)),
         FakeDevice(failing={"descriptor": errno.EIO}),
     ],
     ids=["no stream", "no control", "no answer", "stream out", "other class", "unreadable"],
 )
-def test_what_is_no_camera_is_passed_over(device: FakeDevice) -> None:
+def test_non_camera_devices_are_skipped(device: FakeDevice) -> None:
     backend = FakeBackend(device, FakeDevice(address=9))
     assert [camera.address for camera in list_cameras(backend)] == [9]
 
 
-def test_a_camera_is_listed_with_its_names_and_let_go() -> None:
+def test_camera_is_listed_with_its_names_and_released() -> None:
     backend = FakeBackend(FakeDevice())
     (camera,) = list_cameras(backend)
     assert camera == AttachedCamera(
@@ -283,13 +283,13 @@ def test_a_camera_is_listed_with_its_names_and_let_go() -> None:
 
 
 @pytest.mark.parametrize("extra", [b"", bytes((11,)) + INFO[1:11], INFO[:3] + bytes(17)])
-def test_a_camera_without_its_descriptor_has_the_devices_names(extra: bytes) -> None:
-    names = only(FakeDevice((Face(0, (0x04, 0x85), extra), STREAM))).names
+def test_missing_descriptor_falls_back_to_device_names(extra: bytes) -> None:
+    names = only(FakeDevice((FakeInterface(0, (0x04, 0x85), extra), STREAM))).names
     assert names == CameraNames("Orchard Optics", "iProduct", "A-17", "", "")
 
 
-def test_a_descriptor_behind_the_endpoints_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    backend = FakeBackend(FakeDevice((Face(0, (0x04, 0x85)), STREAM)))
+def test_descriptor_after_the_endpoints_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    backend = FakeBackend(FakeDevice((FakeInterface(0, (0x04, 0x85)), STREAM)))
     plain = backend.get_endpoint_descriptor
 
     def with_extra(dev: FakeDevice, ep: int, intf: int, alt: int, config: int) -> SimpleNamespace:
@@ -302,7 +302,7 @@ def test_a_descriptor_behind_the_endpoints_is_found(monkeypatch: pytest.MonkeyPa
     assert camera.names.guid == "GUID-17"
 
 
-def test_a_camera_that_may_not_be_opened_is_listed_with_the_rule_that_helps() -> None:
+def test_forbidden_camera_is_listed_with_the_udev_rule() -> None:
     camera = only(FakeDevice(failing={"open": errno.EACCES}))
     assert camera.names == CameraNames()
     assert isinstance(camera.error, CameraPermissionError)
@@ -310,12 +310,12 @@ def test_a_camera_that_may_not_be_opened_is_listed_with_the_rule_that_helps() ->
     assert UDEV_RULE_PATH in camera.error.hint
 
 
-def test_the_shipped_rule_is_the_one_that_is_printed() -> None:
+def test_printed_udev_rule_matches_the_shipped_one() -> None:
     lines = (ROOT / "systemd" / Path(UDEV_RULE_PATH).name).read_text().splitlines()
     assert [line for line in lines if not line.startswith("#")] == [UDEV_RULE]
 
 
-def test_a_camera_that_goes_while_it_is_listed_is_not_listed() -> None:
+def test_camera_unplugged_during_enumeration_is_omitted() -> None:
     assert list_cameras(FakeBackend(FakeDevice(failing={"open": errno.ENODEV}))) == ()
 
 
@@ -326,7 +326,7 @@ def linked(device: FakeDevice) -> tuple[UsbLink, FakeBackend]:
     return UsbLink(found, interfaces), backend
 
 
-def test_all_interfaces_are_claimed_and_given_back() -> None:
+def test_all_interfaces_are_claimed_and_released() -> None:
     device = FakeDevice(kernel_driver=True)
     link, backend = linked(device)
     claimed = [call for call in device.calls if call.startswith(("claim", "detach"))]
@@ -344,7 +344,7 @@ def test_only_an_unconfigured_device_is_configured() -> None:
     assert device.calls.count("configure 1") == 1
 
 
-def test_a_device_that_does_not_tell_its_configuration_is_not_reset() -> None:
+def test_device_with_unknown_configuration_is_not_reset() -> None:
     device = FakeDevice(failing={"configuration": errno.EIO})
     with pytest.raises(LinkError):
         linked(device)
@@ -372,7 +372,7 @@ def test_a_camera_that_cannot_be_claimed_is_left_closed(
     assert isinstance(caught.value.__cause__, usb.core.USBError)
 
 
-def test_bytes_are_read_where_the_caller_wants_them() -> None:
+def test_bytes_are_read_into_the_callers_buffer() -> None:
     device = FakeDevice(sent=b"abcde")
     link, _ = linked(device)
     frame = np.zeros(100, np.uint8)
@@ -381,7 +381,7 @@ def test_bytes_are_read_where_the_caller_wants_them() -> None:
     assert "read 0x8b 2 1500" in device.calls
 
 
-def test_a_short_patience_is_not_taken_for_an_endless_one() -> None:
+def test_short_timeout_is_not_rounded_to_infinite() -> None:
     device = FakeDevice()
     link, _ = linked(device)
     link.control_in.read(np.zeros(8, np.uint8), 0.0)
@@ -390,7 +390,7 @@ def test_a_short_patience_is_not_taken_for_an_endless_one() -> None:
     assert "write 0x4 0 1" in device.calls
 
 
-def test_a_command_that_went_only_in_part_is_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_partial_write_is_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     link, backend = linked(FakeDevice())
     monkeypatch.setattr(backend, "bulk_write", lambda *_: 3)
     with pytest.raises(TransferTimeoutError, match="3 of 7"):
@@ -420,7 +420,7 @@ def test_an_endpoint_is_halted_and_cleared() -> None:
         (None, LinkError),
     ],
 )
-def test_each_error_number_says_what_can_be_done(
+def test_each_errno_maps_to_an_actionable_error(
     number: int | None, leaf: type[DeviceError]
 ) -> None:
     error = to_device_error(usb.core.USBError("libusb's words", None, number))
@@ -434,7 +434,7 @@ def test_each_error_number_says_what_can_be_done(
         endpoint.read(np.zeros(8, np.uint8), 1.0)
 
 
-def test_what_the_library_cannot_do_is_told_as_that(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unsupported_libusb_operation_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def claim(*_: object) -> None:
         raise NotImplementedError
 
@@ -445,7 +445,7 @@ def test_what_the_library_cannot_do_is_told_as_that(monkeypatch: pytest.MonkeyPa
         UsbLink(found, interfaces)
 
 
-def test_without_libusb_one_sentence_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_libusb_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     def find(**_: object) -> None:
         raise usb.core.NoBackendError("No backend available")
 
@@ -454,12 +454,12 @@ def test_without_libusb_one_sentence_says_so(monkeypatch: pytest.MonkeyPatch) ->
         list_cameras()
 
 
-def test_speeds_beyond_those_known_are_the_fastest() -> None:
+def test_unknown_speeds_count_as_the_fastest() -> None:
     speeds = [only(FakeDevice(speed=speed)).speed for speed in (0, 3, 4, 5, 9)]
     assert [speed.is_usb3 for speed in speeds] == [False, False, True, True, True]
 
 
-def test_a_camera_plugged_in_anew_is_not_the_one_that_was_listed() -> None:
+def test_replugged_camera_is_not_the_listed_one() -> None:
     camera = only(FakeDevice(address=7))
     with pytest.raises(CameraUnpluggedError):
         open_attached(camera, FakeBackend(FakeDevice(address=8)))

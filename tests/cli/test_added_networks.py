@@ -12,7 +12,7 @@ Capture = pytest.CaptureFixture[str]
 GOLDEN = Path(__file__).parents[1] / "golden"
 
 
-def refused(capsys: Capture, data: Path, role: str, file: Path) -> str:
+def get_rejection(capsys: Capture, data: Path, role: str, file: Path) -> str:
     assert main(["--data", str(data), "models", "add", role, str(file)]) == ExitCode.BAD_INPUT
     assert not data.exists()
     said = capsys.readouterr().err
@@ -27,32 +27,32 @@ def refused(capsys: Capture, data: Path, role: str, file: Path) -> str:
         ("wrong_shape_segmentation.onnx", "its output boxes has shape 3 instead of 3 x 4"),
     ],
 )
-def test_what_it_gives_must_be_what_sizing_works_on(
+def test_network_with_wrong_outputs_is_rejected(
     capsys: Capture, tmp_path: Path, name: str, sentence: str
 ) -> None:
-    assert sentence in refused(capsys, tmp_path / "data", "segmentation", GOLDEN / name)
+    assert sentence in get_rejection(capsys, tmp_path / "data", "segmentation", GOLDEN / name)
 
 
 @pytest.mark.export
 @pytest.mark.parametrize("role", ["segmentation", "stereo"])
-def test_weights_beside_the_file_are_told(capsys: Capture, tmp_path: Path, role: str) -> None:
+def test_external_weights_are_reported(capsys: Capture, tmp_path: Path, role: str) -> None:
     onnx = pytest.importorskip("onnx")
     shipped = {str(model.role): model.path for model in find_models().files}[role]
     file = tmp_path / "mine.onnx"
     onnx.save(onnx.load(shipped), file, save_as_external_data=True, location="mine.data")
     assert (tmp_path / "mine.data").exists()
-    assert "weights in separate files" in refused(capsys, tmp_path / "data", role, file)
+    assert "weights in separate files" in get_rejection(capsys, tmp_path / "data", role, file)
 
 
 @pytest.mark.export
-def test_a_network_for_one_size_is_told(capsys: Capture, tmp_path: Path) -> None:
+def test_fixed_input_size_is_reported(capsys: Capture, tmp_path: Path) -> None:
     onnx = pytest.importorskip("onnx")
     model = onnx.load(find_models().segmentation.path)
     _, height, width = model.graph.input[0].type.tensor_type.shape.dim
     height.dim_value, width.dim_value = 540, 720
     file = tmp_path / "mine.onnx"
     onnx.save(model, file)
-    assert "process an image of this size" in refused(
+    assert "process an image of this size" in get_rejection(
         capsys, tmp_path / "data", "segmentation", file
     )
 
@@ -67,7 +67,7 @@ def test_a_network_for_one_size_is_told(capsys: Capture, tmp_path: Path) -> None
         ("FLOAT", [3, "h", "w"], "Special", "needs operators"),
     ],
 )
-def test_a_network_that_wants_other_pictures_is_told_so(
+def test_wrong_input_format_is_reported(
     capsys: Capture, tmp_path: Path, element: str, shape: list[int | str], operator: str, told: str
 ) -> None:
     onnx = pytest.importorskip("onnx")
@@ -83,11 +83,11 @@ def test_a_network_that_wants_other_pictures_is_told_so(
     versions = [make.make_opsetid("", 17), make.make_opsetid("lab", 1)]
     file = tmp_path / "mine.onnx"
     onnx.save(make.make_model(graph, opset_imports=versions, ir_version=9), file)
-    assert told in refused(capsys, tmp_path / "data", "segmentation", file)
+    assert told in get_rejection(capsys, tmp_path / "data", "segmentation", file)
 
 
-def test_a_half_downloaded_network_is_told(capsys: Capture, tmp_path: Path) -> None:
+def test_truncated_network_is_reported(capsys: Capture, tmp_path: Path) -> None:
     whole = find_models().stereo.path.read_bytes()
     (tmp_path / "mine.onnx").write_bytes(whole[: len(whole) // 2])
-    said = refused(capsys, tmp_path / "data", "stereo", tmp_path / "mine.onnx")
+    said = get_rejection(capsys, tmp_path / "data", "stereo", tmp_path / "mine.onnx")
     assert "only a part of one" in said

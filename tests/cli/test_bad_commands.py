@@ -7,14 +7,14 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from called_commands import CAMERA_INFO, HEIGHT, WIDTH, Capture, assert_one_sentence, run
+from called_commands import CAMERA_INFO, HEIGHT, WIDTH, Capture, assert_one_line_error, run
 
 from fieldcam.errors import ExitCode
 
 pytestmark = pytest.mark.usefixtures("own_folders")
 
 
-def blank(path: Path, shape: tuple[int, ...], dtype: type = np.uint8) -> None:
+def write_blank_image(path: Path, shape: tuple[int, ...], dtype: type = np.uint8) -> None:
     cv2.imwrite(str(path), np.zeros(shape, dtype))
 
 
@@ -37,8 +37,10 @@ BAD_PAIRS: dict[str, Spoil] = {
     "empty image": lambda left, right, calibration: left.write_bytes(b""),
     "truncated image": lambda left, right, calibration: cut_in_half(right),
     "no image": lambda left, right, calibration: left.write_text("not a image is"),
-    "16 bits": lambda left, right, calibration: blank(left, (HEIGHT, WIDTH), np.uint16),
-    "sizes differ": lambda left, right, calibration: blank(right, (HEIGHT, WIDTH - 2, 3)),
+    "16 bits": lambda left, right, calibration: write_blank_image(left, (HEIGHT, WIDTH), np.uint16),
+    "sizes differ": lambda left, right, calibration: write_blank_image(
+        right, (HEIGHT, WIDTH - 2, 3)
+    ),
     "another camera's": lambda left, right, calibration: describe_camera(calibration, -45.6, 1440),
     "folder for an image": lambda left, right, calibration: replace_by_folder(left),
     "folder for a calibration": lambda left, right, calibration: replace_by_folder(calibration),
@@ -54,7 +56,7 @@ BAD_PAIRS: dict[str, Spoil] = {
 
 
 @pytest.mark.parametrize("spoil", BAD_PAIRS.values(), ids=BAD_PAIRS)
-def test_bad_pairs_end_in_one_sentence(
+def test_invalid_pairs_give_one_line_error(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path, spoil: Spoil
 ) -> None:
     spoil(*pair)
@@ -62,7 +64,7 @@ def test_bad_pairs_end_in_one_sentence(
     code, out, err = run(
         capsys, "size", left, right, "--calibration", calibration, "--data", data, "--json"
     )
-    assert_one_sentence(code, out, err, ExitCode.BAD_INPUT)
+    assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
 
 
 @pytest.mark.parametrize(
@@ -89,8 +91,8 @@ def test_bad_pairs_end_in_one_sentence(
     ],
     ids=" ".join,
 )
-def test_wrong_usage_ends_in_one_sentence(capsys: Capture, argv: list[str]) -> None:
-    assert_one_sentence(*run(capsys, *argv), ExitCode.BAD_INPUT)
+def test_wrong_usage_gives_one_line_error(capsys: Capture, argv: list[str]) -> None:
+    assert_one_line_error(*run(capsys, *argv), ExitCode.BAD_INPUT)
 
 
 def test_a_changed_network_is_refused(
@@ -99,9 +101,9 @@ def test_a_changed_network_is_refused(
     (data / "models/net.onnx").write_bytes(b"another network")
     left, right, calibration = pair
     sized = run(capsys, "size", left, right, "--calibration", calibration, "--data", data)
-    assert_one_sentence(*sized, ExitCode.BAD_INPUT)
+    assert_one_line_error(*sized, ExitCode.BAD_INPUT)
     assert "SHA-256" in sized[2]
-    assert_one_sentence(*run(capsys, "segment", left, "--data", data), ExitCode.BAD_INPUT)
+    assert_one_line_error(*run(capsys, "segment", left, "--data", data), ExitCode.BAD_INPUT)
     code, out, _ = run(capsys, "models", "verify", "--json", "--data", data)
     assert code == ExitCode.BAD_INPUT
     assert json.loads(out)["ok"] is False
@@ -110,21 +112,21 @@ def test_a_changed_network_is_refused(
 def test_a_network_that_cannot_be_run_is_refused(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path
 ) -> None:
-    assert_one_sentence(*without_narration(run(capsys, "segment", pair[0], "--data", data)))
+    assert_one_line_error(*strip_progress(run(capsys, "segment", pair[0], "--data", data)))
 
 
-def without_narration(result: tuple[int, str, str]) -> tuple[int, str, str, ExitCode]:
+def strip_progress(result: tuple[int, str, str]) -> tuple[int, str, str, ExitCode]:
     code, out, err = result
     return code, out, err.splitlines(keepends=True)[-1], ExitCode.BAD_INPUT
 
 
-def test_a_defect_is_logged_and_ends_in_one_sentence(
+def test_internal_error_is_logged_and_gives_one_line_error(
     capsys: Capture, tmp_path: Path, pair: tuple[Path, Path, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(*_: object) -> None:
         raise ZeroDivisionError("a bug")
 
     monkeypatch.setattr("fieldcam.vision.tags.detect_tags", fail)
-    assert_one_sentence(*run(capsys, "tags", pair[0]), ExitCode.INTERNAL)
+    assert_one_line_error(*run(capsys, "tags", pair[0]), ExitCode.INTERNAL)
     log = (tmp_path / "xdg-state/fieldcam/fieldcam.log").read_text()
     assert "Traceback" in log and "a bug" in log

@@ -125,7 +125,7 @@ def leaves() -> ImageU8:
     ],
     ids=["black", "white", "grey", "noise", "leaves"],
 )
-def test_a_picture_of_nothing_has_no_sizes(size: Size, left: ImageU8, expected: set[str]) -> None:
+def test_empty_image_has_no_sizes(size: Size, left: ImageU8, expected: set[str]) -> None:
     right = np.roll(left, -90, axis=1)
     reading = size(StereoPair(left, right), SMALL, "--tag", 17, "--expect", 5)
     assert reading["tag"] is None
@@ -153,14 +153,14 @@ def tag_box(scene: SimulatedCapture, shift_px: float = 0.0) -> Region:
     return Region(round(u - half), round(v - half), round(u + half), round(v + half))
 
 
-def boxes_of_both_eyes(scene: SimulatedCapture) -> tuple[Region, Region]:
+def find_tag_boxes(scene: SimulatedCapture) -> tuple[Region, Region]:
     shift = scene.calibration.disparity_px(scene.truth.tag_center_mm[2])
     return tag_box(scene), tag_box(scene, shift)
 
 
 def without_tag(scene: SimulatedCapture) -> StereoPair:
     eyes = [scene.pair.left.copy(), scene.pair.right.copy()]
-    for eye, box in zip(eyes, boxes_of_both_eyes(scene), strict=True):
+    for eye, box in zip(eyes, find_tag_boxes(scene), strict=True):
         eye[box.slices] = GREY
     left, right = eyes
     return StereoPair(left, right)
@@ -168,9 +168,7 @@ def without_tag(scene: SimulatedCapture) -> StereoPair:
 
 def only_tag(scene: SimulatedCapture) -> StereoPair:
     eyes: list[ImageU8] = []
-    for eye, box in zip(
-        (scene.pair.left, scene.pair.right), boxes_of_both_eyes(scene), strict=True
-    ):
+    for eye, box in zip((scene.pair.left, scene.pair.right), find_tag_boxes(scene), strict=True):
         bare = np.full_like(eye, GREY)
         bare[box.slices] = eye[box.slices]
         eyes.append(bare)
@@ -178,7 +176,7 @@ def only_tag(scene: SimulatedCapture) -> StereoPair:
     return StereoPair(left, right)
 
 
-def crowded(scene: SimulatedCapture, count: int = 60) -> StereoPair:
+def make_crowded_pair(scene: SimulatedCapture, count: int = 60) -> StereoPair:
     """Paste many copies of the most visible fruitlet around the tag, at one depth."""
     model = max(scene.truth.target, key=lambda f: f.visible_fraction)
     x0, y0, x1, y1 = (round(v) for v in model.box_px)
@@ -217,7 +215,7 @@ def test_a_tag_without_fruit_has_no_sizes(size: Size, scene: SimulatedCapture) -
     assert sizes(reading) == []
 
 
-def test_another_tag_than_the_expected_one_is_said(size: Size, scene: SimulatedCapture) -> None:
+def test_unexpected_tag_is_reported(size: Size, scene: SimulatedCapture) -> None:
     other = scene.truth.tag_id + 1
     reading = size(only_tag(scene), scene.calibration, "--tag", other)
     assert reading["verdict"]["status"] == "retake"
@@ -233,7 +231,7 @@ def test_another_tag_than_the_expected_one_is_said(size: Size, scene: SimulatedC
     ],
     ids=["left given as right", "swapped", "right eye black"],
 )
-def test_eyes_that_do_not_belong_together_are_never_accepted(
+def test_mismatched_images_are_never_accepted(
     size: Size,
     scene: SimulatedCapture,
     spoil: Callable[[StereoPair], StereoPair],
@@ -245,14 +243,14 @@ def test_eyes_that_do_not_belong_together_are_never_accepted(
     assert sizes(reading) == []
 
 
-def test_sixty_fruitlets_are_read(size: Size, scene: SimulatedCapture) -> None:
-    reading = size(crowded(scene), scene.calibration)
+def test_sixty_fruitlets_are_detected(size: Size, scene: SimulatedCapture) -> None:
+    reading = size(make_crowded_pair(scene), scene.calibration)
     assert len(reading["fruitlets"]) >= MIN_OF_60
     for fruitlet in reading["fruitlets"]:
         assert (fruitlet["diameter_mm"] is None) == bool(fruitlet["flags"])
 
 
-def refused(capsys: pytest.CaptureFixture[str], *argv: object) -> str:
+def get_rejection(capsys: pytest.CaptureFixture[str], *argv: object) -> str:
     code = main([str(each) for each in argv])
     out, err = capsys.readouterr()
     lines = [
@@ -287,7 +285,7 @@ SPOILED: dict[str, Callable[[Path], object]] = {
 
 @pytest.mark.parametrize("command", ["tags", "segment", "disparity"])
 @pytest.mark.parametrize("spoil", SPOILED.values(), ids=SPOILED)
-def test_no_command_reads_a_spoiled_image(
+def test_every_command_rejects_corrupt_image(
     capsys: pytest.CaptureFixture[str],
     tmp_path: Path,
     command: str,
@@ -297,7 +295,7 @@ def test_no_command_reads_a_spoiled_image(
     for path in (image, other):
         write_png(path, noise())
     spoil(image)
-    said = refused(capsys, command, image, *([other, out] if command == "disparity" else []))
+    said = get_rejection(capsys, command, image, *([other, out] if command == "disparity" else []))
     assert str(image) in said
     assert not out.exists()
 
@@ -313,23 +311,23 @@ def test_a_network_with_one_changed_byte_is_refused(
     content[len(content) // 2] ^= 1
     path.write_bytes(content)
     write_png(tmp_path / "image.png", flat(GREY))
-    assert "SHA-256" in refused(capsys, "segment", tmp_path / "image.png")
+    assert "SHA-256" in get_rejection(capsys, "segment", tmp_path / "image.png")
 
 
 @pytest.mark.parametrize("role", ["segmentation", "stereo"])
-def test_a_file_that_cannot_take_a_networks_role_is_refused_and_not_added(
+def test_network_that_does_not_fit_role_is_not_added(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, role: str
 ) -> None:
     models, data = find_models(), tmp_path / "data"
     other = models.stereo if role == "segmentation" else models.segmentation
     (tmp_path / "hello.onnx").write_text("hello")
     for wrong in (other.path, tmp_path / "hello.onnx"):
-        assert wrong.name in refused(capsys, "models", "add", role, wrong, "--data", data)
+        assert wrong.name in get_rejection(capsys, "models", "add", role, wrong, "--data", data)
     assert not data.exists()
 
 
 @pytest.mark.parametrize("size_px", [(1, 1), (1, 50), (50, 1), (2, 2), (1000, 2), (9, 9), (10, 10)])
-def test_a_tiny_image_holds_no_tag(
+def test_tiny_image_has_no_tag(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, size_px: tuple[int, int]
 ) -> None:
     image = tmp_path / "tiny.png"
@@ -343,5 +341,5 @@ def test_a_search_beyond_the_image_is_refused(
 ) -> None:
     image, out = tmp_path / "image.png", tmp_path / "out.npy"
     write_png(image, noise()[:96, :128])
-    said = refused(capsys, "disparity", image, image, out, "--max-disparity", 999_999)
+    said = get_rejection(capsys, "disparity", image, image, out, "--max-disparity", 999_999)
     assert "128 px" in said

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
+from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.cli import console, launcher, main
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
@@ -69,7 +69,7 @@ def choose(monkeypatch: pytest.MonkeyPatch, choice: StartChoice | None) -> list[
     return shown
 
 
-def test_without_a_terminal_it_is_wrong_usage_in_one_line(
+def test_no_terminal_gives_one_line_usage_error(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(launcher, "is_terminal", lambda: False)
@@ -79,9 +79,7 @@ def test_without_a_terminal_it_is_wrong_usage_in_one_line(
     assert "fieldcam demo" in err and "fieldcam --help" in err and len(err.splitlines()) == 1
 
 
-def test_without_a_terminal_nothing_is_drawn_in_its_place(
-    capsys: Capture, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_monitoring_needs_terminal(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
     followed: list[Path] = []
     monkeypatch.delenv("TEXTUAL_DRIVER", raising=False)
     monkeypatch.setattr("fieldcam.tui.monitor_app.run_monitor", followed.append)
@@ -101,7 +99,7 @@ def test_without_a_terminal_nothing_is_drawn_in_its_place(
         (["1_left", "1_right"], "terminal"),
     ],
 )
-def test_a_replay_looks_at_its_folder_before_the_terminal(
+def test_replay_checks_folder_before_terminal(
     capsys: Capture, tmp_path: Path, names: list[str] | None, sentence: str
 ) -> None:
     folder = tmp_path / "season"
@@ -115,7 +113,7 @@ def test_a_replay_looks_at_its_folder_before_the_terminal(
 
 
 @pytest.mark.parametrize("term", ["dumb", "unknown", "", "xterm", "linux"])
-def test_a_dumb_terminal_is_none(term: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPatch) -> None:
     terminal = SimpleNamespace(isatty=lambda: True)
     streams = SimpleNamespace(stdin=terminal, stdout=terminal, stderr=terminal)
     monkeypatch.setattr(console, "sys", streams)
@@ -165,7 +163,7 @@ def test_the_offer_takes_one_key(key: str, choice: StartChoice | None) -> None:
     assert asyncio.run(press()) is choice
 
 
-def test_with_data_it_goes_on(data: Path, opened: list[Sequence[str]]) -> None:
+def test_existing_data_is_resumed(data: Path, opened: list[Sequence[str]]) -> None:
     assert main(["--data", str(data)]) == ExitCode.OK
     assert list(opened[0]) == []
 
@@ -198,7 +196,7 @@ def hide_behind_a_file(data: Path) -> None:
         (hide_behind_a_file, "Cannot write to"),
     ],
 )
-def test_a_folder_that_cannot_be_opened_is_one_sentence(
+def test_unopenable_folder_gives_one_line_error(
     capsys: Capture,
     data: Path,
     opened: list[Sequence[str]],
@@ -219,7 +217,7 @@ def test_a_folder_that_cannot_be_opened_is_one_sentence(
         (OSError(28, os.strerror(28)), "There is not enough disk space"),
     ],
 )
-def test_a_disk_that_takes_nothing_is_one_sentence(
+def test_unwritable_disk_gives_one_line_error(
     capsys: Capture,
     data: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -234,7 +232,7 @@ def test_a_disk_that_takes_nothing_is_one_sentence(
     assert sentence in capsys.readouterr().err
 
 
-def test_what_the_folder_lacks_is_said_and_the_app_opens(
+def test_app_opens_with_warnings_about_folder(
     data: Path, opened: list[Sequence[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     next(data.glob("objects/*/*.pgm")).unlink()
@@ -280,7 +278,7 @@ def planned(store: Store) -> list[int]:
 
 
 @pytest.mark.parametrize("rest", [["import"], ["import", "absent.csv", "--block", "North"], []])
-def test_a_route_that_cannot_be_read_is_one_sentence(
+def test_unreadable_route_gives_one_line_error(
     capsys: Capture, tmp_path: Path, rest: list[str]
 ) -> None:
     assert main(["--data", str(tmp_path / "d"), "route", *rest]) == ExitCode.BAD_INPUT
@@ -290,7 +288,7 @@ def test_a_route_that_cannot_be_read_is_one_sentence(
 
 @pytest.mark.parametrize("inside", [".", "below"])
 @pytest.mark.parametrize("command", [[], ["demo"], ["doctor"], ["models", "list"]])
-def test_a_file_for_the_data_folder_is_refused_at_once(
+def test_file_as_data_folder_is_rejected_immediately(
     capsys: Capture,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -309,7 +307,7 @@ def test_a_file_for_the_data_folder_is_refused_at_once(
 
 @pytest.mark.parametrize("yes", [True, False])
 @pytest.mark.parametrize("trouble", ["lost", "damaged"])
-def test_recovering_is_asked_for_before_anything_is_written(
+def test_recovery_is_confirmed_before_any_write(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     opened: list[Sequence[str]],
@@ -319,7 +317,7 @@ def test_recovering_is_asked_for_before_anything_is_written(
 ) -> None:
     data = tmp_path / "data"
     with small_store(data) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         walk.take(walk.visit(), 11)
     file = data / DATABASE_NAME
     if trouble == "lost":
@@ -345,7 +343,7 @@ def test_recovering_is_asked_for_before_anything_is_written(
 
 
 @pytest.mark.parametrize("yes", [True, False])
-def test_a_folder_that_is_still_being_copied_is_asked_about(
+def test_partly_copied_folder_needs_confirmation(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     opened: list[Sequence[str]],
@@ -354,7 +352,7 @@ def test_a_folder_that_is_still_being_copied_is_asked_about(
 ) -> None:
     data = tmp_path / "data"
     with small_store(data) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         for tag in (11, 12, 21):
             walk.take(walk.visit(), tag)
     shutil.rmtree(data / "objects")
@@ -377,7 +375,7 @@ def test_a_folder_that_is_still_being_copied_is_asked_about(
         (MissingImagesPrompt, "q", None),
     ],
 )
-def test_what_writes_takes_its_own_key(
+def test_writing_action_needs_dedicated_key(
     asked: type[RecoverPrompt | MissingImagesPrompt], key: str, wanted: bool | None
 ) -> None:
     async def press() -> bool | None:

@@ -17,7 +17,7 @@ SQUARE: Box = (0, 0, 10, 10)
         ((30, 30, 40, 40), 0.0),
     ],
 )
-def test_iou_is_shared_over_joined_area(other: Box, expected: float) -> None:
+def test_iou_is_intersection_over_union(other: Box, expected: float) -> None:
     assert box_iou(SQUARE, other) == pytest.approx(expected)
     assert box_iou(other, SQUARE) == pytest.approx(expected)
 
@@ -43,7 +43,7 @@ def test_each_true_box_is_matched_once(
     assert score_boxes(found, true) == expected
 
 
-def test_precision_and_recall_are_of_all_pictures_together() -> None:
+def test_precision_and_recall_are_pooled_over_images() -> None:
     score = total([BoxScore(1, 4, 1), BoxScore(9, 4, 3)])
     assert (score.precision, score.recall) == (0.4, 0.5)
     assert (BoxScore(0, 3, 0).precision, BoxScore(0, 3, 0).recall) == (1.0, 0.0)

@@ -10,7 +10,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from rendered_boards import Head, photograph, printed_charuco, random_head, random_poses
+from rendered_boards import Rig, photograph, printed_charuco, random_rig, random_poses
 
 from fieldcam.calibration.formats.readers import load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
@@ -39,12 +39,12 @@ def folders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(scope="module")
-def head() -> Head:
-    return random_head(np.random.default_rng(7)).shrunk(3)
+def head() -> Rig:
+    return random_rig(np.random.default_rng(7)).shrunk(3)
 
 
 @pytest.fixture(scope="module")
-def pairs(head: Head) -> list[Pair]:
+def pairs(head: Rig) -> list[Pair]:
     """Rendered pairs, kept small for speed."""
     rng = np.random.default_rng(7)
     board = printed_charuco(6, 4, 30.0)
@@ -67,8 +67,8 @@ def folder(tmp_path: Path, pairs: list[Pair]) -> Path:
     return place
 
 
-def test_a_folder_becomes_the_calibration_in_use(
-    tmp_path: Path, folder: Path, head: Head, capsys: Capture
+def test_folder_becomes_active_calibration(
+    tmp_path: Path, folder: Path, head: Rig, capsys: Capture
 ) -> None:
     data = tmp_path / "data"
     save(folder / "12_left.png", np.zeros((9, 9), np.uint8))
@@ -96,7 +96,7 @@ def test_a_folder_becomes_the_calibration_in_use(
     assert read_image(in_use.parent / "coverage.png").shape[1] == 1200
 
 
-def test_json_is_the_report_beside_the_files(tmp_path: Path, folder: Path, capsys: Capture) -> None:
+def test_json_output_matches_saved_report(tmp_path: Path, folder: Path, capsys: Capture) -> None:
     out = tmp_path / "new" / "calibration"
     assert main(["calibrate", str(folder), "--out", str(out), "--json", *OPTIONS]) == ExitCode.OK
     said = json.loads(capsys.readouterr().out)
@@ -118,7 +118,7 @@ def test_json_is_the_report_beside_the_files(tmp_path: Path, folder: Path, capsy
     assert (out / "report.json").read_bytes() == before
 
 
-def test_pairs_are_known_by_each_layout(tmp_path: Path) -> None:
+def test_pairs_are_found_in_each_layout(tmp_path: Path) -> None:
     image = np.zeros((8, 8), np.uint8)
     layouts: dict[str, tuple[str, ...]] = {
         "own": ("2_left.png", "2_right.png", "10_left.png", "10_right.png"),
@@ -163,7 +163,7 @@ def test_a_folder_without_pairs_says_what_is_missing(
 
 
 @pytest.mark.parametrize("content", ["", "[]", "{}", '{"left_serial": 1, "right_serial": "B"}'])
-def test_a_damaged_note_of_the_head_is_refused(
+def test_corrupt_rig_file_is_rejected(
     tmp_path: Path, folder: Path, capsys: Capture, content: str
 ) -> None:
     (folder / "head.json").write_text(content)
@@ -176,12 +176,12 @@ def test_a_damaged_note_of_the_head_is_refused(
 Spoil = Callable[[Path], object]
 
 
-def other_size(folder: Path) -> None:
+def resize_pair(folder: Path) -> None:
     for eye in ("left", "right"):
         save(folder / f"3_{eye}.png", np.full((200, 300), 90, np.uint8))
 
 
-def other_size_of_one_eye(folder: Path) -> None:
+def resize_one_image(folder: Path) -> None:
     save(folder / "3_left.png", np.full((200, 300), 90, np.uint8))
 
 
@@ -211,8 +211,8 @@ def cut(folder: Path) -> None:
 @pytest.mark.parametrize(
     ("spoil", "options", "words"),
     [
-        (other_size, OPTIONS, "300 x 200 pixels"),
-        (other_size_of_one_eye, OPTIONS, "Use the left and right images of the same capture"),
+        (resize_pair, OPTIONS, "300 x 200 pixels"),
+        (resize_one_image, OPTIONS, "Use the left and right images of the same capture"),
         (swap, OPTIONS, "cameras are swapped"),
         (blind, OPTIONS, "only the left camera sees the board"),
         (thin_out, OPTIONS, "in 3 of the pairs"),
@@ -221,7 +221,7 @@ def cut(folder: Path) -> None:
         (thin_out, ["--board", "checkerboard"], "checkerboard board of 9 x 6 squares"),
     ],
 )
-def test_pairs_that_tell_nothing_leave_nothing(
+def test_unusable_pairs_write_no_files(
     tmp_path: Path, folder: Path, capsys: Capture, spoil: Spoil, options: list[str], words: str
 ) -> None:
     spoil(folder)
@@ -247,7 +247,7 @@ def test_pairs_that_tell_nothing_leave_nothing(
     ],
     ids=" ".join,
 )
-def test_wrong_usage_is_one_sentence(
+def test_wrong_usage_gives_one_line_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture, argv: list[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -319,7 +319,7 @@ class BoardCamera:
         self.close()
 
 
-def test_the_camera_takes_pictures_until_it_is_lost(
+def test_camera_captures_until_disconnected(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
     """The guide asks for more views, but the ones already taken are kept and usable."""
@@ -347,7 +347,7 @@ def test_the_camera_takes_pictures_until_it_is_lost(
     assert "is not empty" in capsys.readouterr().err
 
 
-def test_enough_pictures_are_solved_at_once(
+def test_enough_views_are_solved_immediately(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
     from fieldcam.calibration import coverage

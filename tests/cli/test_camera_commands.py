@@ -19,7 +19,7 @@ from emulated_camera.faults import ALWAYS, Fault
 from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, StereoHead, stereo_head
+from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, EmulatedRig, make_emulated_rig
 from register_files import HEAD
 
 from fieldcam.camera.usb3vision import pyusb_transport
@@ -38,15 +38,15 @@ def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
     return code, printed.out, printed.err
 
 
-def listed(capsys: Capture) -> list[dict[str, Any]]:
+def list_cameras_json(capsys: Capture) -> list[dict[str, Any]]:
     code, out, _ = run(capsys, "list", "--json")
     assert code == ExitCode.OK
     found: list[dict[str, Any]] = json.loads(out)["cameras"]
     return found
 
 
-def test_cameras_are_listed_with_their_ports(capsys: Capture, stereo_cameras: StereoHead) -> None:
-    left, right = listed(capsys)
+def test_cameras_are_listed_with_their_ports(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
+    left, right = list_cameras_json(capsys)
     assert (left["serial"], right["serial"]) == (LEFT_SERIAL, RIGHT_SERIAL)
     assert (left["port"], left["usb3"], left["power_ma"]) == ("2-1", True, 896)
     assert left["trouble"] is None and left["guid"] != right["guid"]
@@ -54,23 +54,23 @@ def test_cameras_are_listed_with_their_ports(capsys: Capture, stereo_cameras: St
     assert f"Flash Eye 1440 {LEFT_SERIAL}\n" in out and "896 mA" in out and "slow" not in out
 
 
-def test_a_usb_2_port_is_warned_of(capsys: Capture, stereo_cameras: StereoHead) -> None:
+def test_usb_2_port_gives_warning(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     stereo_cameras.plug(Speed.HIGH)
-    assert [(c["usb3"], c["power_ma"]) for c in listed(capsys)] == [(False, 500)] * 2
+    assert [(c["usb3"], c["power_ma"]) for c in list_cameras_json(capsys)] == [(False, 500)] * 2
     assert "slow" in run(capsys, "list")[1]
 
 
 def test_no_camera_is_an_empty_list(capsys: Capture, usb_bus: UsbBus) -> None:
-    assert listed(capsys) == []
+    assert list_cameras_json(capsys) == []
     code, out, err = run(capsys, "list")
     assert (code, out.strip()) == (ExitCode.OK, "No USB3 Vision camera is attached.")
     assert "camera probe" in err
 
 
 def test_a_forbidden_camera_is_listed_with_the_udev_rule(capsys: Capture, usb_bus: UsbBus) -> None:
-    head = stereo_head(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
+    head = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
     usb_bus.plug(head.cameras[0], permitted=False)
-    (camera,) = listed(capsys)
+    (camera,) = list_cameras_json(capsys)
     assert camera["serial"] == "" and UDEV_RULE in camera["trouble"]["hint"]
     assert UDEV_RULE in run(capsys, "list")[1]
     for choice in ((), ("--serial", LEFT_SERIAL)):
@@ -78,22 +78,24 @@ def test_a_forbidden_camera_is_listed_with_the_udev_rule(capsys: Capture, usb_bu
         assert code == ExitCode.DEVICE and UDEV_RULE in err
 
 
-def test_who_holds_a_camera_is_named(
-    capsys: Capture, stereo_cameras: StereoHead, monkeypatch: pytest.MonkeyPatch
+def test_process_holding_camera_is_named(
+    capsys: Capture, stereo_cameras: EmulatedRig, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pyusb_transport, "find_holder", lambda *_: "viewer (process 20)")
-    assert [camera["held_by"] for camera in listed(capsys)] == ["viewer (process 20)"] * 2
+    assert [camera["held_by"] for camera in list_cameras_json(capsys)] == [
+        "viewer (process 20)"
+    ] * 2
     assert "by viewer (process 20)" in run(capsys, "list")[1]
 
 
-def test_what_would_command_the_terminal_is_not_printed(capsys: Capture, usb_bus: UsbBus) -> None:
-    head = stereo_head(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
+def test_terminal_escape_codes_are_not_printed(capsys: Capture, usb_bus: UsbBus) -> None:
+    head = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
     object.__setattr__(head.cameras[0].identity, "model", "\x1b[31mRed")
     head.plug()
     assert "?[31mRed" in run(capsys, "list")[1]
 
 
-def test_features_have_the_cameras_own_values(capsys: Capture, stereo_cameras: StereoHead) -> None:
+def test_features_have_the_cameras_own_values(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     stereo_cameras.cameras[1].settings.register("ExposureTime").real = 321.5
     code, out, _ = run(capsys, "features", "--serial", RIGHT_SERIAL, "--json")
     features = {feature["name"]: feature for feature in json.loads(out)["features"]}
@@ -107,7 +109,7 @@ def test_features_have_the_cameras_own_values(capsys: Capture, stereo_cameras: S
     assert "= 321.5 us (20 to 200000)" in out and "Off, On = Off" in out
 
 
-def test_long_values_are_folded_at_a_terminal() -> None:
+def test_long_values_are_wrapped_in_terminal() -> None:
     entries: list[dict[str, Any]] = [
         {"name": "A", "depth": 0, "type": "category", "access": "RO"},
         {
@@ -125,8 +127,8 @@ def test_long_values_are_folded_at_a_terminal() -> None:
 
 
 @pytest.mark.parametrize("bits", [b"\xff" * 8, b"\0\0\0\0\0\0\xf0\x7f"])
-def test_a_value_that_is_no_number_is_left_out(
-    capsys: Capture, stereo_cameras: StereoHead, bits: bytes
+def test_non_finite_value_is_omitted(
+    capsys: Capture, stereo_cameras: EmulatedRig, bits: bytes
 ) -> None:
     stereo_cameras.cameras[0].settings.register("ExposureTime").data[:] = bits
     code, out, _ = run(capsys, "features", "--serial", LEFT_SERIAL, "--json")
@@ -142,8 +144,12 @@ def test_a_value_that_is_no_number_is_left_out(
         (("--serial", LEFT_SERIAL, "--xml", "a.xml"), ExitCode.BAD_INPUT, "not allowed with"),
     ],
 )
-def test_the_camera_meant_must_be_told(
-    capsys: Capture, stereo_cameras: StereoHead, choice: tuple[str, ...], code: ExitCode, words: str
+def test_camera_must_be_specified_unambiguously(
+    capsys: Capture,
+    stereo_cameras: EmulatedRig,
+    choice: tuple[str, ...],
+    code: ExitCode,
+    words: str,
 ) -> None:
     found, _, err = run(capsys, "features", *choice)
     assert found == code and words in err
@@ -155,11 +161,11 @@ def test_without_a_camera_features_say_so(capsys: Capture, usb_bus: UsbBus) -> N
 
 
 @pytest.mark.parametrize("xml", [b"<a", b"<a/>", b""])
-def test_a_camera_that_describes_itself_wrongly_is_at_fault(
+def test_invalid_feature_file_is_blamed_on_camera(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, xml: bytes
 ) -> None:
     monkeypatch.setattr(emulated_camera.camera, "description", lambda *_: xml)
-    stereo_head(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
+    make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
     code, out, err = run(capsys, "features")
     assert (code, out) == (ExitCode.DEVICE, "") and "maker" in err
 
@@ -171,16 +177,16 @@ def test_a_camera_that_describes_itself_wrongly_is_at_fault(
         (lambda head: head.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS), "did not respond after"),
     ],
 )
-def test_features_of_a_camera_in_trouble_end_in_one_sentence(
-    capsys: Capture, stereo_cameras: StereoHead, spoil: Callable[[StereoHead], None], words: str
+def test_features_of_failing_camera_give_one_line_error(
+    capsys: Capture, stereo_cameras: EmulatedRig, spoil: Callable[[EmulatedRig], None], words: str
 ) -> None:
     spoil(stereo_cameras)
     code, out, err = run(capsys, "features", "--serial", LEFT_SERIAL)
     assert (code, out) == (ExitCode.DEVICE, "") and words in err
 
 
-def test_a_camera_pulled_while_it_is_read_is_gone(
-    capsys: Capture, stereo_cameras: StereoHead, monkeypatch: pytest.MonkeyPatch
+def test_camera_unplugged_while_read_is_reported(
+    capsys: Capture, stereo_cameras: EmulatedRig, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     answer, asked = ControlChannel.answer, iter(range(1000))
 
@@ -194,30 +200,30 @@ def test_a_camera_pulled_while_it_is_read_is_gone(
     assert (code, out) == (ExitCode.DEVICE, "") and "The camera was disconnected" in err
 
 
-def checked() -> list[tuple[str, str]]:
+def run_camera_checks() -> list[tuple[str, str]]:
     """Return the health and text of the doctor's camera checks."""
     return [(check.health, check.text) for check in doctor.check_cameras()]
 
 
-def test_the_doctor_looks_at_each_camera(usb_bus: UsbBus) -> None:
-    ((health, text),) = checked()
+def test_doctor_checks_each_camera(usb_bus: UsbBus) -> None:
+    ((health, text),) = run_camera_checks()
     assert health == "warning" and "none attached" in text
-    head = stereo_head(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
+    head = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
     left, right = head.cameras
     usb_bus.plug(left)
     usb_bus.plug(right, permitted=False)
-    (_, good), (_, bad) = sorted(checked(), reverse=True)
+    (_, good), (_, bad) = sorted(run_camera_checks(), reverse=True)
     assert f"{LEFT_SERIAL}: USB 3" in good and UDEV_RULE in bad
     head.plug(Speed.HIGH)
-    assert [health for health, _ in checked()] == ["warning"] * 2
+    assert [health for health, _ in run_camera_checks()] == ["warning"] * 2
 
 
-def test_the_doctor_misses_libusb(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_doctor_reports_missing_libusb(monkeypatch: pytest.MonkeyPatch) -> None:
     def find(**_: object) -> None:
         raise usb.core.NoBackendError("No backend available")
 
     monkeypatch.setattr(usb.core, "find", find)
-    ((health, text),) = checked()
+    ((health, text),) = run_camera_checks()
     assert health == "warning" and "libusb-1.0-0" in text
 
 
@@ -233,7 +239,7 @@ def test_without_libusb_the_commands_say_what_to_install(
         assert (code, out) == (ExitCode.DEVICE, "") and "libusb-1.0-0" in err
 
 
-def test_a_letter_that_the_terminal_lacks_is_replaced(tmp_path: Path) -> None:
+def test_unencodable_character_is_replaced(tmp_path: Path) -> None:
     head = HEAD.replace("Made", "Made µ")
     exposure = '<Float Name="Exposure"><Value>1.5</Value><Unit>µs</Unit></Float>'
     root = '<Category Name="Root"><pFeature>Exposure</pFeature></Category>'
@@ -245,7 +251,9 @@ def test_a_letter_that_the_terminal_lacks_is_replaced(tmp_path: Path) -> None:
 
 
 def test_the_installed_command_lists_over_libusb(served_bus: PluggedBus) -> None:
-    head = stereo_head(served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
+    head = make_emulated_rig(
+        served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64)
+    )
     head.plug()
     ask = partial(subprocess.run, env=served_bus.environment, capture_output=True, text=True)
     command = [sys.executable, "-m", "fieldcam", "camera"]

@@ -16,7 +16,7 @@ import pytest
 from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, stereo_head
+from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
 from fieldcam.camera import discovery
 from fieldcam.camera.interface import Preview
@@ -37,7 +37,7 @@ Capture = pytest.CaptureFixture[str]
 NOON = datetime(2026, 5, 3, 12, tzinfo=UTC)
 
 
-def taken(ordinal: int, left: int = 60, right: int = 50) -> RawPair:
+def make_raw_pair(ordinal: int, left: int = 60, right: int = 50) -> RawPair:
     """Return a pair in which green is brighter than red and blue."""
     mosaic = np.tile(np.array([[0, 1], [1, 0]], np.uint8) * 40, (8, 12))
     return RawPair(
@@ -53,7 +53,7 @@ def taken(ordinal: int, left: int = 60, right: int = 50) -> RawPair:
     )
 
 
-class ScriptedHead:
+class ScriptedRig:
     """A stereo rig that returns the given pairs or raises the given errors."""
 
     serials = ("L-1", "R-2")
@@ -90,13 +90,13 @@ class ScriptedHead:
         self.close()
 
 
-Plug = Callable[..., ScriptedHead]
+Plug = Callable[..., ScriptedRig]
 
 
 @pytest.fixture
 def plug(monkeypatch: pytest.MonkeyPatch) -> Plug:
-    def plug(*outcomes: RawPair | DeviceError) -> ScriptedHead:
-        head = ScriptedHead(*outcomes)
+    def plug(*outcomes: RawPair | DeviceError) -> ScriptedRig:
+        head = ScriptedRig(*outcomes)
         monkeypatch.setattr(discovery, "open_camera", lambda data: head)
         return head
 
@@ -112,7 +112,7 @@ def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
 def test_pairs_are_written_as_import_reads_them(
     capsys: Capture, tmp_path: Path, plug: Plug
 ) -> None:
-    head = plug(taken(1), taken(2, left=255 - 40))
+    head = plug(make_raw_pair(1), make_raw_pair(2, left=255 - 40))
     out = tmp_path / "new" / "captures"
     code, printed, _ = run(capsys, out, "--count", 2, "--tag", 17, "--json")
     document = json.loads(printed)
@@ -132,18 +132,20 @@ def test_pairs_are_written_as_import_reads_them(
     assert left[8, 12].tolist() == [60, 100, 60] and right[8, 12].tolist() == [50, 90, 50]
 
 
-def test_views_go_on_from_those_that_are_there(capsys: Capture, tmp_path: Path, plug: Plug) -> None:
+def test_view_numbers_continue_from_existing_files(
+    capsys: Capture, tmp_path: Path, plug: Plug
+) -> None:
     for tag in (17, 17, 3):
-        plug(taken(1))
+        plug(make_raw_pair(1))
         assert run(capsys, tmp_path, "--tag", tag)[0] == ExitCode.OK
     found = [(c.tag_id, c.view) for c in read_capture_folder(tmp_path).captures]
     assert found == [(3, 1), (17, 1), (17, 2)]
 
 
-def test_a_person_reads_the_light_and_the_times(
+def test_text_output_shows_brightness_and_timing(
     capsys: Capture, tmp_path: Path, plug: Plug
 ) -> None:
-    plug(taken(1))
+    plug(make_raw_pair(1))
     code, out, err = run(capsys, tmp_path)
     assert code == ExitCode.OK
     assert "left L-1, right R-2: 24 x 16 pixels each" in out
@@ -154,10 +156,12 @@ def test_a_person_reads_the_light_and_the_times(
 
 
 @pytest.mark.parametrize("form", [(), ("--json",)])
-def test_what_was_taken_before_the_plug_was_pulled_is_told(
+def test_pairs_saved_before_unplugging_are_reported(
     capsys: Capture, tmp_path: Path, plug: Plug, form: tuple[str, ...]
 ) -> None:
-    head = plug(taken(1), CameraUnpluggedError("The camera was disconnected.", "Check its cable."))
+    head = plug(
+        make_raw_pair(1), CameraUnpluggedError("The camera was disconnected.", "Check its cable.")
+    )
     code, out, err = run(capsys, tmp_path, "--count", 5, *form)
     assert code == ExitCode.DEVICE and head.closed
     assert "0_1_left.png" in out and "The camera was disconnected." in err
@@ -166,9 +170,7 @@ def test_what_was_taken_before_the_plug_was_pulled_is_told(
         assert json.loads(out)["problem"] == "The camera was disconnected."
 
 
-def test_a_camera_that_gives_nothing_leaves_nothing(
-    capsys: Capture, tmp_path: Path, plug: Plug
-) -> None:
+def test_failed_capture_writes_no_files(capsys: Capture, tmp_path: Path, plug: Plug) -> None:
     plug(CaptureTimeoutError("The camera sent no image within 5 s."))
     code, out, err = run(capsys, tmp_path / "out")
     assert (code, out) == (ExitCode.DEVICE, "") and "no picture" in err
@@ -191,11 +193,11 @@ NEAR, FAR = WIDE[:, 80:560], WIDE[:, 160:]
     ],
     ids=["in order", "swapped", "halves of one eye's picture", "nothing to be seen"],
 )
-def test_the_pictures_tell_left_from_right(
+def test_left_and_right_are_inferred_from_images(
     capsys: Capture, tmp_path: Path, plug: Plug,
     left: ImageU8, right: ImageU8, eyes: str | None, words: str,
 ) -> None:  # fmt: skip
-    pair = replace(taken(1), left=left, right=right, pixel_format=PixelFormat.MONO8)
+    pair = replace(make_raw_pair(1), left=left, right=right, pixel_format=PixelFormat.MONO8)
     plug(pair, pair)
     code, printed, told = run(capsys, tmp_path, "--count", 2, "--json")
     assert code == ExitCode.OK
@@ -203,23 +205,21 @@ def test_the_pictures_tell_left_from_right(
     assert told.count("camera.toml") == (eyes is not None) and words in told
 
 
-def test_another_head_than_the_one_named_is_refused(
-    capsys: Capture, tmp_path: Path, plug: Plug
-) -> None:
-    head = plug(taken(1))
+def test_rig_with_other_serials_is_rejected(capsys: Capture, tmp_path: Path, plug: Plug) -> None:
+    head = plug(make_raw_pair(1))
     code, _, err = run(capsys, tmp_path, "--serial", "L-9")
     assert code == ExitCode.DEVICE and "L-1 and R-2, not L-9" in err and head.closed
     assert run(capsys, tmp_path, "--serial", "R-2")[0] == ExitCode.OK
 
 
-def test_the_head_is_set_up_as_the_data_folder_says(
+def test_rig_uses_settings_of_data_folder(
     capsys: Capture, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     asked = []
 
-    def open_camera(data: Path) -> ScriptedHead:
+    def open_camera(data: Path) -> ScriptedRig:
         asked.append(data)
-        return ScriptedHead(taken(1))
+        return ScriptedRig(make_raw_pair(1))
 
     monkeypatch.setattr(discovery, "open_camera", open_camera)
     run(capsys, tmp_path / "out", "--data", tmp_path / "data")
@@ -227,17 +227,17 @@ def test_the_head_is_set_up_as_the_data_folder_says(
 
 
 @pytest.mark.parametrize("name", ["file", "file/below", "x" * 300])
-def test_a_folder_that_cannot_be_written_is_told_before_the_flash(
+def test_unwritable_folder_is_reported_before_flash(
     capsys: Capture, tmp_path: Path, plug: Plug, name: str
 ) -> None:
     (tmp_path / "file").write_text("")
-    head = plug(taken(1))
+    head = plug(make_raw_pair(1))
     code, _, err = run(capsys, tmp_path / name)
     assert code == ExitCode.BAD_INPUT and "Cannot write to" in err
     assert not head.closed
 
 
-def test_no_eye_is_left_without_the_other(
+def test_full_disk_leaves_no_half_pair(
     capsys: Capture, tmp_path: Path, plug: Plug, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     write = write_durably
@@ -248,22 +248,22 @@ def test_no_eye_is_left_without_the_other(
         write(path, content)
 
     monkeypatch.setattr("fieldcam.camera.grab.write_durably", until_full)
-    plug(taken(1))
+    plug(make_raw_pair(1))
     code, out, err = run(capsys, tmp_path)
     assert (code, out) == (ExitCode.STORAGE, "") and "No room" in err
     assert [path for path in tmp_path.rglob("*") if path.is_file()] == []
 
 
 @pytest.mark.parametrize(("option", "value"), [("--count", 0), ("--count", "x"), ("--tag", 587)])
-def test_nonsense_is_refused(
+def test_invalid_options_are_rejected(
     capsys: Capture, tmp_path: Path, plug: Plug, option: str, value: object
 ) -> None:
-    plug(taken(1))
+    plug(make_raw_pair(1))
     assert run(capsys, tmp_path, option, value)[0] == ExitCode.BAD_INPUT
 
 
 def test_the_installed_command_grabs_over_libusb(served_bus: PluggedBus, tmp_path: Path) -> None:
-    head = stereo_head(
+    head = make_emulated_rig(
         served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64, height_px=48)
     )
     head.plug()

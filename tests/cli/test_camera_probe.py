@@ -17,9 +17,9 @@ from emulated_camera.descriptors import Speed
 from emulated_camera.faults import ALWAYS, Fault
 from emulated_camera.pictures import gradients
 from emulated_camera.protocol import Status
-from emulated_camera.registers import AddressSpace, Refused
+from emulated_camera.registers import AddressSpace, RegisterAccessError
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, StereoHead, stereo_head
+from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, EmulatedRig, make_emulated_rig
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -42,15 +42,15 @@ def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
     return code, printed.out, printed.err
 
 
-def probed(capsys: Capture, *words: object) -> dict[str, Any]:
+def run_probe(capsys: Capture, *words: object) -> dict[str, Any]:
     code, out, _ = run(capsys, "--json", *words)
     assert code == ExitCode.OK
     found: dict[str, Any] = json.loads(out)
     return found
 
 
-def test_a_camera_tells_all_about_itself(capsys: Capture, stereo_cameras: StereoHead) -> None:
-    found = probed(capsys)
+def test_probe_reports_all_camera_details(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
+    found = run_probe(capsys)
     assert [camera["serial"] for camera in found["cameras"]] == [LEFT_SERIAL, RIGHT_SERIAL]
     left = found["cameras"][0]
     registers = {(each["block"], each["name"]): each for each in left["registers"]}
@@ -64,7 +64,7 @@ def test_a_camera_tells_all_about_itself(capsys: Capture, stereo_cameras: Stereo
     assert left["problems"] == []
 
 
-def test_a_person_reads_the_same(capsys: Capture, stereo_cameras: StereoHead) -> None:
+def test_text_output_matches_json(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     code, out, err = run(capsys, "--serial", RIGHT_SERIAL)
     assert code == ExitCode.OK
     assert out.count("interface 0.0: class ef/05/00, 2 endpoints") == 2
@@ -78,7 +78,7 @@ def test_a_person_reads_the_same(capsys: Capture, stereo_cameras: StereoHead) ->
 
 @pytest.mark.parametrize("speed", list(Speed))
 def test_descriptors_are_those_that_the_camera_sends(
-    stereo_cameras: StereoHead, speed: Speed
+    stereo_cameras: EmulatedRig, speed: Speed
 ) -> None:
     stereo_cameras.plug(speed)
     for device, camera in zip(survey_bus().candidates, stereo_cameras.cameras, strict=True):
@@ -92,15 +92,15 @@ def test_descriptors_are_those_that_the_camera_sends(
 
 
 @pytest.mark.parametrize(("usb_class", "found"), [(0xFF, 2), (0x0E, 2), (3, 0), (9, 0)])
-def test_a_device_of_an_unknown_kind_is_told_but_no_keyboard(
+def test_unknown_device_is_listed_but_keyboard_is_not(
     capsys: Capture,
-    stereo_cameras: StereoHead,
+    stereo_cameras: EmulatedRig,
     monkeypatch: pytest.MonkeyPatch,
     usb_class: int,
     found: int,
 ) -> None:
     monkeypatch.setattr(sent, "_MISCELLANEOUS", usb_class)
-    document = probed(capsys)
+    document = run_probe(capsys)
     assert (len(document["devices"]), document["left_out"]) == (found, 2 - found)
     assert document["cameras"] == []
     out = run(capsys)[1]
@@ -108,24 +108,24 @@ def test_a_device_of_an_unknown_kind_is_told_but_no_keyboard(
     assert ("EMU-LEFT-01" in out) == bool(found)
 
 
-def test_no_device_at_all_is_told(capsys: Capture, usb_bus: UsbBus) -> None:
+def test_no_devices_is_reported(capsys: Capture, usb_bus: UsbBus) -> None:
     code, out, _ = run(capsys)
     assert code == ExitCode.OK and out.startswith("0 USB devices may be a camera")
 
 
 @pytest.mark.parametrize("refused", [0x004, 0x1CC, 0x1F0, SBRM, SBRM + 0x40, SIRM, EIRM, MANIFEST])
-def test_what_a_camera_refuses_does_not_hide_the_rest(
-    capsys: Capture, stereo_cameras: StereoHead, monkeypatch: pytest.MonkeyPatch, refused: int
+def test_refused_requests_do_not_hide_other_details(
+    capsys: Capture, stereo_cameras: EmulatedRig, monkeypatch: pytest.MonkeyPatch, refused: int
 ) -> None:
     read = AddressSpace.read
 
     def refusing(space: AddressSpace, address: int, count: int) -> bytes:
         if address <= refused < address + count:
-            raise Refused(Status.ACCESS_DENIED)
+            raise RegisterAccessError(Status.ACCESS_DENIED)
         return read(space, address, count)
 
     monkeypatch.setattr(AddressSpace, "read", refusing)
-    (camera,) = probed(capsys, "--serial", LEFT_SERIAL)["cameras"]
+    (camera,) = run_probe(capsys, "--serial", LEFT_SERIAL)["cameras"]
     refusals = [each["problem"] for each in camera["registers"] if each["problem"]]
     assert all("access denied" in problem for problem in [*refusals, *camera["problems"]])
     assert len(refusals) == (refused != MANIFEST)
@@ -133,20 +133,20 @@ def test_what_a_camera_refuses_does_not_hide_the_rest(
     assert run(capsys)[0] == ExitCode.OK
 
 
-def test_a_camera_without_an_answer_still_has_descriptors(
-    capsys: Capture, stereo_cameras: StereoHead
+def test_unresponsive_camera_still_has_descriptors(
+    capsys: Capture, stereo_cameras: EmulatedRig
 ) -> None:
     stereo_cameras.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS)
-    found = probed(capsys)
+    found = run_probe(capsys)
     assert found["cameras"][0]["registers"] == []
     assert "did not respond after" in found["cameras"][0]["problems"][0]
     assert len(found["devices"]) == 2 and len(found["cameras"][1]["features"]) > 50
 
 
 @pytest.mark.parametrize("commands", [0, 1, 7, 30, 60, 110])
-def test_a_camera_pulled_in_the_middle_leaves_what_it_told(
+def test_unplugged_camera_keeps_partial_report(
     capsys: Capture,
-    stereo_cameras: StereoHead,
+    stereo_cameras: EmulatedRig,
     monkeypatch: pytest.MonkeyPatch,
     commands: int,
 ) -> None:
@@ -158,20 +158,20 @@ def test_a_camera_pulled_in_the_middle_leaves_what_it_told(
         return answer(channel, data)
 
     monkeypatch.setattr(ControlChannel, "answer", pulled)
-    (camera,) = probed(capsys, "--serial", LEFT_SERIAL)["cameras"]
+    (camera,) = run_probe(capsys, "--serial", LEFT_SERIAL)["cameras"]
     assert camera["problems"][0].startswith("The camera was disconnected.")
     told = len(camera["registers"]), len(camera["features"])
     assert told[0] == min(commands, 46) and (told[1] > 0) == (commands == 110)
 
 
-def test_a_camera_in_use_tells_its_descriptors(capsys: Capture, stereo_cameras: StereoHead) -> None:
+def test_busy_camera_still_has_descriptors(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     stereo_cameras.cameras[0].faults.arm(Fault.IN_USE, ALWAYS)
-    left, right = probed(capsys)["cameras"]
+    left, right = run_probe(capsys)["cameras"]
     assert "is using the camera" in left["problems"][0] and right["problems"] == []
 
 
-def test_a_forbidden_camera_is_told_with_the_udev_rule(capsys: Capture, usb_bus: UsbBus) -> None:
-    head = stereo_head(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
+def test_forbidden_camera_is_reported_with_udev_rule(capsys: Capture, usb_bus: UsbBus) -> None:
+    head = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
     usb_bus.plug(head.cameras[0], permitted=False)
     code, out, _ = run(capsys)
     assert code == ExitCode.OK
@@ -183,16 +183,16 @@ def test_a_broken_feature_file_goes_into_the_bundle_as_it_is(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, xml: bytes
 ) -> None:
     monkeypatch.setattr(emulated_camera.camera, "description", lambda *_: xml)
-    stereo_head(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
-    (camera,) = probed(capsys, "--out", tmp_path / "b.zip")["cameras"]
+    make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
+    (camera,) = run_probe(capsys, "--out", tmp_path / "b.zip")["cameras"]
     assert len(camera["registers"]) == 46 and len(camera["problems"]) == 1
     with zipfile.ZipFile(tmp_path / "b.zip") as archive:
         kept = [archive.read(name) for name in archive.namelist() if name.endswith(".xml")]
     assert kept == [xml] * bool(xml)
 
 
-def test_the_bundle_holds_what_a_driver_is_written_from(
-    capsys: Capture, stereo_cameras: StereoHead, tmp_path: Path
+def test_bundle_has_files_needed_to_write_driver(
+    capsys: Capture, stereo_cameras: EmulatedRig, tmp_path: Path
 ) -> None:
     code, out, err = run(capsys, "--out", tmp_path / "bundle.zip")
     assert code == ExitCode.OK and "README.txt" in err and "interface 0.0" in out
@@ -209,7 +209,7 @@ def test_the_bundle_holds_what_a_driver_is_written_from(
 
 @pytest.mark.parametrize("name", ["bundle.tar", "missing/bundle.zip", "folder.zip", "old.zip"])
 def test_a_bundle_that_cannot_be_written_is_refused_before_the_work(
-    capsys: Capture, stereo_cameras: StereoHead, tmp_path: Path, name: str
+    capsys: Capture, stereo_cameras: EmulatedRig, tmp_path: Path, name: str
 ) -> None:
     (tmp_path / "folder.zip").mkdir()
     (tmp_path / "old.zip").write_bytes(b"of another head")
@@ -218,12 +218,12 @@ def test_a_bundle_that_cannot_be_written_is_refused_before_the_work(
     assert (tmp_path / "old.zip").read_bytes() == b"of another head"
 
 
-def test_an_unknown_serial_number_is_told(capsys: Capture, stereo_cameras: StereoHead) -> None:
+def test_unknown_serial_number_is_reported(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     code, out, err = run(capsys, "--serial", "X-9")
     assert (code, out) == (ExitCode.DEVICE, "") and "Camera X-9" in err
 
 
-def test_without_libusb_one_sentence_says_so(
+def test_missing_libusb_gives_one_line_error(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def find(**_: object) -> None:
@@ -239,7 +239,7 @@ def test_the_version_of_libusb_has_three_parts() -> None:
 
 
 @given(raw=st.binary(max_size=80))
-def test_fuzz_descriptors_are_described_whatever_they_are(raw: bytes) -> None:
+def test_fuzz_any_descriptors_are_described(raw: bytes) -> None:
     assert b"".join(split_descriptors(raw)) == raw
     lines = list(describe_descriptors(raw))
     assert len(lines) == len(list(split_descriptors(raw)))

@@ -10,9 +10,9 @@ from typing import Any
 import cv2
 import numpy as np
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from fake_pipeline import FakePipeline
-from made.readings import made_fruitlet, made_reading
+from made.readings import made_fruitlet, make_analysis_result
 
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode
@@ -38,7 +38,7 @@ pytestmark = pytest.mark.usefixtures("own_folders")
 def pipeline(pipeline: FakePipeline) -> FakePipeline:
     """A pipeline that flags one of two fruitlets and also detects another cluster."""
     reasons = (Reason(ReasonCode.FEWER_THAN_BEFORE, "2 fruitlets where 3 were counted."),)
-    reading = made_reading(
+    reading = make_analysis_result(
         [
             made_fruitlet(0, (300.0, 200.0), 9.13),
             made_fruitlet(1, (330.0, 210.0), None, flags=(Flag.HIDDEN,)),
@@ -50,7 +50,7 @@ def pipeline(pipeline: FakePipeline) -> FakePipeline:
     return pipeline
 
 
-def test_size_prints_the_contracts_document(
+def test_size_json_follows_contract(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path, pipeline: FakePipeline
 ) -> None:
     left, right, calibration = pair
@@ -66,7 +66,7 @@ def test_size_prints_the_contracts_document(
     assert sizes == [(9.13, True, []), (None, True, ["hidden"]), (7.0, False, [])]
 
 
-def test_size_hands_on_what_was_asked(
+def test_size_passes_options_to_pipeline(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path, pipeline: FakePipeline
 ) -> None:
     left, right, calibration = pair
@@ -81,7 +81,7 @@ def test_size_hands_on_what_was_asked(
     assert asked.settings == Settings(Method.PAPER, Matcher.SGBM, True, 30.5)
 
 
-def test_size_for_people_says_what_the_networks_were_trained_on(
+def test_size_text_names_training_data(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path, pipeline: FakePipeline
 ) -> None:
     left, right, calibration = pair
@@ -110,7 +110,7 @@ def test_size_writes_the_overlay(
         capsys, "size", left, right, "--calibration", calibration, "--data", data,
         "--overlay", tmp_path / "nowhere" / "overlay.png",
     )  # fmt: skip
-    assert_one_sentence(code, out, err, ExitCode.BAD_INPUT)
+    assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
 
 
 def test_tags_gives_corners_and_range(capsys: Capture, pair: tuple[Path, Path, Path]) -> None:
@@ -127,14 +127,14 @@ def test_tags_gives_corners_and_range(capsys: Capture, pair: tuple[Path, Path, P
     assert code == ExitCode.OK and "17" in out
 
 
-def test_an_image_without_a_tag_is_an_honest_empty_list(capsys: Capture, tmp_path: Path) -> None:
+def test_image_without_tag_gives_empty_list(capsys: Capture, tmp_path: Path) -> None:
     cv2.imwrite(str(tmp_path / "black.png"), np.zeros((60, 80, 3), np.uint8))
     code, out, _ = run(capsys, "tags", tmp_path / "black.png", "--json")
     assert code == ExitCode.OK
     assert json.loads(out) == {"tags": []}
 
 
-def test_disparity_writes_what_it_is_told_where_it_is_told(capsys: Capture, tmp_path: Path) -> None:
+def test_disparity_writes_requested_output(capsys: Capture, tmp_path: Path) -> None:
     rng = np.random.default_rng(0)
     wall = cv2.GaussianBlur(rng.integers(0, 256, (96, 240, 3)).astype(np.uint8), (0, 0), 1.5)
     cv2.imwrite(str(tmp_path / "l.png"), wall[:, :200])
@@ -175,7 +175,7 @@ def test_doctor_reports_each_check(capsys: Capture, data: Path, pipeline: FakePi
     assert json.loads(out)["ok"] is False
 
 
-def test_the_doctor_doubts_a_clock_that_has_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_doctor_warns_about_stopped_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     assert doctor.check_clock().health is doctor.Health.GOOD
     flat = Moment(datetime(2000, 1, 1, 9, tzinfo=UTC), 0, "boot", 1)
     monkeypatch.setattr("fieldcam.store.clock.now", lambda: flat)
@@ -183,7 +183,7 @@ def test_the_doctor_doubts_a_clock_that_has_stopped(monkeypatch: pytest.MonkeyPa
     assert found.health is doctor.Health.WARNING and "before this version" in found.text
 
 
-def test_the_doctors_drawn_pair_holds_its_tag_in_both_eyes() -> None:
+def test_doctor_test_pair_has_tag_in_both_images() -> None:
     from fieldcam.vision.self_test import CAMERA, RANGE_MM, TAG_ID, make_synthetic_pair
     from fieldcam.vision.tags import detect_tags
 
@@ -202,5 +202,5 @@ def test_the_installed_command_gives_its_exit_status() -> None:
     assert done.stderr == "fieldcam: The image missing.png does not exist.\n"
 
 
-def test_the_sentence_about_the_networks_says_rendered() -> None:
+def test_network_notice_mentions_rendered_data() -> None:
     assert "masks and flash" in BUNDLED_NETWORKS_NOTICE

@@ -28,7 +28,7 @@ def test_an_overlay_that_cannot_be_written_is_refused_before_the_work(
 
 
 @pytest.mark.parametrize("redirection", [">&-", "2>&-", ">/dev/full"])
-def test_an_output_that_takes_nothing_is_no_defect(tmp_path: Path, redirection: str) -> None:
+def test_unwritable_stdout_is_not_internal_error(tmp_path: Path, redirection: str) -> None:
     image = tmp_path / "image.png"
     write_png(image, GREY)
     command = f"{shlex.quote(sys.executable)} -m fieldcam tags {shlex.quote(str(image))}"
@@ -40,7 +40,7 @@ def test_an_output_that_takes_nothing_is_no_defect(tmp_path: Path, redirection: 
     assert (b"could not be written" in done.stderr) == full
 
 
-def test_no_run_leaves_anything_in_the_home_folder(tmp_path: Path) -> None:
+def test_commands_write_nothing_to_user_directory(tmp_path: Path) -> None:
     home = tmp_path / "home"
     home.mkdir()
     image = tmp_path / "image.png"

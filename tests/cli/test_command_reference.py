@@ -9,11 +9,11 @@ from fieldcam.errors import ExitCode
 PAGE = Path(__file__).resolve().parents[2] / "docs/commands.md"
 
 
-def test_the_page_is_what_make_reference_writes() -> None:
+def test_page_matches_generated_reference() -> None:
     assert PAGE.read_text() == build_reference(), "run `make reference`"
 
 
-def test_each_command_of_the_help_and_each_exit_status_is_on_it() -> None:
+def test_page_lists_every_command_and_exit_status() -> None:
     page = build_reference()
     for action in build_parser()._actions:
         for name in action.choices or ():

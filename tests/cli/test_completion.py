@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 
 from fieldcam.cli.completion import SHELLS
 from fieldcam.cli.main import build_parser
@@ -43,12 +43,12 @@ def test_bash_completes(typed: str, offered: set[str], tmp_path: Path, capsys: C
 
 
 @pytest.mark.parametrize("shell", SHELLS)
-def test_every_shell_is_told_every_command(shell: str, capsys: Capture) -> None:
+def test_every_shell_script_lists_every_command(shell: str, capsys: Capture) -> None:
     code, script, narrated = run(capsys, "completion", shell)
     assert (code, narrated) == (0, "")
     for action in build_parser()._actions:
         assert all(name in script for name in action.choices or ())
 
 
-def test_another_shell_is_refused(capsys: Capture) -> None:
-    assert_one_sentence(*run(capsys, "completion", "cmd.exe"), ExitCode.BAD_INPUT)
+def test_unknown_shell_is_rejected(capsys: Capture) -> None:
+    assert_one_line_error(*run(capsys, "completion", "cmd.exe"), ExitCode.BAD_INPUT)

@@ -37,7 +37,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_every_command_says_the_same(
+def test_every_command_gives_same_error(
     folder: Path, tmp_path: Path, command: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     given = command.format(other=tmp_path).split()
@@ -47,7 +47,7 @@ def test_every_command_says_the_same(
 
 
 @pytest.mark.parametrize("command", ["sync --status", "office status", "growth"])
-def test_so_it_is_before_the_first_picture(
+def test_same_error_before_first_capture(
     tmp_path: Path, command: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     laptop = Laptop(tmp_path)

@@ -6,10 +6,10 @@ import re
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
-from checked_pages import words_of
+from called_commands import Capture, assert_one_line_error, run
+from checked_pages import extract_page_text
 from walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.cli.evaluation_text import format_fates
 from fieldcam.dataset import evaluation
@@ -41,7 +41,7 @@ def test_clusters_that_only_one_side_has_are_named(
     assert shared["persist_pct"] == found["calipers"]["persist_pct"] is not None
 
 
-def test_the_document_has_the_papers_figures(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_json_has_metrics_of_paper(capsys: Capture, field: Path, tmp_path: Path) -> None:
     table = caliper_table(tmp_path / "calipers.csv")
     code, out, _ = run(
         capsys, "evaluate", "--data", field, "--block", "North", "--calipers", table, "--json"
@@ -73,7 +73,7 @@ def test_the_document_has_the_papers_figures(capsys: Capture, field: Path, tmp_p
     assert found["seconds_per_cluster"]
 
 
-def test_a_person_reads_tables_and_the_files_are_written(
+def test_text_has_tables_and_files_are_written(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     table = caliper_table(tmp_path / "calipers.csv")
@@ -87,16 +87,16 @@ def test_a_person_reads_tables_and_the_files_are_written(
     assert all(str(file) in err for file in files)
     rows = list(csv.DictReader(files[0].open()))
     assert {row["block"] for row in rows} == {"North"}
-    assert "mean absolute error 0.10 mm" in words_of(files[1].read_text())
+    assert "mean absolute error 0.10 mm" in extract_page_text(files[1].read_text())
 
 
-def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
+def test_no_percentage_for_few_missing_fruitlets() -> None:
     few, enough = format_fates(FateScore(3, 0, 1, 0)), format_fates(FateScore(8, 1, 1, 0))
     assert few.endswith("were classified correctly in 4 of 4 cases.")
     assert enough.endswith("were classified correctly in 9 of 10 cases (90.0%).")
 
 
-def test_sizes_typed_at_the_tag_that_the_table_has_otherwise_are_told(
+def test_typed_sizes_that_differ_from_table_are_reported(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     table = caliper_table(tmp_path / "calipers.csv")
@@ -104,7 +104,7 @@ def test_sizes_typed_at_the_tag_that_the_table_has_otherwise_are_told(
     _, out, _ = run(capsys, *command)
     assert json.loads(out)["notes"] == []
     with small_store(field) as store:
-        block = MadeWalk(store).block
+        block = StoredWalk(store).block
         for fruit, mm in (("1", START[11][0] + OFF_MM), ("2", 3.0), ("3", 4.0), ("9", 9.0)):
             store.append(CaliperSize(block, 11, DAYS[0], fruit, mm))
     _, out, _ = run(capsys, *command)
@@ -147,7 +147,7 @@ def test_one_shared_visit_has_sizes_and_no_forecast(
     ],
     ids=lambda change: " ".join(change) if isinstance(change, dict) else "",
 )
-def test_what_cannot_be_evaluated_is_told_in_one_sentence(
+def test_invalid_input_gives_one_line_error(
     capsys: Capture,
     field: Path,
     tmp_path: Path,
@@ -161,14 +161,14 @@ def test_what_cannot_be_evaluated_is_told_in_one_sentence(
     caliper_table(tmp_path / "others.csv", fruit="red {}")
     options = {"--data": str(field), "--block": "North", "--calipers": "calipers.csv"} | change
     done = run(capsys, "evaluate", *(part for option in options.items() for part in option))
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert says in done[2]
 
 
-def test_without_a_data_folder_nothing_is_made(capsys: Capture, tmp_path: Path) -> None:
+def test_missing_data_folder_is_not_created(capsys: Capture, tmp_path: Path) -> None:
     table = caliper_table(tmp_path / "calipers.csv")
     done = run(
         capsys, "evaluate", "--data", tmp_path / "none", "--block", "North", "--calipers", table
     )
-    assert_one_sentence(*done, ExitCode.STORAGE)
+    assert_one_line_error(*done, ExitCode.STORAGE)
     assert not (tmp_path / "none").exists()

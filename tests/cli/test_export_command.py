@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from walks.grown import DAYS, grown_field
 from walks.stored import small_store
 
@@ -38,11 +38,13 @@ def test_the_table_gives_the_forecast_of_the_block(
     assert {len(mm.partition(".")[2]) for mm in sizes} == {2}
 
 
-def test_the_table_is_none_of_calipers(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_camera_table_is_rejected_as_caliper_table(
+    capsys: Capture, field: Path, tmp_path: Path
+) -> None:
     out = tmp_path / "north.csv"
     run(capsys, "export", "wide", out, "--data", field)
     done = run(capsys, "evaluate", "--data", field, "--block", "North", "--calipers", out)
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert "contains camera sizes from" in done[2]
 
 
@@ -56,24 +58,22 @@ def test_the_table_has_a_column_for_each_visit(
     assert heading[3 : 3 + len(DAYS)] == [f"diam.{day}" for day in DAYS]
 
 
-def test_without_a_name_it_is_the_block_that_growth_takes(
-    capsys: Capture, field: Path, tmp_path: Path
-) -> None:
+def test_default_block_is_same_as_for_growth(capsys: Capture, field: Path, tmp_path: Path) -> None:
     with small_store(field) as store:
         store.ensure_visit(store.ensure_block(Block("East", "Home", "Gala", 2026)), DAYS[1])
     out = tmp_path / "north.csv"
     assert "of block North" in run(capsys, "export", "wide", out, "--data", field)[2]
     empty = run(capsys, "export", "wide", tmp_path / "e.csv", "--block", "East", "--data", field)
-    assert_one_sentence(*empty, ExitCode.BAD_INPUT)
+    assert_one_line_error(*empty, ExitCode.BAD_INPUT)
     assert "nothing to export" in empty[2] and not (tmp_path / "e.csv").exists()
 
 
-def test_it_takes_no_other_files_place(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_existing_file_is_not_overwritten(capsys: Capture, field: Path, tmp_path: Path) -> None:
     """The existing file may be the only copy of a caliper table."""
     out = tmp_path / "north.csv"
     out.write_text("precious")
     done = run(capsys, "export", "wide", out, "--data", field)
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert (
         "already exists, and calibrations are never overwritten" in done[2]
         and out.read_text() == "precious"
@@ -89,9 +89,9 @@ def test_it_takes_no_other_files_place(capsys: Capture, field: Path, tmp_path: P
         (["export", "tall", "out.csv"], "invalid choice"),
     ],
 )
-def test_bad_input_is_one_sentence(
+def test_bad_input_gives_one_line_error(
     capsys: Capture, field: Path, argv: list[str], named: str
 ) -> None:
     code, out, err = run(capsys, "--data", field, *argv)
-    assert_one_sentence(code, out, err, ExitCode.BAD_INPUT)
+    assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
     assert named in err

@@ -9,7 +9,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from made.readings import CAMERA, disc_mask
 from pycocotools.coco import COCO
 from walks.photographed import TARGET, WINDOW, Photographed, corrected_field
@@ -26,15 +26,15 @@ def field(tmp_path: Path) -> Path:
     return corrected_field(tmp_path / "field")
 
 
-def rows_of(path: Path, **wanted: str) -> list[dict[str, str]]:
+def read_rows(path: Path, **wanted: str) -> list[dict[str, str]]:
     every = csv.DictReader(path.read_text().splitlines())
     return [row for row in every if all(row[name] == value for name, value in wanted.items())]
 
 
-def test_the_table_holds_all_readings(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> None:
     out = tmp_path / "all.csv"
     assert run(capsys, "export", "csv", out, "--data", field)[0] == ExitCode.OK
-    first = {row["fruitlet"]: row for row in rows_of(out, cluster="11", view="1")}
+    first = {row["fruitlet"]: row for row in read_rows(out, cluster="11", view="1")}
     assert [first["A"][name] for name in ("fruit", "diameter_mm", "calipers_mm", "marks")] == [
         "fl3", "9.0", "9.2", "king",
     ]  # fmt: skip
@@ -42,16 +42,16 @@ def test_the_table_holds_all_readings(capsys: Capture, field: Path, tmp_path: Pa
     assert (first["C"]["diameter_mm"], first["C"]["measured_by"]) == ("", "")
     assert first[""]["marks"] == "added_by_hand" and first[""]["measured_by"] == "calipers"
     assert {row["notes"] for row in first.values()} == {"'=windy"}
-    hidden = rows_of(out, cluster="11", marks="hidden")
+    hidden = read_rows(out, cluster="11", marks="hidden")
     assert len(hidden) == 2 and {row["capture"] for row in hidden} == {""}
     assert {row["tree"] for row in hidden} == {"tree 1"}
-    moved = rows_of(out, cluster="12", in_target="True")
+    moved = read_rows(out, cluster="12", in_target="True")
     assert [(row["fruitlet"], row["corrected"]) for row in moved] == [("A", "target")]
-    (unread,) = rows_of(out, cluster="21")
+    (unread,) = read_rows(out, cluster="21")
     assert (unread["verdict"], unread["decision"], unread["fruitlet"]) == ("", "", "")
 
 
-def test_pycocotools_reads_the_pictures(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_pycocotools_reads_export(capsys: Capture, field: Path, tmp_path: Path) -> None:
     out = tmp_path / "labels"
     code, printed, err = run(capsys, "export", "coco", out, "--data", field)
     assert (code, printed) == (ExitCode.OK, "") and "Wrote 3 files" in err
@@ -73,7 +73,7 @@ def test_pycocotools_reads_the_pictures(capsys: Capture, field: Path, tmp_path: 
     assert [each["attributes"]["in_target"] for each in moved] == [False, False, False, True]
 
 
-def test_clouds_tell_fruitlets_and_target_apart(
+def test_point_clouds_label_fruitlets_and_target(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     out = tmp_path / "clouds"
@@ -94,7 +94,7 @@ def test_clouds_tell_fruitlets_and_target_apart(
     assert set(corrected["fruitlet"][corrected["target"] == 1]) == {3}
 
 
-def test_a_picture_that_cannot_be_used_is_named(capsys: Capture, tmp_path: Path) -> None:
+def test_unusable_capture_is_reported(capsys: Capture, tmp_path: Path) -> None:
     field = Photographed(tmp_path / "field")
     with field.store as store:
         field.take(11)
@@ -119,7 +119,7 @@ def test_a_picture_that_cannot_be_used_is_named(capsys: Capture, tmp_path: Path)
         ("no/where", "no folder"),
     ],
 )
-def test_it_takes_no_other_folders_place(
+def test_existing_folder_is_not_overwritten(
     capsys: Capture, field: Path, tmp_path: Path, shape: str, name: str, told: str
 ) -> None:
     (tmp_path / "full").mkdir()
@@ -127,11 +127,11 @@ def test_it_takes_no_other_folders_place(
     (tmp_path / "file").touch()
     before = sorted(tmp_path.rglob("*"))
     done = run(capsys, "export", shape, tmp_path / name, "--data", field)
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert told in done[2] and sorted(tmp_path.rglob("*")) == before
 
 
-def test_an_empty_folder_will_do(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_empty_output_folder_is_accepted(capsys: Capture, field: Path, tmp_path: Path) -> None:
     out = tmp_path / "clouds"
     out.mkdir()
     assert run(capsys, "export", "ply", out, "--data", field)[0] == ExitCode.OK
@@ -156,9 +156,9 @@ def test_a_full_disk_leaves_nothing(
 
 
 @pytest.mark.parametrize(("shape", "out"), [("csv", "a.csv"), ("coco", "a"), ("ply", "a")])
-def test_an_empty_block_is_told(capsys: Capture, tmp_path: Path, shape: str, out: str) -> None:
+def test_empty_block_is_reported(capsys: Capture, tmp_path: Path, shape: str, out: str) -> None:
     with small_store(tmp_path / "field") as store:
         store.ensure_block(Block("East", "Home", "Gala", 2026))
     done = run(capsys, "export", shape, tmp_path / out, "--data", tmp_path / "field")
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert "nothing to export" in done[2] and not (tmp_path / out).exists()

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from walks.grown import grown_field
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 from walks.untagged import untagged_field
 
 from fieldcam._util.pixels import compute_red_green_ratio
@@ -24,11 +24,11 @@ def table(path: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(path.read_text().splitlines()))
 
 
-def test_what_was_said_and_taken_stands_in_tables_of_its_own(
+def test_annotations_and_captures_get_separate_tables(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     with small_store(field) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         store.sign_in("Ana")
         store.append(Note("Hail in the night.", made.visit()), why="seen on the leaves")
     files = [tmp_path / f"{name}.csv" for name in ("all", "said", "taken")]
@@ -47,7 +47,7 @@ def test_what_was_said_and_taken_stands_in_tables_of_its_own(
     assert note["date"] == taken[0]["date"] and taken[0]["without_tag"] == "False"
 
 
-def test_pictures_of_clusters_without_a_tag_are_marked(capsys: Capture, tmp_path: Path) -> None:
+def test_untagged_captures_are_marked(capsys: Capture, tmp_path: Path) -> None:
     field = untagged_field(tmp_path / "free")
     taken = tmp_path / "taken.csv"
     run(capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--captures", taken)
@@ -56,36 +56,32 @@ def test_pictures_of_clusters_without_a_tag_are_marked(capsys: Capture, tmp_path
 
 
 @pytest.mark.parametrize(("kind", "name"), [("geojson", "a.geojson"), ("wide", "a.csv")])
-def test_nothing_is_followed_without_tags(
-    capsys: Capture, tmp_path: Path, kind: str, name: str
-) -> None:
+def test_tracking_export_needs_tags(capsys: Capture, tmp_path: Path, kind: str, name: str) -> None:
     field = untagged_field(tmp_path / "free")
     code, _, err = run(capsys, "export", kind, tmp_path / name, "--data", field, "--block", "Free")
     assert code == ExitCode.BAD_INPUT and "has no tags" in err
 
 
-def test_no_table_takes_another_ones_place(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_existing_table_is_not_overwritten(capsys: Capture, field: Path, tmp_path: Path) -> None:
     there = tmp_path / "annotations.csv"
     there.write_text("precious")
     done = run(
         capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--annotations", there
     )
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert there.read_text() == "precious" and not (tmp_path / "all.csv").exists()
 
 
 @pytest.mark.parametrize("option", ["--annotations", "--captures"])
-def test_no_table_takes_the_place_of_one_beside_it(
-    capsys: Capture, tmp_path: Path, option: str
-) -> None:
+def test_two_tables_cannot_have_same_path(capsys: Capture, tmp_path: Path, option: str) -> None:
     (tmp_path / "sub").mkdir()
     out, same = tmp_path / "n.csv", tmp_path / "sub" / ".." / "n.csv"
     done = run(capsys, "export", "csv", out, option, same)
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert "is given for two tables" in done[2] and not out.exists()
 
 
-def test_red_over_green_leaves_saturated_pixels_out() -> None:
+def test_red_green_ratio_excludes_saturated_pixels() -> None:
     pixels = np.tile(np.array([[60, 120, 30], [255, 120, 30], [90, 0, 30]], np.uint8), (30, 1))
     found = compute_red_green_ratio(pixels)
     assert found is not None and (found.median, found.spread) == (0.5, 0.0)
@@ -96,5 +92,5 @@ def test_red_over_green_leaves_saturated_pixels_out() -> None:
     [np.full((40, 3), 80), np.full((19, 3), (60, 120, 30)), np.full((40, 3), (255, 255, 30))],
     ids=["grey", "few", "saturated"],
 )
-def test_without_colours_the_ratio_is_unknown(pixels: np.ndarray) -> None:
+def test_ratio_is_unknown_without_color(pixels: np.ndarray) -> None:
     assert compute_red_green_ratio(pixels.astype(np.uint8)) is None

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import geojson
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from walks.grown import grown_field
 from walks.stored import small_store
 
@@ -34,7 +34,7 @@ def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def trees_of(capsys: Capture, field: Path, out: Path) -> tuple[dict[str, geojson.Feature], str]:
+def export_trees(capsys: Capture, field: Path, out: Path) -> tuple[dict[str, geojson.Feature], str]:
     code, printed, narrated = run(capsys, "--data", field, "export", "geojson", out)
     assert (code, printed) == (ExitCode.OK, "")
     text = out.read_text()
@@ -43,8 +43,8 @@ def trees_of(capsys: Capture, field: Path, out: Path) -> tuple[dict[str, geojson
     return {each.properties["tree"]: each for each in found.features}, narrated
 
 
-def test_trees_stand_in_their_places(field: Path, tmp_path: Path, capsys: Capture) -> None:
-    (tree,) = trees_of(capsys, field, tmp_path / "one.geojson")[0].values()
+def test_trees_have_correct_coordinates(field: Path, tmp_path: Path, capsys: Capture) -> None:
+    (tree,) = export_trees(capsys, field, tmp_path / "one.geojson")[0].values()
     longitude, latitude = tree.geometry.coordinates
     assert GATE.offset_m(GeoPoint(latitude, longitude)) == pytest.approx((0.0, 10.0), abs=0.1)
     facts = tree.properties
@@ -59,13 +59,13 @@ def test_trees_stand_in_their_places(field: Path, tmp_path: Path, capsys: Captur
     assert told["set_pct"] == round(grown["set_pct_of_initial"], 1)
 
 
-def test_what_the_screens_corrected_holds(field: Path, tmp_path: Path, capsys: Capture) -> None:
+def test_corrections_from_screens_apply(field: Path, tmp_path: Path, capsys: Capture) -> None:
     """A tag is reassigned to another tree, and a tree without a position is reported."""
     with small_store(field) as store:
         (block,) = fetch_rows(store.database, "SELECT id FROM block")
         tree = store.ensure_tree(block["id"], "tree 2")
         (moved,) = store.append(Cluster(block["id"], 12, tree))
-    trees, _ = trees_of(capsys, field, tmp_path / "two.geojson")
+    trees, _ = export_trees(capsys, field, tmp_path / "two.geojson")
     places = [GeoPoint(*reversed(each.geometry.coordinates)) for each in trees.values()]
     assert list(trees) == ["tree 1", "tree 2"]
     assert places[0].offset_m(places[1]) == pytest.approx((0.0, APART_M), abs=0.1)
@@ -73,9 +73,9 @@ def test_what_the_screens_corrected_holds(field: Path, tmp_path: Path, capsys: C
         store.undo(moved)
 
 
-def test_without_a_position_nothing_is_made_up(tmp_path: Path, capsys: Capture) -> None:
+def test_missing_position_is_not_invented(tmp_path: Path, capsys: Capture) -> None:
     field = grown_field(tmp_path / "field")
     code, out, err = run(capsys, "--data", field, "export", "geojson", tmp_path / "no.geojson")
-    assert_one_sentence(code, out, err.splitlines()[-1] + "\n", ExitCode.BAD_INPUT)
+    assert_one_line_error(code, out, err.splitlines()[-1] + "\n", ExitCode.BAD_INPUT)
     assert "No tree in block North has a known position, so" in err
     assert not (tmp_path / "no.geojson").exists()

@@ -32,7 +32,7 @@ COMMANDS = {
 
 
 @pytest.mark.parametrize("command", COMMANDS.values(), ids=COMMANDS)
-def test_nothing_of_the_folder_runs(tmp_path: Path, command: list[str]) -> None:
+def test_modules_in_working_directory_never_run(tmp_path: Path, command: list[str]) -> None:
     card, marker = tmp_path / "card", tmp_path / "ran"
     card.mkdir()
     for name in NAMES:
@@ -53,7 +53,7 @@ def test_nothing_of_the_folder_runs(tmp_path: Path, command: list[str]) -> None:
     assert not marker.exists()
 
 
-def test_commands_of_children_are_safe() -> None:
+def test_subprocesses_use_safe_path() -> None:
     assert PYTHON[1] == "-P"
     package = ROOT / "fieldcam"
     bare = [

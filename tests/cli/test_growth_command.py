@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from made.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
@@ -45,7 +45,7 @@ def test_a_table_gets_the_name_of_the_block(capsys: Capture, calipers: Path) -> 
     assert json.loads(out)["block"] == "North"
 
 
-def test_the_document_holds_what_scripts_rely_on(capsys: Capture, calipers: Path) -> None:
+def test_json_has_keys_that_scripts_rely_on(capsys: Capture, calipers: Path) -> None:
     code, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json")
     found = json.loads(out)
     assert code == ExitCode.OK
@@ -66,9 +66,7 @@ def test_the_document_holds_what_scripts_rely_on(capsys: Capture, calipers: Path
             assert {"2026-05-14", "2026-05-18"} <= set(each["sizes_mm"])
 
 
-def test_size_order_and_days_since_the_spray_stand_beside_it(
-    capsys: Capture, calipers: Path
-) -> None:
+def test_json_has_size_ranking_and_days_since_spray(capsys: Capture, calipers: Path) -> None:
     days = ["2026-05-12", "2026-05-09", "2026-05-19"]
     sprayed = [f"--sprayed={day}" for day in days]
     _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json", *sprayed)
@@ -93,7 +91,7 @@ def test_visits_may_be_named(capsys: Capture, calipers: Path) -> None:
     assert json.loads(out)["days"] == 8
 
 
-def test_the_text_begins_with_what_it_means(capsys: Capture, calipers: Path) -> None:
+def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
     plan = ("--bloom-clusters", "200", "--target", "60", "--sprayed", "2026-05-12")
     code, out, _ = run(capsys, "growth", "--calipers", str(calipers), *plan)
     lines = out.splitlines()
@@ -117,21 +115,21 @@ def test_the_text_begins_with_what_it_means(capsys: Capture, calipers: Path) -> 
         ("--bloom-clusters", "-1"),
     ],
 )
-def test_what_does_not_fit_ends_in_one_sentence(
+def test_invalid_input_gives_one_line_error(
     capsys: Capture, calipers: Path, arguments: tuple[str, ...]
 ) -> None:
     code, out, err = run(capsys, "growth", "--calipers", str(calipers), *arguments)
-    assert_one_sentence(code, out, err, ExitCode.BAD_INPUT)
+    assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
 
 
-def test_a_comma_parts_decimals_as_at_set_up(capsys: Capture, calipers: Path) -> None:
+def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) -> None:
     def told(price: str) -> tuple[int, str, str]:
         plan = ("--bloom-clusters", "200", "--target", "60", "--price", price)
         return run(capsys, "growth", "--calipers", str(calipers), *plan)
 
     assert told("0,15") == told("0.15")
     code, out, err = told("1,200")
-    assert_one_sentence(code, out, err, ExitCode.BAD_INPUT)
+    assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
     assert "1,200 could mean 1200 or a decimal" in err
 
 
@@ -143,7 +141,7 @@ def test_one_visit_is_not_enough(capsys: Capture, tmp_path: Path) -> None:
     assert "Block gala has only one visit (2026-05-10), but a growth forecast needs two." in err
 
 
-def test_a_table_whose_name_is_no_utf_8_has_a_page(capsys: Capture, tmp_path: Path) -> None:
+def test_table_with_non_utf_8_name_gets_report(capsys: Capture, tmp_path: Path) -> None:
     table = tmp_path / os.fsdecode(b"caf\xe9.csv")
     table.write_text(
         "cluster,fruit,2026-05-10,2026-05-14\n17,1,8.5,11.0\n17,2,7.0,\n18,1,9.1,12.0\n"
@@ -154,7 +152,7 @@ def test_a_table_whose_name_is_no_utf_8_has_a_page(capsys: Capture, tmp_path: Pa
     assert "caf" in page.read_text() and "caf" in out
 
 
-def test_odd_dates_of_a_table_are_warned_of(capsys: Capture, calipers: Path) -> None:
+def test_implausible_dates_give_warning(capsys: Capture, calipers: Path) -> None:
     text = calipers.read_text()
     first = text.splitlines()[0].split("diam.")[1].rstrip(",")
     calipers.write_text(text.replace(first, first.replace("2026", "2025")))
@@ -167,6 +165,6 @@ def test_odd_dates_of_a_table_are_warned_of(capsys: Capture, calipers: Path) -> 
     assert "in the future (this computer's date" in out.partition("Warnings:")[2]
 
 
-def test_what_was_taken_of_empty_cells_is_said(capsys: Capture, calipers: Path) -> None:
+def test_interpretation_of_empty_cells_is_reported(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers)
     assert "Read as fallen" in out.partition("Assumed:")[2]

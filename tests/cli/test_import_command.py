@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
-from recorded_pairs import QUESTION, AtOnce, FakeAnalyst, write_image, write_pairs
+from recorded_pairs import QUESTION, ImmediateAnalyzer, FakeAnalyst, write_image, write_pairs
 
 from fieldcam.cli import main
 from fieldcam.cli.console import format_time_left, show_progress
@@ -38,9 +38,9 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
     fake = FakeAnalyst()
 
     @contextmanager
-    def start_fake(setup: WorkerConfig, data: Path) -> Iterator[AtOnce]:
+    def start_fake(setup: WorkerConfig, data: Path) -> Iterator[ImmediateAnalyzer]:
         assert setup == WorkerConfig(None, data=data)
-        yield AtOnce(fake)
+        yield ImmediateAnalyzer(fake)
 
     monkeypatch.setattr("fieldcam.session.wiring.start_analysis", start_fake)
     return fake
@@ -64,7 +64,7 @@ def document(capsys: Capture, folder: Path) -> dict[str, Any]:
     return found
 
 
-def test_the_document_counts_and_a_second_run_adds_nothing(
+def test_json_has_counts_and_second_run_adds_nothing(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     assert document(capsys, folder) == {
@@ -87,7 +87,7 @@ def test_the_document_counts_and_a_second_run_adds_nothing(
     assert (again["added"], again["known"], again["analyzed"]) == (0, 3, 0)
 
 
-def test_days_that_no_season_has_are_asked_about(
+def test_implausible_dates_give_warning(
     capsys: Capture, tmp_path: Path, analyst: FakeAnalyst
 ) -> None:
     first = write_pairs(tmp_path / "first", ("2025-05-21/17_1",))
@@ -99,7 +99,7 @@ def test_days_that_no_season_has_are_asked_about(
     assert "The visits on 2025-05-21 and 2026-05-21 are 365 days apart" in err
 
 
-def test_a_fuller_name_is_that_of_the_same_block(
+def test_qualified_name_refers_to_same_block(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     document(capsys, folder)
@@ -107,7 +107,7 @@ def test_a_fuller_name_is_that_of_the_same_block(
     assert "3 pairs; 0 added, 3 already stored, 0 skipped." in out
 
 
-def test_no_picture_comes_into_last_years_block(
+def test_import_into_last_years_block_is_rejected(
     capsys: Capture, folder: Path, tmp_path: Path, analyst: FakeAnalyst
 ) -> None:
     document(capsys, folder)
@@ -117,9 +117,7 @@ def test_no_picture_comes_into_last_years_block(
     assert "last walked on 2026-05-25. A block covers one season." in err
 
 
-def test_bad_pairs_are_listed_at_the_end_with_one_sentence_each(
-    capsys: Capture, folder: Path, analyst: FakeAnalyst
-) -> None:
+def test_bad_pairs_are_listed_at_end(capsys: Capture, folder: Path, analyst: FakeAnalyst) -> None:
     (folder / "2026-05-21" / "17_1_left.png").write_bytes(b"")
     (folder / "2026-05-25" / "9_1_left.png").write_bytes(b"x")
     (folder / "2026-05-25" / "9_0_left.png").write_bytes(b"x")
@@ -138,7 +136,7 @@ def test_bad_pairs_are_listed_at_the_end_with_one_sentence_each(
     assert (again["unpaired"], len(again["problems"])) == (1, 3)
 
 
-def listed(output: str, heading: str) -> list[str]:
+def get_section_lines(output: str, heading: str) -> list[str]:
     """Return the lines under a heading."""
     return [
         line.strip() for line in output.partition(f"{heading}:\n")[2].split("\n\n")[0].split("\n")
@@ -151,7 +149,7 @@ def test_every_pair_without_a_calibration_is_listed(
     (folder / "calibration.yml").rename(folder / "2026-05-25" / "calibration.yml")
     code, out, _ = run(capsys, folder, "--block", "North")
     assert code == ExitCode.OK and "1 added, 0 already stored, 2 skipped." in out
-    assert listed(out, "Problems") == [
+    assert get_section_lines(out, "Problems") == [
         "2026-05-21/17_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
         "2026-05-21/18_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
     ]
@@ -166,21 +164,23 @@ def test_every_recording_that_cannot_be_used_is_listed(
     (folder / "calibration.yml").rename(folder / "2023_05_19.yml")
     code, out, _ = run(capsys, folder, "--block", "North")
     assert code == ExitCode.BAD_INPUT and "6 skipped" in out
-    assert listed(out, "Problems")[:3] == [
+    assert get_section_lines(out, "Problems")[:3] == [
         "17_2023-05-20-22-10-00/COLOR/LEFT.png: There is no calibration for 2023-05-20" + PUT_IT,
         "18_2023-05-20-22-10-00/COLOR/LEFT.png: There is no calibration for 2023-05-20" + PUT_IT,
         "2026-05-21/17_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
     ]
-    assert "Tag 9999 does not exist: the highest ID is 586." in listed(out, "Problems")[-1]
+    assert (
+        "Tag 9999 does not exist: the highest ID is 586." in get_section_lines(out, "Problems")[-1]
+    )
 
 
-def test_no_question_is_accepted_by_itself(
+def test_confirm_verdict_is_not_accepted_automatically(
     capsys: Capture, folder: Path, analyst: FakeAnalyst, tmp_path: Path
 ) -> None:
     analyst.status = Status.CONFIRM
     code, out, _ = run(capsys, folder, "--block", "North")
     assert code == ExitCode.OK and "0 accepted, 3 undecided, 0 to retake" in out
-    assert listed(out, "Need a decision") == [f"{s}_left.png: {QUESTION}" for s in THREE]
+    assert get_section_lines(out, "Need a decision") == [f"{s}_left.png: {QUESTION}" for s in THREE]
     assert "Two days" in out and "--accept-confirm" in out
     assert accepted(tmp_path) == 0
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm")
@@ -191,7 +191,7 @@ def test_no_question_is_accepted_by_itself(
 @pytest.mark.parametrize(
     ("status", "expected"), [(Status.ACCEPT, 3), (Status.CONFIRM, 3), (Status.RETAKE, 0)]
 )
-def test_with_the_operators_word_questions_are_accepted(
+def test_confirm_verdict_is_accepted_on_request(
     capsys: Capture,
     folder: Path,
     analyst: FakeAnalyst,
@@ -211,13 +211,13 @@ def accepted(tmp_path: Path) -> int:
         return len(fetch_rows(database, "SELECT 1 FROM current_decision WHERE action = 'accept'"))
 
 
-def test_what_would_have_to_be_taken_again_is_listed(
+def test_captures_that_need_retake_are_listed(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     analyst.status = Status.RETAKE
     code, out, _ = run(capsys, folder, "--block", "North")
     assert code == ExitCode.OK and "Analyzed: 3; 3 accepted" in out
-    assert listed(out, "Need a retake") == [
+    assert get_section_lines(out, "Need a retake") == [
         f"{stem}_left.png: The image is blurred." for stem in THREE
     ]
     assert run(capsys, folder, "--block", "North")[1].count("Need a retake") == 1
@@ -248,7 +248,7 @@ def damage_the_database(folder: Path, data: Path) -> None:
 
 
 @pytest.mark.parametrize("harm", [mark_as_simulated, put_a_file_there, damage_the_database])
-def test_a_data_folder_that_cannot_be_used_is_one_sentence(
+def test_unusable_data_folder_gives_one_line_error(
     capsys: Capture,
     tmp_path: Path,
     folder: Path,
@@ -263,7 +263,7 @@ def test_a_data_folder_that_cannot_be_used_is_one_sentence(
     )
 
 
-def test_a_full_disk_ends_it_and_the_next_run_goes_on(
+def test_import_resumes_after_full_disk(
     capsys: Capture, folder: Path, analyst: FakeAnalyst, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     answers = iter([None, StorageFullError("Only 1 MB are free.")])
@@ -283,7 +283,7 @@ def test_a_full_disk_ends_it_and_the_next_run_goes_on(
 @pytest.mark.parametrize(
     "argv", [[], ["DIR"], ["DIR", "--block", " "], ["absent", "--block", "North"]], ids=" ".join
 )
-def test_wrong_usage_is_one_sentence(capsys: Capture, argv: list[str]) -> None:
+def test_wrong_usage_gives_one_line_error(capsys: Capture, argv: list[str]) -> None:
     code, out, err = run(capsys, *argv)
     assert (code, out) == (ExitCode.BAD_INPUT, "")
     assert len(err.splitlines()) == 1
@@ -296,7 +296,7 @@ def test_an_empty_folder_is_bad_input(capsys: Capture, tmp_path: Path) -> None:
     assert not (tmp_path / "data").exists()
 
 
-def test_a_terminal_sees_a_bar(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_terminal_shows_progress_bar(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     assert list(show_progress("abc", 3, "letter")) == ["a", "b", "c"]
     drawn = capsys.readouterr().err.split("\r")
@@ -309,11 +309,11 @@ def test_a_terminal_sees_a_bar(capsys: Capture, monkeypatch: pytest.MonkeyPatch)
     ("seconds", "told"),
     [(9, ""), (40, ", 40 s left"), (200, ", 3 min left"), (9000, ", 2 h left")],
 )
-def test_long_work_says_how_long_it_goes_on(seconds: float, told: str) -> None:
+def test_long_work_shows_time_left(seconds: float, told: str) -> None:
     assert format_time_left(seconds) == told
 
 
-def test_ctrl_c_leaves_what_was_imported(
+def test_ctrl_c_keeps_imported_pairs(
     capsys: Capture, folder: Path, analyst: FakeAnalyst, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def stop(*_: object) -> NoReturn:
@@ -327,7 +327,7 @@ def test_ctrl_c_leaves_what_was_imported(
 
 
 @pytest.mark.slow
-def test_the_real_analysis_reads_a_png(capsys: Capture, tmp_path: Path) -> None:
+def test_real_worker_analyzes_png(capsys: Capture, tmp_path: Path) -> None:
     """This test runs the bundled networks in a real worker process."""
     os.environ.pop("FIELDCAM_DATA")
     drawn, camera = self_test.make_synthetic_pair(), self_test.CAMERA
@@ -357,7 +357,7 @@ NOT_UTF_8 = os.fsdecode(b"caf\xe9 \x1b]0;owned\x07")
 
 
 @pytest.mark.parametrize("where", ["the folder", "a stray", "a pair", "the data"])
-def test_names_of_any_bytes_are_imported_and_do_not_command_the_terminal(
+def test_arbitrary_file_names_are_imported_and_escaped(
     capsys: Capture, folder: Path, analyst: FakeAnalyst, tmp_path: Path, where: str
 ) -> None:
     named = folder

@@ -47,7 +47,7 @@ def wait() -> None:
     signal.pause()
 
 
-def started(deed: Callable[[], object]) -> Terminal:
+def start_launcher(deed: Callable[[], object]) -> Terminal:
     """Start a launcher whose UI takes over the terminal, runs `deed` and restores nothing."""
 
     def screens() -> None:
@@ -68,17 +68,17 @@ def started(deed: Callable[[], object]) -> Terminal:
 
 
 @pytest.mark.parametrize("how", ENDS)
-def test_the_terminal_is_put_in_order(how: str) -> None:
+def test_terminal_is_restored(how: str) -> None:
     deed, status, sentence = ENDS[how]
-    with started(deed) as terminal:
+    with start_launcher(deed) as terminal:
         assert terminal.ended() == status
         assert sentence in terminal.seen
         assert terminal.left_on() == []
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
-def test_what_is_sent_to_the_launcher_is_meant_for_the_screens(number: int) -> None:
-    with started(wait) as terminal:
+def test_signals_are_forwarded_to_ui(number: int) -> None:
+    with start_launcher(wait) as terminal:
         terminal.wait_for("waiting")
         os.kill(terminal.pid, number)
         terminal.ended()
@@ -86,7 +86,7 @@ def test_what_is_sent_to_the_launcher_is_meant_for_the_screens(number: int) -> N
         assert terminal.left_on() == []
 
 
-def test_ctrl_c_reaches_the_screens_once() -> None:
+def test_ctrl_c_reaches_ui_once() -> None:
     """Until the UI enters raw mode, the terminal sends SIGINT to both processes."""
 
     def count() -> None:
@@ -110,7 +110,7 @@ def test_ctrl_c_reaches_the_screens_once() -> None:
         assert "once" in terminal.seen
 
 
-def test_the_screens_are_asked_to_end_when_the_launcher_is_killed(tmp_path: Path) -> None:
+def test_ui_is_terminated_when_launcher_is_killed(tmp_path: Path) -> None:
     asked = tmp_path / "asked"
 
     def wait_to_be_asked() -> None:
@@ -119,15 +119,15 @@ def test_the_screens_are_asked_to_end_when_the_launcher_is_killed(tmp_path: Path
         signal.signal(signal.SIGTERM, lambda number, frame: asked.touch())
         wait()
 
-    with started(wait_to_be_asked) as terminal:
+    with start_launcher(wait_to_be_asked) as terminal:
         terminal.wait_for("waiting")
         os.kill(terminal.pid, signal.SIGKILL)
         terminal.ended()
-        terminal.all_ended()
+        terminal.wait_until_closed()
         assert asked.exists()
 
 
-def test_a_terminal_that_was_closed_meanwhile_is_no_defect() -> None:
+def test_closed_terminal_is_not_internal_error() -> None:
     usual, asked = termios.tcgetattr, [False]
 
     def closed_after_the_first(terminal: int) -> list[int | list[bytes | int]]:
@@ -147,7 +147,7 @@ def test_a_terminal_that_was_closed_meanwhile_is_no_defect() -> None:
         assert "ended well" in terminal.seen
 
 
-def test_without_a_terminal_the_screens_run_in_this_process(
+def test_ui_runs_in_process_without_terminal(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(os, "fork", None)

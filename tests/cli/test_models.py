@@ -73,7 +73,7 @@ def test_the_manifest_is_read(shipped: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", ["changed", "absent"])
-def test_a_file_that_is_not_the_manifests_is_refused(shipped: Path, damage: str) -> None:
+def test_file_with_wrong_checksum_is_rejected(shipped: Path, damage: str) -> None:
     file = shipped / "stereo.onnx"
     if damage == "changed":
         file.write_bytes(STEREO + b"!")
@@ -99,7 +99,7 @@ def test_a_file_that_is_not_the_manifests_is_refused(shipped: Path, damage: str)
         (("segmentation", "score_threshold"), 40, "below 1"),
     ],
 )
-def test_a_manifest_that_says_too_little_is_refused(
+def test_incomplete_manifest_is_rejected(
     shipped: Path, path: tuple[str, ...], value: object, complaint: str
 ) -> None:
     content = manifest()
@@ -113,13 +113,13 @@ def test_a_manifest_that_says_too_little_is_refused(
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "null"])
-def test_a_damaged_manifest_is_refused(shipped: Path, text: str) -> None:
+def test_corrupt_manifest_is_rejected(shipped: Path, text: str) -> None:
     (shipped / "manifest.json").write_text(text)
     with pytest.raises(ModelError):
         find_models(shipped=shipped)
 
 
-def test_an_added_network_comes_before_the_shipped_one(shipped: Path, tmp_path: Path) -> None:
+def test_added_network_overrides_bundled_one(shipped: Path, tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     (tmp_path / "mine.onnx.json").write_text(json.dumps({"score_threshold": 0.7}))
@@ -134,9 +134,7 @@ def test_an_added_network_comes_before_the_shipped_one(shipped: Path, tmp_path: 
     verify_model(models.segmentation)
 
 
-def test_an_added_network_without_a_description_takes_over_the_settings(
-    shipped: Path, tmp_path: Path
-) -> None:
+def test_added_network_without_sidecar_inherits_settings(shipped: Path, tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     added = add_model(NetworkRole.STEREO, own, data, shipped)
@@ -144,7 +142,7 @@ def test_an_added_network_without_a_description_takes_over_the_settings(
     assert find_models(data, shipped).stereo.search_px == 32
 
 
-def test_two_added_networks_need_no_shipped_ones(shipped: Path, tmp_path: Path) -> None:
+def test_two_added_networks_need_no_bundled_ones(shipped: Path, tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     for role in NetworkRole:
@@ -163,7 +161,7 @@ def test_adding_nothing_is_refused(shipped: Path, tmp_path: Path, content: bytes
     assert not data.exists()
 
 
-def test_a_description_without_the_settings_is_refused(shipped: Path, tmp_path: Path) -> None:
+def test_sidecar_without_settings_is_rejected(shipped: Path, tmp_path: Path) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     own.write_bytes(b"better weights")
     (tmp_path / "mine.onnx.json").write_text(json.dumps({"search_px": 20}))
@@ -172,7 +170,9 @@ def test_a_description_without_the_settings_is_refused(shipped: Path, tmp_path: 
     assert not data.exists()
 
 
-def test_no_room_to_try_a_network_is_told(shipped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_while_testing_network_is_reported(
+    shipped: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def full(*_: Path) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -183,7 +183,7 @@ def test_no_room_to_try_a_network_is_told(shipped: Path, monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize("precision", Precision)
-def test_the_environment_names_the_precision(
+def test_environment_selects_precision(
     precision: Precision, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("FIELDCAM_PRECISION", precision)
@@ -201,7 +201,7 @@ def test_the_environment_names_the_precision(
         (NetworkRole.STEREO, "multiple", 0.5),
     ],
 )
-def test_a_description_that_sizing_cannot_use_is_refused(
+def test_unusable_sidecar_is_rejected(
     tmp_path: Path, role: NetworkRole, name: str, value: object
 ) -> None:
     good = {"score_threshold": 0.5, "search_px": 32, "multiple": 16, "scale": 0.5}

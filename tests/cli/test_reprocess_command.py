@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
+from called_commands import Capture, assert_one_line_error, run
 from walks.reread import SMALLER_MM, calibrated_field, threads
 
 from fieldcam.errors import ExitCode
@@ -34,7 +34,7 @@ def smallest_mm(capsys: Capture, field: Path) -> float:
     return min(sizes)
 
 
-def test_the_forecast_changes_only_when_it_is_told_to(capsys: Capture, field: Path) -> None:
+def test_forecast_changes_only_after_activation(capsys: Capture, field: Path) -> None:
     before = smallest_mm(capsys, field)
     code, out, _ = run(capsys, "reprocess", "--data", field, "--workers", 2)
     assert code == ExitCode.OK
@@ -62,7 +62,7 @@ def test_the_forecast_changes_only_when_it_is_told_to(capsys: Capture, field: Pa
     assert out == "The original results from walks and imports are already active.\n"
 
 
-def test_the_document_says_the_same(capsys: Capture, field: Path) -> None:
+def test_json_matches_text(capsys: Capture, field: Path) -> None:
     _, out, _ = run(capsys, "reprocess", "--data", field, "--block", "North", "--json")
     found = json.loads(out)
     assert (found["pictures"], found["read"], found["problems"]) == (4, 4, [])
@@ -88,13 +88,13 @@ def test_the_document_says_the_same(capsys: Capture, field: Path) -> None:
         (("--workers", "0"), ExitCode.BAD_INPUT),
     ],
 )
-def test_what_is_not_there_is_one_sentence(
+def test_unknown_names_give_one_line_error(
     capsys: Capture, field: Path, options: tuple[str, ...], code: ExitCode
 ) -> None:
-    assert_one_sentence(*run(capsys, "reprocess", "--data", field, *options), code)
+    assert_one_line_error(*run(capsys, "reprocess", "--data", field, *options), code)
 
 
-def test_there_has_to_be_a_data_folder(capsys: Capture, tmp_path: Path) -> None:
+def test_data_folder_must_exist(capsys: Capture, tmp_path: Path) -> None:
     found = run(capsys, "reprocess", "--data", tmp_path / "none")
-    assert_one_sentence(*found, ExitCode.STORAGE)
+    assert_one_line_error(*found, ExitCode.STORAGE)
     assert not (tmp_path / "none").exists()

@@ -29,7 +29,7 @@ def store(tmp_path: Path) -> Iterator[ReadOnlyStore]:
         yield opened
 
 
-def another_reading(before: AnalysisResult) -> AnalysisResult:
+def make_modified_result(before: AnalysisResult) -> AnalysisResult:
     """Return the same fruitlets, reordered and slightly smaller, plus a new one."""
     found = [
         replace(f, id=len(before.fruitlets) - 1 - f.id, diameter_mm=f.diameter_mm - SMALLER_MM)
@@ -56,25 +56,25 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
                         "SELECT id FROM result WHERE capture = ?", [saved.key]
                     )
                 )
-                return another_reading(rereading_of(opened, key))
+                return make_modified_result(reanalyze_capture(opened, key))
 
     monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Reader)
 
 
-def rereading_of(store: ReadOnlyStore, key: str) -> AnalysisResult:
+def reanalyze_capture(store: ReadOnlyStore, key: str) -> AnalysisResult:
     from fieldcam.store.results import fetch_result
 
     return fetch_result(store.database, key)
 
 
-def again(store: ReadOnlyStore) -> list[NamedCluster]:
+def reanalyze_block(store: ReadOnlyStore) -> list[NamedCluster]:
     (block,) = list_blocks(store.database)
     clusters = iter_named_clusters(store.database, block.id)
     return list(reanalysis.reanalyze_clusters(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
 
 
-def test_names_follow_the_masks_into_the_other_reading(store: ReadOnlyStore) -> None:
-    for cluster, sizes in zip(again(store), START, strict=True):
+def test_names_carry_over_by_mask(store: ReadOnlyStore) -> None:
+    for cluster, sizes in zip(reanalyze_block(store), START, strict=True):
         first = cluster.visits[0]
         (view,) = first.views
         named = {
@@ -87,12 +87,12 @@ def test_names_follow_the_masks_into_the_other_reading(store: ReadOnlyStore) -> 
         assert named == pytest.approx(expected)
 
 
-def test_a_new_fruitlet_of_the_other_reading_has_no_name(store: ReadOnlyStore) -> None:
-    for cluster in again(store):
+def test_new_fruitlet_has_no_name(store: ReadOnlyStore) -> None:
+    for cluster in reanalyze_block(store):
         assert 9 not in {place.fruitlet for place in cluster.names}
 
 
-def test_pictures_whose_files_are_damaged_are_left_out(
+def test_captures_with_corrupt_files_are_skipped(
     store: ReadOnlyStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     class Blind:
@@ -103,10 +103,10 @@ def test_pictures_whose_files_are_damaged_are_left_out(
             raise StorageError("Its file is gone.")
 
     monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Blind)
-    assert [view for c in again(store) for v in c.visits for view in v.views] == []
+    assert [view for c in reanalyze_block(store) for v in c.visits for view in v.views] == []
 
 
-def test_the_document_has_a_second_pipeline(capsys: Capture, tmp_path: Path) -> None:
+def test_json_has_second_pipeline(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "walked")
     table = caliper_table(tmp_path / "calipers.csv")
     command = ("evaluate", "--data", field, "--block", "North", "--calipers", table)

@@ -27,7 +27,7 @@ PX_PER_MM = 6
 RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
 
 
-def drawn(rectangles: list[Rectangle], paper: Paper) -> ImageU8:
+def rasterize(rectangles: list[Rectangle], paper: Paper) -> ImageU8:
     """Rasterize the rectangles as a printer with PX_PER_MM would."""
     width, height = (round(side * PX_PER_MM) for side in paper.value)
     image = np.full((height, width), 255, np.uint8)
@@ -52,11 +52,11 @@ def sides_px(tag: TagPose) -> Floats:
 @pytest.mark.parametrize(
     ("paper", "size_mm"), [(Paper.A4, TAG_SIZE_MM), (Paper.LETTER, 20.0), (Paper.A4, 100.0)]
 )
-def test_every_tag_of_the_file_is_read_at_its_size(paper: Paper, size_mm: float) -> None:
+def test_every_tag_decodes_at_its_size(paper: Paper, size_mm: float) -> None:
     layout = SheetLayout(paper, size_mm)
     count = layout.per_page + 1
     document = encode_pdf(make_tag_sheets(40, count, layout), paper)
-    found = [tag for page in pages(document) for tag in detect_tags(drawn(page, paper))]
+    found = [tag for page in pages(document) for tag in detect_tags(rasterize(page, paper))]
     assert sorted(tag.id for tag in found) == list(range(40, 40 + count))
     for tag in found:
         np.testing.assert_allclose(sides_px(tag) / PX_PER_MM, size_mm, atol=0.25)
@@ -66,10 +66,10 @@ def test_every_tag_of_the_file_is_read_at_its_size(paper: Paper, size_mm: float)
         ]  # fmt: skip
 
 
-def test_numbers_stand_under_their_tags() -> None:
+def test_numbers_are_below_their_tags() -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
     (sheet,) = make_tag_sheets(7, 3, layout)
-    image = drawn(list(sheet.rectangles), Paper.A4)
+    image = rasterize(list(sheet.rectangles), Paper.A4)
     labels = {line.text: line for line in sheet.texts if line.height_mm == 4.0}
     tags = detect_tags(image)
     assert {tag.id for tag in tags} == {7, 8, 9}
@@ -81,7 +81,7 @@ def test_numbers_stand_under_their_tags() -> None:
         assert TAG_SIZE_MM / 2 < below_mm - label.height_mm < TAG_SIZE_MM
 
 
-def test_all_lies_within_the_margins_and_white_surrounds_each_tag() -> None:
+def test_tags_are_within_margins_and_have_white_border() -> None:
     for paper, size_mm in ((Paper.A4, TAG_SIZE_MM), (Paper.LETTER, 5.0), (Paper.LETTER, 127.0)):
         layout = SheetLayout(paper, size_mm)
         columns, _ = layout.grid
@@ -105,7 +105,7 @@ def test_the_ruler_is_100_mm_long() -> None:
 
 
 @pytest.mark.parametrize("paper", list(Paper))
-def test_the_file_is_a_pdf_whose_table_is_right(paper: Paper) -> None:
+def test_pdf_has_valid_cross_reference_table(paper: Paper) -> None:
     layout = SheetLayout(paper, TAG_SIZE_MM)
     document = encode_pdf(make_tag_sheets(0, 2 * layout.per_page + 1, layout), paper)
     assert document.startswith(b"%PDF-1.4\n") and document.endswith(b"%%EOF\n")
@@ -129,7 +129,7 @@ def test_the_file_is_a_pdf_whose_table_is_right(paper: Paper) -> None:
 
 
 @pytest.mark.parametrize(("cards", "crosses"), [(1, 4), (3, 8), (4, 10), (5, 12), (12, 20)])
-def test_crosses_stand_at_cards_only(cards: int, crosses: int) -> None:
+def test_cut_marks_are_only_at_cards(cards: int, crosses: int) -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
     assert layout.grid[0] == 4
     (sheet,) = make_tag_sheets(0, cards, layout)
@@ -156,7 +156,7 @@ def test_text_cannot_break_out_of_its_string() -> None:
 
 
 @pytest.mark.parametrize("size_mm", [1.0, 4.9, 150.0, 1e9])
-def test_a_size_that_no_paper_takes_is_refused(size_mm: float) -> None:
+def test_size_too_large_for_paper_is_rejected(size_mm: float) -> None:
     with pytest.raises(InputError, match="cannot be printed"):
         make_tag_sheets(0, 1, SheetLayout(Paper.A4, size_mm))
 
@@ -195,7 +195,7 @@ def test_the_command_says_what_it_wrote(tmp_path: Path, capsys: pytest.CaptureFi
     ],
     ids=" ".join,
 )
-def test_wrong_usage_is_one_sentence(
+def test_wrong_usage_gives_one_line_error(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.extra import numpy as arrays
-from made.readings import TAG, made_fruitlet, made_reading
+from made.readings import TAG, made_fruitlet, make_analysis_result
 
 from fieldcam.errors import InvalidResultError
 from fieldcam.report.documents.result import result_document
@@ -138,7 +138,7 @@ def assert_same(found: object, expected: object) -> None:
 
 @settings(max_examples=30)
 @given(reading=READINGS)
-def test_a_reading_comes_back(reading: AnalysisResult) -> None:
+def test_result_round_trips(reading: AnalysisResult) -> None:
     text = dump_result(reading)
     assert_same(load_result(text), reading)
     assert dump_result(load_result(text)) == text
@@ -154,7 +154,7 @@ def read_document(document: object) -> AnalysisResult:
     return load_result(json.dumps(document))
 
 
-def make_reading() -> AnalysisResult:
+def make_sample_result() -> AnalysisResult:
     fruitlet = replace(
         made_fruitlet(0, (700.254, 500.0), float(np.float32(9.1304)), sd_mm=0.1104),
         box_px=(690.04, 490.0, 710.0, 511.0),
@@ -172,14 +172,16 @@ def make_reading() -> AnalysisResult:
     few = Reason(ReasonCode.FEWER_THAN_BEFORE, "2 of 3.")
     tag = replace(TAG, center_px=(720.5, 610.25), translation_mm=(1.0, 2.0, 440.06), rotation=None)
     return replace(
-        made_reading([fruitlet, hidden], Verdict(Status.CONFIRM, (few,)), tag, Expectation(17, 3)),
+        make_analysis_result(
+            [fruitlet, hidden], Verdict(Status.CONFIRM, (few,)), tag, Expectation(17, 3)
+        ),
         window=DisparityWindow(Region(600, 400, 608, 406), disparity),
         timing_ms={"tags": 12.345, "total": 400.0},
         models={"segmentation": "ab", "stereo": "cd"},
     )
 
 
-def test_the_size_document_has_the_agreed_form() -> None:
+def test_size_document_has_the_documented_schema() -> None:
     sized = {
         "id": 0,
         "in_target": True,
@@ -194,7 +196,7 @@ def test_the_size_document_has_the_agreed_form() -> None:
         "flags": [],
     }
     hidden = {"id": 1, "diameter_mm": None, "sd_mm": None, "flags": ["hidden"]}
-    assert json.loads(json.dumps(result_document(make_reading()), allow_nan=False)) == {
+    assert json.loads(json.dumps(result_document(make_sample_result()), allow_nan=False)) == {
         "tag": {"id": 17, "center_px": [720.5, 610.25], "range_mm": 440.1},
         "verdict": {
             "status": "confirm",
@@ -204,11 +206,11 @@ def test_the_size_document_has_the_agreed_form() -> None:
         "timing_ms": {"tags": 12.3, "total": 400.0},
         "models": {"segmentation": "ab", "stereo": "cd"},
     }
-    assert result_document(replace(make_reading(), tag=None))["tag"] is None
+    assert result_document(replace(make_sample_result(), tag=None))["tag"] is None
 
 
-def test_what_earlier_versions_did_not_write_is_not_known() -> None:
-    document = document_of(replace(make_reading(), faint_px=((1.0, 2.0),)))
+def test_fields_missing_in_older_versions_are_empty() -> None:
+    document = document_of(replace(make_sample_result(), faint_px=((1.0, 2.0),)))
     for name in ("faint_px", "unsure_px", "processor", "tag_size_error"):
         del document[name]
     del document["fruitlets"][0]["sd_mm"]
@@ -218,8 +220,8 @@ def test_what_earlier_versions_did_not_write_is_not_known() -> None:
     assert found.fruitlets[0].sd_mm is None
 
 
-def test_a_newer_form_is_refused() -> None:
-    document = document_of(make_reading())
+def test_newer_format_version_is_rejected() -> None:
+    document = document_of(make_sample_result())
     document["schema"] = RESULT_SCHEMA_VERSION + 1
     with pytest.raises(InvalidResultError, match="newer fieldcam"):
         read_document(document)
@@ -228,13 +230,13 @@ def test_a_newer_form_is_refused() -> None:
 @pytest.mark.parametrize(
     "document", [None, [], "x", {}, {"schema": "1"}, {"schema": True}, {"schema": 1.5}]
 )
-def test_what_is_no_reading_is_refused(document: object) -> None:
+def test_invalid_result_is_rejected(document: object) -> None:
     with pytest.raises(InvalidResultError, match="not a stored result"):
         read_document(document)
 
 
 @pytest.mark.parametrize("text", ["", "{", "\x00", "\udcff", '{"a":' + "[" * 100_000])
-def test_what_is_no_json_is_refused(text: str) -> None:
+def test_invalid_json_is_rejected(text: str) -> None:
     with pytest.raises(InvalidResultError, match="no JSON"):
         load_result(text)
 
@@ -250,12 +252,12 @@ def paths(value: object, path: tuple[str | int, ...] = ()) -> list[tuple[str | i
     return [path, *(found for name, item in items for found in paths(item, (*path, name)))]
 
 
-PLACES = [path for path in paths(document_of(make_reading())) if path]
+PLACES = [path for path in paths(document_of(make_sample_result())) if path]
 ODD = [None, -1, 10**400, 1.5, float("nan"), True, "", "!", "AAAA", [], [1], {}, {"a": 1}]
 
 
 def with_change(place: tuple[str | int, ...], value: object) -> dict[str, Any]:
-    document = document_of(make_reading())
+    document = document_of(make_sample_result())
     parent: Any = document
     for name in place[:-1]:
         parent = parent[name]
@@ -277,7 +279,7 @@ def test_fuzz_a_changed_document_is_read_or_refused(
 
 @given(place=st.integers(0, 10**6), length=st.integers(0, 40), insert=st.text(max_size=3))
 def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: str) -> None:
-    text = dump_result(make_reading())
+    text = dump_result(make_sample_result())
     start = place % len(text)
     try:
         load_result(text[:start] + insert + text[start + length :])
@@ -287,21 +289,21 @@ def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: s
 
 @pytest.mark.parametrize("name", [f.name for f in fields(Fruitlet) if f.name != "sd_mm"])
 def test_a_missing_entry_is_refused(name: str) -> None:
-    document = document_of(make_reading())
+    document = document_of(make_sample_result())
     document["fruitlets"][0].pop({"cloud_mm": "cloud"}.get(name, name))
     with pytest.raises(InvalidResultError, match="damaged"):
         read_document(document)
 
 
-def test_a_packed_map_cannot_fill_the_memory() -> None:
-    document = document_of(make_reading())
+def test_compressed_map_cannot_exhaust_memory() -> None:
+    document = document_of(make_sample_result())
     bomb = serialization.encode_disparity(np.zeros((2000, 2000), np.float32))
     document["window"]["steps"] = bomb["steps"]
     with pytest.raises(InvalidResultError, match="damaged"):
         read_document(document)
 
 
-def test_disparity_is_kept_to_a_hundredth_of_a_pixel_in_little_room() -> None:
+def test_disparity_is_stored_compactly_to_a_hundredth_pixel() -> None:
     rows, columns = np.mgrid[0:200, 0:300]
     disparity = (220 + rows / 40 + 9 * np.sin(columns / 30)).astype(np.float32)
     disparity[:20] = np.nan

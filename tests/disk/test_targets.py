@@ -33,7 +33,7 @@ def fail_with(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
         (errno.EACCES, InputError),
     ],
 )
-def test_what_cannot_be_written_leaves_what_was_there(
+def test_failed_write_keeps_the_old_file(
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
     number: int,
@@ -55,7 +55,7 @@ def test_what_cannot_be_written_leaves_what_was_there(
     assert left == ({} if before is None else {"out.csv": before})
 
 
-def test_a_missing_folder_is_not_made(tmp_path: Path) -> None:
+def test_missing_folder_is_not_created(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="no folder"):
         write_target(tmp_path / "missing/out.csv", b"new")
     assert list(tmp_path.iterdir()) == []
@@ -85,7 +85,7 @@ def test_the_longest_name_can_be_written(tmp_path: Path) -> None:
         write_target(tmp_path / f"{'x' * 252}.csv", b"new")
 
 
-def test_a_network_share_that_syncs_no_folder_takes_files(
+def test_network_drive_without_directory_fsync_works(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     sync = os.fsync

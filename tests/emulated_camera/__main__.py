@@ -26,9 +26,9 @@ from .descriptors import Speed
 from .orchard import Orchard
 from .orders import Orders
 from .pictures import gradients
-from .plugged_bus import PluggedBus, why_not
+from .plugged_bus import PluggedBus, find_unsupported_reason
 from .sensor import Sensor
-from .shapes import Shape, stereo_head
+from .shapes import Shape, make_emulated_rig
 
 MISUSED = 2
 
@@ -37,14 +37,14 @@ def main() -> int:
     options = _options()
     for number in (signal.SIGHUP, signal.SIGTERM):
         signal.signal(number, _end)
-    if reason := why_not():
+    if reason := find_unsupported_reason():
         sys.stderr.write(f"{reason}\n")
         return MISUSED
     with _scenery(options) as scenery, PluggedBus(UsbBus()) as served:
         source = scenery or gradients(1440, 1080)
-        head = stereo_head(served.bus, options.shape, source, Sensor())
+        head = make_emulated_rig(served.bus, options.shape, source, Sensor())
         head.plug(Speed.HIGH if options.usb2 else Speed.SUPER)
-        go_on = scenery.go_on if scenery else lambda: None
+        go_on = scenery.advance if scenery else lambda: None
         with closing(Orders(served.root / "orders", head, go_on)) as orders:
             sys.stderr.write(f"emulated camera: orders go to {orders.path}\n")
             environment = {**served.environment, "EMULATED_CAMERA": str(orders.path)}

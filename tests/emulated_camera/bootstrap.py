@@ -10,7 +10,7 @@ from .control import MAX_ACK_BYTES, MAX_COMMAND_BYTES
 from .descriptors import Identity, Speed
 from .framing import TransferSizes
 from .protocol import CHUNK_LAYOUT, LEADER, TRAILER, Abrm, Eirm, Sbrm, Sirm, Status
-from .registers import TEXT_LENGTH, Access, AddressSpace, Block, Refused, Register
+from .registers import TEXT_LENGTH, Access, AddressSpace, Block, RegisterAccessError, Register
 
 SBRM, SIRM, EIRM = 0x0005_0000, 0x0006_2000, 0x0006_4000
 MANIFEST, FILE = 0x0100_0000, 0x0110_0000
@@ -78,12 +78,12 @@ def _checked_sizes(sirm: dict[int, Register], data: bytes) -> None:
     names = (Sirm.PAYLOAD_SIZE, Sirm.PAYLOAD_COUNT, Sirm.FINAL_1, Sirm.FINAL_2)
     sizes = TransferSizes(*(sirm[name].integer for name in names))
     if any(n % (1 << ALIGNMENT_LOG2) for n in (sizes.payload, sizes.final_1, sizes.final_2)):
-        raise Refused(Status.PAYLOAD_NOT_ALIGNED)
+        raise RegisterAccessError(Status.PAYLOAD_NOT_ALIGNED)
     short = sizes.total < sirm[Sirm.REQUIRED_PAYLOAD].integer
     leader = sirm[Sirm.MAX_LEADER].integer < sirm[Sirm.REQUIRED_LEADER].integer
     trailer = sirm[Sirm.MAX_TRAILER].integer < sirm[Sirm.REQUIRED_TRAILER].integer
     if short or leader or trailer:
-        raise Refused(Status.SIZES_INCONSISTENT)
+        raise RegisterAccessError(Status.SIZES_INCONSISTENT)
 
 
 def _abrm(identity: Identity, space: AddressSpace) -> dict[int, Register]:

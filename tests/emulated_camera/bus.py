@@ -53,7 +53,7 @@ class UsbBus:
         with self.changed:
             return tuple(self._plugged)
 
-    def tell(self, listener: Listener) -> None:
+    def add_listener(self, listener: Listener) -> None:
         """Register a listener that is called under the lock on each plug and unplug."""
         self._listeners.append(listener)
 

@@ -16,12 +16,12 @@ from .features import EVENTS, LINES, SHUTTER_LINE, STROBE_LINE, SYNC_LINE, table
 from .framing import Frame, transfers
 from .genapi_xml import description
 from .head import Head
-from .image_chunks import Facts, with_chunks
+from .image_chunks import ExposureMetadata, with_chunks
 from .pictures import Image
 from .pipes import InPipe
 from .protocol import EXPOSURE_END_EVENT, SHUTTER_EVENT, TEST_EVENT, Abrm, Sirm
 from .registers import AddressSpace
-from .sensor import Eyes, Imager, Sensor
+from .sensor import Views, Imager, Sensor
 from .settings import Settings
 from .shutter import READOUT_NS, Exposure, Shutter
 
@@ -31,7 +31,7 @@ RESET_NS = 300_000_000
 
 
 NO_PIXELS = np.zeros((0, 0), np.uint8)
-SOURCES = {Eyes.ALTERNATING: ("Source0", "Source1")}
+SOURCES = {Views.ALTERNATING: ("Source0", "Source1")}
 
 
 class Camera:
@@ -180,7 +180,7 @@ class Camera:
         swapped = self.faults.strikes(Fault.SWAPPED_EYES)
         left, right = pictures[::-1] if swapped else pictures
         for source, image in enumerate(self._imager.images(left, right, exposure, lit_us)):
-            facts = Facts(
+            facts = ExposureMetadata(
                 block_id=self._block_id,
                 timestamp_ns=self._clock.at(exposure.start_ns),
                 exposure_us=exposure.length_us,
@@ -197,7 +197,7 @@ class Camera:
         most = self.sensor.blocks_kept * self.settings.integer("PayloadSize")
         return self.bootstrap.streaming and not pipe.halted and pipe.waiting_bytes() < most
 
-    def _send_block(self, image: Image, facts: Facts, end_ns: int) -> None:
+    def _send_block(self, image: Image, facts: ExposureMetadata, end_ns: int) -> None:
         if self.faults.strikes(Fault.BLOCK_GAP):
             return
         pipe = self.pipes[STREAM_IN]
@@ -241,7 +241,7 @@ class Camera:
 
     def _sized(self) -> None:
         _, _, width, height = self._imager.region()
-        facts = Facts(source=0 if self._blocks_per_exposure > 1 else None)
+        facts = ExposureMetadata(source=0 if self._blocks_per_exposure > 1 else None)
         size = width * height + len(with_chunks(NO_PIXELS, facts, self.settings))
         self.settings.register("PayloadSize").integer = size
         self.bootstrap.sirm(Sirm.REQUIRED_PAYLOAD).integer = size

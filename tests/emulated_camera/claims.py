@@ -34,7 +34,7 @@ class Claims:
         with self._lock:
             return self._holders.setdefault((plugged, interface), file) is file
 
-    def give_back(self, plugged: Plugged, interface: int, file: object) -> bool:
+    def release(self, plugged: Plugged, interface: int, file: object) -> bool:
         """Release an interface and return whether this file held it."""
         with self._lock:
             if self._holders.get((plugged, interface)) is not file:

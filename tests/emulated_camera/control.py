@@ -15,7 +15,7 @@ from .protocol import (
     Command,
     Status,
 )
-from .registers import AddressSpace, Refused
+from .registers import AddressSpace, RegisterAccessError
 
 MAX_COMMAND_BYTES = 1024
 MAX_ACK_BYTES = 1024
@@ -60,7 +60,7 @@ class ControlChannel:
             return Status.BUSY, b""
         try:
             return Status.SUCCESS, self._run(code, payload)
-        except Refused as refused:
+        except RegisterAccessError as refused:
             return refused.status, b""
 
     def _run(self, code: int, payload: bytes) -> bytes:
@@ -68,7 +68,7 @@ class ControlChannel:
             case Command.READ if len(payload) == READ_REQUEST.size:
                 address, _, count = READ_REQUEST.unpack(payload)
                 if not 0 < count <= MAX_ACK_BYTES - HEADER.size:
-                    raise Refused(Status.INVALID_PARAMETER)
+                    raise RegisterAccessError(Status.INVALID_PARAMETER)
                 return self._space.read(address, count)
             case Command.WRITE if len(payload) > WRITE_ADDRESS.size:
                 (address,) = WRITE_ADDRESS.unpack_from(payload)
@@ -76,8 +76,8 @@ class ControlChannel:
                 self._space.write(address, data)
                 return struct.pack("<HH", 0, len(data))
             case Command.READ | Command.WRITE:
-                raise Refused(Status.INVALID_PARAMETER)
-        raise Refused(Status.NOT_IMPLEMENTED)
+                raise RegisterAccessError(Status.INVALID_PARAMETER)
+        raise RegisterAccessError(Status.NOT_IMPLEMENTED)
 
     def _replies(self, ack: bytes, request: int) -> Iterator[Reply]:
         if self._faults.strikes(Fault.NO_ACK):

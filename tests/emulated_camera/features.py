@@ -142,7 +142,7 @@ def table(sensor_px: tuple[int, int], sources: tuple[str, ...]) -> tuple[Feature
     width, height = sensor_px
     return (
         *_device(),
-        *_picture(width, height, sources),
+        *_image_format(width, height, sources),
         *_acquisition(),
         *_analog(),
         *_lines(),
@@ -208,7 +208,7 @@ def _user_set(name: str) -> Button:
 USER_SETS = {"Default": 0, "UserSet0": 1}
 
 
-def _picture(width: int, height: int, sources: tuple[str, ...]) -> tuple[Feature, ...]:
+def _image_format(width: int, height: int, sources: tuple[str, ...]) -> tuple[Feature, ...]:
     of, held = "ImageFormatControl", Lock.WHILE_STREAMING
     formats = {"Mono8": int(Format.MONO8), "BayerRG8": int(Format.BAYER_RG8)}
     several = (

@@ -91,7 +91,7 @@ class Frame:
 def transfers(frame: Frame, sizes: TransferSizes, faults: Faults) -> list[Outgoing]:
     """Return all transfers of a block, with faults applied and no send times yet."""
     pieces = [Outgoing(piece, 0) for piece in sizes.cut(frame.data)]
-    _spoil_payload(pieces, frame, faults)
+    _corrupt_payload(pieces, frame, faults)
     leader = [] if faults.strikes(Fault.NO_LEADER) else [Outgoing(memoryview(frame.leader), 0)]
     trailer = memoryview(frame.trailer(_status(faults)))
     ending = [] if faults.strikes(Fault.NO_TRAILER) else [Outgoing(trailer, 0)]
@@ -106,7 +106,7 @@ def _status(faults: Faults) -> Status:
     return Status.SUCCESS
 
 
-def _spoil_payload(pieces: list[Outgoing], frame: Frame, faults: Faults) -> None:
+def _corrupt_payload(pieces: list[Outgoing], frame: Frame, faults: Faults) -> None:
     last, middle = pieces[-1], pieces[len(pieces) // 2]
     if faults.strikes(Fault.SHORT_FRAME):
         last.data = last.data[: max(1, len(last.data) - _MISSING)]

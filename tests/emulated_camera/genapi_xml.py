@@ -28,7 +28,7 @@ def description(model: str, features: Iterable[Feature], slots: Mapping[str, Slo
     features = tuple(features)
     root = _root(model)
     _categories(root, features)
-    place = _Place(root, features, slots)
+    place = _NodeBuilder(root, features, slots)
     for feature in features:
         _write(place, feature)
     SubElement(root, "Port", Name="Device")
@@ -69,7 +69,7 @@ def _categories(root: Element, features: tuple[Feature, ...]) -> None:
                 _text(category, "pFeature", feature.name)
 
 
-class _Place:
+class _NodeBuilder:
     """The parent element for new nodes, and the registers that they refer to."""
 
     def __init__(
@@ -119,7 +119,7 @@ class _Place:
         _text(node, "Endianess", "LittleEndian")
 
 
-def _write(place: _Place, feature: Feature) -> None:
+def _write(place: _NodeBuilder, feature: Feature) -> None:
     match feature:
         case Integer():
             _integer(place, feature)
@@ -147,7 +147,7 @@ def _text(parent: Element, tag: str, text: str) -> None:
     SubElement(parent, tag).text = text
 
 
-def _integer(place: _Place, feature: Integer) -> None:
+def _integer(place: _NodeBuilder, feature: Integer) -> None:
     node = place.node("Integer", feature)
     _text(node, "pValue", f"{feature.name}Reg")
     if feature.access is Access.RW:
@@ -159,7 +159,7 @@ def _integer(place: _Place, feature: Integer) -> None:
     place.whole_number(feature)
 
 
-def _real(place: _Place, feature: Real) -> None:
+def _real(place: _NodeBuilder, feature: Real) -> None:
     node = place.node("Float", feature)
     _text(node, "pValue", f"{feature.name}Reg")
     _limits(node, feature)
@@ -174,7 +174,7 @@ def _limits(node: Element, feature: Real | Scaled) -> None:
         _text(node, "Unit", feature.unit)
 
 
-def _scaled(place: _Place, feature: Scaled) -> None:
+def _scaled(place: _NodeBuilder, feature: Scaled) -> None:
     node = place.node("Float", feature)
     _text(node, "pValue", f"{feature.name}Converter")
     _limits(node, feature)
@@ -186,7 +186,7 @@ def _scaled(place: _Place, feature: Scaled) -> None:
     place.whole_number(feature, "Signed" if feature.signed else "Unsigned")
 
 
-def _choice(place: _Place, feature: Choice) -> None:
+def _choice(place: _NodeBuilder, feature: Choice) -> None:
     node = place.node("Enumeration", feature)
     for name, value in feature.entries.items():
         entry = SubElement(node, "EnumEntry", Name=name, NameSpace="Standard")
@@ -197,7 +197,7 @@ def _choice(place: _Place, feature: Choice) -> None:
     place.whole_number(feature)
 
 
-def _switch(place: _Place, feature: Switch) -> None:
+def _switch(place: _NodeBuilder, feature: Switch) -> None:
     node = place.node("Boolean", feature)
     _text(node, "pValue", f"{feature.name}Reg")
     _text(node, "OnValue", "1")
@@ -205,14 +205,14 @@ def _switch(place: _Place, feature: Switch) -> None:
     place.whole_number(feature)
 
 
-def _button(place: _Place, feature: Button) -> None:
+def _button(place: _NodeBuilder, feature: Button) -> None:
     node = place.node("Command", feature)
     _text(node, "pValue", f"{feature.name}Reg")
     _text(node, "CommandValue", "1")
     place.whole_number(feature)
 
 
-def _bits(place: _Place, feature: Bits) -> None:
+def _bits(place: _NodeBuilder, feature: Bits) -> None:
     """Add a SwissKnife that extracts the selected bit from the register."""
     node = place.node("Boolean", feature)
     _text(node, "pValue", f"{feature.name}Bit")
@@ -230,7 +230,7 @@ def _knife(root: Element, name: str, formula: str, variables: Mapping[str, str])
     _text(node, "Formula", formula)
 
 
-def _string(place: _Place, feature: Text) -> None:
+def _string(place: _NodeBuilder, feature: Text) -> None:
     node = SubElement(place.root, "StringReg", Name=feature.name, NameSpace="Standard")
     _text(node, "DisplayName", feature.name)
     _text(node, "Visibility", feature.shown)
@@ -240,14 +240,14 @@ def _string(place: _Place, feature: Text) -> None:
     _text(node, "pPort", "Device")
 
 
-def _derived(place: _Place, feature: Derived) -> None:
+def _derived(place: _NodeBuilder, feature: Derived) -> None:
     node = place.node("Integer", feature)
     _text(node, "pValue", f"{feature.name}Expr")
     registers = {name: f"{target}Reg" for name, target in feature.variables.items()}
     _knife(place.root, f"{feature.name}Expr", feature.formula, registers)
 
 
-def _delivered(place: _Place, feature: Delivered) -> None:
+def _delivered(place: _NodeBuilder, feature: Delivered) -> None:
     node = place.node("Float" if feature.is_real else "Integer", feature)
     _text(node, "pValue", f"{feature.name}Reg")
     kind = "FloatReg" if feature.is_real else "IntReg"

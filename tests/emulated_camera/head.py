@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from .bus import UsbBus
-from .pictures import Image, PictureSource
+from .pictures import Image, SceneSource
 from .shutter import Exposure
 
 _SAME_EXPOSURE_NS = 1_000_000
@@ -20,7 +20,7 @@ class Wired(Protocol):
 class Head:
     """The common hardware of a rig; all calls are made under the bus's lock."""
 
-    def __init__(self, bus: UsbBus, source: PictureSource) -> None:
+    def __init__(self, bus: UsbBus, source: SceneSource) -> None:
         self.bus = bus
         self.flashes = 0
         """The number of times that the flash has fired."""

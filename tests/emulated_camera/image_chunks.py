@@ -12,7 +12,7 @@ IMAGE_CHUNK_ID = 0x0001
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Facts:
+class ExposureMetadata:
     """The metadata of one exposure."""
 
     block_id: int = 0
@@ -25,7 +25,7 @@ class Facts:
     """The source component of the image."""
 
 
-def with_chunks(image: Image, facts: Facts, settings: Settings) -> memoryview:
+def with_chunks(image: Image, facts: ExposureMetadata, settings: Settings) -> memoryview:
     """Return a block's payload: the pixels followed by any enabled chunks."""
     pixels = image.reshape(-1).data
     if not settings.integer("ChunkModeActive"):

@@ -15,12 +15,12 @@ class Orchard:
         self._day = day
         self._index = -1
         self.tag_ids = self._process.row.tag_ids
-        self.go_on()
+        self.advance()
 
     def __call__(self, ordinal: int) -> tuple[Image, Image]:
         return self._seen
 
-    def go_on(self) -> int:
+    def advance(self) -> int:
         """Advance to the next cluster, wrapping around, and return its tag.
 
         Rendering takes a few seconds, during which the previous cluster is shown.

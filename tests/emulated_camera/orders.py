@@ -13,7 +13,7 @@ from pathlib import Path
 
 from .descriptors import Speed
 from .faults import Fault
-from .shapes import StereoHead
+from .shapes import EmulatedRig
 
 _LOOK_S = 0.1
 
@@ -21,7 +21,7 @@ _LOOK_S = 0.1
 class Orders:
     """A background thread that executes the commands written to a pipe."""
 
-    def __init__(self, path: Path, head: StereoHead, go_on: Callable[[], object]) -> None:
+    def __init__(self, path: Path, head: EmulatedRig, go_on: Callable[[], object]) -> None:
         self.path = path
         self._head = head
         self._go_on = go_on
@@ -38,7 +38,7 @@ class Orders:
         self._thread.join()
         os.close(self._pipe)
 
-    def carry_out(self, line: str) -> None:
+    def execute(self, line: str) -> None:
         """Execute one command, raising ValueError if it is invalid."""
         match line.split():
             case ["unplug"]:
@@ -68,6 +68,6 @@ class Orders:
             *lines, rest = (rest + os.read(self._pipe, 4096).decode()).split("\n")
             for line in lines:
                 try:
-                    self.carry_out(line)
+                    self.execute(line)
                 except ValueError as error:
                     sys.stderr.write(f"emulated camera: {error}\n")

@@ -10,7 +10,7 @@ import numpy.typing as npt
 
 Image = npt.NDArray[np.uint8]
 """An (H, W) uint8 Bayer image in the RGGB pattern."""
-PictureSource = Callable[[int], tuple[Image, Image]]
+SceneSource = Callable[[int], tuple[Image, Image]]
 """The left and right scenes at the nth exposure, lit by the flash for NOMINAL_US.
 
 Returning the same arrays again avoids reprocessing them. They must not be modified.
@@ -71,7 +71,7 @@ def _curve(gain: float, black_level: float) -> Image:
     return np.asarray(np.clip(np.rint(levels), 0, 255), np.uint8)
 
 
-def gradients(width_px: int, height_px: int, disparity_px: int = 96) -> PictureSource:
+def gradients(width_px: int, height_px: int, disparity_px: int = 96) -> SceneSource:
     """Return a source of smooth, finely textured images with a constant disparity.
 
     Each exposure is one gray level brighter than the previous one, modulo 8, so that exposures can

@@ -25,7 +25,7 @@ USBFS_BYTES = 16 << 20
 _POLL_S = 0.005
 
 
-def why_not() -> str | None:
+def find_unsupported_reason() -> str | None:
     """Return the reason why this machine cannot run the bus, or None if it can."""
     if PRELOAD.is_file():
         return None
@@ -53,7 +53,7 @@ class PluggedBus:
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._serve, name="usbfs door", daemon=True)
         with bus.changed:
-            bus.tell(self._changed)
+            bus.add_listener(self._changed)
             for plugged in bus.plugged:
                 self._changed(plugged, True)
         self._thread.start()

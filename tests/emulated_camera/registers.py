@@ -12,7 +12,7 @@ TEXT_LENGTH = 64
 """The length of every string register, in bytes."""
 
 
-class Refused(Exception):
+class RegisterAccessError(Exception):
     """A register access was refused, with the status for the ack."""
 
     def __init__(self, status: Status) -> None:
@@ -108,12 +108,12 @@ class Block:
     def _at(self, address: int) -> Register:
         index = bisect_right(self.registers, address, key=lambda r: r.address) - 1
         if index < 0 or self.registers[index].address != address:
-            raise Refused(Status.WRITE_PROTECT)
+            raise RegisterAccessError(Status.WRITE_PROTECT)
         return self.registers[index]
 
     def _check_alignment(self, address: int, count: int) -> None:
         if address % self.alignment or count % self.alignment:
-            raise Refused(Status.BAD_ALIGNMENT)
+            raise RegisterAccessError(Status.BAD_ALIGNMENT)
 
 
 class AddressSpace:
@@ -139,7 +139,7 @@ class AddressSpace:
         for block in self._blocks:
             if block.covers(address, count):
                 return block
-        raise Refused(Status.INVALID_ADDRESS)
+        raise RegisterAccessError(Status.INVALID_ADDRESS)
 
 
 def _copy(register: Register, address: int, into: bytearray) -> None:
@@ -156,9 +156,9 @@ def _copy(register: Register, address: int, into: bytearray) -> None:
 
 def _write(register: Register, data: bytes) -> None:
     if register.access is Access.RO:
-        raise Refused(Status.WRITE_PROTECT)
+        raise RegisterAccessError(Status.WRITE_PROTECT)
     if len(data) != len(register.data) != TEXT_LENGTH:
-        raise Refused(Status.INVALID_PARAMETER)
+        raise RegisterAccessError(Status.INVALID_PARAMETER)
     if register.check:
         register.check(data)
     register.data[:] = data.ljust(len(register.data), b"\0")

@@ -11,12 +11,12 @@ from .settings import Settings
 from .shutter import Exposure
 
 
-class Eyes(Enum):
+class Views(Enum):
     """The views that a camera sends as blocks."""
 
     LEFT = "left"
     RIGHT = "right"
-    BESIDE = "side by side"
+    SIDE_BY_SIDE = "side by side"
     """Both views in one block, with the left view in the left half."""
     ALTERNATING = "alternating"
     """Two consecutive blocks with equal timestamps: left, then right."""
@@ -26,7 +26,7 @@ class Eyes(Enum):
 class Sensor:
     """The properties that differ between cameras."""
 
-    eyes: Eyes = Eyes.LEFT
+    eyes: Views = Views.LEFT
     width_px: int = 1440
     """The width of one view."""
     height_px: int = 1080
@@ -41,7 +41,7 @@ class Sensor:
 
     @property
     def size_px(self) -> tuple[int, int]:
-        return self.width_px * (2 if self.eyes is Eyes.BESIDE else 1), self.height_px
+        return self.width_px * (2 if self.eyes is Views.SIDE_BY_SIDE else 1), self.height_px
 
 
 class Imager:
@@ -55,14 +55,14 @@ class Imager:
     def images(self, left: Image, right: Image, exposure: Exposure, lit_us: float) -> list[Image]:
         """Return the images to send as blocks, in order."""
         wanted = {
-            Eyes.LEFT: [left],
-            Eyes.RIGHT: [right],
-            Eyes.BESIDE: [left, right],
-            Eyes.ALTERNATING: [left, right],
+            Views.LEFT: [left],
+            Views.RIGHT: [right],
+            Views.SIDE_BY_SIDE: [left, right],
+            Views.ALTERNATING: [left, right],
         }[self._sensor.eyes]
         development = self._development(exposure, lit_us)
         found = [self._darkroom.develop(picture, development) for picture in wanted]
-        if self._sensor.eyes is Eyes.BESIDE:
+        if self._sensor.eyes is Views.SIDE_BY_SIDE:
             found = [np.hstack(found)]
         return [self._cropped(image) for image in found]
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from .features import Choice, Feature, Integer, Lock, Real, Scaled, Switch
 from .layout import BASE, STRIDE, end_of, laid_out
 from .protocol import Status
-from .registers import Access, AddressSpace, Refused, Register
+from .registers import Access, AddressSpace, RegisterAccessError, Register
 
 Snapshot = Mapping[str, tuple[bytes, ...]]
 
@@ -73,11 +73,11 @@ class Settings:
     def _check(self, feature: Feature) -> Callable[[bytes], None]:
         def check(data: bytes) -> None:
             if feature.available_by and not self.integer(feature.available_by):
-                raise Refused(Status.ACCESS_DENIED)
+                raise RegisterAccessError(Status.ACCESS_DENIED)
             if feature.lock is Lock.WHILE_STREAMING and self.integer("TLParamsLocked"):
-                raise Refused(Status.ACCESS_DENIED)
+                raise RegisterAccessError(Status.ACCESS_DENIED)
             if not self._allowed(feature, data):
-                raise Refused(Status.INVALID_PARAMETER)
+                raise RegisterAccessError(Status.INVALID_PARAMETER)
 
         return check
 

@@ -7,8 +7,8 @@ from .bus import UsbBus
 from .camera import Camera
 from .descriptors import Identity, Speed
 from .head import Head
-from .pictures import PictureSource
-from .sensor import Eyes, Sensor
+from .pictures import SceneSource
+from .sensor import Views, Sensor
 
 LEFT_SERIAL, RIGHT_SERIAL, HEAD_SERIAL = "EMU-LEFT-01", "EMU-RIGHT-02", "EMU-HEAD-03"
 
@@ -23,7 +23,7 @@ class Shape(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class StereoHead:
+class EmulatedRig:
     """A rig and its cameras, left first."""
 
     head: Head
@@ -40,15 +40,15 @@ class StereoHead:
             self.head.bus.unplug(camera)
 
 
-def stereo_head(bus: UsbBus, shape: Shape, source: PictureSource, eye: Sensor) -> StereoHead:
+def make_emulated_rig(bus: UsbBus, shape: Shape, source: SceneSource, eye: Sensor) -> EmulatedRig:
     """Create an unplugged rig with this layout and the given sensor for each view."""
     head = Head(bus, source)
     parts = {
-        Shape.TWO_DEVICES: ((Eyes.LEFT, LEFT_SERIAL), (Eyes.RIGHT, RIGHT_SERIAL)),
-        Shape.SIDE_BY_SIDE: ((Eyes.BESIDE, HEAD_SERIAL),),
-        Shape.ALTERNATING: ((Eyes.ALTERNATING, HEAD_SERIAL),),
+        Shape.TWO_DEVICES: ((Views.LEFT, LEFT_SERIAL), (Views.RIGHT, RIGHT_SERIAL)),
+        Shape.SIDE_BY_SIDE: ((Views.SIDE_BY_SIDE, HEAD_SERIAL),),
+        Shape.ALTERNATING: ((Views.ALTERNATING, HEAD_SERIAL),),
     }[shape]
     cameras = tuple(
         Camera(Identity(serial), replace(eye, eyes=eyes), head) for eyes, serial in parts
     )
-    return StereoHead(head, cameras)
+    return EmulatedRig(head, cameras)

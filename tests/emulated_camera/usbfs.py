@@ -133,7 +133,7 @@ class UsbfsFile(threading.Thread):
         parts: list[bytes | memoryview] = []
         if urb.data:
             parts += [_WORDS.pack(_WRITE_MEMORY, urb.data_at, len(urb.data)), urb.data]
-        for address, data in ((urb.address, urb.finished()), (argument, _word(urb.address))):
+        for address, data in ((urb.address, urb.finished()), (argument, _pack_int(urb.address))):
             parts += [_WORDS.pack(_WRITE_MEMORY, address, len(data)), data]
         self._send(*parts)
         return 0
@@ -161,7 +161,7 @@ class UsbfsFile(threading.Thread):
         return 0 if claimed else -errno.EBUSY
 
     def _release(self, argument: int) -> int:
-        released = self._claims.give_back(self._plugged, self._number(argument), self)
+        released = self._claims.release(self._plugged, self._number(argument), self)
         return 0 if released else -errno.EINVAL
 
     def _may_use(self, endpoint: int) -> bool:
@@ -237,5 +237,5 @@ class UsbfsFile(threading.Thread):
             self._connection.sendall(part)
 
 
-def _word(value: int) -> bytes:
+def _pack_int(value: int) -> bytes:
     return struct.pack("<Q", value)

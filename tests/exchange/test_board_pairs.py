@@ -54,7 +54,7 @@ def test_a_single_pair_needs_no_other_name(tmp_path: Path) -> None:
     assert (pair.left.name, pair.right.name) == ("LEFT.JPG", "RIGHT.JPG")
 
 
-def test_an_eye_inside_another_word_is_none(tmp_path: Path) -> None:
+def test_left_or_right_inside_a_longer_name_is_ignored(tmp_path: Path) -> None:
     names = ("bright1_left.png", "bright1_right.png", "leftover_left.png", "leftover_right.png")
     found = read_pair_folder(written(tmp_path, *names))
     assert [(p.left.name, p.right.name) for p in found.pairs] == [names[:2], names[2:]]

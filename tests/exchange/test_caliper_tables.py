@@ -115,7 +115,7 @@ GOOD: dict[str, str | bytes] = {
 
 
 @pytest.mark.parametrize("text", GOOD.values(), ids=GOOD)
-def test_what_spreadsheets_write_is_read(tmp_path: Path, text: str | bytes) -> None:
+def test_spreadsheet_exports_are_read(tmp_path: Path, text: str | bytes) -> None:
     record = read(tmp_path, text).record
     assert sizes(record) == EXPECTED
     assert (record.name, record.source, record.visits) == (
@@ -127,7 +127,7 @@ def test_what_spreadsheets_write_is_read(tmp_path: Path, text: str | bytes) -> N
     assert fallen.sightings[SECOND].presence is Presence.FALLEN
 
 
-def test_the_shape_of_the_peers_needs_dates(tmp_path: Path) -> None:
+def test_undated_layout_needs_dates(tmp_path: Path) -> None:
     numbered = WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2,diam.3")
     record = read(tmp_path, numbered, (FIRST, SECOND)).record
     assert sizes(record) == EXPECTED
@@ -159,7 +159,7 @@ SHEETS: dict[str, list[tuple[object, ...]]] = {
 }
 
 
-def test_the_authors_workbook(tmp_path: Path) -> None:
+def test_authors_workbook_is_read(tmp_path: Path) -> None:
     empty: dict[str, list[tuple[object, ...]]] = {"2026-05-18": [HEADING], "notes": [("windy",)]}
     found = read_calipers(workbook(tmp_path / "gala.xlsx", SHEETS | empty))
     assert sizes(found.record) == EXPECTED
@@ -169,7 +169,7 @@ def test_the_authors_workbook(tmp_path: Path) -> None:
     )
 
 
-def test_a_fruit_of_the_authors_has_one_name_in_all_shapes(tmp_path: Path) -> None:
+def test_authors_fruit_names_are_the_same_in_all_layouts(tmp_path: Path) -> None:
     rows = "cluster,fruit,diam.2026-05-10\n17,fl1,8.5\n17,FL 02,7\n17,3.0,9\n17,king,9.5\n"
     assert {fruit for _, fruit in sizes(read(tmp_path, rows).record)} == {"1", "2", "3", "king"}
 
@@ -200,7 +200,7 @@ BAD_SHEETS: dict[str, tuple[dict[str, list[tuple[object, ...]]], str]] = {
 
 
 @pytest.mark.parametrize(("sheets", "message"), BAD_SHEETS.values(), ids=BAD_SHEETS)
-def test_what_is_wrong_in_a_workbook_is_named_with_its_cell(
+def test_workbook_error_names_the_cell(
     tmp_path: Path, sheets: dict[str, list[tuple[object, ...]]], message: str
 ) -> None:
     path = workbook(tmp_path / "gala.xlsx", sheets)
@@ -209,7 +209,7 @@ def test_what_is_wrong_in_a_workbook_is_named_with_its_cell(
     assert message.removeprefix("gala.xlsx, ") in refused.value.message
 
 
-def test_the_content_says_what_a_file_is(tmp_path: Path) -> None:
+def test_file_type_is_detected_from_content(tmp_path: Path) -> None:
     path = tmp_path / "gala.csv"
     workbook(tmp_path / "gala.xlsx", SHEETS).rename(path)
     assert sizes(read_calipers(path).record) == EXPECTED
@@ -228,7 +228,7 @@ def test_the_content_says_what_a_file_is(tmp_path: Path) -> None:
         (b"%PDF-1.4\xff", "is not UTF-8 text"),
     ],
 )
-def test_files_that_are_no_workbooks(tmp_path: Path, content: bytes, message: str) -> None:
+def test_invalid_workbooks_are_rejected(tmp_path: Path, content: bytes, message: str) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(content)
     with pytest.raises(InputError, match=message):
@@ -317,7 +317,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("heading", ["Diameter in mm", "Diameter (mm)", "diam, mm", "Size [mm]"])
-def test_millimetres_may_be_named(tmp_path: Path, heading: str) -> None:
+def test_millimeter_unit_is_accepted(tmp_path: Path, heading: str) -> None:
     path = tmp_path / "gala.csv"
     path.write_text(LONG)
     plain = read_calipers(path).record
@@ -326,7 +326,7 @@ def test_millimetres_may_be_named(tmp_path: Path, heading: str) -> None:
 
 
 @pytest.mark.parametrize("text", BAD)
-def test_what_is_wrong_is_named_with_its_place(tmp_path: Path, text: str) -> None:
+def test_error_names_its_location(tmp_path: Path, text: str) -> None:
     with pytest.raises(InputError) as refused:
         read(tmp_path, text)
     assert BAD[text].removeprefix("gala.csv, ") in refused.value.message
@@ -341,7 +341,7 @@ def test_what_is_wrong_is_named_with_its_place(tmp_path: Path, text: str) -> Non
         ("numbered", (FIRST,), "gala.csv has sizes for 2 visits, but --dates lists 1."),
     ],
 )
-def test_dates_that_do_not_fit(
+def test_mismatched_dates_are_rejected(
     tmp_path: Path, text: str, dates: tuple[date, ...], message: str
 ) -> None:
     numbered = WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2")
@@ -376,13 +376,13 @@ NOTED = {
 
 
 @pytest.mark.parametrize(("text", "note"), NOTED.values(), ids=NOTED)
-def test_what_was_assumed_is_said(tmp_path: Path, text: str | bytes, note: str) -> None:
+def test_assumptions_are_reported(tmp_path: Path, text: str | bytes, note: str) -> None:
     found = read(tmp_path, text)
     assert sizes(found.record) == EXPECTED
     assert [each for each in found.notes if each.startswith(note)]
 
 
-def test_clusters_numbered_anew_on_each_tree(tmp_path: Path) -> None:
+def test_cluster_numbers_may_restart_on_each_tree(tmp_path: Path) -> None:
     rows = [f"{tree},{cluster},1,8.0,9.0" for tree in (1, 2) for cluster in (1, 2, 3)]
     found = read(tmp_path, WIDE.splitlines()[0] + "\n" + "\n".join(rows))
     assert [each.tag_id for each in found.record.fruitlets] == [11, 12, 13, 21, 22, 23]
@@ -403,7 +403,7 @@ WORDS = {
 
 
 @pytest.mark.parametrize(("one", "other", "first", "second"), WORDS.values(), ids=WORDS)
-def test_blank_fallen_and_not_measured_are_three_things(
+def test_blank_fallen_and_not_measured_are_distinct(
     tmp_path: Path, one: str, other: str, first: Presence, second: Presence
 ) -> None:
     text = WIDE.replace("7.0,\n", f"7.0,{one}\n") + f"2,18,2,6.0,{other}\n"
@@ -456,7 +456,7 @@ def test_mixed_placeholders_are_ambiguous_until_the_flag_decides(
         assert (count_fallen(decided.record), decided.alternatives) == (fallen, {})
 
 
-def test_a_few_na_cells_do_not_put_the_empty_cells_in_doubt(tmp_path: Path) -> None:
+def test_few_na_cells_do_not_make_empty_cells_ambiguous(tmp_path: Path) -> None:
     table = read(tmp_path, table_with_endings("", "", "", "NA"))
     assert [count_fallen(each) for each in (table.record, *table.alternatives.values())] == [3, 4]
 
@@ -486,7 +486,7 @@ def test_a_run_of_blank_clusters_is_ambiguous(
     }
 
 
-def test_a_cluster_that_is_said_to_be_passed_over_is_not_emptied(tmp_path: Path) -> None:
+def test_cluster_marked_as_skipped_is_not_emptied(tmp_path: Path) -> None:
     text = unfinished(0).replace("1,1,1,8.0,9.0,10.0", "1,1,1,8.0,not measured,nm")
     found = read(tmp_path, text)
     assert 1 not in found.record.visited[SECOND]
@@ -494,7 +494,7 @@ def test_a_cluster_that_is_said_to_be_passed_over_is_not_emptied(tmp_path: Path)
     assert fruit.sightings[SECOND].presence is Presence.NOT_SEEN
 
 
-def test_trees_and_clusters_numbered_anew_in_each_row(tmp_path: Path) -> None:
+def test_tree_and_cluster_numbers_may_restart_in_each_row(tmp_path: Path) -> None:
     rows = [f"{r},{tree},{tag},1,8.0,9.0" for r in (1, 2) for tree in (1, 2) for tag in (1, 2)]
     text = "row,tree,cluster,fruit,2026-05-10,2026-05-14\n" + "\n".join(rows)
     found = read(tmp_path, text)
@@ -529,7 +529,7 @@ def test_a_workbook_with_any_sheet_name(
     assert sizes(found.record) == EXPECTED
 
 
-def test_sheet_names_are_dates_together(tmp_path: Path) -> None:
+def test_sheet_names_are_parsed_as_dates_together(tmp_path: Path) -> None:
     renamed = {f"5-{day}-2026": rows for day, rows in zip((10, 14), SHEETS.values(), strict=True)}
     summary: dict[str, list[tuple[object, ...]]] = {"Means": [HEADING, (17, 9.0, 9.0)]}
     found = read_calipers(workbook(tmp_path / "gala.xlsx", renamed | summary))
@@ -537,7 +537,7 @@ def test_sheet_names_are_dates_together(tmp_path: Path) -> None:
     assert found.notes[0].endswith("have no column of dates, were left out: Means.")
 
 
-def test_days_and_months_that_a_program_swapped_are_refused(tmp_path: Path) -> None:
+def test_swapped_days_and_months_are_rejected(tmp_path: Path) -> None:
     """A month-first program reads 01/08/2022 as January 8 but leaves 17/06/2022 as text."""
     rows: list[tuple[object, ...]] = [
         ("date", "cluster", "fruit", "diameter"),
@@ -589,12 +589,12 @@ def test_a_visit_over_two_days_empties_no_cluster(tmp_path: Path) -> None:
     assert (found.counts.initial, found.counts.persist, found.counts.fallen) == (20, 9, 11)
 
 
-def test_an_unfinished_visit_is_said(tmp_path: Path) -> None:
+def test_unfinished_visit_is_reported(tmp_path: Path) -> None:
     found = read(tmp_path, unfinished(6))
     assert found.notes[0].startswith("On 2026-05-14, 6 of 10 clusters have no size at all")
 
 
-def test_a_gap_is_not_a_fall(tmp_path: Path) -> None:
+def test_gap_is_not_abscission(tmp_path: Path) -> None:
     text = unfinished(0) + "\n1,1,2,7.0,,8.0\n"
     fruit = next(f for f in read(tmp_path, text).record.fruitlets if f.fruitlet == "2")
     assert fruit.sightings[SECOND].presence is Presence.NOT_SEEN
@@ -610,7 +610,7 @@ TABLES = st.dictionaries(
 
 
 @given(TABLES)
-def test_a_wide_table_comes_back_as_it_was(
+def test_wide_table_round_trips(
     tmp_path_factory: pytest.TempPathFactory, cells: dict[tuple[int, int], list[float | None]]
 ) -> None:
     folder = tmp_path_factory.getbasetemp()
@@ -628,7 +628,7 @@ def test_a_wide_table_comes_back_as_it_was(
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_what_a_camera_did_not_see_comes_back(tmp_path: Path, seed: int) -> None:
+def test_fruitlets_not_seen_by_the_camera_round_trip(tmp_path: Path, seed: int) -> None:
     record = measured_block(BlockPlan.plan(seed, 20), Measuring(SizeSource.CAMERA, (0, 3, 7)), seed)
     found = read(tmp_path, format_wide_table(record))
     again = found.record
@@ -665,7 +665,7 @@ def good_workbook(tmp_path_factory: pytest.TempPathFactory) -> bytes:
     return workbook(tmp_path_factory.mktemp("good") / "gala.xlsx", SHEETS).read_bytes()
 
 
-def test_a_workbook_that_lists_no_workbook_is_refused(good_workbook: bytes, tmp_path: Path) -> None:
+def test_archive_without_a_workbook_part_is_rejected(good_workbook: bytes, tmp_path: Path) -> None:
     with ZipFile(BytesIO(good_workbook)) as whole, ZipFile(tmp_path / "a.xlsx", "w") as written:
         for name in whole.namelist():
             written.writestr(name, whole.read(name).replace(b"sheet.main+xml", b"other+xml"))
@@ -698,14 +698,14 @@ def test_fuzz_a_damaged_workbook_is_read_or_refused(
         assert refused.message
 
 
-def test_a_tree_with_the_name_of_a_formula_leaves_as_text_and_comes_back(tmp_path: Path) -> None:
+def test_formula_like_tree_name_is_escaped_and_round_trips(tmp_path: Path) -> None:
     record = read(tmp_path, WIDE.replace("2,18", "=2+5,18")).record
     written = format_wide_table(record)
     assert "\n'=2+5,18," in written
     assert read(tmp_path, written).record.tree_of[18] == "=2+5"
 
 
-def test_more_fruit_than_any_block_has_is_refused(
+def test_implausibly_many_fruit_are_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.io.calipers.sizes.MAX_FRUITS", 1_000)
@@ -716,7 +716,7 @@ def test_more_fruit_than_any_block_has_is_refused(
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)
 
 
-def test_doubts_about_a_camera_s_matches_leave_and_come_back(tmp_path: Path) -> None:
+def test_match_warnings_round_trip(tmp_path: Path) -> None:
     record = measured_block(BlockPlan.plan(3, 8), Measuring(SizeSource.CAMERA, (0, 4)), 3)
     first, *others = record.fruitlets
     day = record.visits[-1]

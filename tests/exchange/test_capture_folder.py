@@ -36,17 +36,17 @@ def problems(folder: Path) -> dict[str, str]:
     return {str(problem.path.relative_to(folder)): problem.text for problem in found}
 
 
-def eyes(stem: str, suffix: str = ".png") -> tuple[str, str]:
+def pair_file_names(stem: str, suffix: str = ".png") -> tuple[str, str]:
     return f"{stem}_left{suffix}", f"{stem}_right{suffix}"
 
 
-def test_own_layout(tmp_path: Path) -> None:
+def test_fieldcam_layout(tmp_path: Path) -> None:
     fill(
         tmp_path,
-        *eyes("2026-05-21/17_2"),
-        *eyes("2026-05-21/17_1"),
-        *eyes("2026-05-21/9_1", ".PNG"),
-        *eyes("2026-05-25/17_1", ".ppm"),
+        *pair_file_names("2026-05-21/17_2"),
+        *pair_file_names("2026-05-21/17_1"),
+        *pair_file_names("2026-05-21/9_1", ".PNG"),
+        *pair_file_names("2026-05-25/17_1", ".ppm"),
         "2026-05-25/calibration.yml",
         "calibration.yml",
     )
@@ -61,7 +61,7 @@ def test_own_layout(tmp_path: Path) -> None:
     assert right == tmp_path / "2026-05-21" / "9_1_right.PNG"
 
 
-def test_the_authors_tree(tmp_path: Path) -> None:
+def test_authors_layout(tmp_path: Path) -> None:
     fill(
         tmp_path,
         "17_2023-05-19-22-10-00/COLOR/0_LEFT_a.png",
@@ -87,7 +87,7 @@ def test_the_authors_tree(tmp_path: Path) -> None:
     assert problems(tmp_path) == {}
 
 
-def test_left_in_a_folders_name_is_left_alone(tmp_path: Path) -> None:
+def test_left_in_a_folder_name_is_not_replaced(tmp_path: Path) -> None:
     folder = tmp_path / "LEFT"
     fill(folder, "3_2023-05-19-12-00-00/COLOR/LEFT.png", "3_2023-05-19-12-00-00/COLOR/RIGHT.png")
     (capture,) = read_capture_folder(folder).captures
@@ -103,9 +103,7 @@ def test_left_in_a_folders_name_is_left_alone(tmp_path: Path) -> None:
         (datetime(2024, 1, 1, 1, 0, 0), date(2023, 12, 31)),
     ],
 )
-def test_before_four_in_the_morning_it_is_still_the_day_before(
-    started: datetime, day: date
-) -> None:
+def test_times_before_4_am_belong_to_the_previous_day(started: datetime, day: date) -> None:
     assert recording_day(started) == day
 
 
@@ -128,17 +126,23 @@ def test_before_four_in_the_morning_it_is_still_the_day_before(
         ("0001-01-01", "neither a day folder nor a recording"),
     ],
 )
-def test_what_is_odd_is_listed_beside_the_good_ones(tmp_path: Path, odd: str, words: str) -> None:
+def test_problem_files_are_listed_with_the_valid_ones(tmp_path: Path, odd: str, words: str) -> None:
     inside = "" if Path(odd).suffix else "/IR/LEFT.png"
-    fill(tmp_path, *eyes("2026-05-21/17_1"), "calibration.yml", odd + inside)
+    fill(tmp_path, *pair_file_names("2026-05-21/17_1"), "calibration.yml", odd + inside)
     assert [capture[:3] for capture in listed(tmp_path)] == [("2026-05-21", 17, 1)]
     ((path, text),) = problems(tmp_path).items()
     assert Path(path).with_suffix("") == Path(odd).with_suffix("")
     assert words in text and text.endswith(".")
 
 
-def test_hidden_files_are_nobodys_business(tmp_path: Path) -> None:
-    fill(tmp_path, *eyes("2026-05-21/17_1"), "calibration.yml", ".x", "2026-05-21/._17_1_left.png")
+def test_hidden_files_are_ignored(tmp_path: Path) -> None:
+    fill(
+        tmp_path,
+        *pair_file_names("2026-05-21/17_1"),
+        "calibration.yml",
+        ".x",
+        "2026-05-21/._17_1_left.png",
+    )
     assert problems(tmp_path) == {}
 
 
@@ -149,20 +153,20 @@ OF_A_RECORDING = tuple(f"9999_2023-05-19-22-10-00/COLOR/{side}.png" for side in 
     ("files", "obstacle"),
     [
         (
-            eyes("2026-05-21/586_1"),
+            pair_file_names("2026-05-21/586_1"),
             "There is no calibration for 2026-05-21. Put calibration.yml in the folder"
             " being imported.",
         ),
-        ((*eyes("2026-05-21/586_1"), "calibration.yml"), ""),
+        ((*pair_file_names("2026-05-21/586_1"), "calibration.yml"), ""),
         (
-            (*eyes("2026-05-21/587_1"), "calibration.yml"),
+            (*pair_file_names("2026-05-21/587_1"), "calibration.yml"),
             "Tag 587 does not exist: the highest ID is 586.",
         ),
         ((*OF_A_RECORDING, "2023_05_19.yml"), "Tag 9999 does not exist: the highest ID is 586."),
         (OF_A_RECORDING, "Tag 9999 does not exist: the highest ID is 586."),
     ],
 )
-def test_what_stands_against_a_pair_is_known_by_its_place(
+def test_pair_problem_is_derived_from_its_location(
     tmp_path: Path, files: tuple[str, ...], obstacle: str
 ) -> None:
     (capture,) = read_capture_folder(fill(tmp_path, *files)).captures
@@ -170,7 +174,7 @@ def test_what_stands_against_a_pair_is_known_by_its_place(
     assert problems(tmp_path) == {}
 
 
-def test_what_is_no_folder_of_captures_is_refused(tmp_path: Path) -> None:
+def test_non_capture_folder_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="There is no folder"):
         read_capture_folder(tmp_path / "absent")
     with pytest.raises(InputError, match="contains no captures"):

@@ -20,9 +20,7 @@ def drawn(outlines: list[list[float]]) -> BoolMask:
 
 
 @given(arrays(np.uint8, (6, 7)), st.integers(1, 5), st.integers(1, 20), st.integers(1, 15))
-def test_pycocotools_draws_the_mask_as_it_was(
-    noise: np.ndarray, zoom: int, x0: int, y0: int
-) -> None:
+def test_pycocotools_reproduces_the_mask(noise: np.ndarray, zoom: int, x0: int, y0: int) -> None:
     """Multi-part blobs match to the pixel, except that holes and cracks are filled."""
     window = np.asarray(ndimage.zoom(noise.astype(np.float32), zoom, order=1) > 127)
     outlines = trace_polygons(Mask(x0, y0, window))

@@ -46,7 +46,7 @@ ALPHA = np.full((24, 32, 1), 3, np.uint8)
         (".pgm", GREY, GREY_AS_RGB),
     ],
 )
-def test_lossless_images_come_back_as_rgb(
+def test_lossless_images_are_read_as_rgb(
     tmp_path: Path,
     suffix: str,
     image: npt.NDArray[np.uint8],
@@ -74,7 +74,7 @@ def test_a_pnm_header_may_hold_comments(tmp_path: Path) -> None:
     assert np.array_equal(read_image(saved(tmp_path, content)), GREY_AS_RGB)
 
 
-def test_a_turn_noted_in_the_metadata_is_not_applied(tmp_path: Path) -> None:
+def test_exif_orientation_is_not_applied(tmp_path: Path) -> None:
     exif = b"Exif\0\0II*\0\x08\0\0\0\x01\0\x12\x01\x03\0\x01\0\0\0\x06\0\0\0\0\0\0\0"
     jpeg = encode(".jpg", RGB)
     segment = b"\xff\xe1" + (len(exif) + 2).to_bytes(2, "big") + exif
@@ -109,9 +109,7 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
         (encode(".pgm", np.full((4, 4), 999, np.uint16)), "16 bits"),
     ],
 )
-def test_what_cannot_be_used_is_refused_in_one_sentence(
-    tmp_path: Path, content: bytes, words: str
-) -> None:
+def test_unusable_image_gives_a_one_line_error(tmp_path: Path, content: bytes, words: str) -> None:
     path = saved(tmp_path, content)
     with pytest.raises(ImageReadError) as refused:
         read_image(path)
@@ -139,7 +137,7 @@ COSTLY = {
 
 
 @pytest.mark.parametrize("name", COSTLY)
-def test_what_costs_more_than_a_picture_is_refused_at_once(tmp_path: Path, name: str) -> None:
+def test_expensive_file_is_rejected_quickly(tmp_path: Path, name: str) -> None:
     path = saved(tmp_path, COSTLY[name])
     began_s = time.process_time()
     with pytest.raises(ImageReadError):
@@ -147,12 +145,12 @@ def test_what_costs_more_than_a_picture_is_refused_at_once(tmp_path: Path, name:
     assert time.process_time() - began_s < 1.5
 
 
-def test_a_device_is_no_image() -> None:
+def test_device_file_is_rejected() -> None:
     with pytest.raises(ImageReadError, match="pipe or a device"):
         read_image(Path("/dev/zero"))
 
 
-def test_a_thumbnails_end_is_not_the_images_end(tmp_path: Path) -> None:
+def test_thumbnail_end_marker_does_not_end_the_image(tmp_path: Path) -> None:
     thumbnail = b"thumb" + JPEG
     segment = b"\xff\xe1" + (len(thumbnail) + 2).to_bytes(2, "big") + thumbnail
     whole = JPEG[:2] + segment + JPEG[2:]
@@ -184,7 +182,7 @@ def test_an_image_must_fit_its_calibration() -> None:
         check_matches_calibration(Calibration(24, 32, 40.0, 16.0, 12.0, 60.0), RGB)
 
 
-def test_written_images_come_back(tmp_path: Path) -> None:
+def test_written_images_round_trip(tmp_path: Path) -> None:
     write_png(tmp_path / "colour.png", RGB)
     write_png(tmp_path / "grey.png", GREY)
     assert np.array_equal(read_image(tmp_path / "colour.png"), RGB)

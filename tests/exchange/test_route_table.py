@@ -31,7 +31,7 @@ GOOD = {
 
 
 @pytest.mark.parametrize("content", GOOD.values(), ids=GOOD)
-def test_what_spreadsheets_write_is_read(tmp_path: Path, content: bytes) -> None:
+def test_spreadsheet_exports_are_read(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "route.csv"
     path.write_bytes(content)
     assert read_route(path).stops == EXPECTED
@@ -48,7 +48,7 @@ def test_a_workbook_is_read_whatever_its_name(tmp_path: Path, name: str) -> None
     assert read_route(tmp_path / name).stops == EXPECTED
 
 
-def test_trees_numbered_anew_in_each_row_are_not_merged(tmp_path: Path) -> None:
+def test_trees_renumbered_in_each_row_are_not_merged(tmp_path: Path) -> None:
     path = tmp_path / "route.csv"
     path.write_text("row,tree,tag\n1,1,17\n1,2,18\n2,1,19\n,2,20\n")
     found = read_route(path)
@@ -78,7 +78,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("content", BAD)
-def test_what_is_wrong_is_named_with_its_line(tmp_path: Path, content: bytes) -> None:
+def test_error_names_the_line(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "route.csv"
     path.write_bytes(content)
     with pytest.raises(InputError) as found:
@@ -93,7 +93,7 @@ def test_files_that_cannot_be_read(tmp_path: Path) -> None:
 
 
 @given(content=st.binary(max_size=300))
-def test_fuzz_any_file_is_a_route_or_one_sentence(
+def test_fuzz_any_file_is_read_or_rejected(
     content: bytes, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     path = tmp_path_factory.getbasetemp() / "route.csv"

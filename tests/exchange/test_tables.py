@@ -66,7 +66,7 @@ def read(*texts: str) -> list[date]:
         "10.05.2026 09:30",
     ],
 )
-def test_dates_with_one_meaning(text: str) -> None:
+def test_unambiguous_dates(text: str) -> None:
     assert read(text) == [DAY]
 
 
@@ -84,7 +84,7 @@ def test_dates_with_one_meaning(text: str) -> None:
         (("2026-05-10", "5/14/2026"), ("2026-05-10", "2026-05-14")),
     ],
 )
-def test_all_dates_together_say_what_each_means(
+def test_date_order_is_inferred_from_all_dates(
     texts: tuple[str, ...], days: tuple[str, ...]
 ) -> None:
     assert read(*texts) == [date.fromisoformat(day) for day in days]
@@ -146,7 +146,7 @@ def test_a_missing_year_is_assumed_and_stated(
     assert "has no year" in calendar.notes[0]
 
 
-def test_what_was_assumed_of_dates_is_said() -> None:
+def test_date_assumptions_are_reported() -> None:
     texts = ("5/10/2026", "5/14/2026", "46160", "2026-05-22T03:40:11Z")
     notes = parse_dates(*texts).notes
     assert [note.partition(" ")[0] for note in notes] == [texts[0], texts[2], texts[3]]
@@ -163,7 +163,7 @@ def test_what_was_assumed_of_dates_is_said() -> None:
     ],
 )  # fmt: skip
 @pytest.mark.parametrize("clock", ["T23:40", "T03:40:11.123", " 03:40:11", " 11:40 PM"])
-def test_a_time_in_utc_is_said(clock: str, zone: str, is_utc: bool) -> None:
+def test_utc_time_is_reported(clock: str, zone: str, is_utc: bool) -> None:
     written = DateCell(f"2026-05-10{clock}{zone}", "")
     calendar = parse_dates(written.text)
     assert calendar.days[written.text] == DAY
@@ -222,7 +222,7 @@ ROWS = (
 )
 
 
-def test_a_sheet_of_libreoffice(tmp_path: Path) -> None:
+def test_libreoffice_sheet_is_read(tmp_path: Path) -> None:
     path = tmp_path / "gala.ods"
     path.write_bytes(opendocument(ROWS))
     (sheet,) = read_sheets(path)
@@ -296,9 +296,7 @@ HOSTILE = {
 
 
 @pytest.mark.parametrize(("content", "message"), HOSTILE.values(), ids=HOSTILE)
-def test_tables_without_end_are_refused_at_once(
-    tmp_path: Path, content: bytes, message: str
-) -> None:
+def test_huge_tables_are_rejected_quickly(tmp_path: Path, content: bytes, message: str) -> None:
     path = tmp_path / "gala.csv"
     path.write_bytes(content)
     began = time.process_time()
@@ -314,7 +312,7 @@ def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
     assert [(row.number, row.cells) for row in sheet.rows] == [(1, ("1",))]
 
 
-def test_a_cell_far_out_costs_no_time(tmp_path: Path) -> None:
+def test_distant_cell_is_handled_quickly(tmp_path: Path) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(far_cell(1_048_576, 16_384))
     began = time.process_time()
@@ -327,10 +325,10 @@ FORMULAS = ["=1+1", "+1-1", "-A1", "@SUM(A1)", "=HYPERLINK(1)", "'=1", "\t=1", "
 
 
 @pytest.mark.parametrize("name", FORMULAS)
-def test_no_name_leaves_as_a_formula(name: str) -> None:
+def test_formula_like_names_are_escaped(name: str) -> None:
     assert format_csv([[name, -0.5, "-0.5", "A-1"]]) == f"'{name},-0.5,-0.5,A-1\n"
 
 
 @given(st.text(max_size=20))
-def test_names_come_back_as_they_were(name: str) -> None:
+def test_names_round_trip(name: str) -> None:
     assert unescape_formula(escape_formula(name)) == name

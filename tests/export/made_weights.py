@@ -28,7 +28,7 @@ def _values(random: np.random.RandomState, name: str, shape: Shape) -> npt.NDArr
     return np.asarray(0.1 * drawn + name.endswith("weight"), np.float32)
 
 
-def made_picture(height: int, width: int) -> npt.NDArray[np.float32]:
+def make_test_image(height: int, width: int) -> npt.NDArray[np.float32]:
     """Return a (3, height, width) RGB image, 0 to 255, of 8 px squares in random colors."""
     coarse = np.random.RandomState(6).randint(0, 256, (3, height // 8, width // 8))
     return np.kron(coarse, np.ones((1, 8, 8))).astype(np.float32)

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from export.segmentation.roi_ignore import voted
+from export.segmentation.roi_ignore import vote_boxes
 
 pytestmark = pytest.mark.export
 
@@ -11,11 +11,11 @@ BOXES = torch.tensor([[0.0, 0, 40, 40], [2, 0, 42, 40], [30, 0, 70, 40], [0, 4, 
 SCORES = torch.tensor([0.9, 0.9, 1.0, 0.0])
 
 
-def test_it_hardly_matters_which_of_two_boxes_was_kept() -> None:
-    one, other = voted(BOXES[:2], BOXES, SCORES)
+def test_result_barely_depends_on_which_box_was_kept() -> None:
+    one, other = vote_boxes(BOXES[:2], BOXES, SCORES)
     assert (one - other).abs().max() < 0.25
 
 
-def test_a_neighbour_and_a_box_without_score_have_no_say() -> None:
+def test_neighbors_and_zero_score_boxes_do_not_vote() -> None:
     others = [0, 2, 3]
-    assert torch.allclose(voted(BOXES[:1], BOXES[others], SCORES[others]), BOXES[:1])
+    assert torch.allclose(vote_boxes(BOXES[:1], BOXES[others], SCORES[others]), BOXES[:1])

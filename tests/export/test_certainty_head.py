@@ -21,7 +21,7 @@ def _disc(axes: tuple[float, float], angle: float = 0.0) -> torch.Tensor:
 @pytest.mark.parametrize("angle", [0.0, 0.4, 1.3])
 @pytest.mark.parametrize("axes", [(20.0, 20.0), (26.0, 18.0)])
 def test_short_axis_of_an_ellipse(axes: tuple[float, float], angle: float) -> None:
-    measured = head.short_axes(_disc(axes, angle)[None])
+    measured = head.compute_minor_axes(_disc(axes, angle)[None])
     assert float(measured[0]) == pytest.approx(min(axes), rel=0.03)
 
 
@@ -34,30 +34,30 @@ def _case(width: float, hidden: float) -> tuple[torch.Tensor, torch.Tensor]:
     return torch.stack([guessed, guessed])[None], torch.stack([visible, whole])[None]
 
 
-def test_the_likeliest_certainty_is_the_true_one() -> None:
+def test_loss_is_minimal_at_the_true_certainty() -> None:
     logits, targets = _case(22.0, 0.5)
     inside = torch.ones(1, 1, CELLS, CELLS)
     certainty = torch.zeros(1, 2, requires_grad=True)
     optimizer = torch.optim.Adam([certainty], lr=0.05)
     for _ in range(300):
         optimizer.zero_grad()
-        loss = head.certainty_loss(certainty, logits, targets, inside)
+        loss = head.compute_certainty_loss(certainty, logits, targets, inside)
         loss.backward()  # type: ignore[no-untyped-call]
         optimizer.step()
     assert float(certainty[0, 0].sigmoid()) == pytest.approx(0.5, abs=0.03)
     assert float(certainty[0, 1].exp()) == pytest.approx(2**0.5 * 0.1, rel=0.1)
 
 
-def test_a_fruitlet_that_the_picture_cuts_says_nothing() -> None:
+def test_truncated_fruitlet_adds_no_loss() -> None:
     logits, targets = _case(30.0, 0.2)
     inside = torch.ones(1, 1, CELLS, CELLS)
     inside[..., 0] = 0
-    assert float(head.certainty_loss(torch.zeros(1, 2), logits, targets, inside)) == 0
+    assert float(head.compute_certainty_loss(torch.zeros(1, 2), logits, targets, inside)) == 0
     empty = torch.zeros(0, 2, CELLS, CELLS)
-    assert float(head.certainty_loss(torch.zeros(0, 2), empty, empty, inside[:0])) == 0
+    assert float(head.compute_certainty_loss(torch.zeros(0, 2), empty, empty, inside[:0])) == 0
 
 
-def test_it_never_moves_the_masks() -> None:
+def test_certainty_loss_does_not_affect_the_masks() -> None:
     features = torch.rand(3, 8, CELLS, CELLS, requires_grad=True)
     logits = torch.rand(3, 2, CELLS, CELLS, requires_grad=True)
     head.CertaintyHead(8)(features, logits).sum().backward()

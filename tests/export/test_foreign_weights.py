@@ -12,7 +12,7 @@ from export.checkpoints.weights_file import WeightsError
 pytestmark = pytest.mark.export
 
 
-def test_arguments_may_lie_beside_the_weights_and_code_may_not(tmp_path: Path) -> None:
+def test_checkpoint_may_contain_arguments_but_not_code(tmp_path: Path) -> None:
     path, weights = tmp_path / "model_25.pth", {"bias": torch.ones(2)}
     torch.save({"model": weights, "args": Namespace(lr=0.02)}, path)
     assert read_weights(path).keys() == {"bias"}

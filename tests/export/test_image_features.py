@@ -20,7 +20,7 @@ def learnt() -> dict[str, torch.Tensor]:
     return {**names, "layer4.0.conv1.weight": torch.zeros(1), "fc.bias": torch.zeros(1)}
 
 
-def test_the_first_layer_sees_what_the_features_were_learnt_from(
+def test_first_layer_input_matches_pretraining(
     learnt: dict[str, torch.Tensor],
 ) -> None:
     pixels = torch.rand(1, 3, 32, 32) * 255
@@ -30,16 +30,16 @@ def test_the_first_layer_sees_what_the_features_were_learnt_from(
     expected, seen = (
         F.conv2d(image, weights["conv1.weight"], stride=2)
         - weights["bn1.running_mean"][:, None, None]
-        for image, weights in ((theirs, learnt), (ours, features.for_our_pixels(learnt)))
+        for image, weights in ((theirs, learnt), (ours, features.adapt_normalization(learnt)))
     )
     torch.testing.assert_close(seen, expected, atol=1e-4, rtol=1e-4)
 
 
-def test_a_network_begins_with_the_features_and_the_masks_of_another(
+def test_network_combines_pretrained_features_and_other_masks(
     learnt: dict[str, torch.Tensor],
 ) -> None:
     other = FruitletMaskRCNN()
-    begun = features.begin(learnt, other.masks.state_dict()).state_dict()
+    begun = features.build_initial_model(learnt, other.masks.state_dict()).state_dict()
     taken = begun["backbone.layer3.1.conv2.weight"], begun["masks.at_full.0.weight"]
     assert torch.equal(taken[0], learnt["layer3.1.conv2.weight"])
     assert torch.equal(taken[1], other.masks.state_dict()["at_full.0.weight"])

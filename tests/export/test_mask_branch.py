@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from export.segmentation.mask_branch import MaskBranch, MaskShape, width_loss
+from export.segmentation.mask_branch import MaskBranch, MaskShape, compute_width_loss
 
 pytestmark = pytest.mark.export
 
@@ -20,19 +20,19 @@ def _pull(radius_cells: float, inside: float = 1.0) -> float:
     """Return the loss gradient for the radius of a disc whose true radius is 20 cells."""
     radius = torch.tensor(radius_cells, requires_grad=True)
     true = _disc_logits(torch.tensor(20.0)).sigmoid()
-    loss = width_loss(_disc_logits(radius), true, torch.full_like(true, inside))
+    loss = compute_width_loss(_disc_logits(radius), true, torch.full_like(true, inside))
     return float(torch.autograd.grad(loss, radius)[0])
 
 
-def test_a_width_that_is_nearly_right_is_pulled_hardest() -> None:
+def test_nearly_correct_width_has_the_largest_gradient() -> None:
     assert _pull(19.8) < _pull(15.0) < 0 < _pull(25.0) < _pull(20.2)
 
 
-def test_a_mask_that_is_not_known_teaches_no_width() -> None:
+def test_unknown_mask_gives_no_width_loss() -> None:
     assert _pull(15.0, inside=0.0) == 0
 
 
-def test_one_side_of_an_outline_sees_the_other() -> None:
+def test_receptive_field_spans_the_outline() -> None:
     torch.manual_seed(0)
     features = torch.rand(1, 8, 16, 16, requires_grad=True)
     logits, _ = MaskBranch(8, MaskShape()).eval()(torch.rand(1, 3, 64, 64), features, WINDOW)
@@ -40,7 +40,7 @@ def test_one_side_of_an_outline_sees_the_other() -> None:
     assert seen[..., 13:].any()
 
 
-def test_a_colour_cast_moves_no_edge() -> None:
+def test_color_cast_does_not_move_edges() -> None:
     branch = MaskBranch(8, MaskShape()).eval()
     pixels, features = torch.rand(1, 3, 64, 64), torch.rand(1, 8, 16, 16)
     cast = pixels + torch.tensor([0.5, -1.0, 0.2])[:, None, None]

@@ -11,15 +11,15 @@ import torch
 from pycocotools import mask as coco_mask
 
 from export import train_stereo
-from export.checkpoints.lineage import inherited
-from export.own_weights import keep_to_fold
+from export.checkpoints.lineage import get_inherited_metadata
+from export.own_weights import record_split
 from export.segmentation import own_training
 from export.segmentation import window as windows
-from export.segmentation.coco_labels import CocoPicture
+from export.segmentation.coco_labels import CocoSample
 from export.segmentation.coco_scores import CocoScores, score_windows
 from export.segmentation.mask_branch import MaskShape
 from export.segmentation.mask_rcnn import Detections, FruitletMaskRCNN, NetworkShape
-from export.segmentation.own_labels import has_masks, own_pictures, split
+from export.segmentation.own_labels import has_masks, load_labeled_images, split_images
 from export.segmentation.state import load_weights, save_weights
 from export.train_segmentation import main
 from fieldcam.errors import InputError
@@ -38,7 +38,7 @@ SHAPE = NetworkShape(
 )
 
 
-def picture(path: Path) -> Path:
+def write_test_image(path: Path) -> Path:
     path.parent.mkdir(parents=True, exist_ok=True)
     noise = np.random.default_rng(len(path.name)).integers(0, 255, (SIDE, SIDE, 3))
     cv2.imwrite(str(path), noise.astype(np.uint8))
@@ -54,7 +54,7 @@ def coco(folder: Path, *labels: dict[str, Any], names: tuple[str, ...] = ("apple
     """Write a COCO dataset with two images and a third that is missing."""
     files = ["a.png", "b.png", "gone.png"]
     for name in files[:2]:
-        picture(folder / "images" / name)
+        write_test_image(folder / "images" / name)
     document = {
         "images": [{"id": n, "file_name": name} for n, name in enumerate(files, 1)],
         "categories": [{"id": n, "name": name} for n, name in enumerate(names, 1)],
@@ -64,9 +64,9 @@ def coco(folder: Path, *labels: dict[str, Any], names: tuple[str, ...] = ("apple
     return folder
 
 
-def read(folder: Path) -> CocoPicture:
-    first = own_pictures(folder)[0]
-    assert isinstance(first, CocoPicture)
+def read(folder: Path) -> CocoSample:
+    first = load_labeled_images(folder)[0]
+    assert isinstance(first, CocoSample)
     return first
 
 
@@ -104,7 +104,7 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
         (label(), "1 photos are missing"),
     ],
 )
-def test_what_cannot_be_is_told_and_the_rest_goes_on(
+def test_invalid_labels_are_reported_and_skipped(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, bad: dict[str, Any], told: str
 ) -> None:
     found = read(coco(tmp_path, label(), bad))
@@ -129,7 +129,7 @@ def test_classes_without_a_label_or_a_choice_are_refused(
     told: str,
 ) -> None:
     with pytest.raises(InputError, match=told):
-        own_pictures(coco(tmp_path, *labels, names=names), fruit)
+        load_labeled_images(coco(tmp_path, *labels, names=names), fruit)
 
 
 @pytest.mark.parametrize(
@@ -143,60 +143,60 @@ def test_classes_without_a_label_or_a_choice_are_refused(
         (".", None, "no pictures with labels"),
     ],
 )
-def test_what_are_no_labels_is_told(
+def test_invalid_label_file_is_reported(
     tmp_path: Path, name: str, content: str | None, told: str
 ) -> None:
     if content is not None:
         (tmp_path / name).write_text(content)
     with pytest.raises(InputError, match=told):
-        own_pictures(tmp_path / name)
+        load_labeled_images(tmp_path / name)
 
 
-def test_an_empty_class_beside_the_fruit_is_no_matter(tmp_path: Path) -> None:
+def test_extra_empty_class_is_ignored(tmp_path: Path) -> None:
     assert len(read(coco(tmp_path, label(), names=("apple", "leaf"))).masks) == 1
 
 
 def yolo(folder: Path, count: int = 4) -> Path:
     for number in range(count):
-        path = picture(folder / "images" / "train" / f"IMG_{number}.png")
+        path = write_test_image(folder / "images" / "train" / f"IMG_{number}.png")
         labels = folder / "labels" / "train" / f"{path.stem}.txt"
         labels.parent.mkdir(parents=True, exist_ok=True)
         labels.write_text("0 0.5 0.5 0.25 0.25\n")
     return folder
 
 
-def test_boxes_of_yolo_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_yolo_boxes_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     yolo(tmp_path)
     (tmp_path / "notes.json").write_text('{"categories": []}')  # Label Studio adds this file.
     (tmp_path / "labels" / "train" / "IMG_1.txt").write_text("0 1.5 0.5 0.25 0.25\n")
     (tmp_path / "labels" / "train" / "IMG_2.txt").unlink()
-    assert len(own_pictures(tmp_path)) == 2
+    assert len(load_labeled_images(tmp_path)) == 2
     told = capsys.readouterr().err
     assert "IMG_1.png is left out" in told and "outside the picture" in told
     assert "IMG_2.png is left out" in told
     (tmp_path / "labels" / "train" / "IMG_3.txt").write_text("1 0.5 0.5 0.2 0.2\n")
     with pytest.raises(InputError, match="--fruitlet 0"):
-        own_pictures(tmp_path)
-    assert [len(each.boxes) for each in own_pictures(tmp_path, ("1",))] == [0, 1]
+        load_labeled_images(tmp_path)
+    assert [len(each.boxes) for each in load_labeled_images(tmp_path, ("1",))] == [0, 1]
 
 
-def test_each_picture_is_held_back_in_one_fold(tmp_path: Path) -> None:
-    pictures = own_pictures(yolo(tmp_path, 7))
-    held_back = [split(pictures, 3, fold)[1] for fold in (1, 2, 3)]
+def test_each_image_is_held_out_in_one_fold(tmp_path: Path) -> None:
+    pictures = load_labeled_images(yolo(tmp_path, 7))
+    held_back = [split_images(pictures, 3, fold)[1] for fold in (1, 2, 3)]
     assert sorted(each.path for fold in held_back for each in fold) == [p.path for p in pictures]
-    assert all(set(split(pictures, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
+    assert all(set(split_images(pictures, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
     with pytest.raises(InputError, match="too few"):
-        split(pictures[:1], 5, 1)
+        split_images(pictures[:1], 5, 1)
 
 
 @pytest.mark.parametrize(("cut", "whole"), [(0.0, True), (0.5, False)])
-def test_a_round_part_is_the_whole_fruitlet(cut: float, whole: bool) -> None:
+def test_round_mask_counts_as_the_whole_fruitlet(cut: float, whole: bool) -> None:
     rows, columns = np.mgrid[:60, :60] - 30
     seen = ((np.hypot(rows, columns) < 20) & (columns >= 40 * cut - 20)).astype(np.uint8) * 255
-    assert windows.silhouette(seen).any() == whole
+    assert windows.infer_amodal_mask(seen).any() == whole
 
 
-class Finds:
+class PerfectDetector:
     """A detector that finds one square at its exact position."""
 
     def detect(self, _image: torch.Tensor) -> Detections:
@@ -206,10 +206,10 @@ class Finds:
         return Detections(box, one * 0.9, box, logits, one, one)
 
 
-def test_scores_tell_sizes_apart(tmp_path: Path) -> None:
+def test_scores_are_split_by_size(tmp_path: Path) -> None:
     small = label(segmentation=None, bbox=[60, 60, 10, 10])
     picture = read(coco(tmp_path, label(), small)).read()
-    scores = score_windows(Finds(), [picture, None])  # type: ignore[arg-type]
+    scores = score_windows(PerfectDetector(), [picture, None])  # type: ignore[arg-type]
     assert scores.boxes["all"] == pytest.approx(0.5, abs=0.01)
     assert scores.boxes["small"] == pytest.approx(0.5, abs=0.01)
     assert scores.boxes["medium"] is None
@@ -218,14 +218,14 @@ def test_scores_tell_sizes_apart(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("masked", [True, False])
-def test_a_first_model_ends_in_a_network_for_the_app(
+def test_first_training_produces_an_installable_network(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
     masked: bool,
 ) -> None:
     monkeypatch.setattr(own_training, "COOLING_STEPS", 1)
-    monkeypatch.setattr(own_training, "parity_images", lambda: [torch.rand(3, 96, 96) * 255])
+    monkeypatch.setattr(own_training, "draw_parity_images", lambda: [torch.rand(3, 96, 96) * 255])
     torch.manual_seed(2)
     start, out = tmp_path / "start.safetensors", tmp_path / "out"
     save_weights(FruitletMaskRCNN(SHAPE), {}, start)
@@ -248,50 +248,50 @@ def test_a_first_model_ends_in_a_network_for_the_app(
     assert (out / "model.safetensors").read_bytes() == learnt
 
 
-def test_a_run_without_pictures_is_refused(
-    capsys: pytest.CaptureFixture[str], tmp_path: Path
-) -> None:
+def test_run_without_images_is_rejected(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     assert main(["--out", str(tmp_path / "out")]) == 2
     assert "nothing to learn from" in capsys.readouterr().err and not (tmp_path / "out").exists()
 
 
-def test_a_network_that_knows_no_outlines_learns_none_from_boxes(
+def test_fresh_network_cannot_train_on_boxes_alone(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     labels = yolo(tmp_path)
     assert main([str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]) == 2
     assert "Boxes alone teach no outlines" in capsys.readouterr().err
-    assert not (tmp_path / "out").exists() and has_masks(own_pictures(labels)[0]) is False
+    assert not (tmp_path / "out").exists() and has_masks(load_labeled_images(labels)[0]) is False
 
 
 @pytest.mark.parametrize(
     ("labels", "name"),
     [("{}-labels.json", "{}/1.png"), ("annotations/instances_{}.json", "1.png")],
 )
-def test_pictures_of_one_name_keep_their_labels(tmp_path: Path, labels: str, name: str) -> None:
+def test_images_with_the_same_name_keep_their_labels(
+    tmp_path: Path, labels: str, name: str
+) -> None:
     (tmp_path / "annotations").mkdir()
     for part in ("train", "val"):
-        picture(tmp_path / "images" / part / "1.png")
+        write_test_image(tmp_path / "images" / part / "1.png")
         document = {"images": [{"id": 1, "file_name": name.format(part)}], "annotations": [label()]}
         (tmp_path / labels.format(part)).write_text(json.dumps(document))
-    assert [each.path.parent.name for each in own_pictures(tmp_path)] == ["train", "val"]
+    assert [each.path.parent.name for each in load_labeled_images(tmp_path)] == ["train", "val"]
 
 
-def test_a_name_of_two_files_is_not_guessed(
+def test_ambiguous_file_name_is_not_guessed(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
-    picture(tmp_path / "overlays" / "b.png")
-    assert len(own_pictures(coco(tmp_path, label()))) == 1
+    write_test_image(tmp_path / "overlays" / "b.png")
+    assert len(load_labeled_images(coco(tmp_path, label()))) == 1
     assert "fits several files" in capsys.readouterr().err
 
 
-def test_packed_run_lengths_are_read(tmp_path: Path) -> None:
+def test_compressed_rle_is_read(tmp_path: Path) -> None:
     (runs,) = coco_mask.frPyObjects([SQUARE], SIDE, SIDE)
     as_text = runs | {"counts": runs["counts"].decode()}
     assert read(coco(tmp_path, label(segmentation=as_text))).masks == (runs,)
 
 
-def test_labels_lie_on_no_resized_or_broken_picture(
+def test_resized_or_corrupt_images_are_skipped(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     path = coco(tmp_path, *(label(image_id=n) for n in (1, 2, 3))) / "labels.json"
@@ -300,31 +300,31 @@ def test_labels_lie_on_no_resized_or_broken_picture(
     document["images"][1] |= {"width": 2 * SIDE, "height": 2 * SIDE}
     path.write_text(json.dumps(document))
     (tmp_path / "gone.png").write_bytes(b"no picture")
-    assert [each.path.name for each in own_pictures(tmp_path)] == ["a.png"]
+    assert [each.path.name for each in load_labeled_images(tmp_path)] == ["a.png"]
     told = capsys.readouterr().err
     assert "resized or turned" in told and "outside" not in told
 
 
-def test_labels_beside_their_correction_are_refused(tmp_path: Path) -> None:
+def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> None:
     (coco(tmp_path, label()) / "labels.json").rename(tmp_path / "old.json")
     with pytest.raises(
         InputError, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"
     ):
-        own_pictures(coco(tmp_path, label(), label(image_id=2)))
+        load_labeled_images(coco(tmp_path, label(), label(image_id=2)))
 
 
-def test_a_run_goes_on_with_its_own_fold_alone(tmp_path: Path) -> None:
+def test_run_resumes_only_with_the_same_fold(tmp_path: Path) -> None:
     checkpoint = tmp_path / "last.pt"
-    keep_to_fold(checkpoint, ["b"], ["a"])
-    keep_to_fold(checkpoint, ["a"], ["b"])  # Nothing has been trained yet.
+    record_split(checkpoint, ["b"], ["a"])
+    record_split(checkpoint, ["a"], ["b"])  # Nothing has been trained yet.
     checkpoint.touch()
-    keep_to_fold(checkpoint, ["moved/a"], ["moved/b"])
+    record_split(checkpoint, ["moved/a"], ["moved/b"])
     with pytest.raises(InputError, match="other pictures"):
-        keep_to_fold(checkpoint, ["a", "c"], ["b"])
+        record_split(checkpoint, ["a", "c"], ["b"])
 
 
 @pytest.mark.parametrize("said", ["--batch=0", "--crop=0", "--threads=0", "--rate=-1", "--seed=-1"])
-def test_numbers_that_cannot_be_are_refused(
+def test_invalid_numbers_are_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, said: str
 ) -> None:
     for command in (main, train_stereo.main):
@@ -335,7 +335,7 @@ def test_numbers_that_cannot_be_are_refused(
 @pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "Put it to use")])
 def test_a_network_that_became_worse_is_not_recommended(precision: float, said: str) -> None:
     before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
-    assert said in own_training.advice(before, after)
+    assert said in own_training.format_advice(before, after)
 
 
 @pytest.mark.parametrize(
@@ -343,35 +343,37 @@ def test_a_network_that_became_worse_is_not_recommended(precision: float, said: 
 )
 def test_average_precision_alone_does_not_recommend(iou: float, recall: float, said: str) -> None:
     before = CocoScores({"all": 0.7}, {}, 0.9, 0.9, 0.7)
-    assert said in own_training.advice(before, CocoScores({"all": 0.8}, {}, iou, 0.9, recall))
+    assert said in own_training.format_advice(
+        before, CocoScores({"all": 0.8}, {}, iou, 0.9, recall)
+    )
 
 
-def test_what_descends_from_the_shipped_network_keeps_its_calibration(tmp_path: Path) -> None:
-    path, shipped = tmp_path / "lab.safetensors", load_weights(own_training.SHIPPED)[1]
+def test_fine_tuned_shipped_network_keeps_its_calibration(tmp_path: Path) -> None:
+    path, shipped = tmp_path / "lab.safetensors", load_weights(own_training.BUNDLED_WEIGHTS)[1]
     for start in (shipped, None):
         save_weights(FruitletMaskRCNN(SHAPE), {"recipe": {"started_from": start}}, path)
-        assert ("uncertainty" in inherited("segmentation", load_weights(path)[1])) == (
+        assert ("uncertainty" in get_inherited_metadata("segmentation", load_weights(path)[1])) == (
             start is shipped
         )
 
 
-def test_leaves_are_not_learnt_in_place_of_an_empty_class(tmp_path: Path) -> None:
+def test_leaves_do_not_replace_an_empty_fruit_class(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="It has: leaf"):
-        own_pictures(coco(tmp_path, label(), names=("leaf", "fruitlet")))
+        load_labeled_images(coco(tmp_path, label(), names=("leaf", "fruitlet")))
 
 
-def test_an_exported_file_finds_its_pictures_but_for_those_that_lack_fruit(tmp_path: Path) -> None:
+def test_exported_file_loads_images_except_those_missing_fruit(tmp_path: Path) -> None:
     document = json.loads((coco(tmp_path, label()) / "labels.json").read_text())
     document["images"][1]["attributes"] = {"without_mask": 1}
     path = tmp_path / "annotations" / "instances.json"
     path.parent.mkdir()
     path.write_text(json.dumps(document))
-    assert [each.path.name for each in own_pictures(path)] == ["a.png"]
+    assert [each.path.name for each in load_labeled_images(path)] == ["a.png"]
 
 
 @pytest.mark.parametrize("fruit", [("apple",), ("0", "7")])
-def test_classes_of_yolo_are_numbers_that_it_has(tmp_path: Path, fruit: tuple[str, ...]) -> None:
+def test_yolo_classes_must_be_existing_numbers(tmp_path: Path, fruit: tuple[str, ...]) -> None:
     (yolo(tmp_path) / "labels/train/IMG_0.txt").write_text("0 0.5 0.5 0.2 0.2", "utf-8-sig")
-    assert all(each.boxes for each in own_pictures(tmp_path, ("0",)))
+    assert all(each.boxes for each in load_labeled_images(tmp_path, ("0",)))
     with pytest.raises(InputError, match=r"of classes 0\."):
-        own_pictures(tmp_path, fruit)
+        load_labeled_images(tmp_path, fruit)

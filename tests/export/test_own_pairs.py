@@ -17,10 +17,10 @@ from walks.photographed import corrected_field
 from export.export_stereo import export_onnx
 from export.own_pairs import training, windows
 from export.own_pairs.disparity_files import read_disparity
-from export.own_pairs.reading import FilePair, StoredPair, own_pairs
-from export.own_pairs.reprojection import carried_over, reprojection_loss
+from export.own_pairs.reading import FilePair, StoredPair, find_custom_pairs
+from export.own_pairs.reprojection import warp_right_to_left, compute_reprojection_loss
 from export.own_pairs.scores import PairScores, score_pairs
-from export.own_pairs.windows import judged_windows, unlabelled, whole
+from export.own_pairs.windows import iter_validation_tiles, to_unlabeled_batch, load_full_pair
 from export.raft import RaftStereo, StereoPrediction
 from export.stereo.scenes import LayeredScenes
 from export.stereo.state import save_network
@@ -53,7 +53,7 @@ def write_pair(folder: Path, left: str, right: str, seed: int = 1) -> None:
 
 
 @pytest.mark.parametrize("content", [pfm, partial(pfm, scale="1.0"), png16])
-def test_disparities_are_read_as_they_were_written(tmp_path: Path, content: object) -> None:
+def test_disparities_round_trip(tmp_path: Path, content: object) -> None:
     disparity = np.arange(1, 13, dtype=np.float32).reshape(3, 4) * 2.25
     disparity[0, 1] = 0
     (tmp_path / "d").write_bytes(content(disparity))  # type: ignore[operator]
@@ -78,7 +78,7 @@ def test_infinite_disparities_are_unknown_ones(tmp_path: Path) -> None:
         png16(np.ones((9, 9)))[:60],
     ],
 )
-def test_what_holds_no_disparities_is_refused(tmp_path: Path, content: bytes) -> None:
+def test_non_disparity_file_is_rejected(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "d.png").write_bytes(content)
     with pytest.raises(InputError, match="holds no disparities"):
         read_disparity(tmp_path / "d.png")
@@ -108,7 +108,7 @@ def test_pairs_and_their_truth_are_found(
         (tmp_path / truth).parent.mkdir(exist_ok=True)
         content = pfm if truth.endswith("pfm") else png16
         (tmp_path / truth).write_bytes(content(np.full((HEIGHT, WIDTH), DISPARITY_PX)))
-    (found,) = own_pairs(tmp_path)
+    (found,) = find_custom_pairs(tmp_path)
     assert isinstance(found, FilePair)
     assert (found.left, found.right) == (tmp_path / left, tmp_path / right)
     assert found.truth == (None if truth is None else tmp_path / truth)
@@ -116,13 +116,13 @@ def test_pairs_and_their_truth_are_found(
     assert seen.any() == (truth is not None) and not seen[:, :DISPARITY_PX].any()
 
 
-def test_accepted_pictures_of_a_data_folder_are_pairs(tmp_path: Path) -> None:
-    found = own_pairs(corrected_field(tmp_path / "field"))
+def test_accepted_captures_of_a_data_folder_are_used(tmp_path: Path) -> None:
+    found = find_custom_pairs(corrected_field(tmp_path / "field"))
     assert found and all(isinstance(each, StoredPair) for each in found)
     assert not found[0].read().decided.any()
 
 
-def test_what_cannot_be_learnt_from_is_told_and_the_rest_goes_on(
+def test_unusable_pairs_are_reported_and_skipped(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     for number in range(4):
@@ -130,7 +130,7 @@ def test_what_cannot_be_learnt_from_is_told_and_the_rest_goes_on(
     (tmp_path / "1_disparity.png").write_bytes(png16(np.ones((9, 9))))
     (tmp_path / "2_right.png").write_bytes(b"")
     (tmp_path / "3_right.png").unlink()
-    assert [Path(each.name).name for each in own_pairs(tmp_path)] == ["0_left.png"]
+    assert [Path(each.name).name for each in find_custom_pairs(tmp_path)] == ["0_left.png"]
     told = capsys.readouterr().err
     assert told.count("Left out: ") == 3
     assert "not of the size" in told and "is empty" in told and "no matching image" in told
@@ -139,36 +139,36 @@ def test_what_cannot_be_learnt_from_is_told_and_the_rest_goes_on(
 @pytest.mark.parametrize("name", ["missing", "."])
 def test_a_folder_without_pairs_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(InputError, match=r"no folder|no pairs"):
-        own_pairs(tmp_path / name)
+        find_custom_pairs(tmp_path / name)
 
 
-def test_real_pairs_are_cut_around_what_is_there(real: Path, tmp_path: Path) -> None:
+def test_real_pairs_are_cropped_around_their_content(real: Path, tmp_path: Path) -> None:
     scene = tmp_path / "Teddy"
     shutil.copytree(real / "stereo" / "middlebury2003_Teddy", scene)
     quarter = cv2.imread(str(scene / "disp2.png"), cv2.IMREAD_UNCHANGED)
     assert quarter is not None  # The file uses four steps per pixel without declaring it.
     (scene / "disp2.png").write_bytes(png16(quarter / 4))
-    (known,) = map(whole, own_pairs(tmp_path))
+    (known,) = map(load_full_pair, find_custom_pairs(tmp_path))
     (scene / "disp2.png").unlink()
-    (guessed,) = map(whole, own_pairs(tmp_path))
+    (guessed,) = map(load_full_pair, find_custom_pairs(tmp_path))
     assert np.nanmedian(guessed.coarse_px) == pytest.approx(np.nanmedian(known.coarse_px), abs=2)
-    for window in judged_windows(known):
+    for window in iter_validation_tiles(known):
         assert abs(np.nanmedian(window.disparity)) < 1 and window.seen.mean() > 0.6
 
 
-def test_pictures_differ_least_at_the_right_disparity(tmp_path: Path) -> None:
+def test_photometric_error_is_lowest_at_the_true_disparity(tmp_path: Path) -> None:
     write_pair(tmp_path, "left.png", "right.png")
-    pair = whole(own_pairs(tmp_path)[0])
-    batch = unlabelled([pair.sample])
+    pair = load_full_pair(find_custom_pairs(tmp_path)[0])
+    batch = to_unlabeled_batch([pair.sample])
     assert batch.matched[..., 2 * DISPARITY_PX :].float().mean() > 0.9
     right = batch.right.float()
-    moved = carried_over(right, torch.full_like(right[:, :1], DISPARITY_PX))
+    moved = warp_right_to_left(right, torch.full_like(right[:, :1], DISPARITY_PX))
     assert torch.equal(moved[..., DISPARITY_PX:], batch.left.float()[..., DISPARITY_PX:])
 
     def loss(disparity: float) -> float:
         flat = torch.full_like(right[:, :1], disparity)
         prediction = StereoPrediction([flat], flat, flat)
-        return float(reprojection_loss(prediction, batch).total)
+        return float(compute_reprojection_loss(prediction, batch).total)
 
     assert 4 * loss(DISPARITY_PX) < loss(DISPARITY_PX + 0.5) < loss(DISPARITY_PX + 1)
 
@@ -187,7 +187,7 @@ def judged_as(monkeypatch: pytest.MonkeyPatch, before: float, after: float) -> N
 
 
 @pytest.mark.parametrize("truth", [True, False])
-def test_a_first_network_ends_in_one_for_the_app(
+def test_first_training_produces_an_installable_network(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
@@ -213,7 +213,7 @@ def test_a_first_network_ends_in_one_for_the_app(
     assert model.metadata["recipe"]["own_pairs"] == 1 and model.metadata["iterations"] == 4
 
 
-def test_a_network_that_became_worse_is_none_for_the_app(
+def test_worse_network_is_not_offered_for_installation(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(windows, "LayeredScenes", partial(LayeredScenes, textures=1))
@@ -236,7 +236,7 @@ def test_a_network_that_became_worse_is_none_for_the_app(
         (["pairs", "--crop", "50"], "multiple"),
     ],
 )
-def test_a_run_that_cannot_begin_is_refused(
+def test_run_with_invalid_input_is_rejected(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,

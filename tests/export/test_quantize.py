@@ -8,7 +8,7 @@ import pytest
 pytest.importorskip("torch")
 from export.drawn_crops import draw_window
 from export.quantize.graph import quantize
-from export.quantize.rounding import MAX_STEPS, rounded, second_moments
+from export.quantize.rounding import MAX_STEPS, round_gptq, compute_second_moments
 from fieldcam.vision.model_registry import Precision, find_models
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.segmentation import SIGNATURE, Segmenter
@@ -34,23 +34,23 @@ def test_a_quantized_network_finds_the_same_fruit(tmp_path: Path) -> None:
     assert (tmp_path / "int8.onnx").stat().st_size < 0.31 * first.path.stat().st_size
 
 
-def test_errors_of_rounding_make_up_for_each_other_where_inputs_are_alike() -> None:
+def test_rounding_errors_cancel_for_correlated_inputs() -> None:
     rng = np.random.default_rng(0)
     given = (rng.normal(size=(600, 4)) @ rng.normal(size=(4, 48))).astype(np.float32)
     steps = rng.uniform(-MAX_STEPS, MAX_STEPS, (8, 48)).astype(np.float32)
 
-    whole = rounded(steps, second_moments(given[:300], ()))
+    whole = round_gptq(steps, compute_second_moments(given[:300], ()))
 
     ours, nearest = (np.std(given[300:] @ (each - steps).T) for each in (whole, np.rint(steps)))
     assert ours < 0.5 * nearest
     assert np.abs(whole).max() <= MAX_STEPS
 
 
-def test_a_layer_that_was_given_nothing_is_rounded_to_the_nearest() -> None:
-    nothing = second_moments(np.zeros((0, 2), np.float32), ())
-    assert rounded(np.array([[1.4, -2.6]], np.float32), nothing).tolist() == [[1, -3]]
+def test_layer_without_calibration_data_rounds_to_nearest() -> None:
+    nothing = compute_second_moments(np.zeros((0, 2), np.float32), ())
+    assert round_gptq(np.array([[1.4, -2.6]], np.float32), nothing).tolist() == [[1, -3]]
 
 
-def test_patches_are_in_the_order_of_a_kernels_weights() -> None:
+def test_patches_follow_kernel_weight_order() -> None:
     given = np.arange(12, dtype=np.float32).reshape(1, 2, 2, 3)
-    assert np.array_equal(second_moments(given, (2, 3)), np.outer(given, given))
+    assert np.array_equal(compute_second_moments(given, (2, 3)), np.outer(given, given))

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made_weights import made_picture, made_weights
+from made_weights import make_test_image, made_weights
 
 from fieldcam.errors import ExitCode
 from fieldcam.vision.model_registry import NetworkRole, add_model, find_models
@@ -43,20 +43,20 @@ def save(network: object, path: Path) -> Path:
 
 
 @pytest.mark.parametrize("kind", OFFICIAL)
-def test_the_authors_code_gives_the_same(kind: str) -> None:
+def test_output_matches_the_official_code(kind: str) -> None:
     network = raft.RaftStereo(OFFICIAL[kind]).eval()
     shapes = {n: tuple(v.shape) for n, v in network.state_dict().items() if v.ndim}
     made = {name: torch.from_numpy(value) for name, value in made_weights(shapes).items()}
     assert raft.found_config(made) == OFFICIAL[kind]
     network.load_state_dict(made, strict=False)
-    left = torch.from_numpy(made_picture(64, 128))[None]
+    left = torch.from_numpy(make_test_image(64, 128))[None]
     with torch.no_grad():
         disparity, _ = network.predict(left, torch.roll(left, -5, 3), 3)
     np.testing.assert_allclose(disparity[0, 0, ::8, ::8], GOLDEN[kind], atol=2e-3)
 
 
 @pytest.mark.parametrize("kind", OFFICIAL)
-def test_widths_are_read_off_the_shapes_too(tmp_path: Path, kind: str) -> None:
+def test_widths_are_inferred_from_shapes(tmp_path: Path, kind: str) -> None:
     config = replace(OFFICIAL[kind], **NARROW)
     path = save(raft.RaftStereo(config), tmp_path / "public.pth")
     assert conversion.load_public(path).config == config
@@ -64,7 +64,7 @@ def test_widths_are_read_off_the_shapes_too(tmp_path: Path, kind: str) -> None:
     assert conversion.load_public(path, other.slow_fast_gru).config == other
 
 
-def test_what_comes_out_is_what_the_app_takes(
+def test_converted_network_loads_in_the_app(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = save(raft.RaftStereo(replace(raft.REALTIME, **NARROW)), tmp_path / "public.pth")
@@ -77,11 +77,11 @@ def test_what_comes_out_is_what_the_app_takes(
     assert (added.multiple, added.offset_px, added.metadata["iterations"]) == (32, 32, 2)
 
 
-def test_a_graph_that_differs_is_not_written(
+def test_mismatched_graph_is_not_written(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = save(raft.RaftStereo(replace(raft.REALTIME, **NARROW)), tmp_path / "public.pth")
-    monkeypatch.setattr("export.export_stereo.parity_px", lambda *_: 0.06)
+    monkeypatch.setattr("export.export_stereo.measure_parity_px", lambda *_: 0.06)
     command = [str(path), str(tmp_path / "out"), "--iterations", "1"]
     assert conversion.main(command) == ExitCode.BAD_INPUT
     assert "differs by 0.06 px" in capsys.readouterr().err
@@ -98,7 +98,7 @@ class Code:
         return Path.touch, (self.made,)
 
 
-def test_no_code_is_run_and_no_part_taken_for_the_whole(tmp_path: Path) -> None:
+def test_pickled_code_and_partial_checkpoints_are_rejected(tmp_path: Path) -> None:
     path = tmp_path / "bad.pth"
     torch.save({"model": {"a": torch.zeros(9)}, "hook": Code(tmp_path / "ran")}, path)
     with pytest.raises(errors.WeightsError, match="code in it is not run"):
@@ -116,20 +116,20 @@ def test_no_code_is_run_and_no_part_taken_for_the_whole(tmp_path: Path) -> None:
     ("saved", "sentence"),
     [([1, 2], "no weights by name"), ({"fc.weight": [1.0]}, "no weights by name")],
 )
-def test_files_without_tensors_are_told(tmp_path: Path, saved: object, sentence: str) -> None:
+def test_files_without_tensors_are_reported(tmp_path: Path, saved: object, sentence: str) -> None:
     torch.save(saved, tmp_path / "bad.pth")
     with pytest.raises(errors.WeightsError, match=sentence):
         foreign.read_weights(tmp_path / "bad.pth")
 
 
-def test_weights_of_another_network_are_told(tmp_path: Path) -> None:
+def test_weights_of_another_network_are_reported(tmp_path: Path) -> None:
     path = save(torch.nn.Linear(2, 2), tmp_path / "other.pth")
     with pytest.raises(errors.WeightsError, match="another network than RAFT-Stereo"):
         conversion.load_public(path)
 
 
 @pytest.mark.parametrize("archive", [True, False])
-def test_a_download_that_failed_is_told(tmp_path: Path, archive: bool) -> None:
+def test_failed_download_is_reported(tmp_path: Path, archive: bool) -> None:
     path = tmp_path / "bad.pth"
     torch.save({"a": torch.zeros(9000)}, path, _use_new_zipfile_serialization=archive)
     whole = path.read_bytes()

@@ -28,7 +28,7 @@ def _tile(folder: Path, name: str, labels: str | bytes | None = LABELS, side: in
     return path
 
 
-def test_boxes_are_cut_at_the_border_and_in_pixels(tmp_path: Path) -> None:
+def test_boxes_are_clipped_and_in_pixels(tmp_path: Path) -> None:
     _tile(tmp_path, "a_1")
     window = real_tiles.read_tiles(tmp_path)[0].read()
     assert window is not None
@@ -54,7 +54,7 @@ def test_boxes_are_cut_at_the_border_and_in_pixels(tmp_path: Path) -> None:
         (None, "a_1.txt"),
     ],
 )
-def test_a_tile_with_bad_labels_is_named_and_left_out(
+def test_tile_with_bad_labels_is_reported_and_skipped(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], labels: str | bytes | None, said: str
 ) -> None:
     _tile(tmp_path, "a_1", labels)
@@ -65,14 +65,14 @@ def test_a_tile_with_bad_labels_is_named_and_left_out(
     assert said in message
 
 
-def test_stray_clicks_are_no_fruit_and_slivers_unknown(tmp_path: Path) -> None:
+def test_stray_clicks_are_dropped_and_slivers_ignored(tmp_path: Path) -> None:
     _tile(tmp_path, "a_1", "0 0.5 0.5 0.1 0.0\n0 0.5 0.5 0.005 0.2\n0 0.2 0.2 0.1 0.1")
     tile = real_tiles.read_tiles(tmp_path)[0]
     assert len(tile.boxes) == 1
     assert len(tile.unknown) == 1
 
 
-def test_a_picture_that_is_half_there_is_named_and_passed_over(
+def test_truncated_image_is_reported_and_skipped(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = _tile(tmp_path, "a_1")
@@ -81,7 +81,7 @@ def test_a_picture_that_is_half_there_is_named_and_passed_over(
     assert "a_1.png cannot be decoded" in capsys.readouterr().err
 
 
-def test_empty_labels_are_said_to_mean_no_fruit(
+def test_empty_labels_are_reported_as_no_fruit(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     _tile(tmp_path, "a_1", "")
@@ -94,21 +94,21 @@ def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:
         for part in range(2):
             _tile(tmp_path, f"DSC_{photograph}_{part}", side=8)
     tiles = real_tiles.read_tiles(tmp_path)
-    photographs = {(tile.path.stem.rsplit("_", 1)[0], tile.held_back) for tile in tiles}
+    photographs = {(tile.path.stem.rsplit("_", 1)[0], tile.is_held_out) for tile in tiles}
     assert len(photographs) == 40
     assert 0 < sum(held_back for _, held_back in photographs) < 20
 
 
 @pytest.mark.parametrize("turns", range(4))
 @pytest.mark.parametrize("flip", [False, True])
-def test_boxes_turn_with_the_pixels(turns: int, flip: bool) -> None:
+def test_boxes_rotate_with_the_pixels(turns: int, flip: bool) -> None:
     image = np.zeros((100, 100, 3), np.uint8)
     image[20:50, 30:80] = 255
     window = windows.Window(
         image, np.zeros((100, 100), np.uint8), np.zeros((0, 100, 100), bool),
         np.array([[30, 20, 80, 50]], np.float32),
     )  # fmt: skip
-    sample = windows.cut(window, windows.Placement(10, 0, 90, 90, turns, flip), 90)
+    sample = windows.cut_crop(window, windows.CropTransform(10, 0, 90, 90, turns, flip), 90)
     rows, columns = np.nonzero(sample.image[..., 0])
     assert sample.certain == 1
     assert sample.boxes[0].tolist() == [
@@ -116,13 +116,13 @@ def test_boxes_turn_with_the_pixels(turns: int, flip: bool) -> None:
     ]  # fmt: skip
 
 
-def test_a_box_that_the_crop_mostly_loses_is_left_out_of_the_loss() -> None:
+def test_mostly_cropped_box_is_excluded_from_the_loss() -> None:
     window = windows.Window(
         np.zeros((100, 100, 3), np.uint8), np.zeros((100, 100), np.uint8),
         np.zeros((0, 100, 100), bool),
         np.array([[0, 0, 40, 40], [60, 60, 90, 90], [20, 20, 90, 90]], np.float32),
     )  # fmt: skip
-    sample = windows.cut(window, windows.Placement(50, 50, 50, 50, 0, False), 50)
+    sample = windows.cut_crop(window, windows.CropTransform(50, 50, 50, 50, 0, False), 50)
     assert sample.certain == 1
     assert sample.boxes.tolist() == [[10, 10, 40, 40], [0, 0, 40, 40]]
     _, target = data.as_tensors(sample)
@@ -138,7 +138,7 @@ def _front() -> tuple[windows.Window, BoolMask]:
     return windows.Window(image, labels, front[None]), front
 
 
-def test_what_is_pasted_keeps_its_pixels_and_hides_boxes() -> None:
+def test_pasted_foreground_keeps_its_pixels_and_occludes_boxes() -> None:
     window, front = _front()
     boxes = np.array([[40, 40, 60, 60], [12, 12, 28, 28], [20, 20, 44, 44]], np.float32)
     back = windows.Window(
@@ -152,7 +152,7 @@ def test_what_is_pasted_keeps_its_pixels_and_hides_boxes() -> None:
     assert np.array_equal(joined.labels, window.labels)
 
 
-def test_a_rendered_front_holds_whole_fruit_and_what_is_nearer(tmp_path: Path) -> None:
+def test_rendered_foreground_has_whole_fruit_and_occluders(tmp_path: Path) -> None:
     labels = np.zeros((32, 32), np.uint8)
     labels[2:8, 2:8], labels[20:26, 20:26] = 1, 2
     disparity = np.full((32, 32), 100, np.float32)
@@ -166,7 +166,7 @@ def test_a_rendered_front_holds_whole_fruit_and_what_is_nearer(tmp_path: Path) -
     )
     seen = set()
     for seed in range(20):
-        _, front = pasted.read_front(path, np.random.default_rng(seed))
+        _, front = pasted.read_foreground(path, np.random.default_rng(seed))
         assert front[10:14].all()
         assert front[labels == 1].all()
         assert not front[0].any()

@@ -30,7 +30,7 @@ def _window(side: int = 200) -> windows.Window:
 @pytest.mark.parametrize("flip", [False, True])
 @pytest.mark.parametrize(("side", "out"), [(160, 96), (100, 160), (128, 128)])
 def test_masks_follow_the_pixels(turns: int, flip: bool, side: int, out: int) -> None:
-    sample = windows.cut(_window(), windows.Placement(30, 35, side, out, turns, flip), 176)
+    sample = windows.cut_crop(_window(), windows.CropTransform(30, 35, side, out, turns, flip), 176)
     assert sample.image.shape == (176, 176, 3)
     bright, dim = sample.masks[0, 0], sample.masks[1, 0]
     assert np.all(sample.image[bright == 255] > 190)
@@ -42,8 +42,8 @@ def test_masks_follow_the_pixels(turns: int, flip: bool, side: int, out: int) ->
         assert (x1, y1) == (columns.max() + 1, rows.max() + 1)
 
 
-def test_scale_is_that_of_the_placement() -> None:
-    small = windows.cut(_window(), windows.Placement(0, 0, 200, 100, 0, False), 100)
+def test_scale_matches_the_placement() -> None:
+    small = windows.cut_crop(_window(), windows.CropTransform(0, 0, 200, 100, 0, False), 100)
     area = small.masks[0, 1].sum() / 255.0
     assert area == pytest.approx(np.pi * 30**2 / 4, rel=0.01)
 
@@ -58,9 +58,9 @@ def test_barely_visible_fruitlets_are_ignored_and_last(
     labels = window.labels.copy()
     rows = np.arange(labels.shape[0])[:, None]
     labels[(labels == 1) & (rows < hidden_below)] = 0
-    sample = windows.cut(
+    sample = windows.cut_crop(
         windows.Window(window.image, labels, window.whole),
-        windows.Placement(0, 0, 200, 200, 0, False),
+        windows.CropTransform(0, 0, 200, 200, 0, False),
         200,
     )
     assert (np.arange(len(sample.boxes)) >= sample.certain).tolist() == expected
@@ -70,24 +70,24 @@ def test_barely_visible_fruitlets_are_ignored_and_last(
 
 
 def test_fruitlets_outside_the_crop_are_left_out() -> None:
-    sample = windows.cut(_window(), windows.Placement(0, 0, 90, 90, 0, False), 90)
+    sample = windows.cut_crop(_window(), windows.CropTransform(0, 0, 90, 90, 0, False), 90)
     assert len(sample.boxes) == 1
 
 
-def test_crops_hold_their_focus() -> None:
+def test_crops_contain_their_focus() -> None:
     window = _window()
     rng = np.random.default_rng(0)
     settings = windows.CropSettings(size_px=64)
     with_fruit = 0
     for _ in range(60):
-        where = windows.place(window, settings, rng)
+        where = windows.sample_transform(window, settings, rng)
         assert 0 <= where.x <= 200 - where.side
         assert 0 <= where.y <= 200 - where.side
         with_fruit += bool(window.labels[where.y :, where.x :][: where.side, : where.side].any())
     assert with_fruit > 48
 
 
-def test_light_changes_nothing_but_colour() -> None:
+def test_lighting_augmentation_changes_only_color() -> None:
     rng = np.random.default_rng(1)
     image = rng.integers(0, 255, (64, 80, 3), dtype=np.uint8)
     fruit = np.zeros((64, 80), np.float32)
@@ -97,7 +97,7 @@ def test_light_changes_nothing_but_colour() -> None:
 
 
 @pytest.mark.parametrize("radius", [8.0, 23.7, 55.2])
-def test_drawn_outline_is_true(radius: float) -> None:
+def test_synthetic_outline_is_exact(radius: float) -> None:
     turn = np.linspace(0, 2 * np.pi, 300, endpoint=False)
     points = np.stack([np.cos(turn), np.sin(turn)], axis=1) * radius + (80.3, 91.8)
     x, y, alpha = objects.fill_outline(points.astype(np.float32))
@@ -107,9 +107,9 @@ def test_drawn_outline_is_true(radius: float) -> None:
     assert (rows * alpha).sum() / alpha.sum() + y == pytest.approx(91.8, abs=0.03)
 
 
-def test_drawn_windows_survive_their_shard(tmp_path: Path) -> None:
+def test_synthetic_windows_round_trip_through_a_shard(tmp_path: Path) -> None:
     canvas = drawn.draw_canvas(np.random.default_rng(5))
-    window = canvas.window()
+    window = canvas.to_window()
     drawn.save_canvas(canvas, tmp_path / "5.npz")
     again = windows.read_window(tmp_path / "5.npz")
     assert np.array_equal(again.image, window.image)
@@ -118,14 +118,14 @@ def test_drawn_windows_survive_their_shard(tmp_path: Path) -> None:
     assert [p.name for p in list_shards(tmp_path)] == ["5.npz"]
 
 
-def test_drawn_visible_pixels_lie_inside_their_outline() -> None:
+def test_synthetic_visible_pixels_lie_inside_their_outline() -> None:
     for seed in (0, 1, 2):
         window = drawn.draw_window(np.random.default_rng(seed))
         for index, whole in enumerate(window.whole, start=1):
             assert not np.any((window.labels == index) & ~whole)
 
 
-def test_the_stream_repeats_itself_from_any_sample(tmp_path: Path) -> None:
+def test_stream_is_reproducible_from_any_sample(tmp_path: Path) -> None:
     for seed in range(3):
         drawn.save_canvas(drawn.draw_canvas(np.random.default_rng(seed)), tmp_path / f"{seed}.npz")
     sources = data.Sources(drawn=tmp_path)

@@ -23,12 +23,14 @@ def _disc(radius: float, centre: tuple[float, float], side: int) -> torch.Tensor
 
 @pytest.mark.parametrize("radius", [8.0, 17.3, 35.0, 60.0])
 @pytest.mark.parametrize("shift", [(0.0, 0.0), (0.37, -0.21)])
-def test_half_line_of_a_discs_target_is_the_disc(radius: float, shift: tuple[float, float]) -> None:
+def test_half_level_contour_of_a_disc_target_is_the_disc(
+    radius: float, shift: tuple[float, float]
+) -> None:
     """The contour is extracted as in the app."""
     x, y = 100.0 + shift[0], 100.0 + shift[1]
     box = torch.tensor([[x - radius, y - radius, x + radius, y + radius]])
-    window = mask_branch.grow_boxes(box, 1.4)
-    target = mask_branch.soft_targets(_disc(radius, (x, y), 200), window, 56)[0, 0].numpy()
+    window = mask_branch.expand_boxes(box, 1.4)
+    target = mask_branch.make_soft_targets(_disc(radius, (x, y), 200), window, 56)[0, 0].numpy()
     shares = np.clip(target, 1e-5, 1 - 1e-5)
     drawn = resample(np.log(shares / (1 - shares)), window[0].tolist(), Region(0, 0, 200, 200))
     outline = trace_zero_contour(drawn, 0, 0).points_px + 0.5
@@ -39,7 +41,7 @@ def test_each_window_gets_its_own_mask() -> None:
     masks = torch.zeros(2, 2, 40, 40)
     masks[1, 0] = 1.0
     windows = torch.tensor([[5.0, 5.0, 30.0, 30.0], [5.0, 5.0, 30.0, 30.0]])
-    targets = mask_branch.soft_targets(masks, windows, 8)
+    targets = mask_branch.make_soft_targets(masks, windows, 8)
     assert targets[0].max() == 0
     assert targets[1, 0].min() == pytest.approx(1.0)
     assert targets[1, 1].max() == 0
@@ -47,24 +49,26 @@ def test_each_window_gets_its_own_mask() -> None:
 
 def test_cells_outside_the_image_do_not_count() -> None:
     windows = torch.tensor([[-10.0, 0.0, 10.0, 20.0]])
-    inside = mask_branch.inside_weight(windows, (20, 40), 4)
+    inside = mask_branch.compute_inside_weight(windows, (20, 40), 4)
     assert inside[0, 0].sum(dim=0).tolist() == [0.0, 0.0, 4.0, 4.0]
     logits = torch.zeros(1, 2, 4, 4)
     spoiled = logits.clone()
     spoiled[..., :2] = 50.0
     targets = torch.zeros(1, 2, 4, 4)
-    assert mask_branch.mask_loss(spoiled, targets, inside) == mask_branch.mask_loss(
+    assert mask_branch.compute_mask_loss(spoiled, targets, inside) == mask_branch.compute_mask_loss(
         logits, targets, inside
     )
 
 
 def test_loss_without_fruitlets_is_zero() -> None:
     empty = torch.zeros(0, 2, 4, 4, requires_grad=True)
-    assert float(mask_branch.mask_loss(empty, empty.detach(), torch.zeros(0, 1, 4, 4))) == 0.0
+    assert (
+        float(mask_branch.compute_mask_loss(empty, empty.detach(), torch.zeros(0, 1, 4, 4))) == 0.0
+    )
 
 
-def test_places_are_one_at_the_boxs_sides() -> None:
-    places = mask_branch.window_places(56, 1.4)[0]
+def test_coordinates_are_one_at_the_box_edges() -> None:
+    places = mask_branch.make_position_channels(56, 1.4)[0]
     x, y, squares = places[:, 28, :]
     assert x[8:48].abs().max() <= 1
     assert x[[7, 48]].abs().min() > 1

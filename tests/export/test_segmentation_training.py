@@ -41,8 +41,8 @@ def shards(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def _recipe(shards: Path, out: Path) -> train.Recipe:
-    return train.Recipe(
+def _recipe(shards: Path, out: Path) -> train.SegmentationConfig:
+    return train.SegmentationConfig(
         sources=data.Sources(drawn=shards / "train"),
         validation=data.Sources(drawn=shards / "val"),
         out=out,
@@ -70,7 +70,7 @@ def _batch() -> data.Batch:
     return torch.randint(0, 255, (2, 3, 96, 96), dtype=torch.uint8), [target, target]
 
 
-def test_a_run_outlasts_weights_that_cannot_be_written(shards: Path, tmp_path: Path) -> None:
+def test_run_survives_unwritable_weights(shards: Path, tmp_path: Path) -> None:
     recipe = replace(
         _recipe(shards, tmp_path), held_minutes=(0, 0, 0), cooling_steps=2, measure_every_s=0,
         stages=(network.Stage.BOXES,),
@@ -80,7 +80,7 @@ def test_a_run_outlasts_weights_that_cannot_be_written(shards: Path, tmp_path: P
     with pytest.raises(StorageError):
         train.train_until_stopped(recipe)
     blocked.rmdir()
-    assert train.Run(recipe).finished
+    assert train.SegmentationTrainer(recipe).finished
     train.train_until_stopped(recipe)
     assert state.load_weights(blocked)[1]["progress"]["step"] == 3
 
@@ -93,15 +93,15 @@ def test_a_mistyped_folder_is_named(
     assert "nowhere" in capsys.readouterr().err
 
 
-def test_without_pictures_nothing_begins_and_crops_end(tmp_path: Path) -> None:
+def test_without_images_training_and_crops_stop(tmp_path: Path) -> None:
     recipe = _recipe(tmp_path, tmp_path)
     with pytest.raises(InputError, match="Stage 1"):
         train.train_until_stopped(recipe)
     assert not list(data.CropStream(recipe.sources, recipe.crop, 1, 0))
 
 
-def test_boxes_are_learnt_without_masks(shards: Path, tmp_path: Path) -> None:
-    run = train.Run(_recipe(shards, tmp_path))
+def test_boxes_are_learned_without_masks(shards: Path, tmp_path: Path) -> None:
+    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
     masks, boxes = _weights(run.model.masks), _weights(run.model.box_heads)
     losses = run.step(_batch())
     assert "loss_mask" not in losses
@@ -109,8 +109,8 @@ def test_boxes_are_learnt_without_masks(shards: Path, tmp_path: Path) -> None:
     assert not _same(run.model.box_heads, boxes)
 
 
-def test_few_pictures_teach_heads_alone(shards: Path, tmp_path: Path) -> None:
-    run = train.Run(replace(_recipe(shards, tmp_path), keep_features=True))
+def test_small_dataset_trains_only_the_heads(shards: Path, tmp_path: Path) -> None:
+    run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), keep_features=True))
     heads = _weights(run.model.box_heads)
     kept = {name: _weights(getattr(run.model, name)) for name in ("backbone", "masks")}
     run.step(_batch())
@@ -118,13 +118,13 @@ def test_few_pictures_teach_heads_alone(shards: Path, tmp_path: Path) -> None:
     assert all(_same(getattr(run.model, name), before) for name, before in kept.items())
 
 
-def test_what_is_hidden_in_a_label_teaches_nothing() -> None:
+def test_occluded_label_regions_give_no_loss() -> None:
     torch.manual_seed(4)
     model = network.FruitletMaskRCNN(SHAPE)
     images, targets = train.as_floats(_batch())
     for target in targets:
         target["masks"][:, 1] = 0.0
-    loss = sum(model.losses(images, targets, network.Stage.MASKS).values())
+    loss = sum(model.compute_losses(images, targets, network.Stage.MASKS).values())
     torch.as_tensor(loss).backward()  # type: ignore[no-untyped-call]
     taught = model.masks.out.weight.grad
     assert taught is not None
@@ -132,8 +132,8 @@ def test_what_is_hidden_in_a_label_teaches_nothing() -> None:
     assert visible > 0 and whole == 0
 
 
-def test_masks_are_learnt_while_boxes_move_gently(shards: Path, tmp_path: Path) -> None:
-    run = train.Run(_recipe(shards, tmp_path))
+def test_mask_stage_trains_boxes_at_a_low_rate(shards: Path, tmp_path: Path) -> None:
+    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
     run.start_stage(network.Stage.ALL)
     masks, features = _weights(run.model.masks), _weights(run.model.backbone)
     losses = run.step(_batch())
@@ -146,11 +146,11 @@ def test_masks_are_learnt_while_boxes_move_gently(shards: Path, tmp_path: Path) 
     fast, slow = (
         {rates[id(p)] for p in part.parameters()} for part in (run.model.masks, run.model.box_heads)
     )
-    assert max(slow) == pytest.approx(train.GENTLE_SHARE * min(fast))
+    assert max(slow) == pytest.approx(train.SLOW_RATE_FRACTION * min(fast))
 
 
-def test_masks_alone_leave_all_else_as_it_is(shards: Path, tmp_path: Path) -> None:
-    run = train.Run(_recipe(shards, tmp_path))
+def test_mask_only_stage_freezes_everything_else(shards: Path, tmp_path: Path) -> None:
+    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
     run.start_stage(network.Stage.MASKS)
     parts = {name: _weights(getattr(run.model, name)) for name in ("backbone", "rpn", "box_heads")}
     masks = _weights(run.model.masks)
@@ -159,7 +159,7 @@ def test_masks_alone_leave_all_else_as_it_is(shards: Path, tmp_path: Path) -> No
     assert not _same(run.model.masks, masks)
 
 
-def _trained(run: train.Run, steps: int) -> None:
+def _trained(run: train.SegmentationTrainer, steps: int) -> None:
     """Train up to this step on separate images."""
     stream = run.stream()
     while run.progress.step < steps:
@@ -167,10 +167,10 @@ def _trained(run: train.Run, steps: int) -> None:
     run.save()
 
 
-def test_a_run_goes_on_where_it_stopped(shards: Path, tmp_path: Path) -> None:
-    first = train.Run(_recipe(shards, tmp_path))
+def test_run_resumes_where_it_stopped(shards: Path, tmp_path: Path) -> None:
+    first = train.SegmentationTrainer(_recipe(shards, tmp_path))
     _trained(first, 3)
-    again = train.Run(_recipe(shards, tmp_path))
+    again = train.SegmentationTrainer(_recipe(shards, tmp_path))
     assert again.progress.step == 3
     assert again.progress.samples == 6
     assert _same(again.model, _weights(first.model))
@@ -179,7 +179,7 @@ def test_a_run_goes_on_where_it_stopped(shards: Path, tmp_path: Path) -> None:
     assert len(new["state"]) == len(old["state"]) > 0
     _trained(again, 5)
     assert again.progress.samples == 10
-    again.measure()
+    again.validate()
     (line,) = map(json.loads, (tmp_path / "log.jsonl").read_text().splitlines())
     assert line["quality"]["rendered"]["recall"] >= 0
 
@@ -188,52 +188,54 @@ def test_a_run_goes_on_where_it_stopped(shards: Path, tmp_path: Path) -> None:
     ("step", "cooling_from", "share"),
     [(0, None, 0.01), (99, None, 1.0), (5000, None, 1.0), (1100, 1000, 0.8), (1500, 1000, 0.01)],
 )
-def test_rates_warm_up_hold_and_fall(step: int, cooling_from: int | None, share: float) -> None:
+def test_learning_rate_warms_up_holds_and_decays(
+    step: int, cooling_from: int | None, share: float
+) -> None:
     progress = state.Progress(step_in_stage=step, cooling_from_step=cooling_from)
-    assert train.rate_share(progress, 500) == pytest.approx(share)
+    assert train.compute_rate_factor(progress, 500) == pytest.approx(share)
 
 
-def test_the_rate_falls_when_validation_has_stopped_improving(shards: Path, tmp_path: Path) -> None:
-    run = train.Run(replace(_recipe(shards, tmp_path), patience=2))
+def test_learning_rate_decays_when_validation_plateaus(shards: Path, tmp_path: Path) -> None:
+    run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), patience=2))
     for figure in (0.5, 0.6, 0.58, 0.0):
-        run.judge(figure)
+        run.record_validation(figure)
         assert run.progress.cooling_from_step is None
     run.progress.step_in_stage = 700
-    run.judge(0.59)
+    run.record_validation(0.59)
     assert run.progress.cooling_from_step == 700
     assert run.progress.best == 0.6
 
 
-def test_a_stage_ends_when_its_rate_has_fallen(shards: Path, tmp_path: Path) -> None:
+def test_stage_ends_after_its_learning_rate_decays(shards: Path, tmp_path: Path) -> None:
     recipe = replace(_recipe(shards, tmp_path), cooling_steps=2)
-    run = train.Run(recipe)
+    run = train.SegmentationTrainer(recipe)
     run.progress.cooling_from_step = 0
     run.progress.best = 0.7
     run.step(_batch())
-    run.end_of_stage()
+    run.advance_stage()
     assert run.progress.stage == 1
     run.step(_batch())
-    run.end_of_stage()
+    run.advance_stage()
     assert (run.progress.stage, run.progress.step_in_stage, run.progress.step) == (2, 0, 2)
     assert run.progress.best < 0
     for finished in (False, True):
         run.progress.cooling_from_step = 0
         run.progress.step_in_stage = 2
-        run.end_of_stage()
+        run.advance_stage()
         assert run.finished == finished
 
 
 def test_a_run_from_earlier_weights_keeps_their_norms(shards: Path, tmp_path: Path) -> None:
     start = tmp_path / "start.safetensors"
     state.save_weights(network.FruitletMaskRCNN(SHAPE), {}, start)
-    run = train.Run(replace(_recipe(shards, tmp_path), start=start))
+    run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), start=start))
     before = {k: v.clone() for k, v in run.model.named_buffers()}
     run.step(_batch())
     assert all(torch.equal(v, before[k]) for k, v in run.model.named_buffers())
 
 
 def test_photographs_with_boxes_alone_train_no_masks(shards: Path, tmp_path: Path) -> None:
-    run = train.Run(_recipe(shards, tmp_path))
+    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
     run.start_stage(network.Stage.ALL)
     images, targets = _batch()
     boxed = [{**t, "masks": t["masks"][:0]} for t in targets]
@@ -242,7 +244,7 @@ def test_photographs_with_boxes_alone_train_no_masks(shards: Path, tmp_path: Pat
     assert losses["loss_classifier"] > 0
 
 
-def test_anchors_on_ignored_fruitlets_are_not_punished() -> None:
+def test_anchors_on_ignored_fruitlets_are_not_penalized() -> None:
     model = network.FruitletMaskRCNN(SHAPE)
     anchors = torch.tensor(
         [[10.0, 10, 40, 40], [60, 60, 90, 90], [62, 62, 88, 88], [100, 0, 130, 30]]
@@ -264,7 +266,7 @@ def test_an_image_with_ignored_fruitlets_only_trains() -> None:
         "labels": torch.tensor([-1]),
         "masks": torch.zeros(0, 2, 96, 96),
     }
-    losses = model.losses(torch.rand(1, 3, 96, 96) * 255, [target], network.Stage.ALL)
+    losses = model.compute_losses(torch.rand(1, 3, 96, 96) * 255, [target], network.Stage.ALL)
     assert all(bool(torch.isfinite(loss)) for loss in losses.values())
     assert float(losses["loss_mask"]) == 0.0
 
@@ -272,8 +274,8 @@ def test_an_image_with_ignored_fruitlets_only_trains() -> None:
 def test_ignored_boxes_also_cover_what_lies_inside_them() -> None:
     boxes = torch.tensor([[2.0, 2, 6, 6], [50, 50, 60, 60]])
     ignored = torch.tensor([[0.0, 0, 40, 40]])
-    assert ignore.on_ignored(boxes, ignored).tolist() == [True, False]
-    assert ignore.on_ignored(boxes, ignored[:0]).tolist() == [False, False]
+    assert ignore.overlaps_ignored(boxes, ignored).tolist() == [True, False]
+    assert ignore.overlaps_ignored(boxes, ignored[:0]).tolist() == [False, False]
 
 
 @pytest.fixture(scope="module")
@@ -314,7 +316,7 @@ def test_manifest_keeps_the_other_role(
     graph: conversion.FruitletGraph, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # On synthetic fruit, an untrained network's scores tie within rounding error.
-    monkeypatch.setattr(conversion, "parity_images", lambda: _images((128, 128)))
+    monkeypatch.setattr(conversion, "draw_parity_images", lambda: _images((128, 128)))
     (tmp_path / "manifest.json").write_text('{"schema": 1, "stereo": {"file": "x.onnx"}}')
     weights = tmp_path / "model.safetensors"
     state.save_weights(graph.model, {"quality": {"recall": 0.5}}, weights)
@@ -325,10 +327,10 @@ def test_manifest_keeps_the_other_role(
     assert len(manifest["segmentation"]["sha256"]) == 64
 
 
-def test_a_checkpoint_that_cannot_be_written_is_told_and_the_run_goes_on(
+def test_unwritable_checkpoint_is_reported_and_run_continues(
     shards: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    run = train.Run(_recipe(shards, tmp_path))
+    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
     (tmp_path / "gone").write_text("a file")
     run.checkpoint = tmp_path / "gone" / "last.pt"
     run.save()
@@ -337,9 +339,9 @@ def test_a_checkpoint_that_cannot_be_written_is_told_and_the_run_goes_on(
     assert run.progress.step == 1
 
 
-def test_the_weights_of_the_shipped_network_go_on_learning(shards: Path, tmp_path: Path) -> None:
+def test_shipped_weights_can_be_fine_tuned(shards: Path, tmp_path: Path) -> None:
     start = Path(__file__).parents[2] / "export" / "weights" / "segmentation.safetensors"
-    run = train.Run(
+    run = train.SegmentationTrainer(
         replace(
             _recipe(shards, tmp_path),
             start=start,

@@ -40,7 +40,7 @@ def default() -> dict[str, tuple[int, ...]]:
 
 
 @pytest.mark.parametrize(("name", "shape"), PUBLISHED)
-def test_published_parameter_is_there(
+def test_published_parameter_exists(
     default: dict[str, tuple[int, ...]], name: str, shape: tuple[int, ...]
 ) -> None:
     assert default[name] == shape

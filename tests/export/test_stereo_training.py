@@ -58,13 +58,13 @@ def test_outputs_have_the_size_of_the_input(config: object) -> None:
     assert torch.allclose(confidence, prediction.confidence)
 
 
-def test_network_without_the_head_is_always_sure() -> None:
+def test_network_without_confidence_head_is_always_confident() -> None:
     network = raft.RaftStereo(replace(TINY, confidence=False)).eval()
     left = torch.rand(1, 3, 32, 64) * 255
     assert network.predict(left, left, 1)[1].min() > 5
 
 
-def test_correlation_is_highest_at_the_match_and_its_loss_knows() -> None:
+def test_correlation_peaks_and_loss_is_low_at_the_match() -> None:
     batch = _batch()
     right_cells = torch.full((1, 16, 16, 16), -4.0)
     column = torch.arange(16)
@@ -76,7 +76,7 @@ def test_correlation_is_highest_at_the_match_and_its_loss_knows() -> None:
     assert losses.matching_loss(right_cells.flip(-1), batch) > matched + 3
 
 
-def test_confidence_is_learnt_from_what_is_right_not_from_what_is_seen() -> None:
+def test_confidence_target_is_correctness_not_visibility() -> None:
     batch = _batch()
     off = torch.full_like(batch.disparity, 6.0)
     off[..., :32] += 3.0
@@ -89,7 +89,7 @@ def test_confidence_is_learnt_from_what_is_right_not_from_what_is_seen() -> None
     assert told[0] < 0.01 < 5 < told[1]
 
 
-def test_a_small_error_is_pulled_at_harder_than_a_large_one() -> None:
+def test_small_error_has_a_larger_gradient_than_a_large_one() -> None:
     errors = torch.tensor([0.01, -0.01, 30.0], requires_grad=True)
     losses.penalty(errors).sum().backward()
     assert errors.grad.tolist() == pytest.approx([3.0, -3.0, 1.0], abs=0.05)
@@ -103,7 +103,7 @@ def test_a_few_steps_lower_the_loss() -> None:
     assert np.mean(totals[-3:]) < 0.8 * np.mean(totals[:3])
 
 
-def test_rate_rises_then_falls_to_almost_nothing() -> None:
+def test_learning_rate_warms_up_then_decays() -> None:
     state = states.TrainingState(raft.RaftStereo(TINY), 1.0, 0)
     rates = [state.set_rate(share) for share in (0.0, 0.03, 0.5, 1.0, 1.7)]
     assert rates == pytest.approx([0.1, 1.0, 0.52, 0.02, 0.02], abs=0.03)
@@ -140,9 +140,7 @@ def common(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return [*common, "--workers", "0", "--threads", "1"]
 
 
-def test_weights_that_could_not_be_written_are_at_the_next_try(
-    tmp_path: Path, common: list[str]
-) -> None:
+def test_failed_weight_write_is_retried(tmp_path: Path, common: list[str]) -> None:
     blocked = tmp_path / "stereo.safetensors"
     blocked.mkdir()
     assert command.main([*common, "--minutes", "0.2"]) != 0
@@ -159,7 +157,7 @@ def test_a_mistyped_folder_is_named(
     assert "nowhere" in capsys.readouterr().err
 
 
-def test_a_window_that_is_cut_off_is_named_once(
+def test_truncated_window_is_reported_once(
     tmp_path: Path, common: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "train/1.npz").write_bytes(b"PK\x03\x04")
@@ -191,14 +189,14 @@ def test_a_run_begins_with_the_weights_of_an_earlier_one(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("content", [b"", b"no weights", b"\x08\0\0\0\0\0\0\0{}      "])
-def test_weights_that_are_none_are_told_in_one_sentence(tmp_path: Path, content: bytes) -> None:
+def test_invalid_weights_give_a_one_line_error(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "x.safetensors"
     path.write_bytes(content)
     with pytest.raises(weights.WeightsError, match=r"x\.safetensors holds no weights"):
         states.load_network(path)
 
 
-def test_weights_of_another_shape_are_told_in_one_sentence(tmp_path: Path) -> None:
+def test_mismatched_weights_give_a_one_line_error(tmp_path: Path) -> None:
     path = tmp_path / "x.safetensors"
     weights.save_tensors(torch.nn.Linear(2, 2), TINY.as_dict(), {}, path)
     with pytest.raises(weights.WeightsError, match="another network than RAFT-Stereo"):
@@ -235,10 +233,10 @@ class Flat:
                 self.stop()
             yield _batch()
 
-    def judge(self, _model: object) -> object:
+    def validate(self, _model: object) -> object:
         return training.Judged({}, next(self.judged))
 
-    def about(self) -> dict[str, str]:
+    def to_metadata(self) -> dict[str, str]:
         return {}
 
 
@@ -253,7 +251,7 @@ def test_a_stopped_run_leaves_a_checkpoint(tmp_path: Path) -> None:
     assert again.progress.batches == 3
 
 
-def test_a_run_ends_when_it_learns_no_more_and_keeps_the_best(tmp_path: Path) -> None:
+def test_early_stopping_keeps_the_best_weights(tmp_path: Path) -> None:
     recipe = training.StereoRecipe(tmp_path, measure_every_s=0.0, patience=2)
     run = training.StereoRun(recipe, Flat(), raft.RaftStereo(TINY))
     run.train()

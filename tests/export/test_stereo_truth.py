@@ -21,7 +21,7 @@ SIDE = 128
 OFFSET_PX = 200
 
 
-def _picture(columns: np.ndarray) -> np.ndarray:
+def _sample_image(columns: np.ndarray) -> np.ndarray:
     """Sample a smooth (rows, columns, 3) uint8 image at fractional columns."""
     rows = np.arange(columns.shape[0])[:, None]
     waves = [np.sin(columns / a + rows / b) for a, b in ((5, 9), (7, 6), (11, 8))]
@@ -37,8 +37,8 @@ def plane(tmp_path: Path) -> Path:
     # Column x of the right image comes from (x + base) / (1 - slope) in the left.
     np.savez_compressed(
         tmp_path / "1.npz",
-        left=_picture(columns),
-        right=_picture((columns + base) / (1 - slope)),
+        left=_sample_image(columns),
+        right=_sample_image((columns + base) / (1 - slope)),
         offset_px=np.int32(OFFSET_PX),
         disparity=np.where(columns < 20, np.nan, disparity).astype(np.float32),
         noc=np.ones((SIDE, SIDE), bool),
@@ -59,7 +59,7 @@ def _mismatch(pair: object) -> float:
 
 
 @pytest.mark.parametrize("size", [64, 48, 100])
-def test_shrunk_pair_matches_at_the_shrunk_truth(plane: Path, size: int) -> None:
+def test_downscaled_pair_matches_the_downscaled_truth(plane: Path, size: int) -> None:
     small = sample.shrink(data.read_shard(plane), size, size)
     assert _mismatch(small) < 2.0
 
@@ -85,7 +85,7 @@ def test_halving_takes_the_mean_of_four() -> None:
 
 
 @pytest.mark.parametrize("later", [-9, 0, 13])
-def test_cut_with_another_offset_still_matches(plane: Path, later: int) -> None:
+def test_crop_with_another_offset_still_matches(plane: Path, later: int) -> None:
     window = data.read_shard(plane)
     piece = data.cut(window, 16, 24, 80, later)
     expected = window.disparity[16:96, 24:104] + later
@@ -98,12 +98,12 @@ def test_mirrored_swap_still_matches(plane: Path) -> None:
     assert _mismatch(turned) < 2.0
 
 
-def test_nothing_is_decided_about_what_only_the_other_eye_saw(plane: Path) -> None:
+def test_pixels_seen_only_by_the_other_camera_are_unlabeled(plane: Path) -> None:
     turned = sample.mirrored_swap(data.read_shard(plane))
     assert not turned.decided[~np.isfinite(turned.disparity)].any()
 
 
-def test_photographs_become_textures_and_a_damaged_one_does_not(tmp_path: Path) -> None:
+def test_photographs_become_textures_unless_corrupt(tmp_path: Path) -> None:
     image = np.random.default_rng(0).integers(0, 255, (90, 120, 3), dtype=np.uint8)
     good, bad = tmp_path / "good.png", tmp_path / "bad.png"
     assert cv2.imwrite(str(good), image)
@@ -140,14 +140,14 @@ def test_pixels_leaving_the_window_count_as_unmatched() -> None:
     assert batch.matched[0, 0, 0].tolist() == [0.0] * 5 + [1.0] * 27
 
 
-def test_drawn_scene_matches_at_its_truth() -> None:
+def test_synthetic_scene_matches_its_truth() -> None:
     rng = np.random.default_rng(5)
     pair = scenes.LayeredScenes(seed=4, textures=3).draw(rng, 128, 32)
     assert _mismatch(pair) < 3.0
     assert 0.01 < 1 - pair.seen.mean() < 0.6
 
 
-def test_disturbing_keeps_truth_and_only_hides_more() -> None:
+def test_augmentation_keeps_truth_and_only_adds_occlusion() -> None:
     rng = np.random.default_rng(6)
     pair = scenes.LayeredScenes(seed=4, textures=2).draw(rng, 96, 32)
     for _ in range(8):

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from made_detectron2 import CONFIG, detectron2_weights
-from made_weights import made_picture
+from made_weights import make_test_image
 
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.types import Region
@@ -45,7 +45,7 @@ def detectron2_found(kind: int) -> list[object]:
     return [boxes, np.array(GOLDEN["scores"])[kept], boxes, masks - 0.5]
 
 
-def test_detectron2_finds_the_same(
+def test_detections_match_detectron2(
     trained: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     command = [str(trained), str(tmp_path), "--classes", "leaf,apple", "--fruitlet", "apple"]
@@ -53,7 +53,7 @@ def test_detectron2_finds_the_same(
     assert "as PyTorch, " in capsys.readouterr().out
     added = add_model(NetworkRole.SEGMENTATION, tmp_path / "segmentation.onnx", tmp_path / "data")
     assert (added.metadata["score_threshold"], added.metadata["scale"]) == (0.4, 1.0)
-    (found,) = networks.run_exported(added.path, [torch.from_numpy(made_picture(160, 224))])
+    (found,) = networks.run_exported(added.path, [torch.from_numpy(make_test_image(160, 224))])
     found[3] = found[3][:, :, 1:-1, 1:-1]
     source = detectron2_found(1)
     assert len(found[0]) == len(source[0])  # type: ignore[arg-type]
@@ -63,7 +63,7 @@ def test_detectron2_finds_the_same(
     assert agreement.mask_overlap > 0.99
 
 
-def test_masks_end_where_detectron2_ends_them() -> None:
+def test_mask_edges_match_detectron2() -> None:
     places = (torch.arange(28) + 0.5) / 14 - 1
     from_middle = torch.hypot(*torch.meshgrid(places, places, indexing="ij"))
     logits = 20 * (0.97 - from_middle)[None, None]
@@ -79,7 +79,7 @@ def test_masks_end_where_detectron2_ends_them() -> None:
     assert (mine & theirs).sum() / (mine | theirs).sum() > 0.99
 
 
-def test_torchvision_with_anchors_and_colours_of_its_own(tmp_path: Path) -> None:
+def test_torchvision_with_custom_anchors_and_normalization(tmp_path: Path) -> None:
     from torchvision.models.detection import MaskRCNN
     from torchvision.models.detection.anchor_utils import AnchorGenerator
     from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
@@ -98,13 +98,13 @@ def test_torchvision_with_anchors_and_colours_of_its_own(tmp_path: Path) -> None
         conversion.load_network(path, config, from_coco=False)
     config.write_text(json.dumps({"anchor_sizes": sizes, "aspect_ratios": [1], **own}))
     graph = graphs.StockGraph(conversion.load_network(path, config, from_coco=False))
-    picture = torch.from_numpy(made_picture(160, 224))
+    picture = torch.from_numpy(make_test_image(160, 224))
     with torch.no_grad():
         ours, theirs = graph(picture)[0], source.eval()([picture / 255])[0]["boxes"]
     assert len(theirs) and torch.allclose(ours, theirs, atol=0.01)
 
 
-def test_torchvision_finds_the_same(tmp_path: Path) -> None:
+def test_detections_match_torchvision(tmp_path: Path) -> None:
     from torchvision.models.detection import MaskRCNN
     from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
 
@@ -114,7 +114,7 @@ def test_torchvision_finds_the_same(tmp_path: Path) -> None:
     )
     source = MaskRCNN(body, num_classes=2, min_size=160, max_size=224).eval()
     torch.save(source.state_dict(), tmp_path / "mine.pth")
-    picture = torch.from_numpy(made_picture(160, 224))
+    picture = torch.from_numpy(make_test_image(160, 224))
     network = conversion.load_network(tmp_path / "mine.pth", None, from_coco=False)
     for model in (source, network):  # A thousand proposals would be slow.
         model.rpn._post_nms_top_n = {"testing": 20}
@@ -155,14 +155,14 @@ def test_fruitlets_are_found_among_the_classes(
         (("apple", "leaf"), ("aple",), "one or more of apple, leaf, not aple."),
     ],
 )
-def test_classes_that_do_not_tell_are_asked_about(
+def test_ambiguous_classes_require_a_choice(
     names: tuple[str, ...], fruitlets: tuple[str, ...], sentence: str
 ) -> None:
     with pytest.raises(InputError, match=sentence):
         conversion.fruitlet_classes(2, names, fruitlets)
 
 
-def test_a_configuration_may_rest_on_another(tmp_path: Path) -> None:
+def test_configuration_can_inherit_from_another(tmp_path: Path) -> None:
     (tmp_path / "base.yaml").write_text(CONFIG)
     (tmp_path / "mine.yaml").write_text(
         "_BASE_: base.yaml\nMODEL: {ROI_HEADS: {NMS_THRESH_TEST: 0.45}}\nINPUT: {FORMAT: RGB}\n"
@@ -185,13 +185,13 @@ def test_a_configuration_may_rest_on_another(tmp_path: Path) -> None:
         (CONFIG.replace("0.4", "high"), "a value that cannot be"),
     ],
 )
-def test_configurations_that_cannot_be_are_told(tmp_path: Path, text: str, sentence: str) -> None:
+def test_invalid_configurations_are_reported(tmp_path: Path, text: str, sentence: str) -> None:
     (tmp_path / "bad.yaml").write_text(text)
     with pytest.raises(InputError, match=sentence):
         configs.read_config(tmp_path / "bad.yaml")
 
 
-def test_weights_of_another_network_are_told(trained: Path, tmp_path: Path) -> None:
+def test_weights_of_another_network_are_reported(trained: Path, tmp_path: Path) -> None:
     path, config = tmp_path / "model_final.pth", tmp_path / "mine.yaml"
     weights = torch.load(trained, weights_only=True)["model"]
     other_anchors = CONFIG.replace("[[16, 32, 64, 128]]", "[[32, 64]]")

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from export.render_windows import close_up, scene_windows, stereo_window
+from export.render_windows import render_close_up, render_scene_windows, render_stereo_window
 from export.scenes import wild_scenes
 from fieldcam.simulator.meshes import MeshPart
 from fieldcam.simulator.render import SceneLight
@@ -13,7 +13,10 @@ pytestmark = pytest.mark.export
 
 def test_equal_seeds_give_equal_scenes() -> None:
     one, other = (
-        wild_scenes.wild_scene(wild_scenes.wild_plan(7), np.random.default_rng(3)) for _ in range(2)
+        wild_scenes.build_randomized_scene(
+            wild_scenes.sample_cluster_plan(7), np.random.default_rng(3)
+        )
+        for _ in range(2)
     )
     assert len(one.meshes) == len(other.meshes)
     assert all(
@@ -22,17 +25,19 @@ def test_equal_seeds_give_equal_scenes() -> None:
 
 
 def test_fruit_is_up_to_20_mm_and_crowded() -> None:
-    plans = [wild_scenes.wild_plan(seed) for seed in range(60)]
+    plans = [wild_scenes.sample_cluster_plan(seed) for seed in range(60)]
     sizes = [f.first_diameter_mm for plan in plans for f in plan.fruitlets]
     assert 5 <= min(sizes) < 7
     assert 19 < max(sizes) <= 20
     assert max(len(plan.fruitlets) for plan in plans) == 10
 
 
-def test_some_fruit_has_the_colour_of_its_leaves() -> None:
+def test_some_fruit_has_the_color_of_its_leaves() -> None:
     gaps = []
     for seed in range(12):
-        scene = wild_scenes.wild_scene(wild_scenes.wild_plan(seed), np.random.default_rng(seed))
+        scene = wild_scenes.build_randomized_scene(
+            wild_scenes.sample_cluster_plan(seed), np.random.default_rng(seed)
+        )
         tones = {
             part: np.mean([m.albedo.mean(axis=0) for m in scene.meshes if m.part is part], axis=0)
             for part in (MeshPart.FRUIT, MeshPart.LEAF)
@@ -45,19 +50,19 @@ def test_some_fruit_has_the_colour_of_its_leaves() -> None:
 
 def test_the_sun_lights_what_the_lamps_do_not_reach() -> None:
     rng = np.random.default_rng(0)
-    lights = [wild_scenes.wild_light(SceneLight.draw(rng, 60.0), rng) for _ in range(30)]
+    lights = [wild_scenes.randomize_light(SceneLight.draw(rng, 60.0), rng) for _ in range(30)]
     assert any(light.sun is None for light in lights)
     assert any(light.sun is not None and light.lamp_strength == 0 for light in lights)
 
 
 def test_a_wild_window_has_its_truth() -> None:
-    window = next(scene_windows(500_003, True, stereo_window))
+    window = next(render_scene_windows(500_003, True, render_stereo_window))
     assert window["left"].shape == window["right"].shape == (448, 448, 3)
     assert set(np.unique(window["labels"])) <= set(range(len(window["whole"]) + 1))
 
 
 def test_a_close_up_shows_fruit_within_its_whole_outlines() -> None:
-    window = next(scene_windows(500_003, True, close_up))
+    window = next(render_scene_windows(500_003, True, render_close_up))
     labels, whole = window["labels"], np.unpackbits(window["whole"], axis=-1).astype(bool)
     assert window["left"].shape == (*labels.shape, 3) == (208, 208, 3)
     assert labels.any()

@@ -5,7 +5,7 @@ from dataclasses import replace
 from export import raft
 
 TINY = replace(
-    raft.SHIPPED,
+    raft.BUNDLED,
     hidden_dims=(8, 8, 8),
     encoder_widths=(8, 8, 8),
     feature_dim=8,

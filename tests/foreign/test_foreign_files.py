@@ -29,14 +29,14 @@ def test_a_file_is_read_whole(tmp_path: Path) -> None:
     assert read_untrusted(path, SMALL) == b"0123456789"
 
 
-def test_a_longer_file_is_refused(tmp_path: Path) -> None:
+def test_oversized_file_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"0123456789a")
     with pytest.raises(InputError, match="too large for a note"):
         read_untrusted(path, SMALL)
 
 
-def test_what_is_no_file_is_refused_at_once(tmp_path: Path) -> None:
+def test_non_regular_file_is_rejected_immediately(tmp_path: Path) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     cases = {
@@ -75,7 +75,7 @@ def breaks(path: Path) -> int:
     os.abort()
 
 
-def test_a_child_gives_what_its_reader_gives(tmp_path: Path) -> None:
+def test_subprocess_returns_the_readers_result(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"12345")
     assert read_in_subprocess(length_of, path, SMALL) == 5
@@ -92,7 +92,7 @@ def test_a_child_gives_what_its_reader_gives(tmp_path: Path) -> None:
         (breaks, "corrupted: the parser crashed"),
     ],
 )
-def test_a_reader_that_costs_too_much_is_ended(
+def test_reader_that_exceeds_its_limits_is_killed(
     reader: Callable[[Path], int], sentence: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Only the CPU limit may end the reader: the wall-clock limit depends on machine load.
@@ -101,7 +101,7 @@ def test_a_reader_that_costs_too_much_is_ended(
         read_in_subprocess(reader, tmp_path / "note", TIGHT)
 
 
-def test_a_module_beside_the_file_is_not_run(
+def test_module_next_to_the_file_is_not_imported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "pickle.py").write_text("raise SystemExit(9)")

@@ -20,7 +20,7 @@ def test_a_worked_example() -> None:
     assert found.limits_mm == pytest.approx((0.05 - 1.96 * sd_mm, 0.05 + 1.96 * sd_mm))
 
 
-def test_few_fruitlets_say_less() -> None:
+def test_few_fruitlets_give_fewer_statistics() -> None:
     assert compute_agreement([], []) is None
     single = compute_agreement([9.5], [9.0])
     assert single is not None

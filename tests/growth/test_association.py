@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, ring
+from made.clusters import Pose, Sphere, list_track_ids, later, made_view, made_visit, ring
 from paper_association import associate
 from scipy.spatial.transform import Rotation
 
@@ -27,16 +27,16 @@ LARGE = (0.4, -0.35, 0.3)
 
 @pytest.mark.parametrize("turn", [(0.0, 0.0, 0.0), SMALL, LARGE])
 @pytest.mark.parametrize("tagged", [True, False])
-def test_grown_cluster_is_recognised_however_it_turned(
+def test_grown_cluster_is_matched_under_any_rotation(
     turn: tuple[float, float, float], tagged: bool
 ) -> None:
     before = made_view("a", ring(), Pose(tagged=tagged))
     after = made_view("b", later(ring()), Pose(turn, (9.0, -6.0, 425.0), tagged=tagged))
     tracks = track_fruitlets([made_visit(0, before), made_visit(2, after)])
-    assert sorted(followed(tracks)) == [(k, k) for k in range(6)]
+    assert sorted(list_track_ids(tracks)) == [(k, k) for k in range(6)]
 
 
-def test_confidence_is_high_where_places_are_far_apart_and_low_for_twins() -> None:
+def test_confidence_is_high_when_far_apart_and_low_when_close() -> None:
     twins = [Sphere(0, np.array([0.0, 4.2, 0]), 8.0), Sphere(1, np.array([0.0, -4.2, 0]), 8.0)]
     swapped = (0.0, 0.0, np.pi / 2)
     unsure = match_by_geometry(
@@ -51,7 +51,7 @@ def test_confidence_is_high_where_places_are_far_apart_and_low_for_twins() -> No
     assert 0.2 < unsure[0, 0] < 0.8
 
 
-def test_certainties_of_a_fruitlet_never_sum_to_more_than_one() -> None:
+def test_match_probabilities_sum_to_at_most_one() -> None:
     rng = np.random.default_rng(3)
     for _ in range(20):
         views = [
@@ -64,7 +64,7 @@ def test_certainties_of_a_fruitlet_never_sum_to_more_than_one() -> None:
         assert certainty.sum(axis=1).max() <= 1 + 1e-9
 
 
-def test_newcomer_far_from_all_stays_unmatched() -> None:
+def test_distant_new_fruitlet_stays_unmatched() -> None:
     stranger = Sphere(9, np.array([-48.0, 40.0, 20.0]), 8.0)
     tracks = track_fruitlets(
         [
@@ -72,23 +72,23 @@ def test_newcomer_far_from_all_stays_unmatched() -> None:
             made_visit(2, made_view("b", [*later(ring()), stranger])),
         ]
     )
-    assert (9,) in followed(tracks)
+    assert (9,) in list_track_ids(tracks)
 
 
-def test_size_that_no_fruitlet_grows_to_in_two_days_is_not_matched() -> None:
+def test_implausible_growth_is_not_matched() -> None:
     alone = [Sphere(0, np.zeros(3), 6.0)]
     huge = [Sphere(0, np.zeros(3), 16.0)]
     tracks = track_fruitlets(
         [made_visit(0, made_view("a", alone)), made_visit(2, made_view("b", huge))]
     )
-    assert followed(tracks) == [(0,), (0,)]
+    assert list_track_ids(tracks) == [(0,), (0,)]
 
 
 @pytest.mark.parametrize(
     ("grown_mm", "sd_mm", "one"),
     [(1.0, None, True), (-0.5, None, True), (-5.0, None, False), (-5.0, 2.5, True)],
 )
-def test_a_fruitlet_does_not_shrink_by_more_than_its_errors(
+def test_shrinkage_beyond_measurement_error_is_not_matched(
     grown_mm: float, sd_mm: float | None, one: bool
 ) -> None:
     """The position is consistent with either outcome."""
@@ -97,7 +97,7 @@ def test_a_fruitlet_does_not_shrink_by_more_than_its_errors(
         for name, size in (("a", 12.0), ("b", 12.0 + grown_mm))
     ]
     tracks = track_fruitlets([made_visit(0, views[0]), made_visit(4, views[1])])
-    assert followed(tracks) == ([(0, 0)] if one else [(0,), (0,)])
+    assert list_track_ids(tracks) == ([(0, 0)] if one else [(0,), (0,)])
 
 
 @given(
@@ -105,7 +105,7 @@ def test_a_fruitlet_does_not_shrink_by_more_than_its_errors(
     sizes=st.lists(st.none() | st.floats(3.0, 25.0), min_size=1, max_size=5),
     sd_mm=st.none() | st.floats(0.01, 3.0),
 )
-def test_the_odds_of_sizes_are_those_of_growth_that_is_never_negative(
+def test_size_likelihood_assumes_nonnegative_growth(
     days: int, sizes: list[float | None], sd_mm: float | None
 ) -> None:
     """The odds match a numerical integral over growth; an unknown size is uninformative."""
@@ -155,7 +155,7 @@ def test_two_views_of_a_day_give_one_fruitlet_with_the_larger_size() -> None:
         (Association.PAPER, SizeRule.BETTER_KNOWN, (0.1, 0.2), 0),
     ],
 )
-def test_of_two_views_the_better_known_size_counts(
+def test_more_precise_of_two_views_is_used(
     method: Association,
     rule: SizeRule | None,
     sds_mm: tuple[float | None, float | None],
@@ -174,10 +174,10 @@ def test_of_two_views_the_better_known_size_counts(
 def test_fruitlets_are_numbered_from_the_largest_of_the_first_visit() -> None:
     tracks = track_fruitlets([made_visit(0, made_view("a", ring()))])
     assert [t.number for t in tracks] == [1, 2, 3, 4, 5, 6]
-    assert [f[0] for f in followed(tracks)] == [0, 3, 1, 2, 5, 4]
+    assert [f[0] for f in list_track_ids(tracks)] == [0, 3, 1, 2, 5, 4]
 
 
-def test_fruitlet_without_a_size_is_followed_by_its_place() -> None:
+def test_unsized_fruitlet_is_tracked_by_position() -> None:
     sizes = [9.0, None, 7.5, 8.5, 6.5, 7.0]
     tracks = track_fruitlets(
         [
@@ -185,29 +185,29 @@ def test_fruitlet_without_a_size_is_followed_by_its_place() -> None:
             made_visit(2, made_view("b", later(ring(sizes)))),
         ]
     )
-    assert sorted(followed(tracks)) == [(k, k) for k in range(6)]
-    seen = next(t for t in tracks if followed([t]) == [(1, 1)])
+    assert sorted(list_track_ids(tracks)) == [(k, k) for k in range(6)]
+    seen = next(t for t in tracks if list_track_ids([t]) == [(1, 1)])
     assert {v.sighting.presence for v in seen.visits.values()} == {Presence.SEEN}
 
 
-def test_three_visits_agree_although_the_middle_one_misses_a_fruitlet() -> None:
+def test_track_bridges_a_visit_that_misses_the_fruitlet() -> None:
     visits = [
         made_visit(0, made_view("a", ring())),
         made_visit(2, made_view("b", [s for s in later(ring()) if s.id != 2], Pose(SMALL))),
         made_visit(4, made_view("c", later(later(ring())), Pose(LARGE))),
     ]
     tracks = track_fruitlets(visits)
-    assert (2, 2) in followed(tracks)
-    gap = next(t for t in tracks if followed([t]) == [(2, 2)])
+    assert (2, 2) in list_track_ids(tracks)
+    gap = next(t for t in tracks if list_track_ids([t]) == [(2, 2)])
     assert gap.visits[visits[1].day].sighting.presence is Presence.NOT_SEEN
 
 
 @pytest.mark.parametrize("method", list(Association))
 @pytest.mark.parametrize("counts", [(0, 3), (3, 0), (0, 0), (1, 1)])
-def test_empty_pictures_are_no_trouble(method: Association, counts: tuple[int, int]) -> None:
+def test_empty_captures_are_handled(method: Association, counts: tuple[int, int]) -> None:
     views = [made_view(name, ring()[:n]) for name, n in zip("ab", counts, strict=True)]
     tracks = track_fruitlets([made_visit(0, views[0]), made_visit(2, views[1])], method)
-    assert sum(len(f) for f in followed(tracks)) == sum(counts)
+    assert sum(len(f) for f in list_track_ids(tracks)) == sum(counts)
 
 
 def test_no_visits_give_no_tracks() -> None:
@@ -215,18 +215,18 @@ def test_no_visits_give_no_tracks() -> None:
     assert track_fruitlets([ClusterVisit(made_visit(0).day, ())]) == ()
 
 
-class TestOperatorsWord:
-    def test_joins_what_geometry_keeps_apart(self) -> None:
+class TestOperatorAnnotations:
+    def test_can_join_unmatched_fruitlets(self) -> None:
         visits = [
             made_visit(0, made_view("a", [Sphere(0, np.zeros(3), 6.0)])),
             made_visit(2, made_view("b", [Sphere(0, np.zeros(3), 16.0)])),
         ]
         word = MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 0))
         tracks = track_fruitlets(visits, annotations=[word])
-        assert followed(tracks) == [(0, 0)]
+        assert list_track_ids(tracks) == [(0, 0)]
         assert tracks[0].visits[visits[1].day].by_hand
 
-    def test_exchanges_two_partners(self) -> None:
+    def test_can_swap_two_matches(self) -> None:
         visits = [
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
@@ -235,19 +235,21 @@ class TestOperatorsWord:
             MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 1)),
             MatchAnnotation(FruitletRef("b", 1), FruitletRef("a", 0)),
         ]
-        assert {(0, 1), (1, 0), (2, 2)} <= set(followed(track_fruitlets(visits, annotations=words)))
+        assert {(0, 1), (1, 0), (2, 2)} <= set(
+            list_track_ids(track_fruitlets(visits, annotations=words))
+        )
 
-    def test_parts_what_geometry_joins(self) -> None:
+    def test_can_split_a_match(self) -> None:
         visits = [
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
         ]
-        found = followed(
+        found = list_track_ids(
             track_fruitlets(visits, annotations=[MatchAnnotation(FruitletRef("b", 3), None, "a")])
         )
         assert found.count((3,)) == 2
 
-    def test_about_a_picture_that_is_gone_changes_nothing(self) -> None:
+    def test_annotation_of_a_missing_capture_is_ignored(self) -> None:
         visits = [
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
@@ -256,18 +258,18 @@ class TestOperatorsWord:
             MatchAnnotation(FruitletRef("x", 3), None, "a"),
             MatchAnnotation(FruitletRef("b", 3), FruitletRef("y", 1)),
         ]
-        assert followed(track_fruitlets(visits, annotations=gone)) == followed(
+        assert list_track_ids(track_fruitlets(visits, annotations=gone)) == list_track_ids(
             track_fruitlets(visits)
         )
 
 
-def test_struck_out_and_corrected_fruitlets_are_left_out() -> None:
+def test_rejected_and_corrected_fruitlets_are_excluded() -> None:
     view = replace(made_view("a", ring()), struck_out=frozenset({4}))
     assert len(track_fruitlets([made_visit(0, view)])) == 5
     assert track_fruitlets([made_visit(0, replace(view, cluster=7))]) == ()
 
 
-def test_own_paper_recipe_agrees_with_the_plain_one() -> None:
+def test_paper_method_matches_the_reference_implementation() -> None:
     rng = np.random.default_rng(8)
     same = total = 0
     for _ in range(30):
@@ -290,7 +292,7 @@ def test_size_order_pairs_the_largest_with_the_largest() -> None:
 
 
 @given(st.lists(st.integers(0, 5), min_size=1, max_size=5), st.randoms(use_true_random=False))
-def test_joined_groups_hold_every_sighting_once_and_no_picture_twice(
+def test_groups_hold_each_sighting_once_and_no_capture_twice(
     counts: list[int], random: st.DataObject
 ) -> None:
     rng = np.random.default_rng(random.getrandbits(32))  # type: ignore[attr-defined]
@@ -309,7 +311,7 @@ def test_joined_groups_hold_every_sighting_once_and_no_picture_twice(
     st.lists(st.tuples(*[st.floats(-1, 1)] * 3), min_size=1, max_size=5),
     st.sampled_from([0.0, 1e-12, 1e-3, 1.0, 3.0, np.pi - 1e-6, np.pi]),
 )
-def test_turns_are_those_of_scipy(axes: list[tuple[float, float, float]], angle_rad: float) -> None:
+def test_rotations_match_scipy(axes: list[tuple[float, float, float]], angle_rad: float) -> None:
     axis = np.array(axes)
     length = np.linalg.norm(axis, axis=1, keepdims=True)
     turned = Rotation.from_rotvec(angle_rad * axis / np.maximum(length, 1e-3)).as_matrix()

@@ -40,25 +40,25 @@ def grown(sample: SizeSample, days: int, mm_per_day: float) -> SizeSample:
     return SizeSample(sample.day + timedelta(days=days), tuple(clusters))
 
 
-def test_what_stays_is_told_within_some_points(trials: list[Trial]) -> None:
+def test_fruit_set_is_predicted_within_a_few_points(trials: list[Trial]) -> None:
     errors = [each.found.set_pct - each.true_pct for each in trials]
     assert np.abs(errors).mean() < 5
     assert not any(each.found.undecided for each in trials)
 
 
-def test_the_interval_is_as_wide_as_the_chance_of_which_clusters_were_met(
+def test_interval_width_reflects_cluster_sampling(
     trials: list[Trial],
 ) -> None:
     widths = [float(np.ptp(each.found.interval90_pct)) for each in trials]
     assert 6 < np.mean(widths) < 14
 
 
-def test_the_two_groups_grow_as_they_do(trials: list[Trial]) -> None:
+def test_growth_rates_of_both_groups_are_recovered(trials: list[Trial]) -> None:
     assert np.mean([each.found.fast_mm_per_day for each in trials]) == pytest.approx(0.8, abs=0.1)
     assert np.mean([each.found.slow_mm_per_day for each in trials]) == pytest.approx(0.1, abs=0.1)
 
 
-def test_a_day_apart_the_sizes_decide_nothing() -> None:
+def test_walks_one_day_apart_are_inconclusive() -> None:
     block = BlockPlan.plan(3, 60, VARIETY)
     found = compute_untagged_report(
         "North", [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5)
@@ -72,7 +72,7 @@ def test_a_day_apart_the_sizes_decide_nothing() -> None:
 
 
 @pytest.mark.parametrize(("mm_per_day", "code"), [(0.8, "no_slow_group"), (0.05, "no_fast_group")])
-def test_where_all_grew_alike_it_is_said(mm_per_day: float, code: str) -> None:
+def test_uniform_growth_gives_a_warning(mm_per_day: float, code: str) -> None:
     first = made_walk(day_date(0), [4.5, 5.0, 5.2, 6.1], clusters=120)
     found = compute_untagged_report("North", [first, grown(first, 8, mm_per_day)])
     assert [each.code for each in found.warnings] == ["small_at_first_walk", code]
@@ -97,7 +97,7 @@ def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
         (19, [0, 8], (None, None), "sizes of 19 clusters"),
     ],
 )
-def test_bad_walks_are_told_in_a_sentence(
+def test_unusable_walks_give_a_one_line_error(
     clusters: int, days: list[int], between: tuple[date | None, date | None], says: str
 ) -> None:
     walks = [made_walk(day_date(day), [7.0, 9.0], clusters) for day in days]
@@ -105,7 +105,7 @@ def test_bad_walks_are_told_in_a_sentence(
         compute_untagged_report("North", walks, between)
 
 
-def test_tagged_clusters_say_it_too() -> None:
+def test_tagged_clusters_also_give_a_size_based_forecast() -> None:
     block = BlockPlan.plan(5, 70, VARIETY)
     record = measured_block(block, Measuring(SizeSource.CAMERA, (3, 11), own_sds=True), 5)
     tagged = compute_forecast(record, day_date(3), day_date(11))

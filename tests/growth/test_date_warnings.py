@@ -33,11 +33,11 @@ def days(*texts: str) -> list[date]:
         (("2026-02-05", "2026-05-09"), ["long_interval"]),
     ],
 )
-def test_each_doubt_about_dates_has_its_code(visits: tuple[str, ...], codes: list[str]) -> None:
+def test_each_date_warning_has_its_code(visits: tuple[str, ...], codes: list[str]) -> None:
     assert [doubt.code for doubt in warn_implausible_dates(days(*visits), TODAY)] == codes
 
 
-def test_made_up_days_lie_in_no_future() -> None:
+def test_simulated_dates_give_no_future_warning() -> None:
     assert list(warn_implausible_dates(days("2062-05-10", "2062-05-14"))) == []
 
 
@@ -55,7 +55,7 @@ def table(path: Path, visits: list[date]) -> Path:
         (("2162-05-10", "2162-05-14", "2162-05-18"), "future_dates"),
     ],
 )
-def test_a_table_with_such_dates_is_told_first(
+def test_date_warning_comes_first(
     tmp_path: Path, capsys: Capture, visits: tuple[str, ...], code: str
 ) -> None:
     calipers = table(tmp_path / "sizes.csv", days(*visits))
@@ -77,18 +77,18 @@ def evaluated(tmp_path: Path, capsys: Capture, years: int) -> tuple[int, str, st
     return run(capsys, "--data", field, "evaluate", "--block", "North", "--calipers", calipers)
 
 
-def test_a_table_of_another_year_than_the_pictures_is_told(tmp_path: Path, capsys: Capture) -> None:
+def test_table_from_another_year_is_reported(tmp_path: Path, capsys: Capture) -> None:
     code, _, err = evaluated(tmp_path, capsys, -1)
     assert code == 2
     assert "Except for the year, 2025-05-21, 2025-05-25 would match the photos (2026)" in err
 
 
-def test_a_table_of_the_right_year_is_not(tmp_path: Path, capsys: Capture) -> None:
+def test_table_from_the_same_year_is_accepted(tmp_path: Path, capsys: Capture) -> None:
     code, out, _ = evaluated(tmp_path, capsys, 0)
     assert code == 0 and "year" not in out
 
 
-def test_days_of_other_months_are_no_other_year() -> None:
+def test_other_months_do_not_count_as_another_year() -> None:
     here = set(days("2026-05-10"))
     assert format_year_hint(here, set(days("2026-05-10"))) == ""
     assert format_year_hint(here, set(days("2025-05-11"))) == ""

@@ -33,7 +33,7 @@ def pairs_of(sizes: list[tuple[float | None, float | None]]) -> list[SizePair]:
     ]
 
 
-def test_known_association_goes_by_name_and_keeps_the_larger_of_two_pictures() -> None:
+def test_known_association_uses_names_and_the_larger_size() -> None:
     calipers = caliper_block(
         [
             caliper_fruit(17, "a", {0: 9.0, 4: 11.0}),
@@ -50,14 +50,14 @@ def test_known_association_goes_by_name_and_keeps_the_larger_of_two_pictures() -
     assert seen["c", day(4)].presence is Presence.NOT_SEEN
 
 
-def test_sizes_pair_by_name_even_where_their_order_is_turned_about() -> None:
+def test_sizes_pair_by_name_even_if_their_order_is_reversed() -> None:
     calipers = [caliper_fruit(17, "a", {0: 6.0}), caliper_fruit(17, "b", {0: 9.0})]
     camera = [caliper_fruit(17, "a", {0: 9.2}), caliper_fruit(17, "b", {0: 6.1})]
     pairs = pair_sizes(camera, calipers)
     assert [p.error_mm for p in pairs] == [pytest.approx(3.2), pytest.approx(-2.9)]
 
 
-def test_whoever_is_missing_on_one_side_is_listed() -> None:
+def test_fruitlets_missing_from_one_source_are_listed() -> None:
     calipers = [
         caliper_fruit(17, "a", {0: 6.0, 4: 7.0}),
         caliper_fruit(17, "gone", {0: 6.0, 4: None}),
@@ -74,7 +74,7 @@ def test_whoever_is_missing_on_one_side_is_listed() -> None:
     assert score_sizes(pairs).measured == 4 and score_sizes(pairs).sized == 1
 
 
-def test_a_fruitlet_that_is_seen_without_a_size_is_matched_and_not_sized() -> None:
+def test_unsized_fruitlet_is_matched_but_not_sized() -> None:
     cluster = named_cluster(17, {0: [[9.0, None]]})
     calipers = [caliper_fruit(17, "a", {0: 9.0}), caliper_fruit(17, "b", {0: 8.0})]
     pairs = pair_sizes(build_ground_truth_records(cluster, {}), calipers)
@@ -82,7 +82,7 @@ def test_a_fruitlet_that_is_seen_without_a_size_is_matched_and_not_sized() -> No
     assert (score_sizes(pairs).measured, score_sizes(pairs).sized) == (2, 1)
 
 
-def test_a_column_of_the_table_by_hand() -> None:
+def test_scores_match_a_hand_calculation() -> None:
     score = score_sizes(
         pairs_of(5 * [(10.5, 10.0), (7.6, 8.0), (13.0, 12.5), (None, 9.0), (6.0, None)])
     )
@@ -99,12 +99,12 @@ def test_a_column_of_the_table_by_hand() -> None:
 @pytest.mark.parametrize(
     "sizes", [[], [(None, 9.0)], [(9.0, None)]], ids=["nothing", "not sized", "not measured"]
 )
-def test_nothing_to_compare_has_no_figures(sizes: list[tuple[float | None, float | None]]) -> None:
+def test_empty_comparison_has_no_statistics(sizes: list[tuple[float | None, float | None]]) -> None:
     score = score_sizes(pairs_of(sizes))
     assert (score.mae_mm, score.mape_pct, score.r2, score.agreement) == (None,) * 4
 
 
-def test_outliers_are_of_their_day_and_leave_all_figures_but_the_sized_share() -> None:
+def test_outliers_are_per_day_and_count_only_as_sized() -> None:
     usual = {str(k): 8.0 + 0.1 * (k % 5) for k in range(40)}
     on = {day(0): usual | {"odd": 30.0}, day(4): {n: mm + 20 for n, mm in usual.items()}}
     camera = [
@@ -132,18 +132,18 @@ def test_outliers_are_of_their_day_and_leave_all_figures_but_the_sized_share() -
     st.floats(0.2, 3),
     st.floats(-5, 5),
 )
-def test_a_line_is_blind_to_bias_and_scale(sizes: list[float], scale: float, bias: float) -> None:
+def test_r2_ignores_bias_and_scale(sizes: list[float], scale: float, bias: float) -> None:
     x = np.array(sizes)
     assert line_r2(x, scale * x + bias) == pytest.approx(1.0)
     assert score_sizes(pairs_of([(s + 1.0, s) for s in sizes])).mae_mm == pytest.approx(1.0)
 
 
 @pytest.mark.parametrize("x", [[1.0, 2.0, 3.0], 12 * [1.0]], ids=["few points", "one size"])
-def test_no_line_through_too_little(x: list[float]) -> None:
+def test_r2_needs_enough_data(x: list[float]) -> None:
     assert line_r2(np.array(x), np.arange(len(x), dtype=float)) is None
 
 
-def test_two_walks_on_neighbouring_days_are_not_mixed() -> None:
+def test_walks_on_adjacent_days_are_not_mixed() -> None:
     camera = [caliper_fruit(17, "a", {0: 9.0})]
     calipers = [caliper_fruit(17, "a", {1: 9.0})]
     assert [p.day - day(0) for p in pair_sizes(camera, calipers)] == [timedelta(0), timedelta(1)]
@@ -154,7 +154,7 @@ def test_two_walks_on_neighbouring_days_are_not_mixed() -> None:
     ("sizes", "refused"),
     [(9, ["Errors and bias", "95% limits"]), (10, ["95% limits"]), (20, [])],
 )
-def test_few_sizes_carry_no_bias_and_no_limits(sizes: int, refused: list[str]) -> None:
+def test_bias_and_limits_are_withheld_for_few_sizes(sizes: int, refused: list[str]) -> None:
     score = score_sizes(pairs_of([(9.0 + k / 10, 9.1 + k / 10) for k in range(sizes)]))
     told = list(explain_withheld_sizes(score))
     assert [sentence.split(" is ")[0].split(" are ")[0] for sentence in told] == [
@@ -172,7 +172,7 @@ def test_calipers_of_another_day_are_not_compared() -> None:
     ]
 
 
-def test_few_clusters_carry_no_comparison_of_forecasts() -> None:
+def test_forecast_comparison_is_withheld_for_few_clusters() -> None:
     assert not list(explain_withheld_forecasts(10))
     (sentence,) = explain_withheld_forecasts(1)
     assert "they have 1 cluster in common, and 10 are needed" in sentence

@@ -73,19 +73,19 @@ def test_only_fruitlets_sized_on_both_visits_could_be_matched() -> None:
     assert score_association(cluster, joined((0, 0))) == AssociationScore(1, 1, 1)
 
 
-def test_a_match_with_a_nameless_fruitlet_of_a_named_picture_is_wrong() -> None:
+def test_match_with_an_unnamed_fruitlet_is_wrong() -> None:
     foreign = named_cluster(17, {0: [[9.0, 8.0]], 4: [[12.0, 9.0]]}, "a?")
     assert score_association(foreign, joined((0, 1))) == AssociationScore(0, 1, 1)
     assert score_association(foreign, joined((0, 0), (1, 1))) == AssociationScore(1, 1, 1)
 
 
-def test_pictures_without_any_name_judge_nothing() -> None:
+def test_captures_without_names_are_not_scored() -> None:
     names = {place: name for place, name in GROWN.names.items() if place.reading == "17/0/0"}
     half = NamedCluster(17, GROWN.visits, names)
     assert score_association(half, joined((0, 0), (1, 2))) == NO_MATCHES
 
 
-def test_a_fruitlet_that_is_two_fruits_within_a_day_is_wrong() -> None:
+def test_track_that_mixes_two_fruit_in_one_day_is_wrong() -> None:
     cluster = named_cluster(17, {0: [[9.0, 8.0], [9.1, 8.1]], 4: [[12.0, 9.0]]})
     mixed = tracked(1, (0, [("17/0/0", 0), ("17/0/1", 1)]), (4, [("17/4/0", 0)]))
     assert score_association(cluster, [mixed]) == AssociationScore(0, 1, 2)
@@ -106,7 +106,7 @@ def test_each_visit_is_scored_against_the_next() -> None:
         (Presence.NOT_SEEN, None, FateScore(0, 0, 0, 1)),
     ],
 )
-def test_what_is_said_of_the_missing_meets_the_truth(
+def test_fates_of_missing_fruitlets_are_scored(
     said: Presence, later_mm: float | None, score: FateScore
 ) -> None:
     truth = {"a": caliper_fruit(17, "a", {0: 9.0, 4: later_mm})}
@@ -115,7 +115,7 @@ def test_what_is_said_of_the_missing_meets_the_truth(
     assert found.right == score.fallen + score.not_seen
 
 
-def test_nothing_is_said_of_the_missing_whose_truth_is_not_known() -> None:
+def test_fates_without_ground_truth_are_not_scored() -> None:
     track_ = LOST[Presence.FALLEN]
     assert score_fates(GONE, [track_], {}).cases == 0
     assert score_fates(GONE, [track_], {"a": caliper_fruit(17, "a", {0: 9.0})}).cases == 0
@@ -130,12 +130,12 @@ def test_nothing_is_said_of_the_missing_whose_truth_is_not_known() -> None:
         ),
     ],
 )
-def test_of_the_missing_only_what_pictures_can_tell_is_scored(cluster: NamedCluster) -> None:
+def test_only_observable_fates_are_scored(cluster: NamedCluster) -> None:
     truth = {"a": caliper_fruit(17, "a", {0: 9.0, 4: None})}
     assert score_fates(cluster, [LOST[Presence.NOT_SEEN]], truth).cases == 0
 
 
-def test_readings_are_scored_from_pictures_to_forecasts() -> None:
+def test_results_are_scored_from_captures_to_forecasts() -> None:
     calipers = caliper_block(
         [
             caliper_fruit(17, name, {0: one, 4: other})
@@ -165,7 +165,7 @@ def test_fruitlets_without_names_are_counted() -> None:
     assert score_results("raft", [cluster], caliper_block([]), lambda _: None).unnamed == 2
 
 
-def test_the_operators_words_count() -> None:
+def test_operator_annotations_are_applied() -> None:
     words = (MatchAnnotation(FruitletRef("17/0/0", 0), FruitletRef("17/4/0", 1)),)
     turned = NamedCluster(17, GROWN.visits, GROWN.names, words)
     said = score_results("raft", [turned], caliper_block([]), lambda _: None)
@@ -178,7 +178,7 @@ def test_differences_need_both_forecasts() -> None:
     assert aapd(None, 40.0) is None is aapd(40.0, None)
 
 
-def test_seconds_stand_beside_the_calipers() -> None:
+def test_timing_is_compared_with_calipers() -> None:
     timed = summarize_times(4 * [4.0, 5.0, 12.0])
     assert timed is not None
     assert (timed.n, timed.mean_s, timed.median_s, timed.times_faster) == (12, 7.0, 5.0, 6.0)

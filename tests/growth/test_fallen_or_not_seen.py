@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made.clusters import Pose, Sphere, followed, later, made_view, made_visit, ring
+from made.clusters import Pose, Sphere, list_track_ids, later, made_view, made_visit, ring
 
 from fieldcam.growth.missing import compute_fall_probabilities
 from fieldcam.growth.tracking import track_fruitlets
@@ -20,7 +20,7 @@ def remaining(spheres: list[Sphere]) -> list[Sphere]:
 
 
 def of_gone(tracks: tuple[Track, ...]) -> Track:
-    return next(t for t in tracks if set(followed([t])[0]) == {GONE})
+    return next(t for t in tracks if set(list_track_ids([t])[0]) == {GONE})
 
 
 def presences(visits: list[ClusterVisit]) -> list[Presence]:
@@ -37,15 +37,15 @@ def missing_at(day: int, pose: Pose | None = None, times: int = 1) -> ClusterVis
 START = made_visit(0, made_view("a", ring()))
 
 
-def test_empty_place_in_full_view_is_a_fallen_fruitlet() -> None:
+def test_visible_empty_position_means_fallen() -> None:
     assert presences([START, missing_at(2)]) == [Presence.SIZED, Presence.FALLEN]
 
 
-def test_place_behind_a_leaf_is_not_seen() -> None:
+def test_position_behind_a_leaf_means_not_seen() -> None:
     assert presences([START, missing_at(2, LEAF)]) == [Presence.SIZED, Presence.NOT_SEEN]
 
 
-def test_second_picture_past_the_leaf_shows_that_it_fell() -> None:
+def test_second_view_past_the_leaf_shows_that_it_fell() -> None:
     both = replace(
         missing_at(2, LEAF),
         views=(*missing_at(2, LEAF).views, made_view("c", remaining(later(ring())))),
@@ -56,7 +56,7 @@ def test_second_picture_past_the_leaf_shows_that_it_fell() -> None:
 @pytest.mark.parametrize(
     ("aside_px", "expected"), [(10.0, Presence.NOT_SEEN), (400.0, Presence.FALLEN)]
 )
-def test_something_faint_at_its_place_may_be_the_fruitlet(
+def test_weak_detection_at_its_position_may_be_the_fruitlet(
     aside_px: float, expected: Presence
 ) -> None:
     whole = made_view("whole", later(ring())).result
@@ -67,13 +67,13 @@ def test_something_faint_at_its_place_may_be_the_fruitlet(
     assert presences([START, replace(visit, views=(faint,))])[1] is expected
 
 
-def test_looking_past_the_place_once_is_worth_more_than_two_doubtful_looks() -> None:
+def test_one_clear_view_outweighs_two_uncertain_ones() -> None:
     leaf = missing_at(2, LEAF)
     twice = replace(leaf, views=(*leaf.views, replace(leaf.views[0], id="again")))
     assert presences([START, twice])[1] is Presence.NOT_SEEN
 
 
-def test_fruitlet_that_is_back_later_had_not_fallen() -> None:
+def test_fruitlet_that_reappears_had_not_fallen() -> None:
     back = made_visit(4, made_view("c", later(later(ring()))))
     assert presences([START, missing_at(2), back]) == [
         Presence.SIZED, Presence.NOT_SEEN, Presence.SIZED,
@@ -85,7 +85,7 @@ def test_fallen_stays_fallen_behind_a_leaf() -> None:
     assert presences(visits) == [Presence.SIZED, Presence.FALLEN, Presence.FALLEN]
 
 
-def test_visit_without_a_picture_decides_nothing() -> None:
+def test_visit_without_a_capture_decides_nothing() -> None:
     empty = ClusterVisit(missing_at(2).day, ())
     assert presences([START, empty]) == [Presence.SIZED, Presence.NOT_SEEN]
 
@@ -95,7 +95,7 @@ def test_visit_without_a_picture_decides_nothing() -> None:
     [(1, 0, LEAF, Presence.FALLEN), (0, 1, None, Presence.NOT_SEEN)],
     ids=["fallen", "hidden"],
 )
-def test_operators_mark_comes_first(
+def test_operator_annotation_takes_precedence(
     fallen: int, hidden: int, pose: Pose | None, expected: Presence
 ) -> None:
     marked = replace(missing_at(2, pose), fallen=fallen, hidden=hidden)
@@ -103,7 +103,7 @@ def test_operators_mark_comes_first(
 
 
 @pytest.mark.parametrize("fell", [0, 1])
-def test_which_has_fallen_and_which_is_hidden_is_as_the_operator_said(fell: int) -> None:
+def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     """The two fruitlets are missing in the same way."""
     gone = (GONE, 0)
     whole = made_view("b", later(ring())).result
@@ -125,12 +125,12 @@ def test_which_has_fallen_and_which_is_hidden_is_as_the_operator_said(fell: int)
     assert fates[gone[1 - fell]] is Presence.NOT_SEEN
 
 
-def test_marked_on_the_picture_it_fell_that_day() -> None:
+def test_fruitlet_marked_in_a_capture_fell_that_day() -> None:
     view = replace(made_view("b", later(ring())), fallen=frozenset({GONE}))
     assert presences([START, made_visit(2, view)]) == [Presence.SIZED, Presence.FALLEN]
 
 
-def test_chance_of_a_fall_grows_with_every_visit_that_would_have_shown_it() -> None:
+def test_fall_probability_rises_with_each_clear_visit() -> None:
     once, twice = compute_fall_probabilities([0.9]), compute_fall_probabilities([0.9, 0.9])
     assert twice[0] > once[0]
     assert twice[1] > twice[0]

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from checked_pages import words_of
+from checked_pages import extract_page_text
 from made.blocks import Measuring, day_date, measured_block
 from made_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
 from measuring.growth_coverage import Case, coverage, trial
@@ -30,7 +30,7 @@ def test_equal_sizes_give_equal_intervals(source: SizeSource) -> None:
 
 
 @pytest.mark.parametrize("seed", range(52, 56))
-def test_what_holds_for_all_trees_is_less_certain(seed: int) -> None:
+def test_block_interval_is_wider_than_measurement_interval(seed: int) -> None:
     block = measured_block(BlockPlan.plan(seed, 70), Measuring(SizeSource.CAMERA, (0, 4)), seed)
     found = compute_forecast(block, day_date(0), day_date(4))
     assert found.set_pct and found.interval90_pct and found.measurement_interval90_pct
@@ -42,7 +42,9 @@ def test_what_holds_for_all_trees_is_less_certain(seed: int) -> None:
 
 @pytest.mark.parametrize("clusters", [2, 3, 5, 8])
 @pytest.mark.parametrize("source", SizeSource)
-def test_of_few_clusters_all_trees_are_no_more_certain(clusters: int, source: SizeSource) -> None:
+def test_block_interval_is_not_narrower_with_few_clusters(
+    clusters: int, source: SizeSource
+) -> None:
     for seed in range(61, 67):
         block = measured_block(BlockPlan.plan(seed, clusters), Measuring(source, (0, 4)), seed)
         found = compute_forecast(block, day_date(0), day_date(4))
@@ -51,7 +53,7 @@ def test_of_few_clusters_all_trees_are_no_more_certain(clusters: int, source: Si
         assert of_trees is not None and of_trees[0] <= low and high <= of_trees[1]
 
 
-def test_one_cluster_says_nothing_of_other_trees() -> None:
+def test_one_cluster_gives_no_block_interval() -> None:
     here = [made_fruitlet(1, str(k), {0: 8.0, 4: 8.0 + k}) for k in range(4)]
     away = [made_fruitlet(2, str(k), {0: 8.0, 4: NOT_SEEN}) for k in range(4)]
     growth = compute_growth_report(
@@ -65,11 +67,11 @@ def test_one_cluster_says_nothing_of_other_trees() -> None:
     assert told["crop"]["interval90_fruit_per_tree"] is None
     text = "\n".join(format_growth(growth, ()))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
-    assert "one cluster" in words_of(render_growth_page(growth, ()))
+    assert "one cluster" in extract_page_text(render_growth_page(growth, ()))
     assert not {"[", "]"} & set("".join(format_verdict(growth, 40)))
 
 
-def test_the_noise_does_not_push_the_reference_up() -> None:
+def test_noise_does_not_inflate_the_reference() -> None:
     """Over two days, the errors of the rates are nearly as large as their spread."""
     measured, corrected = np.mean([errors_of_reference(seed) for seed in range(57, 63)], axis=0)
     assert measured > 0.1
@@ -94,7 +96,7 @@ def errors_of_reference(seed: int) -> tuple[float, float]:
     return reference.measured_mm_per_day - true, reference.corrected_mm_per_day - true
 
 
-def test_calipers_keep_the_reference_of_spreadsheets() -> None:
+def test_calipers_use_the_uncorrected_spreadsheet_reference() -> None:
     block = measured_block(BlockPlan.plan(58, 70), Measuring(SizeSource.CALIPERS, (0, 4)), 58)
     reference = compute_forecast(block, day_date(0), day_date(4)).reference
     assert reference.rate_mm_per_day == reference.measured_mm_per_day
@@ -131,7 +133,7 @@ def with_errors(block: BlockRecord, *sds_mm: float | None) -> BlockRecord:
     return replace(block, fruitlets=tuple(fruitlets))
 
 
-def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
+def test_interval_width_follows_size_uncertainty() -> None:
     """If either size has no standard deviation, the camera's typical error is used."""
     block = measured_block(BlockPlan.plan(59, 70), Measuring(SizeSource.CAMERA, (0, 4)), 59)
     widths = {}
@@ -151,14 +153,14 @@ def test_the_interval_is_as_wide_as_the_sizes_say() -> None:
 
 
 @pytest.mark.parametrize("source", SizeSource)
-def test_equal_rates_leave_nothing_open(source: SizeSource) -> None:
+def test_equal_rates_give_a_zero_width_interval(source: SizeSource) -> None:
     found = compute_forecast(made_block(fast_ones(30), source), on(0), on(4))
     assert found.measurement_interval90_pct == (100.0, 100.0)
     assert found.reference.corrected_mm_per_day == pytest.approx(1.0)
 
 
 @pytest.mark.parametrize("forecast_value", [-10.0, 0.0, 3.0, 50.0, 97.0, 100.0, 200.0])
-def test_an_interval_holds_the_forecast_and_nine_of_ten_values(forecast_value: float) -> None:
+def test_interval_contains_the_forecast_and_90_percent_of_samples(forecast_value: float) -> None:
     values = np.linspace(0.0, 100.0, 201)
     low, high = interval90(values, forecast_value)
     assert low <= forecast_value <= high
@@ -178,7 +180,7 @@ def test_an_interval_holds_the_forecast_and_nine_of_ten_values(forecast_value: f
     ],
     ids=str,
 )
-def test_nine_of_ten_intervals_hold_the_truth(case: Case) -> None:
+def test_intervals_have_90_percent_coverage(case: Case) -> None:
     """With 250 blocks, a true coverage of 90% is nearly always measured as 85% to 95%."""
     found = coverage([trial(case, seed) for seed in range(8_500_000, 8_500_250)])
     assert 85.0 <= found.tagged_pct <= 95.0

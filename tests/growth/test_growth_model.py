@@ -83,7 +83,7 @@ BY_CAMERA: dict[str, tuple[dict[int, Known], FruitletState, float | None]] = {
 
 
 @pytest.mark.parametrize(("known", "state", "rate"), BY_CAMERA.values(), ids=BY_CAMERA)
-def test_what_a_camera_sees_later_hung_there_at_first(
+def test_fruitlet_first_seen_later_counts_as_initial(
     known: dict[int, Known], state: FruitletState, rate: float | None
 ) -> None:
     """This applies to a cluster that was photographed on the first visit."""
@@ -99,7 +99,7 @@ def test_what_a_camera_sees_later_hung_there_at_first(
     assert found.set_pct == pytest.approx(100 * persist / judged)
 
 
-def test_what_only_the_end_shows_changes_no_percent_and_no_end_but_the_intervals() -> None:
+def test_fruitlets_seen_only_at_the_end_affect_only_intervals() -> None:
     """A fruitlet seen late represents others that dropped before they were seen."""
     fast = [made_fruitlet(1, str(i), {0: 8.0, 4: 12.0}) for i in range(20)]
     fell = [made_fruitlet(1, f"fell {i}", {0: 8.0, 4: FALLEN}) for i in range(20)]
@@ -123,7 +123,7 @@ def test_a_cluster_that_was_tagged_later_is_not_counted(source: SizeSource) -> N
     assert "clusters_added" in {each.code for each in find_warnings(found)}
 
 
-def test_a_cluster_without_a_picture_on_the_first_of_the_two_visits_leaves_as_a_whole() -> None:
+def test_cluster_not_captured_on_the_start_visit_is_excluded() -> None:
     """It is excluded even though an intermediate visit shows it."""
     known: dict[int, Known] = {0: 8.0, 6: 12.0, 8: 14.0}
     block = made_block([*steady(0, 4, 6, 8), made_fruitlet(2, "it", known)], SizeSource.CAMERA)
@@ -146,7 +146,7 @@ def test_counts_and_percent() -> None:
     assert found.set_pct == pytest.approx(100 * 20 / 22)
 
 
-def test_every_fruitlet_grows_over_its_own_days() -> None:
+def test_growth_rate_uses_each_fruitlets_own_dates() -> None:
     """Cluster 1 is measured on days 0 and 4, and cluster 2 a day later and a day earlier."""
     fruitlets = [
         *(made_fruitlet(1, f"a{i}", {0: 8.0, 5: 13.0}) for i in range(20)),
@@ -172,7 +172,7 @@ def test_a_block_walked_daily_has_a_visit_each_day() -> None:
     ("days", "chosen"),
     [((0, 4), (0, 4)), ((0, 2, 4), (0, 4)), ((0, 3, 6, 8), (3, 8)), ((0, 2), (0, 2))],
 )
-def test_the_newest_visit_against_the_latest_three_days_before(
+def test_default_start_is_at_least_three_days_before_the_end(
     days: tuple[int, ...], chosen: tuple[int, int]
 ) -> None:
     block = made_block([made_fruitlet(1, "a", {day: 8.0 + day for day in days})])
@@ -180,7 +180,7 @@ def test_the_newest_visit_against_the_latest_three_days_before(
 
 
 @pytest.mark.parametrize("count", [1, 5, 19])
-def test_fewer_than_twenty_are_all_the_reference(count: int) -> None:
+def test_reference_uses_all_fruitlets_if_fewer_than_twenty(count: int) -> None:
     found = compute_forecast(made_block(fast_ones(count)), on(0), on(4))
     assert found.reference.n == count
     assert found.reference.rate_mm_per_day == pytest.approx(1.0)
@@ -193,7 +193,7 @@ def test_where_all_shrink_none_persists() -> None:
     assert found.set_pct == 0.0
 
 
-def test_initial_ones_are_those_of_the_first_visit() -> None:
+def test_initial_count_comes_from_the_first_visit() -> None:
     fruitlets = [
         *(made_fruitlet(1, f"a{i}", {0: 6.0, 4: 9.0, 8: 13.0}) for i in range(20)),
         *(made_fruitlet(2, f"b{i}", {0: 6.0, 4: FALLEN, 8: FALLEN}) for i in range(20)),
@@ -206,7 +206,7 @@ def test_initial_ones_are_those_of_the_first_visit() -> None:
     ("source", "ignored", "together"),
     [(SizeSource.CAMERA, [1, 0, 1], 24), (SizeSource.CALIPERS, [2, 1, 0], 23)],
 )
-def test_initial_and_ignored_ones_are_as_many_for_all_visits(
+def test_initial_and_ignored_counts_are_stable_across_visits(
     source: SizeSource, ignored: list[int], together: int
 ) -> None:
     fruitlets = [
@@ -233,7 +233,7 @@ def test_initial_and_ignored_ones_are_as_many_for_all_visits(
     ],
     ids=["at the end", "at the start", "and fell", "all fell before", "visited but hidden"],
 )
-def test_a_cluster_that_was_missed_leaves_as_a_whole(
+def test_missed_cluster_is_excluded_entirely(
     missed: dict[int, Known], left: dict[int, Known], fallen: int
 ) -> None:
     fast = [made_fruitlet(1, str(i), {0: 8.0, 4: 12.0, 8: 16.0}) for i in range(20)]
@@ -243,7 +243,7 @@ def test_a_cluster_that_was_missed_leaves_as_a_whole(
     assert found.set_pct == pytest.approx(100 * 20 / (20 + fallen))
 
 
-def test_a_slip_of_the_pen_changes_nothing_for_the_others() -> None:
+def test_typo_does_not_affect_other_fruitlets() -> None:
     others = [
         made_fruitlet(tag, name, {0: 8.0, 4: 8.5 + tag / 9})
         for tag in range(2, 12)
@@ -269,13 +269,13 @@ def test_a_slip_of_the_pen_changes_nothing_for_the_others() -> None:
         (date(2026, 12, 31), date(2027, 1, 1), "2026-12-31/2027-01-01"),
     ],
 )
-def test_a_visit_is_called_by_all_its_days(first: date, last: date, written: str) -> None:
+def test_visit_label_includes_all_its_days(first: date, last: date, written: str) -> None:
     days = tuple(dict.fromkeys((first, last)))
     assert str(BlockVisit(days, frozenset())) == written
 
 
 @pytest.mark.parametrize("source", SizeSource)
-def test_sizes_far_from_all_others_are_ignored_where_a_camera_took_them(source: SizeSource) -> None:
+def test_outlier_sizes_are_ignored_only_for_the_camera(source: SizeSource) -> None:
     block = made_block([*fast_ones(40), made_fruitlet(2, "it", {0: 8.0, 4: 17.9})], source)
     state = state_of(compute_forecast(block, on(0), on(4)), "it")
     assert state is (
@@ -302,14 +302,14 @@ REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
 
 
 @pytest.mark.parametrize(("fruitlets", "message"), REFUSED.values(), ids=REFUSED)
-def test_what_gives_no_forecast_is_said(fruitlets: list[FruitletRecord], message: str) -> None:
+def test_missing_forecast_is_explained(fruitlets: list[FruitletRecord], message: str) -> None:
     block = made_block(fruitlets)
     with pytest.raises(InputError) as refused:
         compute_forecast(block, *select_interval(block))
     assert refused.value.message.startswith(message)
 
 
-def test_pictures_that_wait_are_named_before_new_ones() -> None:
+def test_hint_mentions_unanalyzed_captures_first() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 8.0})])
     waiting = {on(4): 2}
     for one, hint in (
@@ -334,7 +334,7 @@ def test_pictures_that_wait_are_named_before_new_ones() -> None:
         (None, on(0), "Block Gala has no visit before 2026-05-10."),
     ],
 )
-def test_visits_that_do_not_fit_are_refused(start: date | None, end: date, message: str) -> None:
+def test_invalid_visits_are_rejected(start: date | None, end: date, message: str) -> None:
     block = made_block(fast_ones())
     with pytest.raises(InputError) as refused:
         compute_forecast(block, *select_interval(block, start, end))
@@ -382,7 +382,7 @@ def test_without_errors_the_forecast_is_the_truth() -> None:
     assert found.set_pct == pytest.approx(true_set_pct(block, 0, 4))
 
 
-def test_the_influence_of_a_cluster_is_what_changes_without_it(planned: BlockRecord) -> None:
+def test_cluster_influence_is_the_leave_one_out_change(planned: BlockRecord) -> None:
     calipers = measured_block(BlockPlan.plan(43, 30), Measuring(SizeSource.CALIPERS, (0, 4)), 43)
     found = compute_forecast(calipers, day_date(0), day_date(4))
     first = compute_influences(found)[0]
@@ -393,7 +393,7 @@ def test_the_influence_of_a_cluster_is_what_changes_without_it(planned: BlockRec
     assert len(compute_influences(found)) == 30
 
 
-def test_the_influence_of_thousands_of_clusters_takes_no_minute(planned: BlockRecord) -> None:
+def test_influence_scales_to_thousands_of_clusters(planned: BlockRecord) -> None:
     found = compute_forecast(planned, day_date(0), day_date(4))
     more = [
         replace(each, fruitlet=replace(each.fruitlet, tag_id=each.fruitlet.tag_id + 1000 * copy))
@@ -406,18 +406,20 @@ def test_the_influence_of_thousands_of_clusters_takes_no_minute(planned: BlockRe
     assert process_time() - began < 5
 
 
-def unsure(fruitlet: FruitletRecord, day: int, confidence: float) -> FruitletRecord:
+def with_match_confidence(fruitlet: FruitletRecord, day: int, confidence: float) -> FruitletRecord:
     doubted = replace(fruitlet.sightings[on(day)], confidence=confidence)
     return replace(fruitlet, sightings={**fruitlet.sightings, on(day): doubted})
 
 
 @pytest.mark.parametrize("source", list(SizeSource))
-def test_a_doubtful_match_is_marked_and_no_part_of_the_reference(source: SizeSource) -> None:
+def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource) -> None:
     fast = made_fruitlet(2, "fast", {0: 6.0, 4: 14.0})
     slow = [made_fruitlet(1, f"slow {mm}", {0: 4.0 + mm, 4: 4.5 + mm}) for mm in range(12)]
     others = [*fast_ones(30), *slow]
     sure = compute_forecast(made_block([*others, fast], source), on(0), on(4))
-    found = compute_forecast(made_block([*others, unsure(fast, 4, 0.53)], source), on(0), on(4))
+    found = compute_forecast(
+        made_block([*others, with_match_confidence(fast, 4, 0.53)], source), on(0), on(4)
+    )
     assert found.reference.measured_mm_per_day == pytest.approx(1.0)
     assert found.reference.measured_mm_per_day < sure.reference.measured_mm_per_day
     assert found.reference.corrected_mm_per_day < sure.reference.corrected_mm_per_day
@@ -433,14 +435,18 @@ def test_a_doubtful_match_is_marked_and_no_part_of_the_reference(source: SizeSou
     assert of_two.set_without_pct == pytest.approx(without.set_pct)
 
 
-def test_where_all_matches_are_doubtful_they_are_the_reference() -> None:
+def test_reference_uses_uncertain_matches_if_all_are_uncertain() -> None:
     found = compute_forecast(
-        made_block([unsure(each, 4, 0.5) for each in fast_ones()], SizeSource.CAMERA), on(0), on(4)
+        made_block(
+            [with_match_confidence(each, 4, 0.5) for each in fast_ones()], SizeSource.CAMERA
+        ),
+        on(0),
+        on(4),
     )
     assert found.reference.measured_mm_per_day == pytest.approx(1.0)
 
 
-def test_growth_that_no_fruitlet_has_is_marked() -> None:
+def test_implausible_growth_is_flagged() -> None:
     leaf = made_fruitlet(2, "leaf", {0: 12.8, 1: 16.8})
     found = compute_forecast(made_block([*fast_ones(days=1), leaf]), on(0), on(1))
     marked = next(each for each in found.fruitlets if each.fruitlet == leaf)
@@ -448,7 +454,7 @@ def test_growth_that_no_fruitlet_has_is_marked() -> None:
     assert list(describe_flags(leaf, [on(0), on(1)])) == ["implausible 4.0 mm/day up to 2026-05-11"]
 
 
-def known_to(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletRecord:
+def with_size_sds(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletRecord:
     """Return the fruitlet with these standard deviations for its sizes, by day."""
     sightings = {
         day: replace(seen, sd_mm=sds_mm.get((day - on(0)).days))
@@ -471,11 +477,11 @@ def known_to(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletReco
         (SizeSource.CALIPERS, {}, -0.9, True),
     ],
 )
-def test_no_fruitlet_shrinks_by_more_than_its_errors(
+def test_shrinkage_beyond_measurement_error_is_flagged(
     source: SizeSource, sds_mm: dict[int, float], grown_mm: float, shrunk: bool
 ) -> None:
     """The fruitlet counts as abscising, and every output shows the warning."""
-    it = known_to(made_fruitlet(2, "it", {0: 9.5, 4: 9.5 + grown_mm}), sds_mm)
+    it = with_size_sds(made_fruitlet(2, "it", {0: 9.5, 4: 9.5 + grown_mm}), sds_mm)
     found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]
     assert (marked.state, marked.flags) == (FruitletState.ABSCISE, (GrowthFlag.SHRUNK,) * shrunk)
@@ -485,7 +491,7 @@ def test_no_fruitlet_shrinks_by_more_than_its_errors(
     assert ("1 fruitlet shrank by more than" in texts.get("odd_growth", "")) is shrunk
 
 
-def test_what_shrank_stays_in_a_reference_of_few() -> None:
+def test_shrunken_fruitlet_stays_in_a_small_reference() -> None:
     few = [made_fruitlet(1, "a", {0: 8.0, 4: 12.0}), made_fruitlet(1, "b", {0: 12.0, 4: 8.0})]
     found = compute_forecast(made_block(few, SizeSource.CAMERA), on(0), on(4))
     assert found.reference.rate_mm_per_day == 0.0

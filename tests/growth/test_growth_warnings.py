@@ -40,7 +40,7 @@ def codes(block: BlockRecord, start: int, end: int) -> set[str]:
     ("bloom", "girth_mm", "odd"),
     [(0, 200, []), (70, 1280, ["odd_trunk"]), (70, 30, ["odd_trunk"]), (700, 126, ["odd_bloom"])],
 )
-def test_a_slip_on_one_tree_is_not_hidden_in_the_mean(
+def test_error_on_one_tree_is_not_masked_by_the_mean(
     bloom: float, girth_mm: float, odd: list[str]
 ) -> None:
     trees = [
@@ -58,12 +58,12 @@ def test_a_slip_on_one_tree_is_not_hidden_in_the_mean(
 @pytest.mark.parametrize(
     ("rate", "window"), [(0.5, ThinningWindow(12.0, on(14))), (1.0, ThinningWindow(16.0, None))]
 )
-def test_until_when_a_spray_works(rate: float, window: ThinningWindow) -> None:
+def test_thinning_window(rate: float, window: ThinningWindow) -> None:
     block = made_block(many_clusters(rate=rate))
     assert compute_growth_report(block, block).recommendation.evidence.window == window
 
 
-def test_nothing_is_said_about_a_good_block() -> None:
+def test_good_block_has_no_warnings() -> None:
     assert codes(made_block(many_clusters()), 4, 8) == set()
 
 
@@ -85,12 +85,12 @@ def test_nothing_is_said_about_a_good_block() -> None:
         (made_block(many_clusters(rate=1.6)), 4, 8, "odd_reference"),
     ],
 )
-def test_each_doubt_has_its_code(block: BlockRecord, start: int, end: int, code: str) -> None:
+def test_each_warning_has_its_code(block: BlockRecord, start: int, end: int, code: str) -> None:
     assert code in codes(block, start, end)
 
 
 @pytest.mark.parametrize(("hidden", "said"), [(11, False), (12, True)])
-def test_more_than_a_tenth_not_seen(hidden: int, said: bool) -> None:
+def test_warns_if_more_than_a_tenth_is_not_seen(hidden: int, said: bool) -> None:
     lost = [made_fruitlet(60, str(i), {0: 8.0, 4: 11.0, 8: NOT_SEEN}) for i in range(hidden)]
     block = made_block([*many_clusters(), *lost])
     assert ("many_not_seen" in codes(block, 4, 8)) is said
@@ -106,20 +106,24 @@ def test_more_than_a_tenth_not_seen(hidden: int, said: bool) -> None:
         (95.0, "excluded"),
     ],
 )
-def test_growth_that_no_fruitlet_has(end_mm: float, said: str) -> None:
-    told = told_of([*many_clusters(), made_fruitlet(1, "odd", {0: 8.0, 4: 11.0, 8: end_mm})])
+def test_warns_about_implausible_growth(end_mm: float, said: str) -> None:
+    told = collect_warning_texts(
+        [*many_clusters(), made_fruitlet(1, "odd", {0: 8.0, 4: 11.0, 8: end_mm})]
+    )
     assert said in told.get("odd_growth", "") and ("odd_growth" in told) is bool(said)
     assert not said or told["odd_growth"].endswith("fruitlet odd of cluster 1.")
 
 
-def test_each_growth_that_no_fruitlet_has_is_named_with_its_own() -> None:
+def test_each_implausible_growth_is_listed_with_its_value() -> None:
     odd = [made_fruitlet(1, str(mm), {0: 8.0, 4: 11.0, 8: mm}) for mm in (6.0, 95.0)]
-    first, second = told_of([*many_clusters(), *odd])["odd_growth"].split(" 1 fruitlet ")
+    first, second = collect_warning_texts([*many_clusters(), *odd])["odd_growth"].split(
+        " 1 fruitlet "
+    )
     assert "excluded" in first and "fruitlet 95.0" in first
     assert "falling" in second and "fruitlet 6.0" in second
 
 
-def test_a_visit_with_half_the_clusters_is_said() -> None:
+def test_warns_about_a_visit_with_half_the_clusters() -> None:
     half = [
         replace(each, sightings={d: s for d, s in each.sightings.items() if d != on(8)})
         if each.tag_id > 25
@@ -133,7 +137,7 @@ def test_a_visit_with_half_the_clusters_is_said() -> None:
 
 
 @pytest.mark.parametrize("source", SizeSource)
-def test_an_empty_first_cell_of_a_table_is_said(source: SizeSource) -> None:
+def test_warns_about_an_empty_first_cell(source: SizeSource) -> None:
     late = [made_fruitlet(1, name, {4: 11.0, 8: 14.0}) for name in ("late", "later")]
     other = made_fruitlet(60, "a", {4: 11.0, 8: 14.0})
     block = made_block([*many_clusters(), *late, other], source)
@@ -144,7 +148,7 @@ def test_an_empty_first_cell_of_a_table_is_said(source: SizeSource) -> None:
         assert "2 fruitlets (fruitlet late of cluster 1, fruitlet later" in told["no_first_size"]
 
 
-def test_pictures_that_are_not_read_are_no_missing_measurements() -> None:
+def test_unanalyzed_captures_are_not_missing_measurements() -> None:
     block = replace(made_block(many_clusters()), unanalyzed={on(8): 1, on(12): 6})
     found = compute_forecast(block, on(4), on(8))
     text = {each.code: each.text for each in find_warnings(found)}["unanalyzed_captures"]
@@ -154,31 +158,33 @@ def test_pictures_that_are_not_read_are_no_missing_measurements() -> None:
     assert "6 on 2026-05-22" in str(refused.value.hint)
 
 
-def test_a_cluster_whose_fruitlets_shrank_may_be_another_one() -> None:
+def test_shrunken_cluster_may_be_mixed_up() -> None:
     swapped = [made_fruitlet(60, name, {0: 12.0, 4: 15.0, 8: 11.0}) for name in "abc"]
-    assert told_of([*many_clusters(), *swapped])["mixed_up_clusters"].endswith("tag 60.")
+    assert collect_warning_texts([*many_clusters(), *swapped])["mixed_up_clusters"].endswith(
+        "tag 60."
+    )
     one = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: 14.0}) for name in "ab"]
     assert "mixed_up_clusters" not in codes(
         made_block([*many_clusters(), *one, *swapped[:1]]), 4, 8
     )
 
 
-def test_two_of_four_that_shrank_may_be_of_another_cluster() -> None:
+def test_two_of_four_shrunken_fruitlets_suggest_a_mix_up() -> None:
     ends_mm = (8.1, 10.1, 11.2, 13.9)
     swapped = [made_fruitlet(60, str(k), {0: 8.0, 4: 11.0, 8: mm}) for k, mm in enumerate(ends_mm)]
     assert "mixed_up_clusters" in codes(made_block([*many_clusters(), *swapped]), 4, 8)
     assert "mixed_up_clusters" not in codes(made_block([*many_clusters(), *swapped[1:]]), 4, 8)
 
 
-def test_a_cluster_that_lost_everything_at_once_may_not_have_been_measured() -> None:
+def test_suddenly_empty_cluster_may_be_unmeasured() -> None:
     gone = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: FALLEN}) for name in "abc"]
-    told = told_of([*many_clusters(), *gone])
+    told = collect_warning_texts([*many_clusters(), *gone])
     assert "1 cluster" in told["emptied_clusters"] and told["emptied_clusters"].endswith("tag 60.")
     assert "tags_changed" not in told
     left = made_fruitlet(60, "d", {0: 8.0, 4: 11.0, 8: 14.0})
-    assert "emptied_clusters" not in told_of([*many_clusters(), *gone, left])
+    assert "emptied_clusters" not in collect_warning_texts([*many_clusters(), *gone, left])
     before = [made_fruitlet(60, name, {0: 8.0, 4: FALLEN, 8: FALLEN}) for name in "abc"]
-    assert "emptied_clusters" not in told_of([*many_clusters(), *before])
+    assert "emptied_clusters" not in collect_warning_texts([*many_clusters(), *before])
 
 
 @pytest.mark.parametrize(
@@ -195,9 +201,7 @@ def test_a_cluster_that_lost_everything_at_once_may_not_have_been_measured() -> 
         ({0: "", 4: "abcd", 8: "abcd", 12: "wxyz"}, []),
     ],
 )
-def test_pictures_of_another_cluster_are_asked_about(
-    shown: dict[int, str], said: list[str]
-) -> None:
+def test_warns_about_captures_of_another_cluster(shown: dict[int, str], said: list[str]) -> None:
     mm = {0: 8.0, 4: 11.0, 8: 14.0, 12: 17.0}
     odd = [
         made_fruitlet(61, name, {day: mm[day] for day, names in shown.items() if name in names})
@@ -212,14 +216,14 @@ def test_pictures_of_another_cluster_are_asked_about(
     assert "other_clusters" not in {each.code for each in find_warnings(named)}
 
 
-def test_a_tag_that_begins_where_another_ends_may_hang_at_its_cluster() -> None:
+def test_new_tag_after_a_lost_one_may_be_a_replacement() -> None:
     gone = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: FALLEN}) for name in "abc"]
     new = [made_fruitlet(61, name, {8: 14.0}) for name in "abc"]
-    assert "Tag 61" in told_of([*many_clusters(), *gone, *new])["tags_changed"]
-    assert "tags_changed" not in told_of([*many_clusters(), *new])
+    assert "Tag 61" in collect_warning_texts([*many_clusters(), *gone, *new])["tags_changed"]
+    assert "tags_changed" not in collect_warning_texts([*many_clusters(), *new])
 
 
-def told_of(fruitlets: list[FruitletRecord]) -> dict[str, str]:
+def collect_warning_texts(fruitlets: list[FruitletRecord]) -> dict[str, str]:
     found = compute_forecast(made_block(fruitlets), on(4), on(8))
     return {warning.code: warning.text for warning in find_warnings(found)}
 
@@ -227,14 +231,14 @@ def told_of(fruitlets: list[FruitletRecord]) -> dict[str, str]:
 @pytest.mark.parametrize(
     ("days", "said"), [((), False), ((-2,), False), ((0,), True), ((9,), False)]
 )
-def test_too_soon_after_a_spray(days: tuple[int, ...], said: bool) -> None:
+def test_warns_if_too_soon_after_a_spray(days: tuple[int, ...], said: bool) -> None:
     found = compute_forecast(made_block(many_clusters()), on(4), on(8))
     told = {each.code for each in find_warnings(found, [SprayRecord(on(day)) for day in days])}
     assert ("soon_after_spray" in told) is said
 
 
 @pytest.mark.parametrize(("day", "said"), [(8, False), (9, True)])
-def test_a_spray_after_the_visits_is_said(day: int, said: bool) -> None:
+def test_warns_about_a_spray_after_the_visits(day: int, said: bool) -> None:
     found = compute_forecast(made_block(many_clusters()), on(4), on(8))
     told = {each.code: each.text for each in find_warnings(found, [SprayRecord(on(day))])}
     assert ("sprayed_since" in told) is said
@@ -242,7 +246,7 @@ def test_a_spray_after_the_visits_is_said(day: int, said: bool) -> None:
 
 
 @pytest.mark.parametrize(("fallen", "said"), [(3, False), (4, True)])
-def test_a_size_order_forecast_that_is_far_away(fallen: int, said: bool) -> None:
+def test_warns_if_the_size_order_forecast_differs(fallen: int, said: bool) -> None:
     block = made_block(fast_ones(100))
     other = [
         made_fruitlet(1, str(i), {0: 8.0, 4: FALLEN if i < fallen else 12.0}) for i in range(100)

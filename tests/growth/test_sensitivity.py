@@ -41,7 +41,7 @@ def test_each_case_is_counted(block: BlockRecord) -> None:
     }
 
 
-def test_doubtful_matches_stand_in_one_list(block: BlockRecord) -> None:
+def test_uncertain_matches_are_listed_together(block: BlockRecord) -> None:
     (match,) = find_uncertain_matches(compute_forecast(block, on(0), on(4)))
     assert (match.tag_id, match.fruitlet, match.certainty) == (3, "unsure", 0.6)
     assert (match.state, match.day) == (FruitletState.PERSIST, on(4))

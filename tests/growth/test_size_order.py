@@ -18,7 +18,7 @@ def rows_of(block: BlockRecord) -> dict[tuple[int, str], list[Known]]:
     }
 
 
-def test_the_largest_of_each_visit_are_taken_for_the_same() -> None:
+def test_fruitlets_are_matched_by_size_rank() -> None:
     block = made_block(
         [
             made_fruitlet(1, "a", {0: 9.0, 4: 9.5, 8: 10.0}),
@@ -37,7 +37,7 @@ def test_the_largest_of_each_visit_are_taken_for_the_same() -> None:
     }
 
 
-def test_who_came_later_has_the_last_rank() -> None:
+def test_late_fruitlet_has_the_last_rank() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 9.0, 4: 9.5}), made_fruitlet(1, "b", {4: 12.0})])
     first, second = rank_by_size(block).fruitlets
     assert {day: seen.diameter_mm for day, seen in first.sightings.items()} == {

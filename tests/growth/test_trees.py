@@ -31,7 +31,7 @@ def found(trees: int, clusters: int = 36) -> Forecast:
     return compute_forecast(record, *select_interval(record))
 
 
-def test_one_tree_with_all_clusters_is_the_block() -> None:
+def test_one_tree_with_all_clusters_equals_the_block() -> None:
     block, plan = found(1), CropPlan(70, 100)
     (tree,) = compute_tree_forecasts(block, {"T0": plan}, {})
     whole = compute_crop_forecast(block, plan)
@@ -42,7 +42,7 @@ def test_one_tree_with_all_clusters_is_the_block() -> None:
     )
 
 
-def test_trees_are_held_against_their_own_targets() -> None:
+def test_trees_are_compared_with_their_own_targets() -> None:
     block, place = found(3), TreeLocation(42.0, -72.0, 2.5, 1.0, 4)
     plans = {"T0": CropPlan(70, 5), "T1": CropPlan(70, 5_000)}
     many, few, open_ = compute_tree_forecasts(block, plans, {"T1": place})
@@ -62,7 +62,7 @@ def test_a_wide_interval_around_the_target_is_undecided() -> None:
     assert (facts["verdict"], facts["recommendation"]["cause"]) == ("undecided", "wide_interval")
 
 
-def test_what_withholds_the_blocks_advice_withholds_the_trees() -> None:
+def test_withheld_block_advice_is_withheld_for_trees_too() -> None:
     plans = {"T0": CropPlan(70, 5)}
     block = found(3)
     cases = (
@@ -74,7 +74,7 @@ def test_what_withholds_the_blocks_advice_withholds_the_trees() -> None:
 
 
 @given(METRES, METRES, st.floats(-80, 80), st.floats(-180, 180))
-def test_a_way_there_leads_back(
+def test_offset_and_move_are_inverses(
     east_m: float, north_m: float, latitude_deg: float, longitude_deg: float
 ) -> None:
     here = GeoPoint(latitude_deg, longitude_deg)
@@ -83,7 +83,7 @@ def test_a_way_there_leads_back(
     )
 
 
-def test_a_tree_stands_where_the_surer_pictures_say() -> None:
+def test_tree_position_favors_the_more_accurate_fixes() -> None:
     def seen(east_m: float, accuracy_m: float) -> Position:
         at = GATE.translate(east_m, 0.0)
         return Position(at.latitude_deg, at.longitude_deg, accuracy_m, 0.0)

@@ -161,6 +161,6 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
     return DisparityWindow(region, disparity)
 
 
-def followed(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
+def list_track_ids(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
     """Return the fruitlet IDs of each track, capture by capture."""
     return [tuple(p.fruitlet for v in t.visits.values() for p in v.refs) for t in tracks]

@@ -71,7 +71,7 @@ def made_fruitlet(
     )
 
 
-def made_reading(
+def make_analysis_result(
     fruitlets: Sequence[Fruitlet] = (),
     verdict: Verdict | None = None,
     tag: TagPose | None = TAG,
@@ -98,6 +98,6 @@ def encoded(reading: AnalysisResult) -> EncodedResult:
     return parse_result(dump_result(reading))
 
 
-def grey_image(level: int = 90) -> ImageU8:
+def gray_image(level: int = 90) -> ImageU8:
     """Return a uniformly gray (480, 640, 3) image."""
     return np.full((CAMERA.height_px, CAMERA.width_px, 3), level, np.uint8)

@@ -7,7 +7,7 @@ from tempfile import TemporaryDirectory
 from typing import Literal
 
 import numpy as np
-from walks.live import read
+from walks.live import make_walk_result
 from walks.stored import small_store
 
 from fieldcam.io.images_raw import encode_raw
@@ -97,7 +97,7 @@ def verdict(
     folder: Path, status: Status, code: ReasonCode | None = None, fruitlets: int = 5
 ) -> WalkState:
     """Build a state for tag 12 with this verdict; the last visit had five fruitlets."""
-    return replace(AIM, shown=shown_with(folder, read(12, fruitlets, status, code)))
+    return replace(AIM, shown=shown_with(folder, make_walk_result(12, fruitlets, status, code)))
 
 
 def _summary(reading: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
@@ -111,7 +111,7 @@ def _summary(reading: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
     return ResultSummary("reading", reading.verdict.status, codes, tag, living, fruitlets, "0.0")
 
 
-class NotedWalk:
+class StubWalk:
     """A stub walk that only records its commands."""
 
     def __init__(self) -> None:

@@ -19,7 +19,7 @@ from torture.inspection import Announced, inspect
 from torture.paths import IMPORTS
 from torture.rowed_walk import open_folder
 
-from measuring.apps import Scenery, Telling, render, telling_app
+from measuring.apps import Scenery, InstrumentedApp, render, run_instrumented_app
 from measuring.quick import QUICK
 
 KEYS = {
@@ -60,7 +60,7 @@ def p95(values: Sequence[float]) -> float:
 
 def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure key latency while captures are analyzed continuously."""
-    with telling_app(folder, scenery) as told:
+    with run_instrumented_app(folder, scenery) as told:
         heard_ms: list[float] = []
         done_ms: list[float] = []
         for number in range(PRESSES):
@@ -82,7 +82,7 @@ def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
         )
 
 
-def _pressed(told: Telling, keys: str, heard: str, done: str) -> tuple[float, float]:
+def _pressed(told: InstrumentedApp, keys: str, heard: str, done: str) -> tuple[float, float]:
     """Return the milliseconds from a key press to its acknowledgment and to its result.
 
     A result that arrives before the screen is drawn also counts as the acknowledgment.
@@ -99,12 +99,12 @@ def _pressed(told: Telling, keys: str, heard: str, done: str) -> tuple[float, fl
             heard_ms = took_ms
         if done in seen or took_ms > KEY_S * 1000:
             return took_ms if heard_ms is None else heard_ms, took_ms
-        terminal.look(0.5)
+        terminal.read_output(0.5)
 
 
 def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure sequential captures, each analyzed before the next is taken."""
-    with telling_app(folder, scenery) as told:
+    with run_instrumented_app(folder, scenery) as told:
         for number in range(1, 31):
             told.terminal.press(" ")
             told.wait_for(saved=number, read=number)
@@ -119,7 +119,7 @@ def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 def _idle(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure the idle app after the first capture has been analyzed."""
-    with telling_app(folder, scenery) as told:
+    with run_instrumented_app(folder, scenery) as told:
         told.terminal.press(" ")
         told.wait_for(read=1)
         told.look_on(SETTLE_S)
@@ -133,7 +133,7 @@ def _idle(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 def _captures(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure back-to-back full-size captures with an instant analyzer."""
-    with telling_app(folder, scenery, QUICK) as told:
+    with run_instrumented_app(folder, scenery, QUICK) as told:
         size_mib: list[float] = []
         for number in range(1, CAPTURES + 1):
             told.terminal.press(" ")
@@ -158,7 +158,7 @@ def _captures(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 def _networks(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure the worker process over many captures."""
-    with telling_app(folder, scenery) as told:
+    with run_instrumented_app(folder, scenery) as told:
         size_mib: list[float] = []
         for number in range(1, READ + 1):
             told.terminal.press(" ")

@@ -10,7 +10,7 @@ from time import monotonic
 
 from terminals import ESCAPE, Terminal
 from torture.rowed_walk import open_row
-from walks.live import ToldCamera
+from walks.live import ScriptedCamera
 
 from fieldcam._util.pixels import to_bayer
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit, plan_block
@@ -39,18 +39,18 @@ def render(pictures: int) -> Scenery:
     block = plan_block(1, pictures)
     with SimulatedCamera(block, [SimulatedVisit(index, 0) for index in range(pictures)]) as camera:
         assert camera.calibration is not None
-        pairs = [_as_a_camera_gives(camera.capture(RENDER_S)) for _ in range(pictures)]
+        pairs = [_to_raw_pair(camera.capture(RENDER_S)) for _ in range(pictures)]
         return Scenery(camera.calibration, pairs)
 
 
-def _as_a_camera_gives(rendered: RawPair) -> RawPair:
+def _to_raw_pair(rendered: RawPair) -> RawPair:
     """Convert to a Bayer pair, not marked as simulated because its folder is discarded."""
     bayer = PixelFormat.BAYER_RG8
     left, right = to_bayer(rendered.left, bayer), to_bayer(rendered.right, bayer)
     return replace(rendered, left=left, right=right, pixel_format=bayer, simulated=False)
 
 
-class SceneryCamera(ToldCamera):
+class SceneryCamera(ScriptedCamera):
     """A camera that cycles through the pairs, varying the first row so that each is unique."""
 
     def __init__(self, pairs: Sequence[RawPair]) -> None:
@@ -66,7 +66,7 @@ class SceneryCamera(ToldCamera):
         return replace(raw, left=left, right=right)
 
 
-class Telling:
+class InstrumentedApp:
     """The running app and the events that it has reported."""
 
     def __init__(self, terminal: Terminal, told: int) -> None:
@@ -85,7 +85,7 @@ class Telling:
         until_s = monotonic() + seconds
         while True:
             left_s = until_s - monotonic()
-            self.terminal.look(max(0.0, min(left_s, 0.02)))
+            self.terminal.read_output(max(0.0, min(left_s, 0.02)))
             self._listen()
             if left_s <= 0:
                 return
@@ -121,14 +121,14 @@ class Telling:
 
 
 @contextmanager
-def telling_app(
+def run_instrumented_app(
     folder: Path, scenery: Scenery, child: Sequence[str] = WORKER_COMMAND
-) -> Iterator[Telling]:
+) -> Iterator[InstrumentedApp]:
     """Run the app with an active walk for the duration of the context."""
     reader, writer = os.pipe()
     with Terminal(partial(_screens, folder, scenery, child, writer), (120, 40)) as terminal:
         os.close(writer)
-        told = Telling(terminal, reader)
+        told = InstrumentedApp(terminal, reader)
         terminal.wait_for("North")
         told.look_on(0.5)
         yield told

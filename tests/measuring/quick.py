@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from walks.live import read
+from walks.live import make_walk_result
 
 from fieldcam._util.processes import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
@@ -20,7 +20,7 @@ class Quick:
         pass
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
-        return read(expectation.tag_id or 0)
+        return make_walk_result(expectation.tag_id or 0)
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
         return ()

@@ -13,13 +13,13 @@ from statistics import median
 
 import numpy as np
 from rendered_boards import (
-    Head,
+    Rig,
     Pose,
-    Printed,
+    PrintedBoard,
     photograph,
     printed_charuco,
     printed_checkerboard,
-    random_head,
+    random_rig,
     random_poses,
 )
 
@@ -72,7 +72,7 @@ class Outcome:
 def outcome(condition: Condition, seed: int) -> Outcome:
     """Calibrate one random rig."""
     rng = np.random.default_rng(seed)
-    head, printed = random_head(rng), PRINTED[condition.kind](COLUMNS, ROWS, SQUARE_MM)
+    head, printed = random_rig(rng), PRINTED[condition.kind](COLUMNS, ROWS, SQUARE_MM)
     board = Board(condition.kind, COLUMNS, ROWS, SQUARE_MM)
     result = calibrate(board, detect_boards(board, _pairs(rng, head, printed, condition)))
     eyes = (head.left, result.camera.left), (head.right, result.camera.right)
@@ -87,7 +87,7 @@ def outcome(condition: Condition, seed: int) -> Outcome:
 
 
 def _pairs(
-    rng: np.random.Generator, head: Head, printed: Printed, condition: Condition
+    rng: np.random.Generator, head: Rig, printed: PrintedBoard, condition: Condition
 ) -> Iterator[BoardPair]:
     whole = condition.kind is BoardKind.CHECKERBOARD
     for i, pose in enumerate(random_poses(rng, head, printed, VIEWS, whole)):

@@ -17,7 +17,7 @@ from time import perf_counter
 
 import numpy as np
 from synced_folders import Laptop, Office
-from walks.stored import MadeWalk
+from walks.stored import StoredWalk
 
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import find_database
@@ -58,7 +58,7 @@ def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
     """Add captures, each with a time and a decision, that reuse this many image pairs."""
     rng = np.random.default_rng(1)
     with laptop.opened() as store:
-        objects, walk = Objects(laptop.path), MadeWalk(store)
+        objects, walk = Objects(laptop.path), StoredWalk(store)
         visit = walk.visit()
         head = b"P5\n%d %d\n255\n" % SHAPE[::-1]
         names = [objects.save(head + rng.bytes(SHAPE[0] * SHAPE[1]), ".pgm").name

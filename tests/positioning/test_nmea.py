@@ -7,7 +7,7 @@ from random import Random
 from typing import Self
 
 import pytest
-from emulated_gps import TRACK, gga, gst, sentence, tpv
+from emulated_gps import TRACK, gga, gst, build_nmea, tpv
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -52,14 +52,14 @@ def assert_track(fixes: list[Fix | None]) -> None:
 
 @pytest.mark.parametrize("read_bytes", [7, 4096])
 @pytest.mark.parametrize("binary", BINARY.values(), ids=list(BINARY))
-def test_sentences_between_binary_messages_give_fixes(binary: bytes, read_bytes: int) -> None:
+def test_nmea_between_binary_messages_gives_fixes(binary: bytes, read_bytes: int) -> None:
     data = b"".join(binary + gga(TRACK[n], n) for n in range(3))
     assert_track(serial_fixes(data, 3, read_bytes))
 
 
 @settings(deadline=None)
 @given(st.lists(st.binary(max_size=300), min_size=1, max_size=4), st.integers(1, 100))
-def test_no_bytes_or_read_size_lose_a_sentence(gaps: list[bytes], read_bytes: int) -> None:
+def test_no_bytes_or_read_size_lose_a_message(gaps: list[bytes], read_bytes: int) -> None:
     data = b"".join(gap + gga(TRACK[n], n) for n, gap in enumerate(gaps))
     assert_track(serial_fixes(data, len(gaps), read_bytes))
 
@@ -67,17 +67,17 @@ def test_no_bytes_or_read_size_lose_a_sentence(gaps: list[bytes], read_bytes: in
 @pytest.mark.parametrize("talker", ["GP", "GN", "GL", "GA", "GB", "BD", "GQ", "GI"])
 def test_any_talker_is_accepted(talker: str) -> None:
     words = f"{talker}GGA,091500.00,3459.4321,S,07114.8765,W,1,07,0.8,120.0,M,14.0,M,,"
-    (fix,) = serial_fixes(BINARY["ubx raw"] + sentence(words), 1)
+    (fix,) = serial_fixes(BINARY["ubx raw"] + build_nmea(words), 1)
     assert fix is not None
     assert (fix.latitude_deg, fix.longitude_deg) == pytest.approx((-34.990535, -71.247942))
 
 
 def rmc(second: int, mode: str = "A") -> bytes:
-    return sentence(f"GPRMC,1000{second:02},A,4215.186,N,07221.606,W,0.1,10.0,101126,,,{mode}")
+    return build_nmea(f"GPRMC,1000{second:02},A,4215.186,N,07221.606,W,0.1,10.0,101126,,,{mode}")
 
 
 def gsa(hdop: float) -> bytes:
-    return sentence(f"GPGSA,A,3,02,05,12,13,15,18,25,,,,,,4.0,{hdop},2.0")
+    return build_nmea(f"GPGSA,A,3,02,05,12,13,15,18,25,,,,,,4.0,{hdop},2.0")
 
 
 @pytest.mark.parametrize("hdop", [0.6, 3.0, 9.9, 25.0])
@@ -109,7 +109,7 @@ def test_estimated_rmc_position_is_no_fix() -> None:
 
 
 def test_gns_gives_a_fix_without_gga() -> None:
-    gns = sentence("GNGNS,100000.00,4215.186,N,07221.606,W,NAN,07,3.0,120.0,14.0,,,V")
+    gns = build_nmea("GNGNS,100000.00,4215.186,N,07221.606,W,NAN,07,3.0,120.0,14.0,,,V")
     (fix,) = serial_fixes(gns, 1)
     assert fix is not None and fix.accuracy_m == 15.0
 

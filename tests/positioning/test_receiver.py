@@ -18,9 +18,9 @@ from emulated_gps import (
     EmulatedLine,
     gga,
     gst,
-    reports,
-    sentence,
-    told,
+    poll_status,
+    build_nmea,
+    make_source,
     tpv,
 )
 
@@ -71,7 +71,7 @@ def place(point: GeoPoint) -> tuple[float, float]:
         ([], lambda n: lie(FAR, "the same"), "repeats an old fix"),
     ],
 )
-def test_what_cannot_be_is_never_a_position(
+def test_implausible_fix_is_never_a_position(
     begins: list[Fix],
     goes_on: Callable[[int], Fix | None],
     trouble: str,
@@ -85,34 +85,34 @@ def test_what_cannot_be_is_never_a_position(
 
     truth = {None, *map(place, TRACK)}
     receiver = Receiver(source)
-    assert all(at(each.position) in truth for each in islice(reports(receiver), 20))
+    assert all(at(each.position) in truth for each in islice(poll_status(receiver), 20))
     monkeypatch.setattr("fieldcam.camera.gps.MAX_AGE_S", 0.0)
-    found = next(found for found in reports(receiver) if found.error)
+    found = next(found for found in poll_status(receiver) if found.error)
     receiver.close()
     assert found.position is None
     assert trouble in found.error
 
 
-def test_a_moment_that_is_told_twice_is_no_trouble() -> None:
+def test_duplicate_timestamp_is_not_an_error() -> None:
     def source() -> Iterator[Fix | None]:
         for n in count():
             yield lie(TRACK[0], n // 2)
             sleep(0.1)
 
     receiver = Receiver(source)
-    first = next(each for each in reports(receiver) if each.position or each.error)
+    first = next(each for each in poll_status(receiver) if each.position or each.error)
     receiver.close()
     assert (at(first.position), first.error) == (place(TRACK[0]), "")
 
 
-def test_a_wrong_first_fix_is_not_believed() -> None:
-    receiver = Receiver(told([lie(FAR, 0), *WALK]))
-    first = next(each.position for each in reports(receiver) if each.position)
+def test_wrong_first_fix_is_rejected() -> None:
+    receiver = Receiver(make_source([lie(FAR, 0), *WALK]))
+    first = next(each.position for each in poll_status(receiver) if each.position)
     receiver.close()
     assert at(first) in {*map(place, TRACK)}
 
 
-def test_a_place_that_is_kept_to_is_believed_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_consistent_new_position_is_eventually_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
     """A receiver may start by reporting the location of its factory."""
     monkeypatch.setattr("fieldcam.camera.gps.STEADY_S", 0.3)
     taiwan = GeoPoint(24.8, 121.0)
@@ -124,22 +124,24 @@ def test_a_place_that_is_kept_to_is_believed_in_the_end(monkeypatch: pytest.Monk
             sleep(0.01)
 
     receiver = Receiver(source)
-    assert next(each for each in reports(receiver) if at(each.position) == place(TRACK[0]))
+    assert next(each for each in poll_status(receiver) if at(each.position) == place(TRACK[0]))
     receiver.close()
 
 
-def test_gpsd_says_where_and_how_well() -> None:
+def test_gpsd_gives_position_and_accuracy() -> None:
     gpsd = EmulatedGpsd()
     receiver = Receiver(partial(gpsd_fixes, "127.0.0.1", gpsd.port))
     for second, point in enumerate(TRACK):
         gpsd.say(tpv(point, second, eph=2.5))
-    found = next(each.position for each in reports(receiver) if at(each.position) == place(point))
+    found = next(
+        each.position for each in poll_status(receiver) if at(each.position) == place(point)
+    )
     assert found is not None
     assert (found.accuracy_m, found.age_s < 5) == (2.5, True)
     gpsd.say(tpv(point, 60, epx=3.0, epy=4.0))
-    assert next(e for e in reports(receiver) if e.position and e.position.accuracy_m == 5.0)
+    assert next(e for e in poll_status(receiver) if e.position and e.position.accuracy_m == 5.0)
     gpsd.say(b'{"class":"SKY","hdop":3.0}\r\n', tpv(point, 61, eph=57.0))
-    assert next(e for e in reports(receiver) if e.position and e.position.accuracy_m == 15.0)
+    assert next(e for e in poll_status(receiver) if e.position and e.position.accuracy_m == 15.0)
     receiver.close()
     gpsd.close()
 
@@ -147,34 +149,34 @@ def test_gpsd_says_where_and_how_well() -> None:
 @pytest.mark.parametrize(
     ("before", "accuracy_m"), [(b"", 4.0), (gst(0, 1.2, 1.6), 2.0), (b"\xb5\x62\x01\n", 4.0)]
 )
-def test_a_line_says_where_and_how_well(before: bytes, accuracy_m: float) -> None:
+def test_serial_port_gives_position_and_accuracy(before: bytes, accuracy_m: float) -> None:
     last = len(TRACK) - 1
     line = EmulatedLine(lambda second: before + gga(TRACK[min(second, last)], second, hdop=0.8))
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
-    found = next(e.position for e in reports(receiver) if at(e.position) == place(TRACK[-1]))
+    found = next(e.position for e in poll_status(receiver) if at(e.position) == place(TRACK[-1]))
     assert found is not None and found.accuracy_m == accuracy_m
     receiver.close()
     line.unplug()
 
 
-def test_one_that_is_pulled_out_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unplugged_receiver_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     line = EmulatedLine(lambda second: gga(TRACK[0], second))
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
-    assert next(each for each in reports(receiver) if each.position)
+    assert next(each for each in poll_status(receiver) if each.position)
     line.unplug()
     monkeypatch.setattr("fieldcam.camera.gps.MAX_AGE_S", 0.0)
-    gone = next(each for each in reports(receiver) if each.error)
+    gone = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
     assert gone.position is None and "stopped responding: retrying" in gone.error
 
 
-def test_another_language_is_told_and_the_other_speeds_are_tried(
+def test_non_nmea_data_is_reported_and_other_bauds_are_tried(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("fieldcam.camera.gps.monotonic", count().__next__)
     line, speeds = EmulatedLine(lambda second: b"\xb5\x62\x01\x07\x5c\x00\n" * 9), deque(SPEEDS)
     receiver = Receiver(partial(nmea_fixes, line.path, speeds))
-    found = next(each for each in reports(receiver) if each.error)
+    found = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
     line.unplug()
     assert "sends no NMEA sentences at 9600 baud" in found.error
@@ -201,29 +203,29 @@ def _closed_port() -> int:
         (lambda: find_receiver({GPS_VARIABLE: "http://gpsd"}), "has the invalid value"),
     ],
 )
-def test_one_that_cannot_be_heard_is_told_in_a_sentence(
+def test_unreachable_receiver_gives_a_one_line_error(
     source: Callable[[], Source], trouble: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.camera.gps.SILENCE_TIMEOUT_S", 0.2)
     monkeypatch.setattr("fieldcam.camera.gps.SILENCE_TIMEOUT_S", 0.2)
     receiver = Receiver(source())
-    found = next(each for each in reports(receiver) if each.error)
+    found = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
     assert trouble in found.error and "\n" not in found.error
     assert "Errno" not in found.error
 
 
-def test_a_part_that_is_not_installed_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_dependency_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "serial", None)
     source = find_receiver({GPS_VARIABLE: "/dev/ttyUSB0"})
     assert source is not None
     receiver = Receiver(source)
-    found = next(each for each in reports(receiver) if each.error)
+    found = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
     assert "pip install 'fieldcam[gps]'" in found.error
 
 
-def test_doctor_says_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_doctor_shows_the_position(monkeypatch: pytest.MonkeyPatch) -> None:
     line = EmulatedLine(lambda second: gga(TRACK[0], second))
     monkeypatch.setenv(GPS_VARIABLE, str(line.path))
     (check,) = check_gps()
@@ -250,7 +252,7 @@ def test_doctor_says_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
         ({GPS_VARIABLE: "/dev/ttyUSB0"}, "usb-FTDI_FT232R-if00", False, "nmea_fixes"),
     ],
 )
-def test_which_receiver_is_found(
+def test_receiver_discovery(
     environ: Mapping[str, str],
     plugged: str,
     gpsd: bool,
@@ -267,9 +269,7 @@ def test_which_receiver_is_found(
     assert getattr(source and source(), "__name__", "") == found
 
 
-def test_another_one_may_be_plugged_in_later(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_receiver_can_be_plugged_in_later(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(finding, "DEVICES", tmp_path)
     (tmp_path / "serial/by-id").mkdir(parents=True)
     first, second = (tmp_path / f"serial/by-id/usb-GPS_{name}" for name in "AB")
@@ -284,24 +284,24 @@ def test_another_one_may_be_plugged_in_later(
         next(source())
 
 
-def test_short_sentences_cost_nothing() -> None:
-    short = sentence("GPGGA,120000") + sentence("GPGST,120000")
+def test_short_nmea_messages_are_harmless() -> None:
+    short = build_nmea("GPGGA,120000") + build_nmea("GPGST,120000")
     line = EmulatedLine(lambda second: short + gga(TRACK[0], second))
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
-    assert next(each for each in reports(receiver) if each.position)
+    assert next(each for each in poll_status(receiver) if each.position)
     receiver.close()
     line.unplug()
 
 
-def test_a_receiver_that_tells_no_accuracy_is_named() -> None:
-    line = EmulatedLine(lambda _: sentence("GPRMC,120000,A,4807.0,N,01131.0,E,0,0,230526,,") * 20)
+def test_receiver_without_accuracy_is_reported() -> None:
+    line = EmulatedLine(lambda _: build_nmea("GPRMC,120000,A,4807.0,N,01131.0,E,0,0,230526,,") * 20)
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
-    assert "no GGA" in next(each.error for each in reports(receiver) if each.error)
+    assert "no GGA" in next(each.error for each in poll_status(receiver) if each.error)
     receiver.close()
     line.unplug()
 
 
-def test_a_jump_does_not_become_a_drive(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_position_jump_is_not_treated_as_movement(monkeypatch: pytest.MonkeyPatch) -> None:
     away, all_said = GeoPoint(TRACK[0].latitude_deg + 0.005, TRACK[0].longitude_deg), Event()
 
     def source() -> Iterator[Fix | None]:
@@ -329,6 +329,6 @@ def test_receiver_is_reopened_after_an_internal_error(
         yield from WALK
 
     receiver = Receiver(source)
-    assert next(each for each in reports(receiver) if each.position)
+    assert next(each for each in poll_status(receiver) if each.position)
     receiver.close()
     assert "ZeroDivisionError" in (tmp_path / "fieldcam/fieldcam.log").read_text()

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from checked_pages import words_of
+from checked_pages import extract_page_text
 from evaluated_block import FOUND, evaluated
 from made.evaluation import caliper_block, day, named_cluster
 
@@ -76,29 +76,29 @@ def page() -> str:
     return render_evaluation_page([FOUND])
 
 
-def test_the_page_has_the_figures_in_words(page: str) -> None:
-    text = words_of(page)
+def test_page_states_the_statistics(page: str) -> None:
+    text = extract_page_text(page)
     assert "24 sizes compared, mean absolute error 0.10 mm, bias" in text
     assert "differ by 2.5 points" in text
     assert "tag 17: z" in text
     assert "Simulated" not in text
 
 
-def test_what_the_numbers_do_not_carry_is_not_stated() -> None:
+def test_unsupported_conclusions_are_withheld() -> None:
     why = "The forecasts by camera and by calipers are not compared."
     refusing = replace(FOUND, withheld=(why,), persist_pct=None)
-    text = words_of(render_evaluation_page([refusing]))
+    text = extract_page_text(render_evaluation_page([refusing]))
     assert why in text and "differ by" not in text
     found = evaluation_report(refusing)
     assert found["refused"] == [why]
     assert found["readings"][0]["known_association"]["aapd_pct"] is None
 
 
-def test_of_few_sizes_only_their_number_is_stated() -> None:
+def test_few_sizes_show_only_their_count() -> None:
     few = evaluated(clusters=1)
     (line,) = (line for line in format_evaluation(few) if line.startswith("all"))
     assert line.split() == ["all", "7", "-", "0", *"-----"]
-    assert "North: 6 sizes compared. The" in words_of(render_evaluation_page([few]))
+    assert "North: 6 sizes compared. The" in extract_page_text(render_evaluation_page([few]))
     sizes = evaluation_report(few)["readings"][0]["sizes"]["all"]
     assert [name for name, value in sizes.items() if value is not None] == [
         "measured",
@@ -108,15 +108,15 @@ def test_of_few_sizes_only_their_number_is_stated() -> None:
     assert "mae_mm" not in evaluation_csv(few)
 
 
-def test_names_cannot_break_a_page_and_simulated_data_are_marked() -> None:
+def test_names_are_escaped_and_simulated_data_is_marked() -> None:
     name = '<b>Gala & "Fuji"</b> ' + "x" * 200
-    text = words_of(render_evaluation_page([evaluated(name, simulated=True)]))
+    text = extract_page_text(render_evaluation_page([evaluated(name, simulated=True)]))
     assert name in text and "Simulated data" in text
 
 
 @pytest.mark.parametrize("found", [[NOTHING], [NOBODY_NAMED, NOTHING]])
-def test_little_to_say_still_makes_a_page(found: list[Evaluation]) -> None:
-    text = words_of(render_evaluation_page(found))
+def test_sparse_data_still_gives_a_page(found: list[Evaluation]) -> None:
+    text = extract_page_text(render_evaluation_page(found))
     assert "the camera and calipers" in text or "no pictures" in text
     for each in found:
         json.dumps(evaluation_report(each), allow_nan=False)
@@ -127,18 +127,18 @@ def test_equal_data_give_equal_pages(page: str) -> None:
     assert render_evaluation_page([evaluated()]) == page
 
 
-def test_without_matplotlib_one_sentence_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_matplotlib_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     with pytest.raises(MissingExtraError, match=r"matplotlib.*fieldcam\[report\]"):
         render_evaluation_page([FOUND])
 
 
-def test_a_share_of_few_missing_fruitlets_is_not_stated() -> None:
+def test_percentage_is_withheld_for_few_missing_fruitlets() -> None:
     def shown(fates: FateScore) -> str:
         (readings,) = FOUND.result_sets
         run = replace(readings.tracking[0], fates=fates)
         found = replace(FOUND, result_sets=(replace(readings, tracking=(run,)),))
-        return words_of(render_evaluation_page([found]))
+        return extract_page_text(render_evaluation_page([found]))
 
     assert "fallen 3 3 \N{EN DASH}" in shown(FateScore(3, 0, 1, 0))
     assert "fallen 12 9 75.0%" in shown(FateScore(9, 3, 1, 0))

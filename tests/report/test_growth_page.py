@@ -7,9 +7,9 @@ from functools import cache
 import cv2
 import numpy as np
 import pytest
-from checked_pages import words_of
+from checked_pages import extract_page_text
 from made.blocks import Measuring, day_date, measured_block
-from made.readings import grey_image, made_fruitlet
+from made.readings import gray_image, made_fruitlet
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
@@ -46,13 +46,13 @@ def small(*fruitlets: FruitletRecord, source: SizeSource = SizeSource.CALIPERS) 
     return compute_growth_report(block, rank_by_size(block))
 
 
-def test_the_page_says_verdict_warnings_and_what_was_assumed() -> None:
+def test_page_shows_verdict_warnings_and_assumptions() -> None:
     block = measured()
     sprays = [SprayRecord(date(2026, 5, 12))]
     growth = compute_growth_report(block, rank_by_size(block), plan=CropPlan(100, 1), sprays=sprays)
     found, crop = growth.forecast, growth.crop
     assert crop is not None
-    text = words_of(
+    text = extract_page_text(
         render_growth_page(growth, ["Somebody guessed."], {8: JPEG_BYTES}, simulated=True)
     )
     assert f"{crop.fruit:.0f} fruit/tree" in text
@@ -75,7 +75,7 @@ def test_the_page_says_verdict_warnings_and_what_was_assumed() -> None:
     ids=["one fruitlet", "all will drop", "no growth"],
 )
 def test_small_blocks_have_a_page_too(growth: GrowthReport, verdict: str) -> None:
-    text = words_of(render_growth_page(growth))
+    text = extract_page_text(render_growth_page(growth))
     assert verdict in text
     assert "There is only one forecast so far" in text
 
@@ -83,37 +83,37 @@ def test_small_blocks_have_a_page_too(growth: GrowthReport, verdict: str) -> Non
 @pytest.mark.parametrize(
     ("rates", "cutoff"), [([0.1, 0.4, 0.9], 0.5), ([0.2], 0.0), ([-1.0, -0.5], 0.0), ([0.0], 0.0)]
 )
-def test_no_bar_holds_both_sides_of_the_cutoff(rates: list[float], cutoff: float) -> None:
+def test_no_histogram_bar_straddles_the_cutoff(rates: list[float], cutoff: float) -> None:
     edges = compute_bin_edges(np.array(rates), cutoff)
     assert np.isclose(edges, cutoff).any()
     assert edges[0] <= min(rates) and max(rates) < edges[-1]
     assert (np.diff(edges) > 0).all()
 
 
-def test_what_is_doubtful_is_marked_beside_its_sizes() -> None:
+def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     sure, other = fruitlet(5, "1", 8.0, 10.0), fruitlet(5, "2", 8.0, 11.0)
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
-    text = words_of(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
+    text = extract_page_text(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
     assert f"2: 8.0 → 11.0 stays (doubtful: 53% sure on {day_date(0)}; 53% sure" in text
     assert "24.0 left out (doubtful: implausible 4.0 mm/day up to" in text
     assert "1: 8.0 → 10.0 stays" in text and "10.0 stays (" not in text
 
 
-def test_who_hangs_there_without_a_size_is_not_called_unseen() -> None:
+def test_unsized_fruitlet_is_not_called_unseen() -> None:
     sizes = fruitlet(5, "4", 8.0, 14.3).sightings
     late = FruitletRecord(5, "4", {day_date(4): sizes[day_date(4)]})
     unsized = FruitletRecord(5, "5", {**sizes, day_date(4): Sighting(Presence.SEEN)})
     hidden = FruitletRecord(5, "6", {**sizes, day_date(4): Sighting(Presence.NOT_SEEN)})
     found = small(fruitlet(5, "1", 8.0, 12.0), late, unsized, hidden, source=SizeSource.CAMERA)
-    text = words_of(render_growth_page(found))
+    text = extract_page_text(render_growth_page(found))
     assert "4: \N{EN DASH} → 14.3 no earlier size" in text
     assert "5: 8.0 → \N{EN DASH} no later size" in text
     assert "6: 8.0 → \N{EN DASH} unsized" in text
 
 
 def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
-    left = grey_image()
+    left = gray_image()
     shown = {"1": made_fruitlet(0, (300.0, 200.0)), "2": made_fruitlet(1, (340.0, 220.0))}
     picture = cv2.imdecode(np.frombuffer(render_thumbnail(left, shown), np.uint8), 1)
     assert picture is not None and picture.shape == (THUMBNAIL_PX, THUMBNAIL_PX, 3)
@@ -123,9 +123,9 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
     assert empty is not None and np.ptp(empty) < 10
 
 
-def test_plot_and_words_round_the_target_alike() -> None:
+def test_plot_and_text_round_the_target_alike() -> None:
     block = measured()
-    text = words_of(
+    text = extract_page_text(
         render_growth_page(
             compute_growth_report(block, rank_by_size(block), plan=CropPlan(100, 90.1873))
         )

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from made.readings import TAG, grey_image, made_fruitlet, made_reading
+from made.readings import TAG, gray_image, made_fruitlet, make_analysis_result
 
 from fieldcam.report.drawing import Canvas, LabelRequest, PlacedLabel, Rect, Typeface, place_labels
 from fieldcam.report.overlay import STATUS_COLORS, TARGET, draw_overlay
@@ -25,7 +25,7 @@ ZOOM = 2.25
 
 
 def overlay(reading: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
-    return draw_overlay(grey_image() if image is None else image, reading, NOTE)
+    return draw_overlay(gray_image() if image is None else image, reading, NOTE)
 
 
 def close_to(picture: ImageU8, colour: tuple[int, int, int], tolerance: int = 30) -> int:
@@ -37,27 +37,27 @@ def close_to(picture: ImageU8, colour: tuple[int, int, int], tolerance: int = 30
 CLUSTER = [made_fruitlet(i, (290.0 + 24 * i, 220.0 + 9 * (i % 2))) for i in range(4)]
 
 
-def test_the_image_given_is_left_alone() -> None:
-    image = grey_image()
-    overlay(made_reading(CLUSTER), image)
+def test_input_image_is_not_modified() -> None:
+    image = gray_image()
+    overlay(make_analysis_result(CLUSTER), image)
     assert (image == 90).all()
 
 
 def test_target_outlines_are_drawn_and_the_rest_is_dimmed() -> None:
-    picture = overlay(made_reading(CLUSTER))
+    picture = overlay(make_analysis_result(CLUSTER))
     x, y = (round((v + 0.5) * ZOOM) for v in CLUSTER[0].center_px)
     ring = picture[y - 24 : y + 25, x - 24 : x + 25]
     assert close_to(ring, TARGET) > 40
     assert picture[200, 1300].max() < 70
-    assert overlay(made_reading())[200, 1300].max() == 90
+    assert overlay(make_analysis_result())[200, 1300].max() == 90
 
 
 @pytest.mark.parametrize(
     ("code", "drawn"), [(ReasonCode.UNCERTAIN_FRUIT, True), (ReasonCode.FEWER_THAN_BEFORE, False)]
 )
-def test_places_that_the_verdict_asks_about_are_ringed(code: ReasonCode, drawn: bool) -> None:
+def test_locations_to_confirm_are_circled(code: ReasonCode, drawn: bool) -> None:
     verdict = Verdict(Status.CONFIRM, (Reason(code, "2 places may be fruit."),))
-    plain = made_reading(CLUSTER, verdict)
+    plain = make_analysis_result(CLUSTER, verdict)
     asked = replace(plain, unsure_px=((480.0, 300.0),))
     changed = (overlay(asked) != overlay(plain)).any(axis=-1)
     x, y = round(480.5 * ZOOM), round(300.5 * ZOOM)
@@ -66,18 +66,18 @@ def test_places_that_the_verdict_asks_about_are_ringed(code: ReasonCode, drawn: 
 
 
 @pytest.mark.parametrize("status", list(Status))
-def test_the_verdict_has_its_colour(status: Status) -> None:
+def test_verdict_has_its_color(status: Status) -> None:
     reason = Reason(ReasonCode.TOO_DARK, "The image is too dark.")
-    picture = overlay(made_reading(CLUSTER, Verdict(status, (reason,))))
+    picture = overlay(make_analysis_result(CLUSTER, Verdict(status, (reason,))))
     for each, colour in STATUS_COLORS.items():
         found = close_to(picture[:60, :160], colour, 3)
         assert (found > 800) == (each is status)
 
 
 def test_a_fruitlet_without_a_size_is_drawn_dashed() -> None:
-    sized = overlay(made_reading([made_fruitlet(0, (300.0, 220.0))], tag=None))
+    sized = overlay(make_analysis_result([made_fruitlet(0, (300.0, 220.0))], tag=None))
     hidden = made_fruitlet(0, (300.0, 220.0), None, flags=(Flag.HIDDEN,))
-    dashed = overlay(made_reading([hidden], tag=None))
+    dashed = overlay(make_analysis_result([hidden], tag=None))
     window = np.s_[470:525, 650:705]
     assert 0 < close_to(dashed[window], TARGET, 60) < close_to(sized[window], TARGET, 60) / 2
 
@@ -86,16 +86,16 @@ def test_a_fruitlet_without_a_size_is_drawn_dashed() -> None:
     "shape", [(48, 64, 3), (480, 640, 3), (480, 640), (1080, 1440, 3), (900, 1800, 3)]
 )
 def test_any_image_size_is_drawn_on(shape: tuple[int, ...]) -> None:
-    picture = overlay(made_reading(CLUSTER), np.full(shape, 90, np.uint8))
+    picture = overlay(make_analysis_result(CLUSTER), np.full(shape, 90, np.uint8))
     assert picture.shape[1] == max(1440, shape[1])
     assert picture.dtype == np.uint8
 
 
-def test_things_beyond_the_border_are_drawn_as_far_as_they_reach() -> None:
+def test_shapes_beyond_the_border_are_clipped() -> None:
     places = [(-3.0, 200.0), (638.0, 479.0), (-90.0, 200.0), (300.0, 900.0)]
     outside = [made_fruitlet(i, place, None) for i, place in enumerate(places)]
     outside += [made_fruitlet(4 + i, place) for i, place in enumerate(places)]
-    assert overlay(made_reading(outside)).shape == (1080, 1440, 3)
+    assert overlay(make_analysis_result(outside)).shape == (1080, 1440, 3)
 
 
 def test_many_fruitlets_and_long_reasons_fit() -> None:
@@ -106,7 +106,7 @@ def test_many_fruitlets_and_long_reasons_fit() -> None:
         for i in range(60)
     ]
     reasons = tuple(Reason(ReasonCode.BLURRED, "A sentence that goes on. " * 5) for _ in range(4))
-    reading = made_reading(crowd, Verdict(Status.RETAKE, reasons), TAG, Expectation(17, 9))
+    reading = make_analysis_result(crowd, Verdict(Status.RETAKE, reasons), TAG, Expectation(17, 9))
     assert overlay(reading).shape == (1080, 1440, 3)
 
 
@@ -140,15 +140,15 @@ def test_labels_stay_inside_the_frame() -> None:
         assert 0 <= place.rect.y0 < place.rect.y1 <= 600
 
 
-def test_a_leader_ends_at_its_label() -> None:
+def test_leader_line_ends_at_its_label() -> None:
     placed, _ = around([(300, 300)])
     (_, (x, y)) = placed[0].leader
     assert placed[0].rect.expand(0.01).x0 <= x <= placed[0].rect.expand(0.01).x1
     assert placed[0].rect.expand(0.01).y0 <= y <= placed[0].rect.expand(0.01).y1
 
 
-def test_text_has_ink_where_it_should_and_none_beyond() -> None:
-    canvas, face = Canvas(grey_image(0)), Typeface(30, bold=True)
+def test_text_is_drawn_within_its_bounds() -> None:
+    canvas, face = Canvas(gray_image(0)), Typeface(30, bold=True)
     canvas.text((100, 200), "9.13 mm", face, (255, 255, 255))
     rows, columns = np.nonzero(canvas.image[..., 0] > 128)
     assert columns.min() >= 95 and columns.max() <= 105 + face.width_px("9.13 mm")

@@ -52,14 +52,14 @@ def test_a_heading_stays_with_what_follows_it() -> None:
         assert "more" in rest
 
 
-def test_wide_tables_name_each_cell_where_a_phone_shows_it_alone() -> None:
+def test_wide_tables_label_each_cell_on_a_phone() -> None:
     wide = table(["a", "b", "c", "<d>"], [["1", "2", "3", "4"]], "<<<>")
     assert 'class="wide folding"' in wide
     assert '<td class="number" data-name="&lt;d&gt;">4</td>' in wide
     assert "folding" not in table(["", ""], [["1", "2"]], "<>")
 
 
-def test_one_pair_of_words_for_what_becomes_of_fruit() -> None:
+def test_fruit_fates_use_consistent_terms() -> None:
     for page in (growth(), render_evaluation_page([FOUND])):
         words = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)
         assert not re.search(r"persist|abscis(?!sion\))", words, re.IGNORECASE)
@@ -67,7 +67,7 @@ def test_one_pair_of_words_for_what_becomes_of_fruit() -> None:
 
 @pytest.mark.browser
 @pytest.mark.parametrize("name", ["growth", "evaluation"])
-def test_nothing_is_cut_on_a_phone(tmp_path: Path, name: str) -> None:
+def test_nothing_is_clipped_on_a_phone(tmp_path: Path, name: str) -> None:
     page = growth() if name == "growth" else render_evaluation_page([FOUND])
     (tmp_path / "page.html").write_text(page, encoding="utf-8")
     frame = tmp_path / "frame.html"

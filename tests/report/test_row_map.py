@@ -13,20 +13,20 @@ from fieldcam.report.tree_map import plot_tree_map
 NO_PLAN = recommend(replace(ROWS[0].recommendation.evidence, plan=None, crop=None))
 
 
-def words(svg: str) -> list[str]:
+def extract_svg_texts(svg: str) -> list[str]:
     return re.findall(r"<text[^>]*>([^<]+)</text>", svg)
 
 
-def test_each_tree_has_its_name_its_fruit_and_a_shape_of_its_own() -> None:
+def test_each_tree_shows_its_name_crop_load_and_shape() -> None:
     drawn = plot_tree_map(ROWS)
     assert drawn is not None
-    told = words(drawn)
+    told = extract_svg_texts(drawn)
     assert {"10: 60", "11: 100", "22: 160", "2 m", "N"} <= set(told)
     assert {"thin again (4)", "on target (4)", "do not thin (4)"} <= set(told)
 
 
 @pytest.mark.parametrize("trees", [[], [replace(ROWS[0], location=None)]])
-def test_without_places_nothing_is_drawn(trees: list[TreeForecast]) -> None:
+def test_nothing_is_drawn_without_positions(trees: list[TreeForecast]) -> None:
     assert plot_tree_map(trees) is None
 
 
@@ -42,4 +42,4 @@ def test_without_places_nothing_is_drawn(trees: list[TreeForecast]) -> None:
 def test_few_many_and_untargeted_trees_are_drawn(trees: list[TreeForecast]) -> None:
     drawn = plot_tree_map(trees)
     assert drawn is not None and "nan" not in drawn.lower()
-    assert len(words(drawn)) < 50
+    assert len(extract_svg_texts(drawn)) < 50

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
 import pytest
-from made.readings import disc_mask, made_fruitlet, made_reading
+from made.readings import disc_mask, made_fruitlet, make_analysis_result
 
 from fieldcam.report.scoring import score_capture, summarize_scores
 from fieldcam.types import Fruitlet, Mask, Status, Verdict
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class TrueOne:
+class StubTrueFruitlet:
     """The fields of a ground-truth fruitlet that scoring uses."""
 
     id: int
@@ -28,35 +28,37 @@ class TrueOne:
 
 @dataclass(frozen=True)
 class TrueScene:
-    fruitlets: tuple[TrueOne, ...]
+    fruitlets: tuple[StubTrueFruitlet, ...]
 
     @property
-    def target(self) -> tuple[TrueOne, ...]:
+    def target(self) -> tuple[StubTrueFruitlet, ...]:
         return tuple(f for f in self.fruitlets if f.in_target)
 
 
-def scene(*fruitlets: TrueOne) -> Truth:
+def scene(*fruitlets: StubTrueFruitlet) -> Truth:
     return cast("Truth", TrueScene(fruitlets))
 
 
-def true_one(number: int, x: float, diameter_mm: float = 9.0, in_target: bool = True) -> TrueOne:
-    return TrueOne(number, in_target, diameter_mm, disc_mask(x, 100.0, 18))
+def true_one(
+    number: int, x: float, diameter_mm: float = 9.0, in_target: bool = True
+) -> StubTrueFruitlet:
+    return StubTrueFruitlet(number, in_target, diameter_mm, disc_mask(x, 100.0, 18))
 
 
 def seen(number: int, x: float, diameter_mm: float | None = 9.0) -> Fruitlet:
     return made_fruitlet(number, (x, 100.0), diameter_mm)
 
 
-def test_readings_meet_the_fruitlet_that_they_overlap() -> None:
+def test_detections_match_the_fruitlet_that_they_overlap() -> None:
     truth = scene(true_one(4, 100.0, 8.0), true_one(2, 112.0, 10.0))
-    scored = score_capture(made_reading([seen(0, 113.0, 10.3), seen(1, 101.0, 7.9)]), truth)
+    scored = score_capture(make_analysis_result([seen(0, 113.0, 10.3), seen(1, 101.0, 7.9)]), truth)
     assert [s.truth.id for s in scored.fruitlets if s.truth] == [2, 4]
     assert [s.error_mm for s in scored.fruitlets] == [pytest.approx(0.3), pytest.approx(-0.1)]
 
 
-def test_foreign_readings_are_counted_and_never_scored() -> None:
+def test_false_positives_are_counted_but_not_scored() -> None:
     truth = scene(true_one(0, 100.0), true_one(-1, 300.0, in_target=False))
-    reading = made_reading([seen(0, 100.0), seen(1, 300.0), seen(2, 500.0)])
+    reading = make_analysis_result([seen(0, 100.0), seen(1, 300.0), seen(2, 500.0)])
     scored = score_capture(reading, truth)
     assert scored.false_positives == 2
     figures = summarize_scores([scored])
@@ -64,17 +66,17 @@ def test_foreign_readings_are_counted_and_never_scored() -> None:
     assert figures["non_target_fraction"] == pytest.approx(2 / 3, abs=1e-4)
 
 
-def test_two_readings_of_one_fruitlet_leave_one_foreign() -> None:
+def test_duplicate_detection_is_a_false_positive() -> None:
     scored = score_capture(
-        made_reading([seen(0, 100.0), seen(1, 101.0)]), scene(true_one(0, 100.0))
+        make_analysis_result([seen(0, 100.0), seen(1, 101.0)]), scene(true_one(0, 100.0))
     )
     assert scored.false_positives == 1
 
 
-def test_the_summary_counts_what_was_not_sized() -> None:
-    hidden = TrueOne(1, True, 9.0, disc_mask(200.0, 100.0, 18), visible_fraction=0.3)
+def test_summary_counts_unsized_fruitlets() -> None:
+    hidden = StubTrueFruitlet(1, True, 9.0, disc_mask(200.0, 100.0, 18), visible_fraction=0.3)
     truth = scene(true_one(0, 100.0), hidden, true_one(2, 300.0), true_one(3, 400.0))
-    reading = made_reading([seen(0, 100.0, 9.2), seen(1, 200.0, None), seen(2, 300.0, 8.9)])
+    reading = make_analysis_result([seen(0, 100.0, 9.2), seen(1, 200.0, None), seen(2, 300.0, 8.9)])
     figures = summarize_scores([score_capture(reading, truth)])
     assert figures["mae_mm"] == pytest.approx(0.15)
     assert figures["bias_mm"] == pytest.approx(0.05)
@@ -82,10 +84,10 @@ def test_the_summary_counts_what_was_not_sized() -> None:
     assert figures["sized_fraction_all"] == pytest.approx(0.5)
 
 
-def test_an_empty_walk_has_no_figures() -> None:
+def test_empty_walk_has_no_statistics() -> None:
     figures = summarize_scores([])
     assert figures["mae_mm"] is None and figures["non_target_fraction"] is None
-    retake = score_capture(made_reading(verdict=Verdict(Status.RETAKE)), scene())
+    retake = score_capture(make_analysis_result(verdict=Verdict(Status.RETAKE)), scene())
     assert summarize_scores([retake])["retakes"] == 1
 
 

@@ -20,7 +20,7 @@ import pytest
 pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse
 from served_pages import serving
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 pytestmark = pytest.mark.browser
 CHROMIUM = shutil.which("chromium") or ""
@@ -61,16 +61,16 @@ class Browser:
         for kind in ("mousePressed", "mouseReleased"):
             await self.ask("Input.dispatchMouseEvent", type=kind, **place)
 
-    async def picture(self) -> np.ndarray[Any, np.dtype[np.uint8]]:
+    async def take_screenshot(self) -> np.ndarray[Any, np.dtype[np.uint8]]:
         shot = await self.ask("Page.captureScreenshot", format="png")
         content = np.frombuffer(base64.b64decode(shot["data"]), np.uint8)
         return np.asarray(cv2.imdecode(content, cv2.IMREAD_GRAYSCALE), np.uint8)
 
-    async def until(self, name: str, light: bool) -> None:
+    async def wait_for_theme(self, name: str, light: bool) -> None:
         """Wait until the page shows content on the expected background, and save a screenshot."""
         until_s, seen = monotonic() + PATIENCE_S, np.zeros((1, 1), np.uint8)
         while monotonic() < until_s:
-            seen = await self.picture()
+            seen = await self.take_screenshot()
             if (np.median(seen) > 128) == light and seen.std() > 20:
                 break
         else:
@@ -99,9 +99,9 @@ def chromium(folder: Path) -> Iterator[str]:
 
 
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
-def test_the_page_upright_and_lying_in_both_themes(tmp_path: Path) -> None:
+def test_page_renders_in_both_orientations_and_themes(tmp_path: Path) -> None:
     with small_store(tmp_path / "data") as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         visit = made.visit()
         made.read(made.take(visit, 11).key, 11)
 
@@ -115,9 +115,9 @@ def test_the_page_upright_and_lying_in_both_themes(tmp_path: Path) -> None:
                     await browser.open("about:blank")
                     await browser.hold(size)
                     await browser.open(page)
-                    await browser.until(f"{name}-dark", light=False)
+                    await browser.wait_for_theme(f"{name}-dark", light=False)
                     await browser.tap_day_or_night(size)
-                    await browser.until(f"{name}-light", light=True)
+                    await browser.wait_for_theme(f"{name}-light", light=True)
 
     with serving(tmp_path / "data") as (_, page), chromium(tmp_path / "browser") as debugger:
         asyncio.run(asyncio.wait_for(look(page, debugger), 4 * PATIENCE_S))

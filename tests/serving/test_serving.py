@@ -17,7 +17,7 @@ pytest.importorskip("textual_serve", reason="the extra `serve` is not installed"
 from aiohttp import ClientSession, ClientWebSocketResponse, WSServerHandshakeError, web
 from aiohttp.test_utils import TestClient, TestServer
 from served_pages import serving
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
@@ -40,7 +40,7 @@ while packet := os.read(0, 1000):
 Client: TypeAlias = TestClient[web.Request, web.Application]
 
 
-class Shown:
+class CodeDisplay:
     """A fake laptop screen that records the access codes shown."""
 
     def __init__(self) -> None:
@@ -48,7 +48,9 @@ class Shown:
         self.gate = Gate(self.codes.append, lockout_s=0.0)
 
 
-def served(gate: Gate | None, script: Callable[[Client], Awaitable[None]], *more: str) -> None:
+def run_with_server(
+    gate: Gate | None, script: Callable[[Client], Awaitable[None]], *more: str
+) -> None:
     """Run a script against a server on a free port."""
 
     async def run() -> None:
@@ -82,14 +84,14 @@ def has_ended(pid: int) -> bool:
     return state == "Z"
 
 
-async def ended(pid: int) -> None:
+async def wait_for_exit(pid: int) -> None:
     deadline_s = monotonic() + PATIENCE_S
     while not has_ended(pid):
         assert monotonic() < deadline_s, "the app is still there"
         await asyncio.sleep(0.01)
 
 
-def test_on_this_machine_no_code_is_asked() -> None:
+def test_localhost_needs_no_code() -> None:
     async def script(client: Client) -> None:
         for path in ("/", *CLOSED[:4]):
             assert (await client.get(path)).status in (200, 204), path
@@ -98,20 +100,20 @@ def test_on_this_machine_no_code_is_asked() -> None:
         async with client.ws_connect("/ws?width=48&height=46", headers=origin(client)) as socket:
             assert b"size 48x46" in await socket.receive_bytes()
 
-    served(None, script)
+    run_with_server(None, script)
 
 
-def test_nothing_in_the_page_comes_from_elsewhere() -> None:
+def test_page_loads_no_external_resources() -> None:
     async def script(client: Client) -> None:
         for path in ("/", "/phone.js"):
             answer = await client.get(path)
             assert "//" not in re.sub(r"^\s*//.*$", "", await answer.text(), flags=re.MULTILINE)
             assert "default-src 'self'" in answer.headers["Content-Security-Policy"]
 
-    served(None, script)
+    run_with_server(None, script)
 
 
-def test_without_the_code_everything_is_closed() -> None:
+def test_access_is_denied_without_code() -> None:
     async def script(client: Client) -> None:
         page = await client.get("/")
         assert 'name="code"' in await page.text()
@@ -120,11 +122,11 @@ def test_without_the_code_everything_is_closed() -> None:
         client.session.cookie_jar.update_cookies({TOKEN_COOKIE: "guessed"})
         assert await status_of_socket(client, origin(client)) == 403
 
-    served(Shown().gate, script)
+    run_with_server(CodeDisplay().gate, script)
 
 
 def test_the_code_lets_one_browser_in() -> None:
-    shown = Shown()
+    shown = CodeDisplay()
 
     async def script(client: Client) -> None:
         typed = {"code": f"{shown.codes[-1][:4]} {shown.codes[-1][4:]}"}
@@ -141,12 +143,12 @@ def test_the_code_lets_one_browser_in() -> None:
         assert again.status == 403
         assert len(shown.codes) == 2
 
-    served(shown.gate, script)
+    run_with_server(shown.gate, script)
 
 
 def test_wrong_codes_lock_nobody_out() -> None:
     """While an attacker tries codes nonstop, the operator's code is still accepted at once."""
-    shown = Shown()
+    shown = CodeDisplay()
 
     async def script(client: Client) -> None:
         right = shown.codes[0]
@@ -158,10 +160,10 @@ def test_wrong_codes_lock_nobody_out() -> None:
         late = await client.post("/code", data={"code": right}, headers=origin(client))
         assert late.status == 200
 
-    served(shown.gate, script)
+    run_with_server(shown.gate, script)
 
 
-def test_nobody_waits_for_the_wrong_codes_of_others() -> None:
+def test_wrong_codes_do_not_delay_other_clients() -> None:
     async def tries() -> None:
         codes: list[str] = []
         gate = Gate(codes.append, lockout_s=PATIENCE_S)
@@ -188,7 +190,7 @@ def test_an_address_tries_one_code_at_a_time() -> None:
     asyncio.run(tries())
 
 
-def test_very_many_wrong_codes_make_another_one() -> None:
+def test_many_wrong_codes_rotate_code() -> None:
     async def tries() -> None:
         codes: list[str] = []
         gate = Gate(codes.append, lockout_s=0.0)
@@ -216,7 +218,7 @@ ODD = {
 
 @pytest.mark.parametrize("odd", ODD.values(), ids=ODD)
 @pytest.mark.parametrize("resets", [False, True])
-def test_whatever_is_sent_the_terminal_stays_quiet(
+def test_malformed_requests_print_no_traceback(
     tmp_path: Path, capfd: pytest.CaptureFixture[str], odd: tuple[str, str, bytes], resets: bool
 ) -> None:
     line, kind, body = odd
@@ -237,7 +239,7 @@ def test_whatever_is_sent_the_terminal_stays_quiet(
         writer.transport.abort()
         assert (await client.get("/")).status == 200
 
-    served(None if line.startswith("GET") else Shown().gate, script)
+    run_with_server(None if line.startswith("GET") else CodeDisplay().gate, script)
     assert "Traceback" not in capfd.readouterr().err
 
 
@@ -250,35 +252,35 @@ FOREIGN = {
 
 
 @pytest.mark.parametrize("headers", FOREIGN.values(), ids=FOREIGN)
-def test_a_foreign_page_opens_no_socket(headers: dict[str, str]) -> None:
-    shown = Shown()
+def test_cross_origin_socket_is_rejected(headers: dict[str, str]) -> None:
+    shown = CodeDisplay()
 
     async def script(client: Client) -> None:
         assert await status_of_socket(client, headers) == 403
         code = {"code": shown.codes[-1]}
         assert (await client.post("/code", data=code, headers=headers)).status == 403
 
-    served(None, script) if headers else None
-    served(shown.gate, script)
+    run_with_server(None, script) if headers else None
+    run_with_server(shown.gate, script)
 
 
-def test_a_name_that_somebody_else_points_here_is_refused() -> None:
+def test_dns_rebinding_host_is_rejected() -> None:
     async def script(client: Client) -> None:
         for host in ("elsewhere.example", f"elsewhere.example:{client.port}", "[::1"):
             named = {"Host": host, "Origin": f"http://{host}"}
             assert (await client.get("/", headers=named)).status == 403
 
-    served(None, script)
+    run_with_server(None, script)
     assert all(map(is_local_host, ("localhost:1", "127.0.0.1:1", "[::1]:1", "192.168.1.7")))
 
 
-def test_a_browser_that_goes_away_ends_its_app() -> None:
+def test_browser_disconnect_ends_its_app() -> None:
     async def script(client: Client) -> None:
         async with client.ws_connect("/ws", headers=origin(client)) as socket:
             pid = await pid_of(socket)
-        await ended(pid)
+        await wait_for_exit(pid)
 
-    served(None, script)
+    run_with_server(None, script)
 
 
 def test_an_app_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -288,12 +290,12 @@ def test_an_app_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> 
     async def script(client: Client) -> None:
         async with client.ws_connect("/ws", headers=origin(client)) as socket:
             pids.append(await pid_of(socket))
-        await ended(pids[0])
+        await wait_for_exit(pids[0])
 
-    served(None, script, "stubborn")
+    run_with_server(None, script, "stubborn")
 
 
-def test_the_servers_end_ends_all_apps() -> None:
+def test_server_shutdown_ends_all_apps() -> None:
     pids: list[int] = []
 
     async def script(client: Client) -> None:
@@ -301,20 +303,20 @@ def test_the_servers_end_ends_all_apps() -> None:
             pids.append(await pid_of(await client.ws_connect("/ws", headers=origin(client))))
         assert not any(map(has_ended, pids))
 
-    served(None, script)
+    run_with_server(None, script)
     assert all(map(has_ended, pids))
 
 
-def test_only_so_many_browsers_have_an_app() -> None:
+def test_number_of_sessions_is_limited() -> None:
     async def script(client: Client) -> None:
         for _ in range(MAX_SCREENS):
             await pid_of(await client.ws_connect("/ws", headers=origin(client)))
         assert await status_of_socket(client, origin(client)) == 503
 
-    served(None, script)
+    run_with_server(None, script)
 
 
-def test_what_is_no_message_of_the_page_is_ignored() -> None:
+def test_invalid_messages_are_ignored() -> None:
     async def script(client: Client) -> None:
         path = "/ws?width=-3&height=x"
         async with client.ws_connect(path, headers=origin(client)) as socket:
@@ -329,7 +331,7 @@ def test_what_is_no_message_of_the_page_is_ignored() -> None:
                 got += await socket.receive_bytes()
             assert b'"width": 10' in got and b'"height": 30' in got
 
-    served(None, script)
+    run_with_server(None, script)
 
 
 async def first_screen(session: ClientSession, url: str, part: str) -> ClientWebSocketResponse:
@@ -355,7 +357,7 @@ def test_the_command_shows_the_walk_and_ends_with_its_apps(
     number: signal.Signals, tmp_path: Path
 ) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         made.take(made.visit(), 11)
 
     async def look(process: subprocess.Popen[str], url: str) -> int:
@@ -363,14 +365,14 @@ def test_the_command_shows_the_walk_and_ends_with_its_apps(
             await asyncio.wait_for(first_screen(session, url, "Saved and being analyzed"), 60)
             (app,) = children(process.pid)
             os.kill(process.pid, number)
-            await ended(app)
+            await wait_for_exit(app)
         return process.wait(PATIENCE_S)
 
     with serving(tmp_path) as (process, url):
         assert asyncio.run(look(process, url)) == (0 if number is signal.SIGINT else -number)
 
 
-def test_a_port_that_is_taken_is_one_sentence(capsys: pytest.CaptureFixture[str]) -> None:
+def test_port_in_use_gives_one_line_error(capsys: pytest.CaptureFixture[str]) -> None:
     with listen("127.0.0.1", 0) as taken:
         port = taken.getsockname()[1]
         assert get_page_url(taken) == f"http://127.0.0.1:{port}/"
@@ -392,7 +394,7 @@ def test_other_machines_are_asked_for_a_code(
     assert re.search(r"Code for the next browser: \d{4} \d{4}\n", capsys.readouterr().err)
 
 
-def test_a_folder_without_a_walk_is_said_and_waited_for(
+def test_missing_folder_is_reported_and_awaited(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("fieldcam.web.server.run_server", lambda server, listener: None)
@@ -405,7 +407,7 @@ def test_a_folder_without_a_walk_is_said_and_waited_for(
     assert not absent.exists()
 
 
-def test_without_the_extra_one_sentence_says_so(
+def test_missing_extra_gives_one_line_error(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delitem(sys.modules, "fieldcam.web.access")

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 from made.cues import tag
-from walks.live import ToldAnalysis, Walked, read, walked
+from walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import Preview
 from fieldcam.errors import (
@@ -30,17 +30,17 @@ PREVIEW = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
 
 
 @pytest.fixture
-def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
+def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarness]:
     """A walk at tag 11, with short timeouts."""
     monkeypatch.setattr(shutter, "PREVIEW_EVERY_S", 0.01)
     monkeypatch.setattr(shutter, "REOPEN_EVERY_S", 0.01)
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
-    with walked(tmp_path / "data") as found:
+    with open_walk_harness(tmp_path / "data") as found:
         found.analysis.sights = [(tag(11),)]
         yield found
 
 
-def test_the_camera_is_looked_through_only_while_somebody_aims(walk: Walked) -> None:
+def test_previews_run_only_while_aiming(walk: WalkHarness) -> None:
     walk.start()
     assert walk.camera.looks == 0
     walk.live.submit(StartPreview())
@@ -55,7 +55,7 @@ def test_the_camera_is_looked_through_only_while_somebody_aims(walk: Walked) -> 
     assert walk.camera.looks == looks
 
 
-def test_of_two_tags_in_view_the_due_one_counts(walk: Walked) -> None:
+def test_expected_tag_wins_among_two_in_view(walk: WalkHarness) -> None:
     """The neighboring tag is closer and appears intermittently."""
     walk.analysis.sights = [(tag(12, 300.0), tag(11)), (tag(12, 300.0),), (tag(11), tag(12))]
     walk.start()
@@ -64,13 +64,13 @@ def test_of_two_tags_in_view_the_due_one_counts(walk: Walked) -> None:
     assert (first.expected_tag, first.visible_tags, first.range_mm) == (11, (11, 12), 440.0)
     assert not second.in_view and second.range_mm is None
     assert third.in_view and third.moved_mm is None
-    state = walk.shoot(read(11))
+    state = walk.shoot(make_walk_result(11))
     assert state.shown is not None and state.shown.record.tag_id == 11
     assert walk.analysis.asked[-1][1].tag_id == 11
     assert state.warnings == ()
 
 
-def test_a_tag_that_hangs_twice_in_view_is_never_ready(walk: Walked) -> None:
+def test_duplicate_tag_in_view_is_never_ready(walk: WalkHarness) -> None:
     walk.analysis.sights = [(tag(11), tag(11, 460.0))]
     walk.start()
     walk.live.submit(StartPreview())
@@ -78,14 +78,14 @@ def test_a_tag_that_hangs_twice_in_view_is_never_ready(walk: Walked) -> None:
     assert not any(cue.in_view or cue.ready for cue in cues)
 
 
-def test_previews_go_on_after_a_picture(walk: Walked) -> None:
+def test_previews_continue_after_capture(walk: WalkHarness) -> None:
     walk.start()
     walk.live.submit(StartPreview())
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     assert walk.heard.next(Previewed).cue.visible_tags == (11,)
 
 
-def test_a_camera_that_sees_nothing_yet_is_asked_again(walk: Walked) -> None:
+def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
     walk.camera.sight = None
     walk.start()
     walk.live.submit(StartPreview())
@@ -95,7 +95,7 @@ def test_a_camera_that_sees_nothing_yet_is_asked_again(walk: Walked) -> None:
     assert walk.heard.next(Previewed).cue.visible_tags == (11,)
 
 
-def test_a_camera_that_is_plugged_in_again_is_found(walk: Walked) -> None:
+def test_a_camera_that_is_plugged_in_again_is_found(walk: WalkHarness) -> None:
     walk.start()
     walk.live.submit(StartPreview())
     walk.heard.next(Previewed)
@@ -107,10 +107,10 @@ def test_a_camera_that_is_plugged_in_again_is_found(walk: Walked) -> None:
     walk.heard.next(CameraReady)
     walk.heard.until(lambda state: state.camera is CameraState.READY)
     assert walk.heard.next(Previewed).cue.visible_tags == (11,)
-    assert walk.shoot(read(11)).shown is not None
+    assert walk.shoot(make_walk_result(11)).shown is not None
 
 
-def test_a_camera_that_was_never_there_is_found_without_a_key(walk: Walked) -> None:
+def test_camera_connected_late_is_found_automatically(walk: WalkHarness) -> None:
     walk.camera.plugged = False
     if walk.start().camera is not CameraState.LOST:
         walk.heard.until(lambda state: state.camera is CameraState.LOST)
@@ -119,7 +119,9 @@ def test_a_camera_that_was_never_there_is_found_without_a_key(walk: Walked) -> N
     assert sum(isinstance(event, CameraFailed) for event in walk.heard.events) == 1
 
 
-def test_the_same_trouble_is_said_once(walk: Walked, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repeated_camera_error_is_reported_once(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The camera opens, but then fails on every preview."""
     walk.start()
 
@@ -143,11 +145,11 @@ TROUBLES: dict[str, FieldcamError] = {
 
 
 @pytest.mark.parametrize("name", TROUBLES)
-def test_trouble_in_the_middle_of_a_picture_loses_nothing(
-    walk: Walked, monkeypatch: pytest.MonkeyPatch, name: str
+def test_camera_error_during_capture_loses_nothing(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     walk.start()
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
 
     def fail(deadline_s: float) -> Any:  # noqa: ANN401 (it gives nothing)
         raise TROUBLES[name]
@@ -159,17 +161,17 @@ def test_trouble_in_the_middle_of_a_picture_loses_nothing(
     assert walk.heard.next(CameraReady).missed
     state = walk.heard.until(lambda state: state.camera is CameraState.READY)
     assert state.shown is not None and state.shown.living == 5
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     assert len(list_visit_captures(walk.store.database, walk.visit)) == 2
 
 
-def test_the_cameras_own_shutter_takes_the_picture(walk: Walked) -> None:
+def test_hardware_shutter_triggers_capture(walk: WalkHarness) -> None:
     walk.start()
     saved, _ = walk.after(walk.camera.press, Saved)
     assert saved.tag_id == 11
 
 
-def test_the_preview_lies_beside_its_cue_while_somebody_aims(walk: Walked, tmp_path: Path) -> None:
+def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: Path) -> None:
     folder = get_preview_folder(walk.store.folder.path)
     assert folder.is_relative_to(tmp_path / "run")
     walk.start()
@@ -206,11 +208,11 @@ def test_without_a_runtime_folder_the_data_folder_is_used(
     assert get_preview_folder(tmp_path / "a") != get_preview_folder(tmp_path / "b")
 
 
-class Aimed:
+class AimingSession:
     """An aiming session at tag 11, with the events that it published."""
 
     def __init__(self, folder: Path) -> None:
-        self.analysis, self.told = ToldAnalysis(), list[Previewed]()
+        self.analysis, self.told = ScriptedAnalysis(), list[Previewed]()
         self.aiming = Aiming(PreviewFile(folder), self.analysis, self._hear)
         self.aiming.expected_tag = 11
 
@@ -220,11 +222,11 @@ class Aimed:
 
 
 @pytest.fixture
-def aimed(tmp_path: Path) -> Aimed:
-    return Aimed(tmp_path / "run")
+def aimed(tmp_path: Path) -> AimingSession:
+    return AimingSession(tmp_path / "run")
 
 
-def test_a_busy_analysis_does_not_hold_up_the_picture(aimed: Aimed) -> None:
+def test_busy_worker_does_not_block_preview(aimed: AimingSession) -> None:
     for _ in range(3):
         aimed.aiming.show(PREVIEW)
     assert [told.cue.problem for told in aimed.told] == ["The analysis is busy."] * 2
@@ -242,21 +244,21 @@ FAILURES: dict[str, Callable[[Future[Any]], object]] = {
 
 
 @pytest.mark.parametrize("problem", FAILURES)
-def test_a_look_that_fails_leaves_the_picture(aimed: Aimed, problem: str) -> None:
+def test_failed_tag_detection_keeps_preview(aimed: AimingSession, problem: str) -> None:
     aimed.aiming.show(PREVIEW)
     FAILURES[problem](aimed.analysis.glances[0])
     assert aimed.told[-1].cue.problem.startswith(problem) and aimed.told[-1].cue.problem
     assert not aimed.told[-1].cue.ready
 
 
-def test_a_folder_that_cannot_be_written_leaves_the_picture(tmp_path: Path) -> None:
+def test_unwritable_folder_keeps_preview(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    aimed = Aimed(tmp_path / "file" / "run")
+    aimed = AimingSession(tmp_path / "file" / "run")
     aimed.aiming.show(PREVIEW)
     assert "Cannot write the preview" in aimed.told[0].cue.problem
 
 
-def test_a_late_look_leaves_no_files(aimed: Aimed, tmp_path: Path) -> None:
+def test_late_preview_leaves_no_files(aimed: AimingSession, tmp_path: Path) -> None:
     aimed.aiming.show(PREVIEW)
     aimed.aiming.stop()
     aimed.analysis.glances[0].set_result((tag(11),))

@@ -5,18 +5,22 @@ from pathlib import Path
 from fieldcam.session.device_status import Battery, read_batteries
 
 
-def supply(folder: Path, name: str, **files: str) -> None:
+def write_power_supply(folder: Path, name: str, **files: str) -> None:
     (folder / name).mkdir()
     for file, text in files.items():
         (folder / name / file).write_text(f"{text}\n")
 
 
-def test_only_the_machines_own_batteries_count(tmp_path: Path) -> None:
-    supply(tmp_path, "AC", type="Mains", online="1")
-    supply(tmp_path, "BAT0", type="Battery", capacity="87", status="Discharging")
-    supply(tmp_path, "BAT1", type="Battery", capacity="4", status="Charging", scope="System")
-    supply(tmp_path, "mouse", type="Battery", capacity="50", status="Unknown", scope="Device")
-    supply(tmp_path, "odd", type="Battery")
+def test_only_system_batteries_count(tmp_path: Path) -> None:
+    write_power_supply(tmp_path, "AC", type="Mains", online="1")
+    write_power_supply(tmp_path, "BAT0", type="Battery", capacity="87", status="Discharging")
+    write_power_supply(
+        tmp_path, "BAT1", type="Battery", capacity="4", status="Charging", scope="System"
+    )
+    write_power_supply(
+        tmp_path, "mouse", type="Battery", capacity="50", status="Unknown", scope="Device"
+    )
+    write_power_supply(tmp_path, "odd", type="Battery")
     assert read_batteries(tmp_path) == (Battery(87, "discharging"), Battery(4, "charging"))
 
 

@@ -10,9 +10,9 @@ from typing import cast
 import pytest
 from called_commands import Capture, run
 from made.evidence import evidence, in_right, judged, make_tag
-from made.readings import CAMERA, made_reading
-from recorded_pairs import AtOnce, Encoding
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from made.readings import CAMERA, make_analysis_result
+from recorded_pairs import ImmediateAnalyzer, Encoding
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.cli.common import resolve_tag_size
 from fieldcam.dataset.clusters import load_cluster_rows, load_visits
@@ -45,7 +45,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
         yield opened
 
 
-def size_in(data: Path, block: str) -> float | None:
+def read_tag_size(data: Path, block: str) -> float | None:
     """Return the block's configured tag size, or None if it is not set."""
     with closing(open_read_only(data)) as found:
         known = find_block(found.database, block)
@@ -53,7 +53,7 @@ def size_in(data: Path, block: str) -> float | None:
         return get_settings(found.database, known.id).get(Setting.TAG_SIZE_MM)
 
 
-class Noting:
+class RecordingPipeline:
     """A pipeline that only records the tag size that it is given."""
 
     def __init__(self) -> None:
@@ -67,12 +67,12 @@ class Noting:
         settings: Settings,
     ) -> AnalysisResult:
         self.sizes_mm.append(settings.tag_size_mm)
-        return made_reading()
+        return make_analysis_result()
 
 
-def test_a_picture_is_read_with_the_cards_of_its_block(store: Store) -> None:
+def test_analysis_uses_tag_size_of_block(store: Store) -> None:
     """The size is looked up at analysis time, whichever code requests the analysis."""
-    walk, noting = MadeWalk(store), Noting()
+    walk, noting = StoredWalk(store), RecordingPipeline()
     other = store.ensure_visit(store.ensure_block(Block("South")), FIRST_DAY)
     pictures = [walk.take(walk.visit(), 11), walk.take(other, 11)]
     analyst = CaptureAnalyzer(cast(Pipeline, noting), CAMERA, Settings())
@@ -83,9 +83,9 @@ def test_a_picture_is_read_with_the_cards_of_its_block(store: Store) -> None:
     assert noting.sizes_mm == [30.0, TAG_SIZE_MM, 32.5, TAG_SIZE_MM]
 
 
-def test_cards_that_were_taken_for_others_are_followed_as_what_they_are(store: Store) -> None:
+def test_tracking_uses_corrected_tag_size(store: Store) -> None:
     """Tracking rescales the tag's range by the corrected size; stored results are unchanged."""
-    walk = MadeWalk(store)
+    walk = StoredWalk(store)
     walk.accept(walk.visit(), 11)
     before = load_cluster_rows(store.database, walk.block, 11)
     store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
@@ -98,8 +98,8 @@ def test_cards_that_were_taken_for_others_are_followed_as_what_they_are(store: S
     assert near.range_mm is not None and far.range_mm == 2 * near.range_mm
 
 
-def test_previews_are_looked_at_for_the_cards_of_the_block(store: Store) -> None:
-    setup, walk = WalkSetup(store, lambda: FIRST_DAY), MadeWalk(store)
+def test_previews_use_tag_size_of_block(store: Store) -> None:
+    setup, walk = WalkSetup(store, lambda: FIRST_DAY), StoredWalk(store)
     setup.block = walk.block
     setup.open_visit(FIRST_DAY)
     assert setup.visit is not None
@@ -112,7 +112,7 @@ def test_previews_are_looked_at_for_the_cards_of_the_block(store: Store) -> None
     assert setup.walk_key == before and get_tag_size_mm(store.database, walk.block) == TAG_SIZE_MM
 
 
-def test_printing_the_cards_of_a_block_sets_their_size_up(tmp_path: Path, capsys: Capture) -> None:
+def test_printing_tags_sets_size_of_block(tmp_path: Path, capsys: Capture) -> None:
     data = tmp_path / "data"
 
     def printed(name: str, *options: object) -> float:
@@ -123,40 +123,44 @@ def test_printing_the_cards_of_a_block_sets_their_size_up(tmp_path: Path, capsys
         size_mm: float = json.loads(told)["tag_size_mm"]
         return size_mm
 
-    assert (printed("usual"), size_in(data, "North")) == (TAG_SIZE_MM, None)
-    assert (printed("large", "--tag-size-mm", "30"), size_in(data, "North")) == (30.0, 30.0)
+    assert (printed("usual"), read_tag_size(data, "North")) == (TAG_SIZE_MM, None)
+    assert (printed("large", "--tag-size-mm", "30"), read_tag_size(data, "North")) == (30.0, 30.0)
     assert printed("more") == 30.0, "the size that is set up"
 
 
-def test_an_import_sets_it_up_once(store: Store) -> None:
-    analyst = Encoding(CaptureAnalyzer(cast(Pipeline, Noting()), CAMERA, Settings()))
+def test_import_sets_tag_size_once(store: Store) -> None:
+    analyst = Encoding(CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), CAMERA, Settings()))
     for _ in range(2):
         assert (
             list(
                 import_pairs(
-                    store, Block("North"), AtOnce(analyst), [], ImportOptions(tag_size_mm=30.0)
+                    store,
+                    Block("North"),
+                    ImmediateAnalyzer(analyst),
+                    [],
+                    ImportOptions(tag_size_mm=30.0),
                 )
             )
             == []
         )
     assert len(fetch_rows(store.database, "SELECT id FROM block_setting")) == 1
-    assert size_in(store.folder.path, "North") == 30.0
+    assert read_tag_size(store.folder.path, "North") == 30.0
 
 
 @pytest.mark.parametrize(
     ("said_mm", "block", "counts_mm"),
     [(None, None, TAG_SIZE_MM), (None, "North", 30.0), (25.0, "North", 25.0), (25.0, None, 25.0)],
 )
-def test_one_pair_is_sized_with_the_cards_of_its_block(
+def test_size_command_uses_tag_size_of_block(
     store: Store, said_mm: float | None, block: str | None, counts_mm: float
 ) -> None:
-    walk = MadeWalk(store)
+    walk = StoredWalk(store)
     store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 30.0))
     arguments = Namespace(tag_size_mm=said_mm, block=block, data=store.folder.path)
     assert resolve_tag_size(arguments) == counts_mm
 
 
-def test_cards_that_cannot_be_printed_set_nothing_up(tmp_path: Path, capsys: Capture) -> None:
+def test_failed_printing_sets_no_size(tmp_path: Path, capsys: Capture) -> None:
     data, out = tmp_path / "data", tmp_path / "tags.pdf"
     argv = ("--data", data, "tags-print", out, "--block", "North", "--tag-size-mm", "900")
     assert run(capsys, *argv)[0] == ExitCode.BAD_INPUT
@@ -165,7 +169,7 @@ def test_cards_that_cannot_be_printed_set_nothing_up(tmp_path: Path, capsys: Cap
 
 
 @pytest.mark.parametrize(("size_mm", "told"), [("30", True), (str(TAG_SIZE_MM), False)])
-def test_cards_of_no_block_are_told_to_be_set_up(
+def test_printing_without_block_gives_hint(
     tmp_path: Path, capsys: Capture, size_mm: str, told: bool
 ) -> None:
     _, _, err = run(capsys, "tags-print", tmp_path / "tags.pdf", "--tag-size-mm", size_mm)
@@ -175,7 +179,7 @@ def test_cards_of_no_block_are_told_to_be_set_up(
 @pytest.mark.parametrize(
     ("wider", "code"), [(30 / TAG_SIZE_MM - 1, "calibration_drift"), (0.25, "mispaired")]
 )
-def test_a_card_of_another_size_is_told_as_what_it_may_be(wider: float, code: str) -> None:
+def test_wrong_tag_size_is_named_as_possible_cause(wider: float, code: str) -> None:
     """The reason must not blame only calibration drift, since recalibrating would not help."""
     (reason,) = judged(evidence(right_tag=in_right(make_tag(), wider=wider))).reasons
     assert reason.code == code

@@ -29,14 +29,14 @@ def test_the_tag_is_near_good_or_far(range_mm: float, zone: Zone) -> None:
     assert (cue.zone, cue.range_mm) == (zone, range_mm)
 
 
-def test_only_the_due_tag_counts() -> None:
+def test_only_expected_tag_counts() -> None:
     cue = compute_cue(DUE, [tag(17), tag(DUE, 400.0), tag(3)], None, flash_ready=True)
     assert (cue.visible_tags, cue.range_mm) == ((3, DUE, 17), 400.0)
     assert compute_cue(DUE, [tag(17)], None, flash_ready=True).zone is None
     assert compute_cue(DUE, [tag(DUE), tag(DUE)], None, flash_ready=True).zone is None
 
 
-def test_where_none_is_due_any_one_tag_counts() -> None:
+def test_any_single_tag_counts_if_none_is_expected() -> None:
     first = compute_cue(None, [tag(17, 400.0)], None, flash_ready=True)
     assert first.in_view and first.range_mm == 400.0
     assert compute_cue(None, [tag(17, 400.0)], first, flash_ready=True).ready
@@ -44,7 +44,7 @@ def test_where_none_is_due_any_one_tag_counts() -> None:
     assert not compute_cue(None, [], None, flash_ready=True).in_view
 
 
-def test_a_new_tag_is_not_taken_by_itself() -> None:
+def test_new_tag_is_not_captured_automatically() -> None:
     automatic = AutoCapture(on=True)
     assert not automatic.is_eligible(replace(AIM, tag_id=None, learning=True))
 
@@ -52,14 +52,14 @@ def test_a_new_tag_is_not_taken_by_itself() -> None:
 @pytest.mark.parametrize(
     ("moved_mm", "still"), [(0.0, True), (MAX_MOVED_MM, True), (MAX_MOVED_MM + 0.1, False)]
 )
-def test_stillness_is_told_from_two_looks(moved_mm: float, still: bool) -> None:
+def test_stillness_needs_two_previews(moved_mm: float, still: bool) -> None:
     first = compute_cue(DUE, [tag(DUE, 440.0)], None, flash_ready=True)
     assert first.still is None and not first.ready
     second = compute_cue(DUE, [tag(DUE, 440.0 + moved_mm)], first, flash_ready=True)
     assert (second.still, second.ready) == (still, still)
 
 
-def test_another_clusters_look_says_nothing_of_stillness() -> None:
+def test_stillness_ignores_preview_of_other_cluster() -> None:
     before = compute_cue(11, [tag(11), tag(DUE)], None, flash_ready=True)
     assert compute_cue(DUE, [tag(DUE)], before, flash_ready=True).still is None
 
@@ -75,63 +75,63 @@ def test_the_flash_must_be_ready() -> None:
     assert not replace(good_cue(DUE), flash_ready=False).ready
 
 
-def fired(automatic: AutoCapture, cues: list[Cue], state: WalkState = AIM) -> list[bool]:
+def feed_cues(automatic: AutoCapture, cues: list[Cue], state: WalkState = AIM) -> list[bool]:
     return [automatic.should_fire(cue, state) for cue in cues]
 
 
 GOOD, BAD = good_cue(DUE), Cue(DUE)
 
 
-def test_it_fires_once_all_is_right_for_a_moment() -> None:
+def test_auto_capture_fires_after_steady_good_cues() -> None:
     automatic = AutoCapture(on=True)
-    assert fired(automatic, [GOOD, BAD, GOOD, GOOD, GOOD, GOOD]) == [
+    assert feed_cues(automatic, [GOOD, BAD, GOOD, GOOD, GOOD, GOOD]) == [
         False, False, False, True, False, False,
     ]  # fmt: skip
 
 
-def test_it_never_fires_twice_at_one_cluster() -> None:
+def test_auto_capture_fires_once_per_cluster() -> None:
     automatic = AutoCapture(on=True)
-    assert fired(automatic, [GOOD, GOOD]) == [False, True]
-    assert not any(fired(automatic, [GOOD] * 5))
+    assert feed_cues(automatic, [GOOD, GOOD]) == [False, True]
+    assert not any(feed_cues(automatic, [GOOD] * 5))
     automatic.toggle()
     automatic.toggle()
-    assert not any(fired(automatic, [GOOD] * 5))
+    assert not any(feed_cues(automatic, [GOOD] * 5))
     other = good_cue(21)
-    assert fired(automatic, [other, other], replace(AIM, tag_id=21)) == [False, True]
+    assert feed_cues(automatic, [other, other], replace(AIM, tag_id=21)) == [False, True]
 
 
 @pytest.mark.parametrize("camera", [CameraState.LOST, CameraState.EXPOSING, CameraState.OPENING])
-def test_it_waits_for_the_camera(camera: CameraState) -> None:
-    assert not any(fired(AutoCapture(on=True), [GOOD] * 3, replace(AIM, camera=camera)))
+def test_auto_capture_waits_for_camera(camera: CameraState) -> None:
+    assert not any(feed_cues(AutoCapture(on=True), [GOOD] * 3, replace(AIM, camera=camera)))
 
 
-def test_it_leaves_a_cluster_with_a_picture_alone(tmp_path: Path) -> None:
+def test_auto_capture_skips_cluster_with_capture(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path))
-    assert not any(fired(AutoCapture(on=True), [GOOD] * 3, state))
+    assert not any(feed_cues(AutoCapture(on=True), [GOOD] * 3, state))
 
 
-def test_it_fires_at_the_due_cluster_only() -> None:
-    assert not any(fired(AutoCapture(on=True), [good_cue(11)] * 3))
+def test_auto_capture_fires_only_at_expected_cluster() -> None:
+    assert not any(feed_cues(AutoCapture(on=True), [good_cue(11)] * 3))
 
 
-def test_it_is_off_until_it_is_switched_on() -> None:
+def test_auto_capture_is_off_by_default() -> None:
     automatic = AutoCapture()
-    assert not any(fired(automatic, [GOOD] * 3))
+    assert not any(feed_cues(automatic, [GOOD] * 3))
     automatic.toggle()
-    assert fired(automatic, [GOOD, GOOD]) == [False, True]
+    assert feed_cues(automatic, [GOOD, GOOD]) == [False, True]
 
 
-def moved(state: ClusterState, tag_id: int | None = 21) -> WalkState:
+def make_next_state(state: ClusterState, tag_id: int | None = 21) -> WalkState:
     """Return the next state, with tag 12 changed as given."""
     stops = tuple(replace(s, state=state) if s.tag_id == DUE else s for s in ROUTE.stops)
     return replace(AIM, tag_id=tag_id, route=replace(ROUTE, stops=stops))
 
 
-def test_going_on_after_an_acceptance_is_told_from_the_states(tmp_path: Path) -> None:
-    accepted = moved(ClusterState.ACCEPTED)
+def test_acceptance_is_detected_from_state_change(tmp_path: Path) -> None:
+    accepted = make_next_state(ClusterState.ACCEPTED)
     assert has_advanced(AIM, accepted)
     assert not has_advanced(AIM, AIM)
-    assert not has_advanced(AIM, moved(ClusterState.SKIPPED))
-    assert not has_advanced(AIM, moved(ClusterState.ACCEPTED, None))
+    assert not has_advanced(AIM, make_next_state(ClusterState.SKIPPED))
+    assert not has_advanced(AIM, make_next_state(ClusterState.ACCEPTED, None))
     assert not has_advanced(AIM, replace(accepted, shown=shown_with(tmp_path)))
-    assert not has_advanced(moved(ClusterState.ACCEPTED, DUE), accepted)
+    assert not has_advanced(make_next_state(ClusterState.ACCEPTED, DUE), accepted)

@@ -4,7 +4,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
+from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.store.folder import DiskSpace
@@ -26,11 +26,11 @@ from fieldcam.types import Action, Answer, MarkKind, SavedCapture
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> MadeWalk:
-    return MadeWalk(small_store(tmp_path))
+def walk(tmp_path: Path) -> StoredWalk:
+    return StoredWalk(small_store(tmp_path))
 
 
-def retake(walk: MadeWalk, visit: str, first: SavedCapture) -> str:
+def retake(walk: StoredWalk, visit: str, first: SavedCapture) -> str:
     """Replace the first capture of tag 11 with an accepted one that has four fruitlets."""
     again = walk.store.save(raw_pair(9), visit=visit, tag_expected=11, retake_of=first.key).key
     walk.read(again, 11, 4)
@@ -38,7 +38,7 @@ def retake(walk: MadeWalk, visit: str, first: SavedCapture) -> str:
     return again
 
 
-def test_the_sizes_of_a_day_are_those_of_the_accepted_pictures(walk: MadeWalk) -> None:
+def test_daily_sizes_come_from_accepted_captures(walk: StoredWalk) -> None:
     visit, later = walk.visit(), walk.visit(2)
     walk.read(walk.take(visit, 11).key, 11, 7)
     few, many = walk.accept(visit, 11, 3), walk.accept(visit, 11, 5)
@@ -51,7 +51,7 @@ def test_the_sizes_of_a_day_are_those_of_the_accepted_pictures(walk: MadeWalk) -
     assert (second.counted, second.sizes_mm) == ((), ())
 
 
-def test_of_equal_pictures_the_last_two_count(walk: MadeWalk) -> None:
+def test_last_two_of_equal_captures_count(walk: StoredWalk) -> None:
     visit = walk.visit()
     walk.accept(visit, 11)
     last = [walk.accept(visit, 11) for _ in range(2)]
@@ -59,7 +59,7 @@ def test_of_equal_pictures_the_last_two_count(walk: MadeWalk) -> None:
     assert [picture.id for picture in day.counted] == last
 
 
-def test_what_is_struck_has_no_size_and_what_is_added_has_one(walk: MadeWalk) -> None:
+def test_removed_fruitlet_has_no_size_and_added_has_one(walk: StoredWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
     record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
@@ -78,7 +78,7 @@ def test_what_is_struck_has_no_size_and_what_is_added_has_one(walk: MadeWalk) ->
     assert picture.result.living == day.fruitlets == 5
 
 
-def test_the_last_king_is_the_king_until_it_is_undone(walk: MadeWalk) -> None:
+def test_latest_king_mark_applies_until_undone(walk: StoredWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
     record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
@@ -95,7 +95,7 @@ def test_the_last_king_is_the_king_until_it_is_undone(walk: MadeWalk) -> None:
     assert kings() == [2]
 
 
-def test_a_block_is_counted_by_day(walk: MadeWalk) -> None:
+def test_a_block_is_counted_by_day(walk: StoredWalk) -> None:
     visit, later = walk.visit(), walk.visit(2)
     first = walk.take(visit, 11)
     walk.read(first.key, 11)
@@ -115,7 +115,7 @@ def test_a_block_is_counted_by_day(walk: MadeWalk) -> None:
     assert day.times.duration_s is not None and day.times.duration_s > 0
 
 
-def test_every_word_has_its_who_and_when(walk: MadeWalk) -> None:
+def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     store, visit = walk.store, walk.visit()
     other = walk.accept(visit, 12)
     store.sign_in("Ann")
@@ -151,7 +151,7 @@ def test_every_word_has_its_who_and_when(walk: MadeWalk) -> None:
     assert offset is not None and offset.total_seconds() == 7200
 
 
-def test_a_picture_that_was_corrected_away_is_told_where_it_went(walk: MadeWalk) -> None:
+def test_history_shows_where_retagged_capture_went(walk: StoredWalk) -> None:
     visit = walk.visit()
     capture = walk.accept(visit, 11)
     walk.store.append(TagCorrection(capture, 12))
@@ -159,7 +159,7 @@ def test_a_picture_that_was_corrected_away_is_told_where_it_went(walk: MadeWalk)
     assert len(list_annotations(walk.store.database, walk.block, 12)) == 2
 
 
-def test_what_pictures_cost_and_which_camera_took_them(walk: MadeWalk) -> None:
+def test_bytes_per_capture_and_last_camera(walk: StoredWalk) -> None:
     database = walk.store.database
     assert estimate_bytes_per_capture(database) is None and find_last_camera(database) is None
     capture = walk.take(walk.visit(), 11).key
@@ -180,7 +180,7 @@ def test_what_pictures_cost_and_which_camera_took_them(walk: MadeWalk) -> None:
 
 
 @pytest.mark.parametrize(("free", "left"), [(999, 0), (1000, 1), (1099, 1), (1100, 2)])
-def test_room_is_counted_in_captures(
+def test_free_space_is_counted_in_captures(
     free: int, left: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(DiskSpace, "free_bytes", free)

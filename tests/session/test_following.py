@@ -10,7 +10,7 @@ from queue import Queue
 import numpy as np
 import pytest
 from made.cues import good_cue
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
 from fieldcam.session.aiming import PreviewFile, get_preview_folder
@@ -24,7 +24,7 @@ from fieldcam.types.state import Cue, WalkState
 PATIENCE_S = 60.0
 
 
-class Watched:
+class RecordingMonitor:
     """A monitor that polls frequently, with the updates that it published."""
 
     def __init__(self, folder: Path) -> None:
@@ -52,16 +52,16 @@ class Watched:
 
 
 @contextmanager
-def watched(folder: Path) -> Iterator[Watched]:
-    found = Watched(folder)
+def start_monitor(folder: Path) -> Iterator[RecordingMonitor]:
+    found = RecordingMonitor(folder)
     with closing(found.follower):
         yield found
 
 
 def test_each_step_of_a_walk_is_seen(tmp_path: Path) -> None:
-    with small_store(tmp_path) as store, watched(tmp_path) as seen:
+    with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         seen.unseen("No walk has been started yet.")
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         visit = made.visit()
         seen.walk(lambda state: state.tag_id == 11 and state.shown is None)
         capture = made.take(visit, 11).key
@@ -74,25 +74,23 @@ def test_each_step_of_a_walk_is_seen(tmp_path: Path) -> None:
         assert seen.walk(lambda state: state.tag_id == 12).next_tag == 21
 
 
-def test_the_visit_that_is_walked_is_followed(tmp_path: Path) -> None:
+def test_active_visit_is_monitored(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         made.accept(made.visit(), 11)
-        with watched(tmp_path) as seen:
+        with start_monitor(tmp_path) as seen:
             first = seen.walk(lambda state: True).day
             made.take(made.visit(4), 12)
             later = seen.walk(lambda state: state.tag_id == 12 and state.shown is not None)
     assert (later.day - first).days == 4
 
 
-def test_what_the_camera_sees_is_followed_until_it_is_old(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
     file = PreviewFile(get_preview_folder(tmp_path))
     picture = np.arange(12, dtype=np.uint8).reshape(3, 4)
-    with small_store(tmp_path) as store, watched(tmp_path) as seen:
-        MadeWalk(store).visit()
+    with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
+        StoredWalk(store).visit()
         for cue in (good_cue(12), Cue(12, (12, 12)), Cue(12, problem="It is busy.")):
             file.write_image(picture)
             file.write_cue(cue)
@@ -109,7 +107,7 @@ def test_what_the_camera_sees_is_followed_until_it_is_old(
 
 
 @pytest.mark.parametrize("content", [b"", b"[]", b"{}", b'{"place_mm": 3}'])
-def test_a_preview_that_cannot_be_read_is_passed_over(content: bytes, tmp_path: Path) -> None:
+def test_unreadable_preview_is_skipped(content: bytes, tmp_path: Path) -> None:
     file = PreviewFile(tmp_path)
     file.write_image(np.zeros((3, 4), np.uint8))
     file.write_cue(good_cue(12)).write_bytes(content)
@@ -118,20 +116,20 @@ def test_a_preview_that_cannot_be_read_is_passed_over(content: bytes, tmp_path: 
 
 def test_a_folder_that_comes_later_is_found(tmp_path: Path) -> None:
     folder = tmp_path / "data"
-    with watched(folder) as seen:
+    with start_monitor(folder) as seen:
         seen.unseen(f"There is no data folder at {folder}.")
         with small_store(folder) as store:
-            MadeWalk(store).visit()
+            StoredWalk(store).visit()
             seen.walk(lambda state: True)
 
 
-def test_a_database_that_is_taken_away_and_comes_back(tmp_path: Path) -> None:
+def test_monitor_recovers_when_database_returns(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         made.take(made.visit(), 11)
     file = tmp_path / DATABASE_NAME
     copy = file.read_bytes()
-    with watched(tmp_path) as seen:
+    with start_monitor(tmp_path) as seen:
         seen.walk(lambda state: True)
         file.unlink()
         seen.unseen("but no database")
@@ -141,19 +139,19 @@ def test_a_database_that_is_taken_away_and_comes_back(tmp_path: Path) -> None:
 
 def test_a_database_that_is_locked_is_waited_for(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        MadeWalk(store).visit()
+        StoredWalk(store).visit()
     with closing(sqlite3.connect(tmp_path / DATABASE_NAME, isolation_level=None)) as other:
         other.execute("PRAGMA locking_mode=EXCLUSIVE")
         other.execute("BEGIN EXCLUSIVE")
-        with watched(tmp_path) as seen:
+        with start_monitor(tmp_path) as seen:
             seen.unseen("locked")
             other.close()
             seen.walk(lambda state: True)
 
 
-def test_a_writer_never_waits_for_a_follower(tmp_path: Path) -> None:
-    with small_store(tmp_path) as store, watched(tmp_path) as seen:
-        made = MadeWalk(store)
+def test_monitor_never_blocks_writer(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
+        made = StoredWalk(store)
         visit = made.visit()
         store.database.execute("PRAGMA busy_timeout=0")
         for _ in range(20):
@@ -180,35 +178,35 @@ UNREADABLE: dict[str, tuple[Callable[[Path], object], str]] = {
 
 
 @pytest.mark.parametrize(("spoil", "sentence"), UNREADABLE.values(), ids=UNREADABLE)
-def test_what_cannot_be_read_is_said(
+def test_unreadable_database_is_reported(
     spoil: Callable[[Path], object], sentence: str, tmp_path: Path
 ) -> None:
     small_store(tmp_path).close()
     spoil(tmp_path)
     with pytest.raises(StorageError, match=sentence):
         open_read_only(tmp_path)
-    with watched(tmp_path) as seen:
+    with start_monitor(tmp_path) as seen:
         seen.unseen(sentence)
 
 
-def test_looking_writes_nothing(tmp_path: Path) -> None:
+def test_monitoring_writes_nothing(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         made.take(made.visit(), 11)
-    before = written(tmp_path)
-    with watched(tmp_path) as seen:
+    before = read_mtimes(tmp_path)
+    with start_monitor(tmp_path) as seen:
         seen.walk(lambda state: state.shown is not None)
-    assert written(tmp_path) == before
+    assert read_mtimes(tmp_path) == before
     assert not (tmp_path / f"{DATABASE_NAME}-wal").read_bytes()
 
 
-def written(folder: Path) -> dict[Path, int]:
+def read_mtimes(folder: Path) -> dict[Path, int]:
     """Return each file's modification time, except for SQLite's shared-memory index."""
     files = [path for path in folder.rglob("*") if path.is_file()]
     return {path: path.stat().st_mtime_ns for path in files if f"{DATABASE_NAME}-" not in path.name}
 
 
-def test_the_end_is_said(tmp_path: Path) -> None:
-    seen = Watched(tmp_path)
+def test_end_is_reported(tmp_path: Path) -> None:
+    seen = RecordingMonitor(tmp_path)
     seen.follower.close()
     seen.unseen("Monitoring has stopped. Reload")

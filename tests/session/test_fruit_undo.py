@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.errors import CommandRefusedError
@@ -27,7 +27,7 @@ from fieldcam.types.commands import (
 class Cluster:
     """Tag 11 on two days and tag 12, all accepted during the second visit."""
 
-    def __init__(self, made: MadeWalk) -> None:
+    def __init__(self, made: StoredWalk) -> None:
         self.store = made.store
         first = made.visit()
         self.visit = made.visit(3)
@@ -39,18 +39,18 @@ class Cluster:
 
     def match(self, tag_id: int, fruitlet: int) -> None:
         at = 2 * (tag_id - 11)
-        one, other = (self._reading(capture) for capture in self.pictures[at : at + 2])
+        one, other = (self._get_result_id(capture) for capture in self.pictures[at : at + 2])
         self.do(
             MatchFruit(MatchAnnotation(FruitletRef(one, fruitlet), FruitletRef(other, fruitlet)))
         )
 
-    def standing(self) -> list[str]:
+    def list_active(self) -> list[str]:
         kinds = "'decision', 'fruitlet_match', 'caliper_size', 'fruitlet_name'"
         marks = f"{kinds}, 'fruitlet_mark'"
         sql = f"SELECT kind FROM active_entry WHERE kind IN ({marks}) ORDER BY logical_time"
         return [row["kind"] for row in fetch_rows(self.store.database, sql)]
 
-    def _reading(self, capture: EntryId) -> EntryId:
+    def _get_result_id(self, capture: EntryId) -> EntryId:
         sql = "SELECT result FROM current_capture WHERE id = ?"
         reading: EntryId = fetch_rows(self.store.database, sql, capture)[0]["result"]
         return reading
@@ -59,11 +59,11 @@ class Cluster:
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     with small_store(tmp_path) as store:
-        yield Cluster(MadeWalk(store))
+        yield Cluster(StoredWalk(store))
 
 
-def test_only_matches_of_this_cluster_are_taken_back(cluster: Cluster) -> None:
-    before = cluster.standing()
+def test_undo_affects_only_matches_of_this_cluster(cluster: Cluster) -> None:
+    before = cluster.list_active()
     cluster.match(11, 0)
     cluster.match(11, 1)
     cluster.match(12, 0)
@@ -74,11 +74,11 @@ def test_only_matches_of_this_cluster_are_taken_back(cluster: Cluster) -> None:
     with pytest.raises(CommandRefusedError, match="No match to undo for tag 11. Undo"):
         cluster.do(UndoMatch(11))
     left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
-    assert cluster.standing() == [*before, *left]
+    assert cluster.list_active() == [*before, *left]
 
 
-def test_names_sizes_and_the_king_are_taken_back_and_no_decision(cluster: Cluster) -> None:
-    before = cluster.standing()
+def test_undo_covers_names_sizes_and_king_but_not_decisions(cluster: Cluster) -> None:
+    before = cluster.list_active()
     picture, other = cluster.pictures[1], cluster.pictures[3]
     said_of: list[WriteCommand] = [
         NameFruit(other, 1, "fl9"),
@@ -98,4 +98,4 @@ def test_names_sizes_and_the_king_are_taken_back_and_no_decision(cluster: Cluste
     ]
     with pytest.raises(CommandRefusedError, match="No size, name or king of tag 11 is left"):
         cluster.do(UndoFruit(11))
-    assert cluster.standing() == [*before, "fruitlet_name", "fruitlet_mark"]
+    assert cluster.list_active() == [*before, "fruitlet_name", "fruitlet_mark"]

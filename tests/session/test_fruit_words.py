@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from walks.live import Walked, read, walked
+from walks.live import WalkHarness, make_walk_result, open_walk_harness
 from walks.stored import FIRST_DAY
 
 from fieldcam.store.queries.measurements import (
@@ -27,41 +27,43 @@ from fieldcam.types.state import DisplayedCapture
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[Walked]:
-    with walked(tmp_path) as found:
+def walk(tmp_path: Path) -> Iterator[WalkHarness]:
+    with open_walk_harness(tmp_path) as found:
         found.start()
         yield found
 
 
-def shoot(walk: Walked, tag_id: int = 11) -> tuple[DisplayedCapture, EntryId]:
+def shoot(walk: WalkHarness, tag_id: int = 11) -> tuple[DisplayedCapture, EntryId]:
     """Capture three fruitlets and return the capture and its result ID."""
-    shown = walk.shoot(read(tag_id, 3)).shown
+    shown = walk.shoot(make_walk_result(tag_id, 3)).shown
     assert shown is not None and shown.record.result is not None
     return shown, shown.record.result.id
 
 
-def second_view(walk: Walked) -> tuple[DisplayedCapture, EntryId]:
-    walk.analysis.outcomes.append(read(11, 3))
+def second_view(walk: WalkHarness) -> tuple[DisplayedCapture, EntryId]:
+    walk.analysis.outcomes.append(make_walk_result(11, 3))
     shown = walk.after(SecondView(), VerdictReady)[1].shown
     assert shown is not None and shown.record.result is not None
     return shown, shown.record.result.id
 
 
-def sizes(walk: Walked) -> list[tuple[int, str, float]]:
+def sizes(walk: WalkHarness) -> list[tuple[int, str, float]]:
     found = list_caliper_sizes(walk.made.store.database, walk.made.block)
     assert all(size.day == FIRST_DAY for size in found)
     return [(size.tag_id, size.fruit, size.diameter_mm) for size in found]
 
 
 @pytest.mark.parametrize("diameter_mm", [0.95, 95.0])
-def test_an_implausible_added_diameter_needs_confirmation(walk: Walked, diameter_mm: float) -> None:
+def test_an_implausible_added_diameter_needs_confirmation(
+    walk: WalkHarness, diameter_mm: float
+) -> None:
     shown, _ = shoot(walk)
     outcome, state = walk.after(AddByHand(shown.id, diameter_mm), ConfirmationRequested)
     assert isinstance(outcome, ConfirmationRequested)
     assert state.shown is not None and state.shown.record == shown.record
 
 
-def test_fruitlets_are_named_and_measured(walk: Walked) -> None:
+def test_fruitlets_are_named_and_measured(walk: WalkHarness) -> None:
     shown, reading = shoot(walk)
     name, said = partial(NameFruit, shown.id), []
     for fruitlet, fruit, size in ((0, " fl 3 ", 9.25), (1, "", 8.5), (2, "", None)):
@@ -85,7 +87,7 @@ def test_fruitlets_are_named_and_measured(walk: Walked) -> None:
     assert sizes(walk) == [(11, "3", 9.5)]
 
 
-def test_a_name_of_another_fruitlet_is_asked_about(walk: Walked) -> None:
+def test_duplicate_name_needs_confirmation(walk: WalkHarness) -> None:
     shown, reading = shoot(walk)
     name, database = partial(NameFruit, shown.id), walk.made.store.database
     walk.after(name(0, "fl3", 9.25), Done)
@@ -100,7 +102,7 @@ def test_a_name_of_another_fruitlet_is_asked_about(walk: Walked) -> None:
     assert get_fruit_names(database, again) == {0: "3"}
 
 
-def test_another_name_for_a_fruitlet_is_asked_about(walk: Walked) -> None:
+def test_renaming_fruitlet_needs_confirmation(walk: WalkHarness) -> None:
     shown, reading = shoot(walk)
     name, database = partial(NameFruit, shown.id), walk.made.store.database
     walk.after(name(0, "fl3", 9.25), Done)
@@ -113,8 +115,8 @@ def test_another_name_for_a_fruitlet_is_asked_about(walk: Walked) -> None:
 
 
 @pytest.mark.parametrize("off_mm, doubtful", [(2.9, False), (-2.9, False), (50.0, True)])
-def test_a_size_far_from_the_cameras_is_asked_about_once(
-    walk: Walked, off_mm: float, doubtful: bool
+def test_size_far_from_camera_size_is_confirmed_once(
+    walk: WalkHarness, off_mm: float, doubtful: bool
 ) -> None:
     shown, _ = shoot(walk)
     summary = shown.record.result
@@ -136,7 +138,7 @@ def test_a_size_far_from_the_cameras_is_asked_about_once(
     assert sizes(walk) == [(11, "1", told_mm)]
 
 
-def test_what_makes_no_sense_is_refused(walk: Walked) -> None:
+def test_invalid_annotations_are_rejected(walk: WalkHarness) -> None:
     shown, reading = shoot(walk)
     name = partial(NameFruit, shown.id)
     _, other = second_view(walk)
@@ -160,7 +162,7 @@ def test_what_makes_no_sense_is_refused(walk: Walked) -> None:
     assert sizes(walk) == [] and get_fruit_names(walk.made.store.database, reading) == {}
 
 
-def test_matches_are_kept_until_they_are_undone(walk: Walked) -> None:
+def test_matches_are_kept_until_they_are_undone(walk: WalkHarness) -> None:
     (_, one), (_, other) = shoot(walk), second_view(walk)
     words = (
         MatchAnnotation(FruitletRef(one, 0), FruitletRef(other, 2)),

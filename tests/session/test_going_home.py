@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 from synced_folders import Laptop, give_each_folder_its_disk, images
-from walks.live import PATIENCE_S, walked
+from walks.live import PATIENCE_S, open_walk_harness
 
 from fieldcam.session.background import BackgroundSync, summarize_sync
 from fieldcam.session.errors import CommandRefusedError
@@ -97,7 +97,7 @@ def test_closing_reports_a_canceled_sync(
 
 
 def test_the_walk_reports_the_end_after_the_start(tmp_path: Path) -> None:
-    with walked(tmp_path / "data") as walk:
+    with open_walk_harness(tmp_path / "data") as walk:
         walk.start()
         _, state = walk.after(StartSync(str(tmp_path / "stick")), SyncEnded)
         assert not state.sync.running
@@ -111,7 +111,7 @@ def test_every_outcome_has_a_message(outcome: SyncOutcome) -> None:
     assert message.bad == (outcome is SyncOutcome.FAILED)
 
 
-def test_without_a_place_nothing_begins(laptop: Laptop) -> None:
+def test_sync_does_not_start_without_remote(laptop: Laptop) -> None:
     home = BackgroundSync(DataFolder(laptop.path, DataKind.FIELD), lambda: None, lambda event: None)
     with pytest.raises(CommandRefusedError, match="Run `fieldcam sync TARGET` once"):
         home.start()

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from called_commands import CAMERA_INFO
 from emulated_head import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
-from walks.live import Heard, ToldAnalysis, read
-from walks.stored import MadeWalk, small_store
+from walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.session import shutter
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
@@ -25,13 +25,13 @@ from fieldcam.types.events import CameraFailed, CameraReady, Changed, Saved, Ver
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
 
 
-class HeadWalk:
+class RigWalk:
     """A live walk with the emulated stereo rig and a scripted analysis."""
 
     def __init__(self, store: Store, bench: Bench) -> None:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         self.store, self.bench = store, bench
-        self.heard, self.analysis = Heard(), ToldAnalysis()
+        self.heard, self.analysis = EventRecorder(), ScriptedAnalysis()
         self.calibration = LatestCalibration(store)
         self.live = LiveWalk(
             store,
@@ -53,21 +53,21 @@ class HeadWalk:
 
 
 @pytest.fixture
-def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[HeadWalk]:
+def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[RigWalk]:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr(shutter, "REOPEN_EVERY_S", 0.05)
     with small_store(tmp_path) as store:
         bench = Bench(store.folder.path)
         bench.write(QUICK + 'shutter_line = "Line0"\n')
-        found = HeadWalk(store, bench)
+        found = RigWalk(store, bench)
         yield found
         found.live.close()
         assert bench.backend.open_handles == 0
 
 
-def test_pictures_of_the_head_are_saved_with_its_calibration_and_read(walk: HeadWalk) -> None:
+def test_captures_are_saved_with_calibration_and_analyzed(walk: RigWalk) -> None:
     walk.calibrate()
-    walk.analysis.outcomes += [read(11), read(12)]
+    walk.analysis.outcomes += [make_walk_result(11), make_walk_result(12)]
     for ordinal in (1, 2):
         saved = walk.shoot().capture
         raw = load_raw(saved)
@@ -80,7 +80,7 @@ def test_pictures_of_the_head_are_saved_with_its_calibration_and_read(walk: Head
     assert [row["role"] for row in roles] == [ObjectRole.CALIBRATION]
 
 
-def test_without_a_calibration_pictures_wait_and_are_read_with_the_first(walk: HeadWalk) -> None:
+def test_uncalibrated_captures_wait_for_first_calibration(walk: RigWalk) -> None:
     assert UNCALIBRATED_MESSAGE in walk.heard.next(CameraReady).notes
     saved = walk.shoot().capture
     assert saved.calibration is None
@@ -96,14 +96,14 @@ def test_without_a_calibration_pictures_wait_and_are_read_with_the_first(walk: H
         "Photos are saved but not analyzed"
     )
     walk.calibrate()
-    walk.analysis.outcomes += [read(11), read(11)]
+    walk.analysis.outcomes += [make_walk_result(11), make_walk_result(11)]
     walk.live.submit(RestartAnalysis())
     walk.heard.next(VerdictReady)
     walk.heard.next(VerdictReady)
     assert {asked.calibration for asked, _ in walk.analysis.asked} == {walk.calibration.file}
 
 
-def test_a_pulled_plug_costs_one_picture_and_no_walk(walk: HeadWalk) -> None:
+def test_unplugging_loses_one_capture_and_walk_continues(walk: RigWalk) -> None:
     walk.calibrate()
     walk.shoot()
     walk.bench.emulated.unplug()
@@ -114,8 +114,8 @@ def test_a_pulled_plug_costs_one_picture_and_no_walk(walk: HeadWalk) -> None:
     assert walk.shoot().capture.calibration is not None
 
 
-def test_a_head_that_nobody_uses_is_missed_and_found_again(
-    walk: HeadWalk, monkeypatch: pytest.MonkeyPatch
+def test_idle_rig_is_detected_as_lost_and_reconnected(
+    walk: RigWalk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(shutter, "POLL_EVERY_S", 0.05)
     for _ in range(2):
@@ -126,13 +126,13 @@ def test_a_head_that_nobody_uses_is_missed_and_found_again(
         assert not walk.heard.next(CameraReady).missed
 
 
-def test_the_heads_button_takes_a_picture(walk: HeadWalk) -> None:
+def test_rig_button_triggers_capture(walk: RigWalk) -> None:
     walk.heard.next(CameraReady)
     walk.bench.cameras[0].press_shutter()
     assert walk.heard.next(Saved).tag_id == 11
 
 
-def test_a_new_calibration_goes_with_the_next_picture_only(walk: HeadWalk) -> None:
+def test_new_calibration_applies_only_to_later_captures(walk: RigWalk) -> None:
     walk.calibrate()
     first = walk.shoot().capture.calibration
     walk.calibrate(CALIBRATION.replace("-45.6", "-45.7"))

@@ -13,11 +13,11 @@ from typing import cast
 
 import numpy as np
 import pytest
-from made.readings import made_reading
+from made.readings import make_analysis_result
 from recorded_pairs import (
     HEIGHT,
     WIDTH,
-    AtOnce,
+    ImmediateAnalyzer,
     Encoding,
     FakeAnalyst,
     write_calibration,
@@ -71,10 +71,10 @@ def run(
     store: Store, folder: Path, analyst: FakeAnalyst | Encoding, block: str = "North"
 ) -> list[ImportOutcome]:
     found = read_capture_folder(folder).captures
-    return list(import_pairs(store, Block(block), AtOnce(analyst), found))
+    return list(import_pairs(store, Block(block), ImmediateAnalyzer(analyst), found))
 
 
-def fates(outcomes: list[ImportOutcome]) -> Counter[str]:
+def count_outcomes(outcomes: list[ImportOutcome]) -> Counter[str]:
     return Counter(str(outcome.storage) for outcome in outcomes)
 
 
@@ -92,10 +92,10 @@ def store(tmp_path: Path) -> Store:
     return small_store(tmp_path / "data")
 
 
-def test_each_pair_lies_under_its_day_block_and_tag(store: Store, folder: Path) -> None:
+def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: Path) -> None:
     analyst = FakeAnalyst()
     outcomes = run(store, folder, analyst)
-    assert fates(outcomes) == {"added": 3}
+    assert count_outcomes(outcomes) == {"added": 3}
     assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
     (block,) = list_blocks(store.database)
     assert (block.name, block.clusters, block.visits) == ("North", 2, 2)
@@ -134,14 +134,14 @@ def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
     before, analyst = entries(store), FakeAnalyst()
     outcomes = run(store, folder, analyst)
-    assert fates(outcomes) == {"known": 3}
+    assert count_outcomes(outcomes) == {"known": 3}
     assert (entries(store), analyst.asked) == (before, [])
 
 
-def test_a_pair_without_a_reading_is_analysed_at_the_next_run(store: Store, folder: Path) -> None:
+def test_unanalyzed_pair_is_analyzed_on_next_run(store: Store, folder: Path) -> None:
     failing = FakeAnalyst(error=AnalysisError("The analysis crashed in the middle."))
     outcomes = run(store, folder, failing)
-    assert fates(outcomes) == {"added": 3}
+    assert count_outcomes(outcomes) == {"added": 3}
     assert all("not analyzed" in outcome.problem for outcome in outcomes)
     before = entries(store)
     run(store, folder, failing)
@@ -150,19 +150,19 @@ def test_a_pair_without_a_reading_is_analysed_at_the_next_run(store: Store, fold
     assert list_pending_captures(store.database) == ()
 
 
-def test_an_analysis_that_is_off_ends_the_run(store: Store, folder: Path) -> None:
+def test_stopped_worker_ends_run(store: Store, folder: Path) -> None:
     with pytest.raises(WorkerStoppedError):
         run(store, folder, FakeAnalyst(error=WorkerStoppedError("The analysis has stopped.")))
     assert len(captures(store)) == 1
 
 
-def test_what_needs_a_retake_is_kept_and_not_accepted(store: Store, folder: Path) -> None:
+def test_retake_verdict_is_stored_but_not_accepted(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst(status=Status.RETAKE))
     assert fetch_rows(store.database, "SELECT * FROM decision") == []
     assert len(fetch_rows(store.database, "SELECT id FROM result")) == 3
 
 
-def test_an_imported_visit_is_over_and_a_walked_one_goes_on(store: Store, folder: Path) -> None:
+def test_imported_visit_is_closed_and_walked_one_resumes(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
     assert load_resume_state(store.database) is None
     block = store.ensure_block(Block("South"))
@@ -174,25 +174,25 @@ def test_an_imported_visit_is_over_and_a_walked_one_goes_on(store: Store, folder
     assert found is not None and found.visit == walked
 
 
-def test_the_same_pictures_under_another_name_are_refused(store: Store, folder: Path) -> None:
+def test_same_images_under_another_name_are_skipped(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
     outcomes = run(store, folder, FakeAnalyst(), "South")
-    assert fates(outcomes) == {"skipped": 3}
+    assert count_outcomes(outcomes) == {"skipped": 3}
     assert outcomes[0].problem == (
         "17_1_left.png and 17_1_right.png are already stored as tag 17 on 2026-05-21 in"
         " block North."
     )
     for capture in captures(store):
         store.append(Decision(capture, Action.DISCARD))
-    assert fates(run(store, folder, FakeAnalyst(), "South")) == {"added": 3}
+    assert count_outcomes(run(store, folder, FakeAnalyst(), "South")) == {"added": 3}
 
 
-def test_the_authors_tree_keeps_its_times(store: Store, tmp_path: Path) -> None:
+def test_authors_folder_layout_keeps_timestamps(store: Store, tmp_path: Path) -> None:
     tree = tmp_path / "tree"
     for side, seed in (("LEFT", 1), ("RIGHT", 2)):
         write_image(tree / "17_2023-05-20-03-10-00" / "COLOR" / f"0_{side}.png", seed)
     write_calibration(tree / "2023_05_19.yml")
-    assert fates(run(store, tree, FakeAnalyst())) == {"added": 1}
+    assert count_outcomes(run(store, tree, FakeAnalyst())) == {"added": 1}
     (row,) = fetch_rows(store.database, "SELECT taken_at, day FROM capture JOIN visit"
                   " ON visit.id = capture.visit")  # fmt: skip
     assert row["taken_at"].startswith("2023-05-20T03:10:00")
@@ -222,28 +222,28 @@ def test_bad_pairs_are_skipped_and_the_rest_is_not(
 ) -> None:
     found = read_capture_folder(folder).captures
     spoil(folder / "2026-05-21")
-    bad, *good = import_pairs(store, Block("North"), AtOnce(FakeAnalyst()), found)
+    bad, *good = import_pairs(store, Block("North"), ImmediateAnalyzer(FakeAnalyst()), found)
     assert bad.storage is StorageOutcome.SKIPPED and words in bad.problem
-    assert fates(good) == {"added": 2}
+    assert count_outcomes(good) == {"added": 2}
     assert len(captures(store)) == 2
 
 
-def test_pairs_that_are_all_refused_make_no_block(store: Store, folder: Path) -> None:
+def test_no_block_is_created_if_all_pairs_are_skipped(store: Store, folder: Path) -> None:
     (folder / "calibration.yml").write_text("nonsense")
-    assert fates(run(store, folder, FakeAnalyst())) == {"skipped": 3}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 3}
     assert list_blocks(store.database) == ()
     good = write_pairs(folder.parent / "good", THREE, ".jpg")
     run(store, good, FakeAnalyst())
-    assert fates(run(store, good, FakeAnalyst(), "South")) == {"skipped": 3}
+    assert count_outcomes(run(store, good, FakeAnalyst(), "South")) == {"skipped": 3}
     assert [block.name for block in list_blocks(store.database)] == ["North"]
 
 
-def test_a_calibration_that_is_none_spoils_its_day_only(store: Store, folder: Path) -> None:
+def test_invalid_calibration_affects_only_its_day(store: Store, folder: Path) -> None:
     (folder / "2026-05-21" / "calibration.yml").write_text("nonsense")
-    assert fates(run(store, folder, FakeAnalyst())) == {"skipped": 2, "added": 1}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 2, "added": 1}
 
 
-class SeeingPipeline:
+class RecordingPipeline:
     """A pipeline that records its inputs."""
 
     def __init__(self) -> None:
@@ -253,13 +253,15 @@ class SeeingPipeline:
         self, pair: StereoPair, calibration: Calibration, expectation: Expectation, _: Settings
     ) -> AnalysisResult:
         self.seen.append((pair, calibration))
-        return made_reading(expectation=expectation)
+        return make_analysis_result(expectation=expectation)
 
 
 @pytest.mark.parametrize("suffix", [".png", ".jpg", ".ppm", ".pgm"])
-def test_the_analysis_reads_what_the_store_keeps(store: Store, tmp_path: Path, suffix: str) -> None:
+def test_analysis_gets_stored_images_and_calibration(
+    store: Store, tmp_path: Path, suffix: str
+) -> None:
     folder = write_pairs(tmp_path / "season", THREE[:1], suffix)
-    pipeline = SeeingPipeline()
+    pipeline = RecordingPipeline()
     analyst = CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())
     (outcome,) = run(store, folder, Encoding(analyst))
     ((pair, calibration),) = pipeline.seen
@@ -275,34 +277,32 @@ def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path)
     lines = [f"M{n}: {matrix}\nD{n}: [0.0, 0, 0, 0, 0]" for n in (1, 2)]
     lines += [f"R: {rotation}", "T: [-0.06, 0, 0]"]
     (folder / "calibration.yml").write_text("\n".join(lines))
-    pipeline = SeeingPipeline()
+    pipeline = RecordingPipeline()
     run(store, folder, Encoding(CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())))
     ((pair, calibration),) = pipeline.seen
     assert pair.size_px == (WIDTH, HEIGHT)
     assert calibration.baseline_mm == pytest.approx(60.0)
 
 
-def test_a_pair_without_any_calibration_is_one_sentence(store: Store) -> None:
+def test_missing_calibration_gives_one_line_error(store: Store) -> None:
     saved = store.save(raw_pair())
-    analyst = CaptureAnalyzer(cast(Pipeline, SeeingPipeline()), None, Settings())
+    analyst = CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), None, Settings())
     with pytest.raises(CalibrationError, match="has no stored calibration"):
         analyst.analyze(saved, Expectation())
 
 
-def test_what_a_crash_left_without_a_row_is_imported_all_the_same(
-    store: Store, tmp_path: Path
-) -> None:
+def test_orphaned_files_from_crash_are_imported(store: Store, tmp_path: Path) -> None:
     folder = write_pairs(tmp_path / "season", THREE[:1], ".ppm")
     (file,) = read_capture_folder(folder).captures
     for path in (file.left, file.right):
         store.objects.save(path.read_bytes(), ".ppm")
     assert len(run_startup_check(store).cleanup.captures) == 1
-    assert fates(run(store, folder, FakeAnalyst())) == {"added": 1}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"added": 1}
     assert list_pending_captures(store.database) == ()
-    assert fates(run(store, folder, FakeAnalyst())) == {"known": 1}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 1}
 
 
-def import_apart(data: Path, folder: Path) -> int:
+def import_in_subprocess(data: Path, folder: Path) -> int:
     """Import in a subprocess that exits with 0 on success, and return its process ID."""
     child = os.fork()
     if child == 0:
@@ -316,12 +316,12 @@ def import_apart(data: Path, folder: Path) -> int:
     return child
 
 
-def test_a_run_that_is_killed_is_gone_on_with(tmp_path: Path) -> None:
+def test_killed_import_is_resumed(tmp_path: Path) -> None:
     stems = [f"2026-05-{day}/{tag}_1" for day in (21, 25) for tag in range(12)]
     folder, data = write_pairs(tmp_path / "season", stems, ".ppm"), tmp_path / "data"
     chance = random.Random(1)
     for _ in range(12):
-        child = import_apart(data, folder)
+        child = import_in_subprocess(data, folder)
         time.sleep(chance.uniform(0.01, 0.25))
         os.kill(child, signal.SIGKILL)
         os.waitpid(child, 0)
@@ -335,7 +335,7 @@ def test_a_run_that_is_killed_is_gone_on_with(tmp_path: Path) -> None:
             " WHERE action = 'accept' AND result IS NOT NULL",
         )
         assert counted == [{"pairs": 24, "files": 24}]
-        assert fates(run(store, folder, FakeAnalyst())) == {"known": 24}
+        assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 24}
         full_check(store.database)
         assert rehash(store.database, store.objects) == ()
 
@@ -344,7 +344,7 @@ def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
     stems = [f"2026-05-21/{tag}_1" for tag in range(12)]
     folder, data = write_pairs(tmp_path / "season", stems), tmp_path / "data"
     small_store(data).close()
-    children = [import_apart(data, folder) for _ in range(3)]
+    children = [import_in_subprocess(data, folder) for _ in range(3)]
     assert [os.waitpid(child, 0)[1] for child in children] == [0, 0, 0]
     with small_store(data) as store:
         assert len(captures(store)) == 12
@@ -368,7 +368,7 @@ SUMS = {
 
 @pytest.mark.parametrize("name", SUMS)
 @pytest.mark.parametrize("place", ["", "2026-05-21", ".."])
-def test_a_file_that_is_not_the_listed_one_is_skipped(
+def test_file_with_wrong_checksum_is_skipped(
     store: Store, folder: Path, name: str, place: str
 ) -> None:
     algorithm, line = SUMS[name]
@@ -393,18 +393,18 @@ def test_a_file_that_is_not_the_listed_one_is_skipped(
         import_pairs(
             store,
             Block("North"),
-            AtOnce(FakeAnalyst()),
+            ImmediateAnalyzer(FakeAnalyst()),
             found.captures,
             ImportOptions(found.checksums),
         )
     )
-    assert fates(outcomes) == {"added": 1, "skipped": 1}
+    assert count_outcomes(outcomes) == {"added": 1, "skipped": 1}
     assert outcomes[0].problem.startswith(
         f"17_1_left.png is corrupted: it does not match its checksum in {name}"
     )
 
 
-def test_the_good_original_mends_the_damaged_copy(store: Store, folder: Path) -> None:
+def test_good_original_repairs_corrupt_copy(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
     copy = find_saved_capture(store.database, captures(store)[0])
     assert copy is not None
@@ -434,15 +434,15 @@ class BusyAnalyst(FakeAnalyst):
         return super().analyse(saved, expectation)
 
 
-def test_what_a_busy_machine_left_unread_is_tried_again(store: Store, folder: Path) -> None:
+def test_timed_out_analysis_is_retried(store: Store, folder: Path) -> None:
     outcomes = run(store, folder, BusyAnalyst(2))
     assert [outcome.file.tag_id for outcome in outcomes] == [17, 17, 18]
     assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
     assert fetch_rows(store.database, "SELECT * FROM analysis_failure") == []
 
 
-def test_what_stays_unread_is_said(store: Store, folder: Path) -> None:
+def test_unanalyzed_pairs_are_reported(store: Store, folder: Path) -> None:
     outcomes = run(store, folder, BusyAnalyst(100))
     assert [outcome.analysis_failed for outcome in outcomes] == [True] * 3
     assert len(fetch_rows(store.database, "SELECT * FROM analysis_failure")) == 3
-    assert fates(run(store, folder, FakeAnalyst())) == {"known": 3}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 3}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from recorded_pairs import write_calibration
-from walks.live import Walked, read, walked
+from walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.session import shutter
@@ -20,7 +20,7 @@ from fieldcam.types.events import CameraReady, Previewed, Saved
 from fieldcam.types.state import CameraState
 
 
-def calibrate(walk: Walked, comment: str = "") -> bytes:
+def calibrate(walk: WalkHarness, comment: str = "") -> bytes:
     """Activate a new calibration in the data folder and return its content."""
     folder = get_next_calibration_path(walk.store.folder.path, date(2026, 5, 21))
     folder.mkdir(parents=True)
@@ -29,38 +29,38 @@ def calibrate(walk: Walked, comment: str = "") -> bytes:
     return path.read_bytes()
 
 
-def kept_with(walk: Walked) -> bytes | None:
+def capture_and_get_calibration(walk: WalkHarness) -> bytes | None:
     """Take a capture and return its calibration file, as a later start would find it."""
-    walk.analysis.outcomes.append(read(11))
+    walk.analysis.outcomes.append(make_walk_result(11))
     saved, _ = walk.after(Shoot(), Saved)
     found = find_saved_capture(walk.store.database, saved.capture.key)
     assert found is not None and found.calibration == saved.capture.calibration
     return None if found.calibration is None else found.calibration.read_bytes()
 
 
-def test_a_picture_names_the_calibration_that_was_in_use(tmp_path: Path) -> None:
-    with walked(tmp_path) as walk:
+def test_capture_records_active_calibration(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
         first = calibrate(walk)
         walk.start(LatestCalibration(walk.store))
-        assert kept_with(walk) == first
+        assert capture_and_get_calibration(walk) == first
         second = calibrate(walk, "made while the app runs")
         walk.live.submit(Accept())
-        assert kept_with(walk) == second
+        assert capture_and_get_calibration(walk) == second
         assert len(fetch_rows(walk.store.database, "SELECT file FROM object_file")) == 2
 
 
-def test_a_picture_without_a_calibration_names_none(tmp_path: Path) -> None:
-    with walked(tmp_path) as walk:
+def test_uncalibrated_capture_records_none(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
         state = walk.start(LatestCalibration(walk.store))
         assert state.uncalibrated == UNCALIBRATED_MESSAGE
-        assert kept_with(walk) is None
+        assert capture_and_get_calibration(walk) is None
 
 
-def test_aiming_needs_no_new_start_for_a_first_calibration(
+def test_aiming_picks_up_first_calibration_without_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(shutter, "PREVIEW_EVERY_S", 0.01)
-    with walked(tmp_path) as walk:
+    with open_walk_harness(tmp_path) as walk:
         walk.analysis.sights = [()]
         own = LatestCalibration(walk.store)
         walk.start(own)
@@ -73,17 +73,17 @@ def test_aiming_needs_no_new_start_for_a_first_calibration(
         assert walk.analysis.looked_with[-1] == own.file is not None
 
 
-def test_calibrations_that_cannot_be_read_hold_up_nothing(
+def test_unreadable_calibrations_block_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with walked(tmp_path) as walk:
+    with open_walk_harness(tmp_path) as walk:
         first = calibrate(walk)
         monkeypatch.setattr(Path, "iterdir", unreadable)
         state = walk.start(LatestCalibration(walk.store))
         assert "calibrations cannot be read: Permission denied." in state.uncalibrated
         walk.after(Shoot(), Saved)
         monkeypatch.undo()
-        assert kept_with(walk) == first
+        assert capture_and_get_calibration(walk) == first
 
 
 def unreadable(path: Path) -> Iterator[Path]:
@@ -92,7 +92,7 @@ def unreadable(path: Path) -> Iterator[Path]:
 
 def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
     """The test covers a calibration for rectified images and a corrupted one."""
-    with walked(tmp_path) as walk:
+    with open_walk_harness(tmp_path) as walk:
         calibrate(walk)
         data = walk.store.folder.path
         (file,) = data.glob("calibrations/*/calibration.yml")
@@ -117,10 +117,10 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
         (None, ""),
     ],
 )
-def test_a_calibration_of_another_head_is_told(
+def test_calibration_of_another_rig_is_reported(
     tmp_path: Path, serials: tuple[str, str] | None, words: str
 ) -> None:
-    with walked(tmp_path) as walk:
+    with open_walk_harness(tmp_path) as walk:
         calibrate(walk)
         (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
         if serials is not None:
@@ -131,11 +131,11 @@ def test_a_calibration_of_another_head_is_told(
         (ready,) = (event for event in walk.heard.events if isinstance(event, CameraReady))
         notes = ready.notes
         assert len(notes) == bool(words) and words in "".join(notes)
-        assert kept_with(walk) == file.read_bytes()
+        assert capture_and_get_calibration(walk) == file.read_bytes()
 
 
-def test_a_damaged_calibration_is_not_used_and_said(tmp_path: Path) -> None:
-    with walked(tmp_path) as walk:
+def test_corrupt_calibration_is_reported_and_not_used(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
         calibrate(walk)
         (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
         file.write_text("P: [")

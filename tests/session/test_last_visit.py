@@ -30,7 +30,7 @@ def cluster(tmp_path: Path) -> Iterator[Revisited]:
         yield found
 
 
-def test_before_the_shutter_the_last_visit_is_there(cluster: Revisited) -> None:
+def test_last_visit_is_shown_before_capture(cluster: Revisited) -> None:
     last = cluster.look_back()
     assert format_last_heading(last) == "Last visit, 21 May: 6 fruitlets"
     assert format_last_sizes(last) == (
@@ -39,13 +39,13 @@ def test_before_the_shutter_the_last_visit_is_there(cluster: Revisited) -> None:
     assert (last.growth, last.missing, last.result_id) == ({}, (), None)
 
 
-def test_a_first_visit_has_nothing_to_look_back_to(cluster: Revisited) -> None:
+def test_first_visit_has_no_last_visit(cluster: Revisited) -> None:
     database, state = cluster.made.store.database, cluster.state
     assert load_last_visit(database, replace(state, tag_id=12)) is None
     assert load_last_visit(database, replace(state, tag_id=None)) is None
 
 
-def test_each_fruitlet_is_told_what_it_grew_before_anybody_decides(cluster: Revisited) -> None:
+def test_growth_is_shown_before_decision(cluster: Revisited) -> None:
     cluster.photograph(cluster.visit, later(ring()), TURNED)
     last = cluster.look_back()
     assert format_growth_by_id(last) == dict.fromkeys(range(6), f"+{GROWN:.2f} mm +0.23/day")
@@ -62,7 +62,7 @@ def test_each_fruitlet_is_told_what_it_grew_before_anybody_decides(cluster: Revi
     ],
     ids=["empty place", "behind a leaf"],
 )
-def test_who_is_missing_is_marked_where_it_should_hang(
+def test_missing_fruitlet_is_marked_at_expected_position(
     cluster: Revisited, pose: Pose, presence: Presence, asked: str
 ) -> None:
     cluster.photograph(cluster.visit, without(later(ring())), pose)
@@ -77,7 +77,7 @@ def test_who_is_missing_is_marked_where_it_should_hang(
     assert format_second_view_hint(last, state.shown, None) == asked
 
 
-def test_what_was_told_of_it_stands_there_and_asks_no_more(cluster: Revisited) -> None:
+def test_explained_missing_fruitlet_needs_no_confirmation(cluster: Revisited) -> None:
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
     said = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.HIDDEN)
     cluster.made.store.append(said, FruitletMark.on_cluster(MarkKind.HIDDEN, cluster.visit, TAG))
@@ -86,7 +86,7 @@ def test_what_was_told_of_it_stands_there_and_asks_no_more(cluster: Revisited) -
     assert state.shown is not None and format_second_view_hint(last, state.shown, None) == ""
 
 
-def test_a_second_view_counts_beside_the_first_and_is_asked_for_once(cluster: Revisited) -> None:
+def test_second_view_adds_to_first_and_is_requested_once(cluster: Revisited) -> None:
     """The first view misses one fruitlet behind a leaf; the second shows it but misses another."""
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
     cluster.photograph(cluster.visit, without(later(ring()), 4), TURNED, view=2)
@@ -96,7 +96,7 @@ def test_a_second_view_counts_beside_the_first_and_is_asked_for_once(cluster: Re
     assert format_second_view_hint(last, shown, None) == ""
 
 
-def test_what_was_struck_out_since_is_no_match(cluster: Revisited) -> None:
+def test_removed_fruitlet_is_not_matched(cluster: Revisited) -> None:
     cluster.photograph(cluster.visit, later(ring()), TURNED)
     struck = FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, cluster.first, GONE)
     cluster.made.store.append(struck)
@@ -105,7 +105,7 @@ def test_what_was_struck_out_since_is_no_match(cluster: Revisited) -> None:
     assert format_last_heading(last) == "Last visit, 21 May: 5 fruitlets"
 
 
-def test_names_say_who_is_who(cluster: Revisited) -> None:
+def test_names_determine_matches(cluster: Revisited) -> None:
     """Names given by someone who saw the fruit take priority. Without them, positions decide."""
     now = cluster.photograph(cluster.visit, later(ring()), TURNED)
     names = {cluster.first: ("1", "2"), now: ("2", "1")}
@@ -122,7 +122,7 @@ def test_names_say_who_is_who(cluster: Revisited) -> None:
     assert (first.start_mm, second.start_mm) == (8.0, 9.0)
 
 
-def test_a_size_that_is_little_known_near_the_cutoff_is_worth_another_view(
+def test_uncertain_size_near_cutoff_suggests_another_view(
     cluster: Revisited,
 ) -> None:
     vague = [replace(each, sd_mm=0.4 if each.id == 0 else 0.1) for each in later(ring())]

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from made.readings import encoded
-from walks.live import Walked, read
-from walks.stored import MadeWalk, small_store
+from walks.live import WalkHarness, make_walk_result
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.store.rows.orchard import Cluster, Route
 from fieldcam.types import AnalysisResult, ReasonCode, Status
@@ -18,32 +18,32 @@ from fieldcam.types.state import WalkState
 RETAKE = Status.RETAKE
 
 
-class BareWalk(MadeWalk):
+class BareWalk(StoredWalk):
     """A walk of a block that has only a name."""
 
     tags = ()
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[Walked]:
+def walk(tmp_path: Path) -> Iterator[WalkHarness]:
     with small_store(tmp_path) as store:
         made = BareWalk(store)
-        found = Walked(made, made.visit())
+        found = WalkHarness(made, made.visit())
         yield found
         found.live.close()
 
 
-def places(state: WalkState) -> list[tuple[str, int]]:
+def list_stops(state: WalkState) -> list[tuple[str, int]]:
     return [(stop.tree_label, stop.tag_id) for stop in state.route.stops]
 
 
-def take(walk: Walked, tag_id: int) -> WalkState:
+def take(walk: WalkHarness, tag_id: int) -> WalkState:
     """Take and accept a capture that shows the given tag."""
-    walk.shoot(read(tag_id))
+    walk.shoot(make_walk_result(tag_id))
     return walk.after(Accept(), Done)[1]
 
 
-def test_each_new_tag_joins_the_tree_that_is_walked(walk: Walked) -> None:
+def test_each_new_tag_joins_current_tree(walk: WalkHarness) -> None:
     state = walk.start()
     assert (state.tag_id, state.learning, state.route.stops) == (None, True, ())
     take(walk, 5)
@@ -56,11 +56,11 @@ def test_each_new_tag_joins_the_tree_that_is_walked(walk: Walked) -> None:
     refused, _ = walk.after(NextTree(), Refused)
     assert refused.message == "Tree 2 has no clusters yet."
     state = take(walk, 8)
-    assert places(state) == [("1", 5), ("1", 3), ("2", 8)]
+    assert list_stops(state) == [("1", 5), ("1", 3), ("2", 8)]
     assert (state.tag_id, state.learning, state.tree) == (None, True, "2")
 
 
-def test_tags_of_unknown_trees_have_no_next_tree(walk: Walked) -> None:
+def test_tags_of_unknown_trees_have_no_next_tree(walk: WalkHarness) -> None:
     walk.store.append(Cluster(walk.made.block, 5), Cluster(walk.made.block, 6))
     before = walk.start()
     refused, state = walk.after(NextTree(), Refused)
@@ -69,77 +69,77 @@ def test_tags_of_unknown_trees_have_no_next_tree(walk: Walked) -> None:
     assert (state.tag_id, state.route) == (before.tag_id, before.route)
 
 
-def test_a_new_tag_shows_its_verdict_and_is_decided_on_like_any_other(walk: Walked) -> None:
+def test_a_new_tag_shows_its_verdict_and_is_decided_on_like_any_other(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot()
     assert state.tag_id is None and state.shown is not None
     refused, _ = walk.after(Accept(), Refused)
     sentence = "This photo's tag is not known yet."
     assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
-    walk.analysis.waiting[0].set_result(encoded(read(7)))
+    walk.analysis.waiting[0].set_result(encoded(make_walk_result(7)))
     assert walk.heard.next(VerdictReady).tag_id == 7
     done, state = walk.after(Accept(), Done)
     assert done.message == "Tag 7 accepted."
 
 
-def test_a_late_reading_joins_the_tree_where_it_was_taken(walk: Walked) -> None:
+def test_late_result_joins_tree_where_captured(walk: WalkHarness) -> None:
     walk.start()
     take(walk, 5)
     walk.shoot()
     walk.after(NextTree(), Done)
-    walk.analysis.waiting[0].set_result(encoded(read(6)))
+    walk.analysis.waiting[0].set_result(encoded(make_walk_result(6)))
     walk.heard.next(VerdictReady)
     _, state = walk.after(GoTo(6), Done)
-    assert places(state) == [("1", 5), ("1", 6)]
+    assert list_stops(state) == [("1", 5), ("1", 6)]
 
 
-def test_a_tree_that_is_gone_back_to_keeps_its_tags_together(walk: Walked) -> None:
+def test_revisited_tree_keeps_its_tags_together(walk: WalkHarness) -> None:
     walk.start()
     take(walk, 5)
     walk.after(NextTree(), Done)
     take(walk, 8)
     walk.after(GoTo(5), Done)
-    take_all_the_same(walk, read(6, status=RETAKE, code=ReasonCode.WRONG_TAG))
-    walk.analysis.outcomes.append(read(6))
+    take_again(walk, make_walk_result(6, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    walk.analysis.outcomes.append(make_walk_result(6))
     _, state = walk.after(CorrectTag(6), VerdictReady)
-    assert places(state) == [("1", 5), ("1", 6), ("2", 8)]
+    assert list_stops(state) == [("1", 5), ("1", 6), ("2", 8)]
 
 
-def test_a_picture_without_a_tag_is_taken_again_or_told_its_tag(walk: Walked) -> None:
+def test_capture_without_tag_is_retaken_or_tagged_by_hand(walk: WalkHarness) -> None:
     walk.start()
-    no_tag = read(5, status=RETAKE, code=ReasonCode.NO_TAG)
+    no_tag = make_walk_result(5, status=RETAKE, code=ReasonCode.NO_TAG)
     walk.shoot(untagged(no_tag))
     state = walk.shoot(untagged(no_tag))
     assert state.shown is not None and state.shown.record.retake_of is not None
     done, state = walk.after(Retake(), Done)
     assert (done.message, state.tag_id) == ("Retake the photo.", None)
-    walk.analysis.outcomes.append(read(9))
+    walk.analysis.outcomes.append(make_walk_result(9))
     _, state = walk.after(CorrectTag(9), VerdictReady)
-    assert (state.tag_id, places(state)) == (9, [("1", 9)])
+    assert (state.tag_id, list_stops(state)) == (9, [("1", 9)])
     refused, _ = walk.after(CorrectTag(587), Refused)
     assert refused.message == "There is no tag 587. Tags range from 0 to 586."
 
 
-def test_a_tag_that_was_taken_already_is_said(walk: Walked) -> None:
+def test_already_captured_tag_gives_warning(walk: WalkHarness) -> None:
     walk.start()
     take(walk, 5)
-    state = walk.shoot(read(5))
+    state = walk.shoot(make_walk_result(5))
     assert (state.tag_id, state.warnings) == (5, ("Tag 5 was already photographed on this visit.",))
-    assert places(state) == [("1", 5)]
+    assert list_stops(state) == [("1", 5)]
 
 
-def test_a_tag_beside_a_planned_route_is_asked_about(walk: Walked) -> None:
+def test_tag_outside_planned_route_needs_confirmation(walk: WalkHarness) -> None:
     take_planned(walk)
     doubt, _ = walk.after(CorrectTag(40), ConfirmationRequested)
     assert doubt.message.startswith("Tag 40 is not on this route.")
-    walk.analysis.outcomes.append(read(40))
+    walk.analysis.outcomes.append(make_walk_result(40))
     _, state = walk.after(doubt.confirm, VerdictReady)
-    assert [tag for _, tag in places(state)] == [5, 40, 6]
+    assert [tag for _, tag in list_stops(state)] == [5, 40, 6]
     _, state = walk.after(UndoLast(), Done)
-    assert [tag for _, tag in places(state)] == [5, 6]
+    assert [tag for _, tag in list_stops(state)] == [5, 6]
 
 
-def take_planned(walk: Walked) -> None:
+def take_planned(walk: WalkHarness) -> None:
     """Capture tag 40 where tag 5 of tree 1 was expected; tag 6 is in tree 2."""
     walk.start()
     take(walk, 5)
@@ -147,17 +147,17 @@ def take_planned(walk: Walked) -> None:
     take(walk, 6)
     walk.store.append(Route(walk.made.block, (5, 6)))
     walk.after(GoTo(5), Done)
-    take_all_the_same(walk, read(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    take_again(walk, make_walk_result(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
 
 
-def take_all_the_same(walk: Walked, reading: AnalysisResult) -> None:
+def take_again(walk: WalkHarness, reading: AnalysisResult) -> None:
     """Take another capture at a cluster that is already done."""
     doubt, _ = walk.after(Shoot(), ConfirmationRequested)
     walk.analysis.outcomes.append(reading)
     walk.after(doubt.confirm, VerdictReady)
 
 
-def test_a_learned_route_is_walked_again_in_its_order(walk: Walked) -> None:
+def test_a_learned_route_is_walked_again_in_its_order(walk: WalkHarness) -> None:
     walk.start()
     for tag_id in (5, 3):
         take(walk, tag_id)

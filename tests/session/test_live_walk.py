@@ -6,7 +6,7 @@ from time import monotonic
 
 import pytest
 from made.readings import encoded
-from walks.live import ToldCamera, Walked, read, walked
+from walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import FlashStereoDevice
 from fieldcam.errors import (
@@ -73,33 +73,33 @@ RETAKE, CONFIRM = VerdictStatus.RETAKE, VerdictStatus.CONFIRM
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[Walked]:
-    with walked(tmp_path) as found:
+def walk(tmp_path: Path) -> Iterator[WalkHarness]:
+    with open_walk_harness(tmp_path) as found:
         yield found
 
 
 @pytest.fixture
-def later(tmp_path: Path) -> Iterator[Walked]:
+def later(tmp_path: Path) -> Iterator[WalkHarness]:
     """A walk two days after a visit on which tag 11 was accepted with five fruitlets."""
-    with walked(tmp_path, days_later=2) as found:
+    with open_walk_harness(tmp_path, days_later=2) as found:
         found.made.accept(found.made.visit(), 11)
         yield found
 
 
-def state_of(walk: Walked, tag_id: int) -> ClusterState:
+def state_of(walk: WalkHarness, tag_id: int) -> ClusterState:
     stop = load_route(walk.store.database, walk.visit).find_stop(tag_id)
     assert stop is not None
     return stop.state
 
 
-def test_a_walk_begins_at_the_first_cluster(walk: Walked) -> None:
+def test_a_walk_begins_at_the_first_cluster(walk: WalkHarness) -> None:
     state = walk.start()
     assert (state.tag_id, state.next_tag, state.shown) == (11, 12, None)
     assert state.progress is not None
     assert (state.progress.tree, state.progress.trees, state.progress.clusters) == (1, 2, 2)
 
 
-class SpoiltOnce(ToldCamera):
+class DarkOnceCamera(ScriptedCamera):
     """A camera whose first capture is dark."""
 
     def capture(self, deadline_s: float) -> RawPair:
@@ -109,9 +109,9 @@ class SpoiltOnce(ToldCamera):
         return super().capture(deadline_s)
 
 
-def test_a_spoilt_picture_leaves_the_camera_open(tmp_path: Path) -> None:
-    with walked(tmp_path) as walk:
-        walk.camera = SpoiltOnce()
+def test_failed_capture_leaves_camera_open(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        walk.camera = DarkOnceCamera()
         walk.start()
         trouble, state = walk.after(Shoot(), CameraFailed)
         assert trouble.error.message == "The flash did not fire."
@@ -120,12 +120,12 @@ def test_a_spoilt_picture_leaves_the_camera_open(tmp_path: Path) -> None:
         assert (walk.camera.opened, walk.camera.closed) == (1, 0)
 
 
-def test_a_picture_is_saved_then_read_then_accepted(walk: Walked) -> None:
+def test_capture_is_saved_analyzed_and_accepted(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot()
     assert state.shown is not None
     assert (state.shown.stage, state.waiting) == (Stage.ANALYZING, 1)
-    walk.analysis.waiting[0].set_result(encoded(read(11)))
+    walk.analysis.waiting[0].set_result(encoded(make_walk_result(11)))
     verdict = walk.heard.next(VerdictReady)
     state = walk.heard.next(Changed).state
     assert (verdict.tag_id, state.waiting) == (11, 0)
@@ -136,7 +136,7 @@ def test_a_picture_is_saved_then_read_then_accepted(walk: Walked) -> None:
 
 
 def test_ten_captures_do_not_wait_for_the_analysis(
-    walk: Walked, note: Callable[[str], None]
+    walk: WalkHarness, note: Callable[[str], None]
 ) -> None:
     walk.start()
     began = monotonic()
@@ -146,15 +146,15 @@ def test_ten_captures_do_not_wait_for_the_analysis(
     assert len(list_visit_captures(walk.store.database, walk.visit)) == 10
 
 
-def test_a_newer_picture_takes_the_place_of_the_last_one(walk: Walked) -> None:
+def test_newer_capture_replaces_previous(walk: WalkHarness) -> None:
     walk.start()
-    first = walk.shoot(read(11)).shown
-    second = walk.shoot(read(11)).shown
+    first = walk.shoot(make_walk_result(11)).shown
+    second = walk.shoot(make_walk_result(11)).shown
     assert first is not None and second is not None
     assert (second.record.retake_of, second.record.view) == (first.id, 1)
 
 
-def test_an_unplugged_camera_is_said_and_opened_again(walk: Walked) -> None:
+def test_unplugged_camera_is_reported_and_reopened(walk: WalkHarness) -> None:
     walk.start()
     walk.camera.plugged = False
     trouble, state = walk.after(Shoot(), CameraFailed)
@@ -165,7 +165,7 @@ def test_an_unplugged_camera_is_said_and_opened_again(walk: Walked) -> None:
     assert walk.camera.opened == 2
 
 
-def test_a_lost_camera_is_said_before_it_is_given_back(walk: Walked) -> None:
+def test_lost_camera_is_reported_before_closing(walk: WalkHarness) -> None:
     walk.start()
     walk.camera.plugged = False
     with walk.camera.held():
@@ -173,15 +173,15 @@ def test_a_lost_camera_is_said_before_it_is_given_back(walk: Walked) -> None:
         assert (state.camera, walk.camera.closed) == (CameraState.LOST, 0)
 
 
-def test_a_walk_begins_without_a_camera(walk: Walked) -> None:
+def test_a_walk_begins_without_a_camera(walk: WalkHarness) -> None:
     walk.camera.plugged = False
     if walk.start().camera is not CameraState.LOST:
         walk.heard.until(lambda state: state.camera is CameraState.LOST)
     assert any(isinstance(event, CameraFailed) for event in walk.heard.events)
 
 
-def test_a_full_disk_is_found_out_before_the_flash(
-    walk: Walked, monkeypatch: pytest.MonkeyPatch
+def test_full_disk_is_detected_before_flash(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     walk.start()
 
@@ -196,7 +196,7 @@ def test_a_full_disk_is_found_out_before_the_flash(
     assert walk.shoot().shown is not None
 
 
-def test_a_failed_analysis_keeps_the_picture(walk: Walked) -> None:
+def test_failed_analysis_keeps_capture(walk: WalkHarness) -> None:
     walk.start()
     walk.analysis.outcomes.append(AnalysisError("The analysis crashed in the middle."))
     trouble, state = walk.after(Shoot(), AnalysisFailed)
@@ -209,7 +209,7 @@ def test_a_failed_analysis_keeps_the_picture(walk: Walked) -> None:
     assert state.tag_id == 12
 
 
-def test_a_picture_that_was_not_read_in_time_has_a_second_try(walk: Walked) -> None:
+def test_timed_out_analysis_is_retried_once(walk: WalkHarness) -> None:
     walk.start()
     late = AnalysisTimeoutError("The analysis did not answer.")
     state = walk.shoot(late)
@@ -221,18 +221,18 @@ def test_a_picture_that_was_not_read_in_time_has_a_second_try(walk: Walked) -> N
     assert (state.waiting, state.failed, len(walk.analysis.asked)) == (0, 1, 2)
 
 
-def test_pictures_wait_for_an_analysis_that_is_off(walk: Walked) -> None:
+def test_captures_wait_for_stopped_worker(walk: WalkHarness) -> None:
     walk.start()
     walk.analysis.status = AnalysisStatus(AnalysisState.STOPPED)
     walk.analysis.outcomes.append(WorkerStoppedError("The analysis has stopped."))
     state = walk.shoot()
     assert (state.waiting, state.analysis.state) == (1, AnalysisState.STOPPED)
-    walk.analysis.outcomes.append(read(11))
+    walk.analysis.outcomes.append(make_walk_result(11))
     _, state = walk.after(RestartAnalysis(), VerdictReady)
     assert state.waiting == 0
 
 
-def test_a_failed_picture_that_is_read_again_is_told_as_such(walk: Walked) -> None:
+def test_retry_of_failed_analysis_is_shown(walk: WalkHarness) -> None:
     """The retry is requested with R on the Device screen, and a second failure is shown again."""
     walk.start()
     failed = AnalysisError("The analysis crashed.")
@@ -247,21 +247,21 @@ def test_a_failed_picture_that_is_read_again_is_told_as_such(walk: Walked) -> No
     assert state.shown is not None and state.shown.stage is Stage.FAILED
 
 
-def test_what_an_earlier_day_left_unread_is_read(later: Walked) -> None:
+def test_unanalyzed_captures_of_earlier_day_are_analyzed(later: WalkHarness) -> None:
     left = later.made.take(later.made.visit(), 12)
-    later.analysis.outcomes.append(read(12))
+    later.analysis.outcomes.append(make_walk_result(12))
     later.start()
     assert later.analysis.asked == [(left, Expectation(12))]
 
 
-def test_a_walk_resumes_where_it_stopped(walk: Walked) -> None:
+def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     walk.after(Accept(), Done)
     walk.shoot()
     walk.live.close()
     walk.analysis.asked.clear()
-    walk.analysis.outcomes.append(read(12))
+    walk.analysis.outcomes.append(make_walk_result(12))
     state = walk.start()
     assert state.tag_id == 12 and state.shown is not None
     assert [asked for _, asked in walk.analysis.asked] == [Expectation(12)]
@@ -270,9 +270,11 @@ def test_a_walk_resumes_where_it_stopped(walk: Walked) -> None:
     assert state.shown is not None and state.shown.stage is Stage.ANALYZED
 
 
-def test_fewer_fruitlets_ask_one_question(later: Walked) -> None:
+def test_fewer_fruitlets_ask_one_question(later: WalkHarness) -> None:
     assert later.start().previous_count == 5
-    state = later.shoot(read(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE))
+    state = later.shoot(
+        make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
+    )
     assert state.missing == 2
     refused, _ = later.after(Accept(), Refused)
     assert refused == Refused(
@@ -286,9 +288,11 @@ def test_fewer_fruitlets_ask_one_question(later: Walked) -> None:
     assert (state.tag_id, state.missing) == (11, 2)
 
 
-def test_an_answer_that_bounces_marks_nothing_on_the_next_cluster(later: Walked) -> None:
+def test_repeated_key_does_not_mark_next_cluster(later: WalkHarness) -> None:
     later.start()
-    later.shoot(read(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE))
+    later.shoot(
+        make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
+    )
     later.after(AnswerQuestion(Answer.FALLEN), Done)
     for bounce in (AnswerQuestion(Answer.FALLEN), AnswerQuestion(Answer.HIDDEN)):
         refused, state = later.after(bounce, Refused)
@@ -296,28 +300,30 @@ def test_an_answer_that_bounces_marks_nothing_on_the_next_cluster(later: Walked)
         assert (state.tag_id, state.marks) == (12, ())
 
 
-def test_what_a_picture_shows_is_neither_fallen_nor_hidden(later: Walked) -> None:
+def test_visible_fruitlet_cannot_be_dropped_or_hidden(later: WalkHarness) -> None:
     later.start()
-    before = later.shoot(read(11, fruitlets=5))
+    before = later.shoot(make_walk_result(11, fruitlets=5))
     for command in (AnswerQuestion(Answer.FALLEN), AnswerQuestion(Answer.HIDDEN)):
         refused, state = later.after(command, Refused)
         assert refused == Refused("No fruitlet is missing.", Alternative.MARK_UNSEEN)
-        assert told(state) == told(before)
+        assert snapshot_state(state) == snapshot_state(before)
         assert state.shown is not None and state.shown.living == 5
 
 
-def test_on_a_first_visit_nothing_has_fallen(walk: Walked) -> None:
+def test_nothing_can_have_dropped_on_first_visit(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11, 3))
+    walk.shoot(make_walk_result(11, 3))
     refused, state = walk.after(AnswerQuestion(Answer.FALLEN), Refused)
     assert "This cluster has no earlier visit, so" in refused.message and state.marks == ()
 
 
-def test_each_missing_fruitlet_has_an_answer_of_its_own(later: Walked) -> None:
+def test_each_missing_fruitlet_has_an_answer_of_its_own(later: WalkHarness) -> None:
     later.start()
-    state = later.shoot(read(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE))
+    state = later.shoot(
+        make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
+    )
     assert state.shown is not None
-    capture, earlier = state.shown.id, earlier_reading(later)
+    capture, earlier = state.shown.id, get_earlier_result(later)
 
     def tell(fruitlet: int, answer: Answer) -> ExplainMissing:
         return ExplainMissing(capture, FruitletRef(earlier, fruitlet), answer)
@@ -344,9 +350,11 @@ def test_each_missing_fruitlet_has_an_answer_of_its_own(later: Walked) -> None:
     assert get_expectation(later.store.database, later.made.visit(9), 11).fruitlets == 5
 
 
-def test_a_missing_fruitlet_without_a_place_is_told_too(later: Walked) -> None:
+def test_missing_fruitlet_without_position_is_reported(later: WalkHarness) -> None:
     later.start()
-    state = later.shoot(read(11, fruitlets=4, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE))
+    state = later.shoot(
+        make_walk_result(11, fruitlets=4, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
+    )
     assert state.shown is not None
     capture = state.shown.id
     done, state = later.after(ExplainMissing(capture, None, Answer.HIDDEN), Done)
@@ -355,7 +363,7 @@ def test_a_missing_fruitlet_without_a_place_is_told_too(later: Walked) -> None:
     assert (visit.hidden, visit.answers) == (1, ())
 
 
-def test_pictures_of_earlier_visits_are_decided_on(later: Walked) -> None:
+def test_captures_of_earlier_visits_can_be_decided(later: WalkHarness) -> None:
     """As after an import, the walk is at another cluster on another day."""
     made, block = later.made, later.made.block
     visit = made.visit(1)
@@ -365,7 +373,7 @@ def test_pictures_of_earlier_visits_are_decided_on(later: Walked) -> None:
     later.start()
     refused, _ = later.after(AcceptCapture(fewer), Refused)
     assert refused == Refused("1 fruitlet missing.", Alternative.COMPARE_DAYS)
-    place = FruitletRef(earlier_reading(later), 4)
+    place = FruitletRef(get_earlier_result(later), 4)
     later.after(ExplainMissing(fewer, place, Answer.FALLEN), Done)
     done, state = later.after(AcceptCapture(whole), Done)
     assert (done.message, state.tag_id) == ("Tag 12 accepted.", 11)
@@ -375,23 +383,23 @@ def test_pictures_of_earlier_visits_are_decided_on(later: Walked) -> None:
     assert (told.fallen, [place.fruitlet for place, _ in told.answers]) == (1, [4])
 
 
-def earlier_reading(walk: Walked) -> EntryId:
+def get_earlier_result(walk: WalkHarness) -> EntryId:
     block = walk.made.block
     first, *_ = list_cluster_captures(walk.store.database, block, 11)
     assert first.result is not None
     return first.result.id
 
 
-def test_a_fruitlet_is_struck_out_once(walk: Walked) -> None:
+def test_fruitlet_can_be_removed_only_once(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11, 3))
+    walk.shoot(make_walk_result(11, 3))
     walk.after(Strike(1), Done)
     refused, state = walk.after(Strike(1), Refused)
     assert refused.message == "Already struck out."
     assert state.shown is not None and state.shown.living == 2
 
 
-def test_no_more_are_fallen_or_hidden_than_there_were(later: Walked) -> None:
+def test_missing_count_cannot_exceed_previous_count(later: WalkHarness) -> None:
     assert later.start().previous_count == 5
     later.shoot()
     for _ in range(5):
@@ -403,16 +411,16 @@ def test_no_more_are_fallen_or_hidden_than_there_were(later: Walked) -> None:
     assert [mark.count for mark in state.marks] == [1] * 5
 
 
-def test_all_may_have_fallen_where_the_picture_was_of_a_neighbour(later: Walked) -> None:
+def test_all_may_be_dropped_if_capture_shows_neighbor(later: WalkHarness) -> None:
     later.start()
-    later.shoot(read(11, 4))
+    later.shoot(make_walk_result(11, 4))
     later.after(Retake(), Done)
     for _ in range(5):
         _, state = later.after(AnswerQuestion(Answer.FALLEN), Done)
     assert state.marked_count == 5
 
 
-def test_a_cluster_that_nobody_counted_has_a_bound_too(walk: Walked) -> None:
+def test_uncounted_cluster_also_has_limit(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot()
     for _ in range(MAX_FRUITLETS):
@@ -420,9 +428,9 @@ def test_a_cluster_that_nobody_counted_has_a_bound_too(walk: Walked) -> None:
     assert "fruitlets" in walk.after(AnswerQuestion(Answer.HIDDEN), Refused)[0].message
 
 
-def test_the_same_fruitlets_are_not_counted_twice(later: Walked) -> None:
+def test_the_same_fruitlets_are_not_counted_twice(later: WalkHarness) -> None:
     """The next visit expects each hidden fruitlet once."""
-    fewer = read(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
+    fewer = make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
     later.start()
     later.shoot()
     later.after(AnswerQuestion(Answer.HIDDEN), Done)
@@ -437,13 +445,13 @@ def test_the_same_fruitlets_are_not_counted_twice(later: Walked) -> None:
     assert get_expectation(later.store.database, later.made.visit(9), 11).fruitlets == 5
 
 
-def test_a_wrong_tag_is_said_and_not_accepted(walk: Walked) -> None:
+def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     walk.start()
-    state = walk.shoot(read(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    state = walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.shown is not None and state.shown.wrong_tag == 12
     refused, _ = walk.after(Accept(), Refused)
     assert refused == Refused("Found tag 12, expected 11.", Alternative.RETAKE_OR_SET_TAG)
-    walk.analysis.outcomes.append(read(12))
+    walk.analysis.outcomes.append(make_walk_result(12))
     _, state = walk.after(CorrectTag(12), VerdictReady)
     assert walk.analysis.asked[-1][1] == Expectation(12)
     assert (state.tag_id, state.shown is not None) == (12, True)
@@ -452,18 +460,18 @@ def test_a_wrong_tag_is_said_and_not_accepted(walk: Walked) -> None:
 
 
 @pytest.mark.parametrize("tag_id", [-1, 587])
-def test_a_tag_that_no_card_has_joins_no_route(walk: Walked, tag_id: int) -> None:
+def test_out_of_range_tag_is_rejected(walk: WalkHarness, tag_id: int) -> None:
     walk.start()
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     refused, state = walk.after(CorrectTag(tag_id), Refused)
     assert refused.message == f"There is no tag {tag_id}. Tags range from 0 to 586."
     assert state.route.find_stop(tag_id) is None
 
 
-def test_the_operators_word_on_a_misread_tag_counts(walk: Walked) -> None:
+def test_operator_overrides_misread_tag(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(99, status=RETAKE, code=ReasonCode.WRONG_TAG))
-    walk.analysis.outcomes.append(read(99))
+    walk.shoot(make_walk_result(99, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    walk.analysis.outcomes.append(make_walk_result(99))
     _, state = walk.after(CorrectTag(11), VerdictReady)
     # If 11 were still expected, the decoded tag would always be reported as wrong.
     assert walk.analysis.asked[-1][1].tag_id == 99
@@ -472,11 +480,11 @@ def test_the_operators_word_on_a_misread_tag_counts(walk: Walked) -> None:
     assert done.message == "Tag 11 accepted."
 
 
-def test_a_tag_that_is_done_is_said(walk: Walked) -> None:
+def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     walk.after(Accept(), Done)
-    state = walk.shoot(read(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    state = walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.warnings == ("Tag 11 is already done.",)
     doubt, _ = walk.after(CorrectTag(11), ConfirmationRequested)
     assert doubt.message.startswith("Tag 11 is already done")
@@ -486,28 +494,28 @@ def test_a_tag_that_is_done_is_said(walk: Walked) -> None:
     walk.after(doubt.confirm, Saved)
 
 
-def test_a_verdict_of_retake_is_kept_only_when_insisted_on(walk: Walked) -> None:
+def test_retake_verdict_is_accepted_only_by_override(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11, status=RETAKE, code=ReasonCode.BLURRED))
+    walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.BLURRED))
     doubt, _ = walk.after(Accept(), ConfirmationRequested)
     _, state = walk.after(doubt.confirm, Done)
     assert state.tag_id == 12
 
 
-def test_a_second_view_stands_beside_the_first(walk: Walked) -> None:
+def test_second_view_is_added_to_first(walk: WalkHarness) -> None:
     walk.start()
     refused, _ = walk.after(SecondView(), Refused)
     assert refused.message == "This cluster has no photo yet."
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     _, state = walk.after(SecondView(), Saved)
     assert state.shown is not None
     assert (state.shown.record.view, state.shown.record.retake_of) == (2, None)
 
 
-def test_both_views_count_once_the_second_is_accepted(walk: Walked) -> None:
+def test_both_views_count_once_the_second_is_accepted(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11))
-    walk.analysis.outcomes.append(read(11))
+    walk.shoot(make_walk_result(11))
+    walk.analysis.outcomes.append(make_walk_result(11))
     walk.after(SecondView(), VerdictReady)
     _, state = walk.after(Accept(), Done)
     block = state.route.block
@@ -529,22 +537,22 @@ DECISIONS: dict[str, tuple[Command, str]] = {
 
 
 @pytest.mark.parametrize("name", DECISIONS)
-def test_every_decision_can_be_undone(walk: Walked, name: str) -> None:
+def test_every_decision_can_be_undone(walk: WalkHarness, name: str) -> None:
     walk.start()
-    before = walk.shoot(read(11))
+    before = walk.shoot(make_walk_result(11))
     command, named = DECISIONS[name]
     _, after = walk.after(command, Done)
-    assert told(after) != told(before)
+    assert snapshot_state(after) != snapshot_state(before)
     done, undone = walk.after(UndoLast(), Done)
     assert done.message == f"Undone: {named} on tag 11."
-    assert told(undone) == told(before)
+    assert snapshot_state(undone) == snapshot_state(before)
     refused, _ = walk.after(UndoLast(), Refused)
     assert refused.message == "There is nothing to undo."
 
 
-def test_marks_of_the_history_can_be_undone(walk: Walked) -> None:
+def test_marks_of_the_history_can_be_undone(walk: WalkHarness) -> None:
     walk.start()
-    before = walk.shoot(read(11, 3))
+    before = walk.shoot(make_walk_result(11, 3))
     assert before.shown is not None and before.shown.record.result is not None
     capture = before.shown.id
     _, crowned = walk.after(MarkKing(capture, 1), Done)
@@ -555,12 +563,12 @@ def test_marks_of_the_history_can_be_undone(walk: Walked) -> None:
     for _ in range(2):
         done, state = walk.after(UndoLast(), Done)
         assert done.message == "Undone: the mark on tag 11."
-    assert told(state) == told(before)
+    assert snapshot_state(state) == snapshot_state(before)
 
 
-def test_marks_that_make_no_sense_are_refused(walk: Walked) -> None:
+def test_invalid_marks_are_rejected(walk: WalkHarness) -> None:
     walk.start()
-    state = walk.shoot(read(11, 3))
+    state = walk.shoot(make_walk_result(11, 3))
     assert state.shown is not None
     capture = state.shown.id
     commands: list[Command] = [
@@ -572,36 +580,36 @@ def test_marks_that_make_no_sense_are_refused(walk: Walked) -> None:
     ]
     for command in commands:
         _, after = walk.after(command, Refused)
-        assert told(after) == told(state)
+        assert snapshot_state(after) == snapshot_state(state)
 
 
-def told(state: WalkState) -> tuple[object, ...]:
+def snapshot_state(state: WalkState) -> tuple[object, ...]:
     shown = state.shown
     if shown is None:
         return (state.tag_id, state.route)
     return (state.tag_id, state.route, shown.record, state.marks)
 
 
-def test_a_correction_of_the_tag_can_be_undone(walk: Walked) -> None:
+def test_a_correction_of_the_tag_can_be_undone(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
-    walk.analysis.outcomes.append(read(12))
+    walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    walk.analysis.outcomes.append(make_walk_result(12))
     walk.after(CorrectTag(12), VerdictReady)
     done, state = walk.after(UndoLast(), Done)
     assert done.message == "Undone: the tag's correction on tag 11."
     assert (state.tag_id, state.shown is not None) == (11, True)
 
 
-def test_undoing_adds_rows_and_removes_none(walk: Walked) -> None:
+def test_undoing_adds_rows_and_removes_none(walk: WalkHarness) -> None:
     walk.start()
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     walk.after(Accept(), Done)
     walk.after(UndoLast(), Done)
     kinds = [row["kind"] for row in fetch_rows(walk.store.database, "SELECT kind FROM entry")]
     assert kinds.count("decision") == kinds.count("undo") == 1
 
 
-def test_stepping_goes_round_the_route(walk: Walked) -> None:
+def test_stepping_wraps_around_route(walk: WalkHarness) -> None:
     walk.start()
     _, state = walk.after(Step(-1), Done)
     assert state.tag_id == 22
@@ -609,7 +617,7 @@ def test_stepping_goes_round_the_route(walk: Walked) -> None:
     assert state.tag_id == 11
 
 
-def test_when_all_is_done_it_is_said(walk: Walked) -> None:
+def test_completion_is_reported(walk: WalkHarness) -> None:
     walk.store.append(Route(walk.made.block, walk.made.tags))
     walk.start()
     for _ in range(3):
@@ -625,7 +633,7 @@ def test_when_all_is_done_it_is_said(walk: Walked) -> None:
     assert walk.camera.taken == 0
 
 
-def test_all_clusters_are_done_where_all_were_accepted(walk: Walked) -> None:
+def test_all_clusters_are_done_where_all_were_accepted(walk: WalkHarness) -> None:
     walk.store.append(Route(walk.made.block, walk.made.tags))
     for tag_id in walk.made.tags:
         walk.made.accept(walk.visit, tag_id)
@@ -635,8 +643,8 @@ def test_all_clusters_are_done_where_all_were_accepted(walk: Walked) -> None:
     assert walk.camera.taken == 0
 
 
-def test_a_camera_that_goes_while_it_is_opened_is_given_back(
-    walk: Walked, monkeypatch: pytest.MonkeyPatch
+def test_camera_lost_while_opening_is_closed(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = walk.camera.open
 

@@ -4,8 +4,8 @@ import threading
 from pathlib import Path
 
 import pytest
-from walks.live import walked
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.live import open_walk_harness
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.session.background import verify_old_files
 from fieldcam.store.recovery.integrity import NEWEST
@@ -14,10 +14,10 @@ from fieldcam.tui.text.notices import to_notice
 from fieldcam.types import events
 
 
-def season(folder: Path) -> Path:
+def store_many_captures(folder: Path) -> Path:
     """Store more captures than startup checks, and return the oldest left image."""
     with small_store(folder) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         visit = walk.visit()
         oldest = walk.take(visit, 11)
         for _ in range(NEWEST + 2):
@@ -25,15 +25,15 @@ def season(folder: Path) -> Path:
     return oldest.left
 
 
-def told_of(folder: Path) -> list[events.LiveEvent]:
+def collect_scan_events(folder: Path) -> list[events.LiveEvent]:
     heard: list[events.LiveEvent] = []
     verify_old_files(folder, heard.append, threading.Event(), pause_s=0.0)
     return heard
 
 
 @pytest.mark.parametrize("missing", [False, True])
-def test_the_oldest_damage_is_told(tmp_path: Path, missing: bool) -> None:
-    image = season(tmp_path)
+def test_corruption_of_oldest_file_is_reported(tmp_path: Path, missing: bool) -> None:
+    image = store_many_captures(tmp_path)
     if missing:
         image.unlink()
     else:
@@ -42,21 +42,21 @@ def test_the_oldest_damage_is_told(tmp_path: Path, missing: bool) -> None:
         image.write_bytes(content)
         with small_store(tmp_path) as store:
             assert run_startup_check(store).problems == ()
-    (event,) = told_of(tmp_path)
+    (event,) = collect_scan_events(tmp_path)
     assert isinstance(event, events.CorruptionFound)
     assert f"tag 11 of {FIRST_DAY:%d %b %Y}" in event.message
     told = to_notice(event)
     assert told is not None and told.bad and not told.unsaved
 
 
-def test_a_sound_folder_is_silent(tmp_path: Path) -> None:
-    season(tmp_path)
-    assert told_of(tmp_path) == []
+def test_intact_folder_gives_no_events(tmp_path: Path) -> None:
+    store_many_captures(tmp_path)
+    assert collect_scan_events(tmp_path) == []
 
 
-def test_a_walk_ends_in_the_middle_of_it(tmp_path: Path) -> None:
-    season(tmp_path / "before")
-    with walked(tmp_path / "before") as walk:
+def test_scan_stops_when_walk_ends(tmp_path: Path) -> None:
+    store_many_captures(tmp_path / "before")
+    with open_walk_harness(tmp_path / "before") as walk:
         walk.start()
     assert "old files" not in {thread.name for thread in threading.enumerate()}
 
@@ -66,5 +66,5 @@ def test_internal_error_in_the_scan_is_reported(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr("fieldcam.session.background.rehash_old", lambda *_: 1 / 0)
-    season(tmp_path / "data")
-    assert [type(event) for event in told_of(tmp_path / "data")] == [events.TaskFailed]
+    store_many_captures(tmp_path / "data")
+    assert [type(event) for event in collect_scan_events(tmp_path / "data")] == [events.TaskFailed]

@@ -7,7 +7,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from walks.live import ToldCamera, Walked, read, walked
+from walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 from walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import FlashStereoDevice
@@ -44,7 +44,7 @@ from fieldcam.types.state import CameraState, WalkState
 BUSY = "A photo is being taken. Wait until it is saved."
 
 
-class SlowCamera(ToldCamera):
+class SlowCamera(ScriptedCamera):
     """A camera that signals the start of an exposure and finishes it only when released."""
 
     def __init__(self) -> None:
@@ -58,7 +58,7 @@ class SlowCamera(ToldCamera):
         return super().capture(deadline_s)
 
 
-class LateCamera(ToldCamera):
+class SlowOpeningCamera(ScriptedCamera):
     """A camera that is slow to open."""
 
     def __init__(self) -> None:
@@ -72,14 +72,14 @@ class LateCamera(ToldCamera):
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[Walked]:
-    with walked(tmp_path) as found:
+def walk(tmp_path: Path) -> Iterator[WalkHarness]:
+    with open_walk_harness(tmp_path) as found:
         found.camera = SlowCamera()
         yield found
 
 
 @contextmanager
-def exposing(walk: Walked) -> Iterator[None]:
+def exposing(walk: WalkHarness) -> Iterator[None]:
     """Keep a capture in progress at the current cluster for the duration of the context."""
     camera = walk.camera
     assert isinstance(camera, SlowCamera)
@@ -92,27 +92,27 @@ def exposing(walk: Walked) -> Iterator[None]:
     camera.go_on.set()
 
 
-def taken(walk: Walked) -> list[CaptureRecord]:
+def list_captures(walk: WalkHarness) -> list[CaptureRecord]:
     return list(list_visit_captures(walk.store.database, walk.visit))
 
 
-def saved(walk: Walked) -> WalkState:
+def wait_until_saved(walk: WalkHarness) -> WalkState:
     walk.heard.next(Saved)
     return walk.heard.next(Changed).state
 
 
-def test_presses_do_not_queue(walk: Walked) -> None:
+def test_presses_do_not_queue(walk: WalkHarness) -> None:
     """Pressing Space three times and Enter twice at tag 11 gives one capture, which is kept."""
     walk.start()
     with exposing(walk):
         for press in (Shoot(), Shoot(), walk.camera.press, SecondView()):
             assert walk.after(press, Refused)[0].message == BUSY
-        walk.analysis.outcomes.append(read(11))
+        walk.analysis.outcomes.append(make_walk_result(11))
     walk.heard.next(VerdictReady)
     walk.after(Accept(), Done)
     refused, state = walk.after(Accept(), Refused)
     assert refused.message == "This cluster has no photo yet."
-    assert (state.tag_id, [record.tag_id for record in taken(walk)]) == (12, [11])
+    assert (state.tag_id, [record.tag_id for record in list_captures(walk)]) == (12, [11])
     stop = state.route.find_stop(11)
     assert stop is not None and stop.state is ClusterState.ACCEPTED
 
@@ -129,14 +129,14 @@ DECISIONS: dict[str, Command] = {
 
 
 @pytest.mark.parametrize("name", DECISIONS)
-def test_nothing_is_decided_while_the_picture_is_taken_anew(walk: Walked, name: str) -> None:
+def test_no_decision_is_made_during_retake(walk: WalkHarness, name: str) -> None:
     walk.start()
-    walk.shoot(read(11))
+    walk.shoot(make_walk_result(11))
     with exposing(walk):
         refused, _ = walk.after(DECISIONS[name], Refused)
         assert refused.message == "A photo is being taken here. Decide when it appears."
-    state = saved(walk)
-    assert state.tag_id == 11 and all(record.action is None for record in taken(walk))
+    state = wait_until_saved(walk)
+    assert state.tag_id == 11 and all(record.action is None for record in list_captures(walk))
 
 
 MOVES: dict[str, Command] = {
@@ -147,33 +147,33 @@ MOVES: dict[str, Command] = {
 
 
 @pytest.mark.parametrize("name", MOVES)
-def test_a_picture_that_comes_late_takes_nobody_back(walk: Walked, name: str) -> None:
+def test_late_capture_does_not_move_walk_back(walk: WalkHarness, name: str) -> None:
     walk.start()
     with exposing(walk):
         done, _ = walk.after(MOVES[name], Done)
         assert "not taken" not in done.message
-    state = saved(walk)
+    state = wait_until_saved(walk)
     assert state.tag_id == 12
-    assert [record.tag_expected for record in taken(walk)] == [11]
+    assert [record.tag_expected for record in list_captures(walk)] == [11]
     with exposing(walk):
         pass
-    saved(walk)
-    assert [record.tag_expected for record in taken(walk)] == [11, 12]
+    wait_until_saved(walk)
+    assert [record.tag_expected for record in list_captures(walk)] == [11, 12]
 
 
-def test_whoever_comes_back_finds_the_picture(walk: Walked) -> None:
+def test_capture_is_shown_on_return_to_cluster(walk: WalkHarness) -> None:
     walk.start()
     with exposing(walk):
         walk.after(Step(1), Done)
         walk.after(Step(-1), Done)
-    state = saved(walk)
+    state = wait_until_saved(walk)
     assert state.tag_id == 11 and state.shown is not None
 
 
 @pytest.mark.parametrize("name", MOVES)
-def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
-    with walked(tmp_path) as walk:
-        camera = walk.camera = LateCamera()
+def test_moving_on_cancels_queued_capture(tmp_path: Path, name: str) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        camera = walk.camera = SlowOpeningCamera()
         walk.start()
         assert camera.asked.wait(60)
         walk.live.submit(Shoot())
@@ -184,30 +184,30 @@ def test_moving_on_drops_what_waits(tmp_path: Path, name: str) -> None:
         camera.go_on.set()
         walk.heard.until(lambda state: state.camera is CameraState.READY)
         walk.after(Shoot(), Saved)
-        assert [record.tag_expected for record in taken(walk)] == [12]
+        assert [record.tag_expected for record in list_captures(walk)] == [12]
 
 
-def test_a_new_tag_joins_the_tree_where_it_was_fired(tmp_path: Path) -> None:
+def test_new_tag_joins_tree_where_triggered(tmp_path: Path) -> None:
     """The tag does not join the tree that the operator has reached by the time it is saved."""
-    with walked(tmp_path) as walk:
+    with open_walk_harness(tmp_path) as walk:
         block = walk.store.ensure_block(Block("South"))
         walk.visit = walk.store.ensure_visit(block, FIRST_DAY)
         walk.camera = SlowCamera()
         walk.start()
-        walk.shoot(read(5))
+        walk.shoot(make_walk_result(5))
         walk.after(Accept(), Done)
         with exposing(walk):
             done, _ = walk.after(NextTree(), Done)
             assert done.message.startswith("Tree 2")
-            walk.analysis.outcomes.append(read(6))
+            walk.analysis.outcomes.append(make_walk_result(6))
         walk.heard.next(VerdictReady)
         walk.heard.next(Changed)
         assert get_tree_by_tag(walk.store.database, block) == {5: "1", 6: "1"}
-        walk.shoot(read(7))
+        walk.shoot(make_walk_result(7))
         assert get_tree_by_tag(walk.store.database, block)[7] == "2"
 
 
-def test_a_picture_of_another_day_waits_for_an_answer(walk: Walked) -> None:
+def test_capture_on_another_day_waits_for_confirmation(walk: WalkHarness) -> None:
     """The camera's own button cannot bypass the question."""
     day = DateChange(FIRST_DAY, FIRST_DAY + timedelta(days=1))
     asked = [day, day, None]
@@ -215,5 +215,5 @@ def test_a_picture_of_another_day_waits_for_an_answer(walk: Walked) -> None:
     for press in (Shoot(), lambda: walk.camera.press()):
         doubt, _ = walk.after(press, DateConfirmationRequested)
         assert doubt.day == day
-    assert taken(walk) == []
+    assert list_captures(walk) == []
     walk.after(Shoot(), Saved)

@@ -44,11 +44,11 @@ def test_a_refusal_says_which_keys_help(refused: tuple[str, Alternative | None])
     assert told is not None and told.bad and told.text == SENTENCES[refused]
 
 
-def test_every_way_out_has_its_words() -> None:
+def test_every_alternative_has_message() -> None:
     assert {instead for _, instead in SENTENCES} == {*Alternative, None}
 
 
-def test_no_sentence_of_the_session_names_a_key() -> None:
+def test_session_messages_name_no_keys() -> None:
     folder = Path(fieldcam.session.__path__[0])
     code = "\n".join(path.read_text(encoding="utf-8") for path in folder.rglob("*.py"))
     texts = re.sub(r'"""(?:.|\n)*?"""|#.*', "", code)

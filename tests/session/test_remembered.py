@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from made.tracks import tracked_by_id
 from walks.grown import GROWN, LATER_DAYS, grown_field, photograph
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset import forecast
 from fieldcam.dataset.clusters import ClusterRows
@@ -40,35 +40,35 @@ def followed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return found
 
 
-def asked(store: Store, before: dict[int, CachedCluster] | None = None) -> ForecastOutcome:
+def request_growth(store: Store, before: dict[int, CachedCluster] | None = None) -> ForecastOutcome:
     def heard(cluster: CachedCluster, done: int, clusters: int) -> bool:
         return True
 
-    return forecast_block_cached(store.database, MadeWalk(store).block, before or {}, None, heard)
+    return forecast_block_cached(store.database, StoredWalk(store).block, before or {}, None, heard)
 
 
-def test_only_clusters_with_news_are_followed_again(tmp_path: Path, followed: list[int]) -> None:
+def test_only_changed_clusters_are_tracked_again(tmp_path: Path, followed: list[int]) -> None:
     with small_store(grown_field(tmp_path)) as store:
-        first = asked(store)
+        first = request_growth(store)
         assert sorted(followed) == [11, 11, 12, 12]
         followed.clear()
-        again = asked(store)
+        again = request_growth(store)
         assert followed == []
         assert isinstance(first.growth, GrowthReport) and isinstance(again.growth, GrowthReport)
         assert again.growth.forecast.fruitlets == first.growth.forecast.fruitlets
-        photograph(MadeWalk(store, range(500, 600)), MadeWalk(store).visit(8), 12, GROWN[12])
-        asked(store)
+        photograph(StoredWalk(store, range(500, 600)), StoredWalk(store).visit(8), 12, GROWN[12])
+        request_growth(store)
         assert followed == [12, 12]
 
 
-def test_an_accepted_cluster_is_followed_before_anybody_asks(
+def test_accepted_cluster_is_tracked_in_advance(
     tmp_path: Path, followed: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The work that the other process would do runs in this process."""
     theirs, orders = Pipe(duplex=False)
     monkeypatch.setattr(Precomputer, "_start", lambda ahead: setattr(ahead, "_orders", orders))
     with small_store(grown_field(tmp_path)) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         after = VisitView(store, made.visit(LATER_DAYS)).build_state()
         stops = (replace(stop, state=ClusterState.TODO) for stop in after.route.stops)
         before = replace(after, route=replace(after.route, stops=tuple(stops)))
@@ -82,23 +82,23 @@ def test_an_accepted_cluster_is_followed_before_anybody_asks(
 
 
 @pytest.mark.parametrize("spoilt", [b"", b"{", b'[{"rows": 1}]'])
-def test_a_spoilt_cache_costs_only_time(
+def test_corrupt_cache_costs_only_time(
     tmp_path: Path, followed: list[int], spoilt: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     with small_store(grown_field(tmp_path / "field")) as store:
-        forecast.save_cache(MadeWalk(store).block, ())
+        forecast.save_cache(StoredWalk(store).block, ())
         (file,) = (tmp_path / "cache").rglob("*.json")
         file.write_bytes(spoilt)
-        assert asked(store).growth is not None
-        assert len(followed) == 4 and len(forecast.load_cache(MadeWalk(store).block)) == 2
+        assert request_growth(store).growth is not None
+        assert len(followed) == 4 and len(forecast.load_cache(StoredWalk(store).block)) == 2
 
 
-def test_other_sources_follow_anew(
+def test_changed_sources_invalidate_cache(
     tmp_path: Path, followed: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with small_store(grown_field(tmp_path)) as store:
-        asked(store)
+        request_growth(store)
         monkeypatch.setattr(forecast, "_hash_growth_source", lambda: "other")
-        asked(store)
+        request_growth(store)
         assert len(followed) == 8

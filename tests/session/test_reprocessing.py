@@ -38,7 +38,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
         yield opened
 
 
-def read_all(store: Store, read: Read = smaller) -> list[ReprocessOutcome]:
+def reprocess_all(store: Store, read: Read = smaller) -> list[ReprocessOutcome]:
     missing = [each for each in list_captures_by_config(store.database, NEW) if each.made is None]
     with ThreadPoolExecutor(2) as executor:
         return list(reprocess_captures(store, threads(executor, read), missing))
@@ -55,7 +55,7 @@ def sizes(store: Store) -> dict[int, list[float]]:
     return found
 
 
-def seen(store: Store, tag_id: int) -> tuple[FruitletSummary, ...]:
+def get_displayed_fruitlets(store: Store, tag_id: int) -> tuple[FruitletSummary, ...]:
     """Return the fruitlets that the screens show for the first day's capture."""
     (block,) = list_blocks(store.database)
     reading = list_cluster_captures(store.database, block.id, tag_id)[0].result
@@ -63,37 +63,39 @@ def seen(store: Store, tag_id: int) -> tuple[FruitletSummary, ...]:
     return reading.fruitlets
 
 
-def first_picture(store: Store) -> CaptureResults:
+def get_first_capture(store: Store) -> CaptureResults:
     return list_captures_by_config(store.database, NEW)[0]
 
 
-def test_new_readings_stand_beside_those_that_count(store: Store) -> None:
-    before = sizes(store), seen(store, 11)
-    outcomes = read_all(store)
+def test_new_results_are_stored_inactive(store: Store) -> None:
+    before = sizes(store), get_displayed_fruitlets(store, 11)
+    outcomes = reprocess_all(store)
     assert [each.problem for each in outcomes] == [""] * 4
-    assert (sizes(store), seen(store, 11)) == before
+    assert (sizes(store), get_displayed_fruitlets(store, 11)) == before
     assert len(fetch_rows(store.database, "SELECT id FROM result")) == 8
 
 
-def test_they_count_for_growth_and_screens_once_that_is_said(store: Store) -> None:
-    read_all(store)
+def test_activated_results_apply_to_growth_and_screens(store: Store) -> None:
+    reprocess_all(store)
     assert activate_results(store, list_captures_by_config(store.database, NEW)).captures == 4
     wanted = {tag_id: sorted(mm - SMALLER_MM for mm in START[tag_id][:-1]) for tag_id in START}
     assert sizes(store) == {tag_id: pytest.approx(wanted[tag_id]) for tag_id in START}
-    assert [each.diameter_mm for each in seen(store, 11)] == pytest.approx([7.2, 7.7, 8.7])
+    assert [each.diameter_mm for each in get_displayed_fruitlets(store, 11)] == pytest.approx(
+        [7.2, 7.7, 8.7]
+    )
     assert activate_results(store, list_captures_by_config(store.database, NEW)).captures == 0
 
 
-def test_the_earlier_ones_count_again_as_they_were(store: Store) -> None:
-    before = sizes(store), seen(store, 11)
-    read_all(store)
+def test_earlier_results_can_be_reactivated(store: Store) -> None:
+    before = sizes(store), get_displayed_fruitlets(store, 11)
+    reprocess_all(store)
     activate_results(store, list_captures_by_config(store.database, NEW))
     back = activate_results(store, list_captures_as_first_analyzed(store.database))
     assert (back.captures, back.transferred) == (4, 0)
-    assert (sizes(store), seen(store, 11)) == before
+    assert (sizes(store), get_displayed_fruitlets(store, 11)) == before
 
 
-def test_words_on_fruitlets_go_along(store: Store) -> None:
+def test_fruitlet_annotations_carry_over(store: Store) -> None:
     first, *_, last = list_captures_by_config(store.database, NEW)
     assert first.result is not None and last.result is not None
     store.append(
@@ -102,15 +104,15 @@ def test_words_on_fruitlets_go_along(store: Store) -> None:
         ManualMatch(first.result, 2, last.result, 0),
         ManualMatch(first.result, 2, last.result),
     )
-    read_all(store)
+    reprocess_all(store)
     chosen = activate_results(store, list_captures_by_config(store.database, NEW))
     # One of each capture's four names belongs to a fruitlet that the new result lacks.
     assert chosen.transferred == 4 * 3 + 3
     assert {each.name for each in chosen.unmatched} == {
         f"tag {tag_id} on {day:%d %b %Y}, view 1" for tag_id in START for day in DAYS
     }
-    assert [each.living for each in seen(store, 11)] == [True, False, True]
-    now = first_picture(store).result
+    assert [each.living for each in get_displayed_fruitlets(store, 11)] == [True, False, True]
+    now = get_first_capture(store).result
     (block,) = list_blocks(store.database)
     named = {
         n.fruitlet: n.fruit
@@ -130,26 +132,26 @@ def test_words_on_fruitlets_go_along(store: Store) -> None:
     assert fetch_rows(store.database, added, now)[0]["n"] == 1
 
 
-def test_a_picture_that_fails_stops_no_other_and_is_tried_again(store: Store) -> None:
-    unlucky = first_picture(store)
+def test_failed_capture_blocks_no_others_and_is_retried(store: Store) -> None:
+    unlucky = get_first_capture(store)
 
     def read(setup: object, saved: SavedCapture, expectation: Expectation) -> str:
         if saved.key == unlucky.id:
             raise OSError("a library fell over")
         return smaller(setup, saved, expectation)
 
-    outcomes = read_all(store, read)
+    outcomes = reprocess_all(store, read)
     assert len(outcomes) == 4
     assert [(each.capture.id, each.problem) for each in outcomes if each.problem] == [
         (unlucky.id, "The capture crashed every: a library fell over.")
     ]
     assert fetch_rows(store.database, "SELECT id FROM analysis_failure") == []
-    assert [each.capture.id for each in read_all(store)] == [unlucky.id]
-    assert read_all(store) == []
+    assert [each.capture.id for each in reprocess_all(store)] == [unlucky.id]
+    assert reprocess_all(store) == []
 
 
-def test_a_picture_whose_file_is_gone_is_named(store: Store) -> None:
-    saved = find_saved_capture(store.database, first_picture(store).id)
+def test_capture_with_missing_file_is_reported(store: Store) -> None:
+    saved = find_saved_capture(store.database, get_first_capture(store).id)
     assert saved is not None
     saved.left.unlink()
 
@@ -157,11 +159,11 @@ def test_a_picture_whose_file_is_gone_is_named(store: Store) -> None:
         pair.left.read_bytes()
         return smaller(setup, pair, expectation)
 
-    problems = [each.problem for each in read_all(store, read) if each.problem]
+    problems = [each.problem for each in reprocess_all(store, read) if each.problem]
     assert len(problems) == 1
 
 
-def test_a_lost_cluster_ends_the_run_and_keeps_what_was_read(store: Store) -> None:
+def test_lost_compute_cluster_ends_run_and_keeps_results(store: Store) -> None:
     unlucky = list_captures_by_config(store.database, NEW)[-1].id
 
     def read(setup: object, saved: SavedCapture, expectation: Expectation) -> str:
@@ -170,42 +172,42 @@ def test_a_lost_cluster_ends_the_run_and_keeps_what_was_read(store: Store) -> No
         return smaller(setup, saved, expectation)
 
     with pytest.raises(RemoteUnreachableError):
-        read_all(store, read)
-    assert len(read_all(store)) < 4
+        reprocess_all(store, read)
+    assert len(reprocess_all(store)) < 4
 
 
-def test_the_room_for_pictures_is_left_to_them(
+def test_disk_reserve_for_captures_is_respected(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store, "space", DiskSpace(store.folder.path, needed=1 << 62))
     with pytest.raises(StorageFullError):
-        read_all(store)
+        reprocess_all(store)
     assert store.space.reserve_bytes > 0
     assert len(fetch_rows(store.database, "SELECT id FROM result")) == 4
 
 
-def test_an_answer_that_is_no_reading_is_a_problem(store: Store) -> None:
-    outcomes = read_all(store, lambda *_: "{}")
+def test_invalid_worker_response_is_reported(store: Store) -> None:
+    outcomes = reprocess_all(store, lambda *_: "{}")
     assert {each.problem for each in outcomes} == {"The data is not a stored result."}
 
 
-def test_what_is_expected_does_not_depend_on_the_order(store: Store) -> None:
+def test_expectations_do_not_depend_on_order(store: Store) -> None:
     expected: dict[str, Expectation] = {}
 
     def read(setup: object, saved: SavedCapture, expectation: Expectation) -> str:
         expected[saved.key] = expectation
         return smaller(setup, saved, expectation)
 
-    read_all(store, read)
+    reprocess_all(store, read)
     of_pictures = [expected[each.id] for each in list_captures_by_config(store.database, NEW)]
     assert of_pictures == [
         Expectation(11), Expectation(12), Expectation(11, 4), Expectation(12, 4)
     ]  # fmt: skip
 
 
-def test_a_block_that_was_read_in_two_ways_is_warned_of(store: Store) -> None:
+def test_block_with_mixed_configurations_gives_warning(store: Store) -> None:
     (block,) = list_blocks(store.database)
-    read_all(store)
+    reprocess_all(store)
     assert count_analyzed_differently(store.database, block.id) == 0
     pictures = list_captures_by_config(store.database, NEW)
     activate_results(store, pictures[:1])
@@ -218,8 +220,8 @@ def test_a_block_that_was_read_in_two_ways_is_warned_of(store: Store) -> None:
     assert count_analyzed_differently(store.database, block.id) == 0
 
 
-def test_readings_are_compared_as_a_whole(store: Store) -> None:
-    read_all(store)
+def test_results_are_compared_in_aggregate(store: Store) -> None:
+    reprocess_all(store)
     pictures = list_captures_by_config(store.database, NEW)
     before = compute_totals(store.database, [each.result for each in pictures if each.result])
     after = compute_totals(store.database, [each.made for each in pictures if each.made])

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from walks.live import Walked, read, walked
+from walks.live import WalkHarness, make_walk_result, open_walk_harness
 from walks.stored import raw_pair
 
 from fieldcam.dataset.history import load_block_days
@@ -18,19 +18,19 @@ from fieldcam.types.events import Done, VerdictReady
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[Walked]:
-    with walked(tmp_path) as found:
+def walk(tmp_path: Path) -> Iterator[WalkHarness]:
+    with open_walk_harness(tmp_path) as found:
         yield found
 
 
-def count_retaken(walk: Walked) -> int:
+def count_retaken(walk: WalkHarness) -> int:
     database = walk.store.database
     (day,) = load_block_days(database, walk.made.block)
     assert summarize_walk(database, load_route(database, walk.visit)).retaken == day.retaken
     return day.retaken
 
 
-def save(walk: Walked, tag_id: int | None, retake_of: EntryId | None = None) -> EntryId:
+def save(walk: WalkHarness, tag_id: int | None, retake_of: EntryId | None = None) -> EntryId:
     raw = raw_pair(1 if retake_of is None else 2)
     return walk.store.save(raw, visit=walk.visit, tag_expected=tag_id, retake_of=retake_of).key
 
@@ -46,18 +46,20 @@ def save(walk: Walked, tag_id: int | None, retake_of: EntryId | None = None) -> 
     ],
 )
 def test_a_second_photo_during_a_walk(
-    walk: Walked, status: Status, presses_r: bool, command: Shoot | SecondView, expected: int
+    walk: WalkHarness, status: Status, presses_r: bool, command: Shoot | SecondView, expected: int
 ) -> None:
     walk.start()
-    walk.shoot(read(11, 5, status, ReasonCode.BLURRED if status is Status.RETAKE else None))
+    walk.shoot(
+        make_walk_result(11, 5, status, ReasonCode.BLURRED if status is Status.RETAKE else None)
+    )
     if presses_r:
         walk.after(Retake(), Done)
-    walk.analysis.outcomes.append(read(11))
+    walk.analysis.outcomes.append(make_walk_result(11))
     walk.after(command, VerdictReady)
     assert count_retaken(walk) == expected
 
 
-def test_an_accepted_capture_counts_only_when_it_is_taken_again(walk: Walked) -> None:
+def test_an_accepted_capture_counts_only_when_it_is_taken_again(walk: WalkHarness) -> None:
     walk.made.accept(walk.visit, 11)
     other_crew = walk.made.accept(walk.visit, 11)
     assert count_retaken(walk) == 0
@@ -65,20 +67,20 @@ def test_an_accepted_capture_counts_only_when_it_is_taken_again(walk: Walked) ->
     assert count_retaken(walk) == 1
 
 
-def test_a_capture_replaced_before_its_tag_was_decoded_counts(walk: Walked) -> None:
+def test_a_capture_replaced_before_its_tag_was_decoded_counts(walk: WalkHarness) -> None:
     for capture in (save(walk, None), save(walk, None)):
         walk.made.read(capture, 11)
     assert count_retaken(walk) == 1
 
 
-def test_a_replacement_of_another_tag_or_a_discarded_one_does_not_count(walk: Walked) -> None:
+def test_a_replacement_of_another_tag_or_a_discarded_one_does_not_count(walk: WalkHarness) -> None:
     first = save(walk, 11)
     walk.store.append(TagCorrection(save(walk, 11, retake_of=first), 12))
     walk.store.append(Decision(save(walk, 11, retake_of=first), Action.DISCARD))
     assert count_retaken(walk) == 0
 
 
-def test_a_failed_analysis_is_settled_by_a_new_photo(walk: Walked) -> None:
+def test_a_failed_analysis_is_settled_by_a_new_photo(walk: WalkHarness) -> None:
     failed = save(walk, None)
     walk.store.append(AnalysisFailure(failed, "crashed", "The analysis crashed."))
     assert count_failed(walk.store.database, walk.visit) == 1

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, run
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.session.actions.navigation import go_to_next_tree
@@ -115,7 +115,7 @@ def test_a_shorter_route_removes_tags_and_a_longer_one_restores_counts(setup: Wa
 
 
 def test_photographed_tags_keep_their_trees(store: Store, setup: WalkSetup) -> None:
-    made = MadeWalk(store)
+    made = StoredWalk(store)
     made.accept(made.visit(), 21)
     setup.plan_route(make_route("A"))
     assert get_tree_by_tag(store.database, made.block) == {0: "A", 21: "tree 2"}

@@ -23,14 +23,14 @@ from fieldcam.types.events import DateChange
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
-class Told:
+class DatedSetup:
     """A Set-up fixture whose current date can be changed."""
 
     def __init__(self, store: Store) -> None:
         self.store, self.day = store, FIRST_DAY
         self.setup = WalkSetup(store, lambda: self.day)
 
-    def again(self) -> WalkSetup:
+    def reload(self) -> WalkSetup:
         """Return the Set-up as the app would load it at its next start."""
         self.store.operator = None
         self.setup = WalkSetup(self.store, lambda: self.day)
@@ -39,19 +39,19 @@ class Told:
 
 
 @pytest.fixture
-def told(tmp_path: Path) -> Iterator[Told]:
+def told(tmp_path: Path) -> Iterator[DatedSetup]:
     with small_store(tmp_path) as store:
-        yield Told(store)
+        yield DatedSetup(store)
 
 
 @pytest.fixture
-def north(told: Told) -> WalkSetup:
+def north(told: DatedSetup) -> WalkSetup:
     told.setup.create_block("North", "Home", "Gala", 2026)
     return told.setup
 
 
-def test_at_first_nothing_is_set_up(told: Told) -> None:
-    setup = told.again()
+def test_at_first_nothing_is_set_up(told: DatedSetup) -> None:
+    setup = told.reload()
     state = setup.get_state()
     assert (setup.block, setup.visit, setup.operator, state.block) == (None, None, None, None)
     with pytest.raises(InputError, match="Choose or create a block first"):
@@ -60,7 +60,7 @@ def test_at_first_nothing_is_set_up(told: Told) -> None:
         setup.undo()
 
 
-def test_it_resumes_with_operator_block_and_visit(told: Told) -> None:
+def test_it_resumes_with_operator_block_and_visit(told: DatedSetup) -> None:
     told.setup.sign_in("Ana")
     told.setup.sign_in("Bo")
     told.setup.sign_in("Ana")
@@ -71,7 +71,7 @@ def test_it_resumes_with_operator_block_and_visit(told: Told) -> None:
     told.setup.choose_block("South")
     told.setup.open_visit(FIRST_DAY)
     visit = told.setup.visit
-    setup = told.again()
+    setup = told.reload()
     state = setup.get_state()
     assert state.block is not None
     assert (state.operator, state.block.name, setup.visit) == ("Ana", "South", visit)
@@ -80,20 +80,18 @@ def test_it_resumes_with_operator_block_and_visit(told: Told) -> None:
 
 
 @pytest.mark.parametrize("imported", [True, False])
-def test_a_block_is_remembered_that_nobody_has_walked(
-    told: Told, north: WalkSetup, imported: bool
-) -> None:
+def test_unwalked_block_is_remembered(told: DatedSetup, north: WalkSetup, imported: bool) -> None:
     assert north.block is not None
     if imported:
         visit = told.store.ensure_visit(north.block, FIRST_DAY)
         told.store.append(Event(EventKind.VISIT_ENDED, visit))
         told.day += timedelta(days=3)
-    setup = told.again()
+    setup = told.reload()
     assert setup.block == north.block and setup.visit is not None
 
 
-def test_a_full_disk_stops_no_start(
-    told: Told, north: WalkSetup, monkeypatch: pytest.MonkeyPatch
+def test_full_disk_does_not_prevent_start(
+    told: DatedSetup, north: WalkSetup, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object, **__: object) -> None:
         raise StorageFullError("No room is left.")
@@ -102,58 +100,60 @@ def test_a_full_disk_stops_no_start(
     north.open_visit(FIRST_DAY)
     with monkeypatch.context() as patch:
         patch.setattr(told.store, "append", full)
-        setup = told.again()
+        setup = told.reload()
         assert (setup.operator, setup.visit) == ("Ana", north.visit)
         told.day += timedelta(days=1)
-        setup = told.again()
+        setup = told.reload()
         assert (setup.block, setup.visit) == (north.block, None)
 
 
-def test_the_next_day_gets_a_visit_of_its_own(told: Told, north: WalkSetup) -> None:
+def test_the_next_day_gets_a_visit_of_its_own(told: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
     told.day += timedelta(days=3)
-    setup = told.again()
+    setup = told.reload()
     days = fetch_rows(told.store.database, "SELECT day FROM visit ORDER BY day")
     assert [row["day"] for row in days] == ["2026-05-21", "2026-05-24"]
     assert setup.visit != north.visit
 
 
-def test_an_earlier_day_than_the_last_visit_is_asked_about(told: Told, north: WalkSetup) -> None:
+def test_date_before_last_visit_needs_confirmation(told: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
     told.day -= timedelta(days=14)
-    setup = told.again()
+    setup = told.reload()
     assert (setup.block, setup.visit) == (north.block, None)
     doubt = setup.get_clock_warning()
     assert doubt is not None
     assert doubt.startswith("The clock says 07 May 2026, but the last visit was on 21 May 2026.")
     setup.open_visit(told.day)
-    assert setup.get_clock_warning() is None and told.again().visit is not None
+    assert setup.get_clock_warning() is None and told.reload().visit is not None
 
 
 @pytest.mark.parametrize("day", [date(2000, 1, 1), date(1970, 1, 1), date(2026, 4, 30)])
-def test_a_day_before_this_version_is_asked_about(told: Told, north: WalkSetup, day: date) -> None:
+def test_date_before_release_needs_confirmation(
+    told: DatedSetup, north: WalkSetup, day: date
+) -> None:
     """This applies to the first walk and every start, because a dead clock battery resets the date."""
     told.day = day
     for _ in range(2):
-        setup = told.again()
+        setup = told.reload()
         doubt = setup.get_clock_warning()
         assert setup.visit is None and doubt is not None
         assert doubt.startswith(f"The clock says {day:%d %b %Y}, which is before this version")
         setup.open_visit(day)
 
 
-def test_a_block_of_another_season_is_asked_about(told: Told, north: WalkSetup) -> None:
+def test_block_of_another_season_needs_confirmation(told: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
     told.day += timedelta(days=150)
-    assert told.again().visit is not None
+    assert told.reload().visit is not None
     told.day += timedelta(days=200)
-    setup = told.again()
+    setup = told.reload()
     assert setup.visit is None and setup.get_clock_warning() is None
     question = setup.get_season_warning()
     assert question is not None and question.startswith("Block North was last walked on 18 Oct")
 
 
-def test_the_calendar_may_go_on_while_a_visit_is_walked(told: Told, north: WalkSetup) -> None:
+def test_date_may_advance_during_visit(told: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
     assert north.check_date() is None
     told.day += timedelta(days=4)
@@ -166,9 +166,7 @@ def test_the_calendar_may_go_on_while_a_visit_is_walked(told: Told, north: WalkS
     assert north.check_date() is None, "the clock was put right"
 
 
-def test_a_clock_that_the_operator_overruled_is_not_asked_about(
-    told: Told, north: WalkSetup
-) -> None:
+def test_overridden_clock_is_not_questioned_again(told: DatedSetup, north: WalkSetup) -> None:
     told.day = date(2000, 1, 1)
     north.open_visit(FIRST_DAY)
     assert north.check_date() is None
@@ -184,7 +182,7 @@ def test_a_walk_past_midnight_stays_one_visit(hour: int, minute: int, expected: 
     assert to_visit_date(Moment(local - timedelta(hours=2), 120, "boot", 0)) == expected
 
 
-def test_trees_numbers_and_sprays(told: Told, north: WalkSetup) -> None:
+def test_trees_numbers_and_sprays(told: DatedSetup, north: WalkSetup) -> None:
     north.set_trees(3)
     trees = north.get_state().trees
     north.set_setting(BLOOM, 120)
@@ -229,7 +227,7 @@ def route_file(folder: Path, text: str = "tree,tag\nA,5\nA,3\nB,8\n") -> Path:
     return path
 
 
-def test_a_route_is_one_change(told: Told, north: WalkSetup, tmp_path: Path) -> None:
+def test_a_route_is_one_change(told: DatedSetup, north: WalkSetup, tmp_path: Path) -> None:
     assert north.plan_route(read_route(route_file(tmp_path))) == "The route has 3 tags in 2 trees."
     north.open_visit(FIRST_DAY)
     assert north.visit is not None
@@ -260,18 +258,18 @@ CHANGES: dict[str, Callable[[WalkSetup], object]] = {
 def test_every_change_can_be_undone(north: WalkSetup, name: str) -> None:
     north.open_visit(FIRST_DAY)
     north.set_setting(BLOOM, 120)
-    before = facts(north)
+    before = snapshot_setup(north)
     CHANGES[name](north)
-    assert facts(north) != before
+    assert snapshot_setup(north) != before
     assert north.undo() == f"Undone: {name.removesuffix(' that was emptied')}."
-    assert facts(north) == before
+    assert snapshot_setup(north) == before
 
 
-def facts(setup: WalkSetup) -> SetupState:
+def snapshot_setup(setup: WalkSetup) -> SetupState:
     return replace(setup.get_state(), free_bytes=0)
 
 
-def test_undoing_stays_in_its_block(told: Told, north: WalkSetup) -> None:
+def test_undoing_stays_in_its_block(told: DatedSetup, north: WalkSetup) -> None:
     north.set_trees(2)
     north.create_block("South")
     with pytest.raises(InputError, match="nothing to undo"):
@@ -280,7 +278,7 @@ def test_undoing_stays_in_its_block(told: Told, north: WalkSetup) -> None:
     assert north.undo() == "Undone: the trees."
 
 
-def test_names_of_blocks_are_not_given_twice(north: WalkSetup) -> None:
+def test_block_names_are_unique(north: WalkSetup) -> None:
     with pytest.raises(InputError, match="Block North already"):
         north.create_block("North")
     with pytest.raises(InputError, match="There is no block East"):

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 from called_commands import Capture, run
-from checked_pages import words_of
+from checked_pages import extract_page_text
 from hypothesis import given
 from hypothesis import strategies as st
 from made.clusters import made_view, ring
-from made.readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
 from walks.grown import DAYS, LATER_DAYS, grown_field
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.history import load_cluster_days
 from fieldcam.growth.tracks import SizeRule, combine_views
@@ -36,25 +36,25 @@ Known = tuple[float | None, float | None]
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[MadeWalk]:
+def walk(tmp_path: Path) -> Iterator[StoredWalk]:
     with small_store(tmp_path) as store:
-        yield MadeWalk(store)
+        yield StoredWalk(store)
 
 
-def seen(number: int, known: Known) -> Fruitlet:
+def make_sized_fruitlet(number: int, known: Known) -> Fruitlet:
     size_mm, sd_mm = known
     return made_fruitlet(number, (100.0 + 30 * number, 100.0), size_mm, sd_mm=sd_mm)
 
 
-def read(walk: MadeWalk, visit: EntryId, sizes: Sequence[Known]) -> tuple[EntryId, EntryId]:
+def read(walk: StoredWalk, visit: EntryId, sizes: Sequence[Known]) -> tuple[EntryId, EntryId]:
     """Store a capture of tag 11 and its result, and return both IDs."""
     capture = walk.take(visit, 11).key
-    fruitlets = [seen(n, known) for n, known in enumerate(sizes)]
-    reading = made_reading(fruitlets, tag=replace(TAG, id=11))
+    fruitlets = [make_sized_fruitlet(n, known) for n, known in enumerate(sizes)]
+    reading = make_analysis_result(fruitlets, tag=replace(TAG, id=11))
     return capture, walk.store.append(build_result_row(capture, encoded(reading), 400.0))[0]
 
 
-def test_a_reading_keeps_it_for_the_screens(walk: MadeWalk) -> None:
+def test_result_keeps_sd_for_screens(walk: StoredWalk) -> None:
     sizes = ((9.0, 0.11), (8.0, None), (None, None))
     capture, reading = read(walk, walk.visit(), sizes)
     record = find_capture_record(walk.store.database, capture)
@@ -66,7 +66,7 @@ def test_a_reading_keeps_it_for_the_screens(walk: MadeWalk) -> None:
     )
 
 
-def test_beside_calipers_the_better_known_size_stands(walk: MadeWalk) -> None:
+def test_more_precise_size_is_compared_with_calipers(walk: StoredWalk) -> None:
     visit = walk.visit()
     for sizes in ([(9.0, 0.11), (8.0, None)], [(8.0, 0.09), (7.0, 0.3)]):
         _, reading = read(walk, visit, sizes)
@@ -80,9 +80,7 @@ def test_beside_calipers_the_better_known_size_stands(walk: MadeWalk) -> None:
     assert [each.camera_mm for each in both] == [8.0, 7.0]
 
 
-def test_a_file_that_knew_no_errors_has_unknown_ones(
-    walk: MadeWalk, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_old_database_has_unknown_sds(walk: StoredWalk, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its fruitlets are still counted as before."""
 
     def without(fruitlet: FruitletSchema) -> dict[str, Any]:
@@ -105,7 +103,7 @@ COUNT = [(11.6, 0.05), (9.0, 0.1), (9.5, 0.1), (8.9, 0.1)]
 def test_growth_and_screens_take_the_same_view(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "field", sd_mm=0.1)
     with small_store(field) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         spheres = [
             replace(sphere, sd_mm=sd)
             for sphere, (_, sd) in zip(ring(mm for mm, _ in SECOND_VIEW), SECOND_VIEW, strict=True)
@@ -126,18 +124,18 @@ def test_growth_and_screens_take_the_same_view(capsys: Capture, tmp_path: Path) 
     assert sorted(found) == sorted(COUNT)
     page = tmp_path / "north.html"
     run(capsys, "growth", "--data", field, "--report", page)
-    text = words_of(page.read_text())
+    text = extract_page_text(page.read_text())
     assert "9.00 ±0.10 → 11.60 ±0.05 stays" in text
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--associate", "paper")
     sizes = [each["sizes_mm"].get(end) for each in json.loads(out)["fruitlets"]]
     assert 12.0 in sizes and 9.3 in sizes
 
 
-def test_unknown_errors_are_not_told(capsys: Capture, tmp_path: Path) -> None:
+def test_unknown_sds_are_omitted(capsys: Capture, tmp_path: Path) -> None:
     field, page = grown_field(tmp_path / "field"), tmp_path / "north.html"
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--report", page)
     assert all(each["sds_mm"] == {} for each in json.loads(out)["fruitlets"])
-    assert "9.0 → 12.0 stays" in words_of(page.read_text())
+    assert "9.0 → 12.0 stays" in extract_page_text(page.read_text())
 
 
 VIEWS = st.lists(
@@ -150,8 +148,8 @@ VIEWS = st.lists(
 
 
 @given(VIEWS)
-def test_what_counts_is_one_of_the_views(views: list[Known]) -> None:
-    fruitlets = [seen(n, known) for n, known in enumerate(views)]
+def test_chosen_size_is_one_of_the_views(views: list[Known]) -> None:
+    fruitlets = [make_sized_fruitlet(n, known) for n, known in enumerate(views)]
     sized = [each for each in fruitlets if each.diameter_mm is not None]
     known = [each.sd_mm for each in sized if each.sd_mm is not None]
     for rule in SizeRule:

@@ -4,12 +4,12 @@ import json
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
-from checked_pages import words_of
+from called_commands import Capture, assert_one_line_error, run
+from checked_pages import extract_page_text
 from made.blocks import Measuring, measured_block
 from made.clusters import CAMERA
 from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
-from walks.stored import MadeWalk, raw_pair, small_store
+from walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.calibration.rig import format_rectified_calibration
@@ -66,7 +66,7 @@ def test_block_and_cluster_have_the_sizes_behind_the_forecast(
 ) -> None:
     """With two captures in one visit, screens and growth both use each fruitlet's larger size."""
     with small_store(field) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])
         (block,) = load_block_days(store.database, walk.block)[1:]
         of_clusters = [load_cluster_days(store.database, walk.block, tag)[1] for tag in (11, 12)]
@@ -82,9 +82,7 @@ def test_block_and_cluster_have_the_sizes_behind_the_forecast(
     assert of_clusters[0].fruitlets == len(of_clusters[0].sizes_mm)
 
 
-def test_without_a_name_it_is_the_newest_block_with_two_visits(
-    capsys: Capture, field: Path
-) -> None:
+def test_default_is_newest_block_with_two_visits(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
         store.ensure_visit(store.ensure_block(Block("South, upper", "Home", "Gala", 2026)), DAYS[1])
         store.ensure_block(Block("East", "Home", "Gala", 2026))
@@ -96,9 +94,7 @@ def test_without_a_name_it_is_the_newest_block_with_two_visits(
     assert 'Blocks: "East", "North", "South, upper".' in refused[2]
 
 
-def test_of_several_blocks_of_one_name_a_fuller_name_says_which(
-    capsys: Capture, field: Path
-) -> None:
+def test_qualified_name_selects_among_same_named_blocks(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
         known = store.ensure_block(Block("North"))
         store.append(Block("North", "Home", "Fuji", 2025), Block("North", "Home", "Fuji", 2024))
@@ -112,13 +108,13 @@ def test_of_several_blocks_of_one_name_a_fuller_name_says_which(
     assert json.loads(out)["block"] == full
     assert run(capsys, "growth", "--data", field, "--json", "--block", full)[1] == out
     refused = run(capsys, "growth", "--data", field, "--block", "North, Fuji")
-    assert_one_sentence(*refused, ExitCode.BAD_INPUT)
+    assert_one_line_error(*refused, ExitCode.BAD_INPUT)
     assert 'say "North, Fuji, 2025" or "North, Fuji, 2024".' in refused[2]
 
 
-def test_pictures_that_wait_to_be_read_are_told(capsys: Capture, field: Path) -> None:
+def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         visit = walk.visit(LATER_DAYS)
         discarded = [walk.take(visit, tag).key for tag in (21, 21, 22, 22)][-1]
         store.append(Decision(discarded, Action.DISCARD))
@@ -128,9 +124,9 @@ def test_pictures_that_wait_to_be_read_are_told(capsys: Capture, field: Path) ->
     assert told["unanalyzed_captures"].startswith("Photos of 3 clusters are not read (2")
 
 
-def test_pictures_that_nobody_accepted_are_told(capsys: Capture, field: Path) -> None:
+def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         visit = walk.visit(LATER_DAYS)
         for tag in (12, 21, 21, 22):
             walk.read(walk.take(visit, tag).key, tag)
@@ -144,7 +140,7 @@ def test_pictures_that_nobody_accepted_are_told(capsys: Capture, field: Path) ->
     )
 
 
-def test_the_page_shows_each_cluster_with_its_picture(
+def test_report_shows_each_cluster_with_its_photo(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
     page = tmp_path / "north.html"
@@ -152,13 +148,11 @@ def test_the_page_shows_each_cluster_with_its_picture(
     assert code == ExitCode.OK and str(page) in err
     text = page.read_text()
     assert text.count("data:image/jpeg;base64,") == 2
-    assert "Fruit set of North" in words_of(text)
+    assert "Fruit set of North" in extract_page_text(text)
     assert "The cluster at tag 12" in text
 
 
-def test_a_page_can_be_had_without_the_pictures_files(
-    capsys: Capture, field: Path, tmp_path: Path
-) -> None:
+def test_report_works_without_image_files(capsys: Capture, field: Path, tmp_path: Path) -> None:
     for file in (field / "objects").rglob("*.pgm"):
         file.unlink()
     page = tmp_path / "north.html"
@@ -177,7 +171,7 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     plan = ("--bloom-clusters", 100, "--target", 1, "--sprayed", "2026-05-11")
     code, _, _ = run(capsys, "growth", "--calipers", table, *plan, "--report", page)
     assert code == ExitCode.OK
-    text = words_of(page.read_text())
+    text = extract_page_text(page.read_text())
     assert "Fruit set of gala" in text and "NO RECOMMENDATION" in text and "spray 11 May" in text
 
 
@@ -192,24 +186,22 @@ def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
-def test_what_cannot_be_forecast_is_told_in_one_sentence(
+def test_impossible_forecast_gives_one_line_error(
     capsys: Capture, field: Path, options: list[str], says: str
 ) -> None:
     done = run(capsys, "growth", "--data", field, *options)
-    assert_one_sentence(*done, ExitCode.BAD_INPUT)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert says in done[2]
 
 
-def test_a_block_without_visits_is_told(capsys: Capture, tmp_path: Path) -> None:
+def test_block_without_visits_is_reported(capsys: Capture, tmp_path: Path) -> None:
     folder = tmp_path / "new"
     with small_store(folder) as store:
-        MadeWalk(store)
-    assert_one_sentence(*run(capsys, "growth", "--data", folder), ExitCode.BAD_INPUT)
+        StoredWalk(store)
+    assert_one_line_error(*run(capsys, "growth", "--data", folder), ExitCode.BAD_INPUT)
 
 
-def test_a_day_without_a_visit_is_told_after_the_clusters_were_followed(
-    capsys: Capture, field: Path
-) -> None:
+def test_date_without_visit_is_reported_after_tracking(capsys: Capture, field: Path) -> None:
     code, out, err = run(capsys, "growth", "--data", field, "--from", "2026-05-20")
     assert (code, out) == (ExitCode.BAD_INPUT, "")
     assert err.splitlines()[-1].startswith("fieldcam: Block North was not measured on 2026-05-20.")

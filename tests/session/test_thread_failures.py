@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import NoReturn
 
 import pytest
-from screens import SMALL, Driven, drive
-from walks.live import Walked, read, walked
+from screens import SMALL, AppDriver, drive
+from walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.errors import CorruptResultError, InternalError, StorageError
 from fieldcam.session.view import WalkView
@@ -19,20 +19,20 @@ def fail(*args: object, **kwargs: object) -> NoReturn:
 
 
 @pytest.fixture
-def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
+def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarness]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    with walked(tmp_path / "data") as found:
+    with open_walk_harness(tmp_path / "data") as found:
         yield found
 
 
-def assert_shutter_works(walk: Walked) -> None:
-    walk.analysis.outcomes.append(read(11))
+def assert_shutter_works(walk: WalkHarness) -> None:
+    walk.analysis.outcomes.append(make_walk_result(11))
     walk.live.submit(Shoot())
     walk.heard.next(events.VerdictReady)
     assert walk.live.is_responsive
 
 
-def test_failed_command_is_reported_and_logged(walk: Walked, tmp_path: Path) -> None:
+def test_failed_command_is_reported_and_logged(walk: WalkHarness, tmp_path: Path) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("fieldcam.session.walk.apply_command", fail)
@@ -42,16 +42,16 @@ def test_failed_command_is_reported_and_logged(walk: Walked, tmp_path: Path) -> 
     assert_shutter_works(walk)
 
 
-def test_capture_can_be_analyzed_after_a_failed_submission(walk: Walked) -> None:
+def test_capture_can_be_analyzed_after_a_failed_submission(walk: WalkHarness) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.analysis, "submit", fail)
         walk.after(Shoot(), events.TaskFailed)
-    walk.analysis.outcomes.append(read(11))
+    walk.analysis.outcomes.append(make_walk_result(11))
     walk.after(RestartAnalysis(), events.VerdictReady)
 
 
-def test_storage_error_while_repairing_a_result_is_reported(walk: Walked) -> None:
+def test_storage_error_while_repairing_a_result_is_reported(walk: WalkHarness) -> None:
     def raise_damaged(*args: object) -> NoReturn:
         raise CorruptResultError("Damaged.", result_id="reading")
 
@@ -67,7 +67,9 @@ def test_storage_error_while_repairing_a_result_is_reported(walk: Walked) -> Non
 
 
 @pytest.mark.parametrize("methods", [("capture",), ("capture", "close")])
-def test_camera_is_reopened_after_a_failed_capture(walk: Walked, methods: tuple[str, ...]) -> None:
+def test_camera_is_reopened_after_a_failed_capture(
+    walk: WalkHarness, methods: tuple[str, ...]
+) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         for method in methods:
@@ -79,7 +81,7 @@ def test_camera_is_reopened_after_a_failed_capture(walk: Walked, methods: tuple[
     assert walk.camera.opened == 2
 
 
-def test_failed_preview_is_reported(walk: Walked) -> None:
+def test_failed_preview_is_reported(walk: WalkHarness) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.camera, "preview", fail)
@@ -87,7 +89,7 @@ def test_failed_preview_is_reported(walk: Walked) -> None:
     assert_shutter_works(walk)
 
 
-def test_failed_first_open_is_reported(walk: Walked) -> None:
+def test_failed_first_open_is_reported(walk: WalkHarness) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.camera, "watch_shutter", fail)
         walk.start()
@@ -96,7 +98,7 @@ def test_failed_first_open_is_reported(walk: Walked) -> None:
     assert_shutter_works(walk)
 
 
-def test_failed_save_is_reported_as_not_saved(walk: Walked) -> None:
+def test_failed_save_is_reported_as_not_saved(walk: WalkHarness) -> None:
     walk.start()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.store, "save", fail)
@@ -105,7 +107,7 @@ def test_failed_save_is_reported_as_not_saved(walk: Walked) -> None:
 
 
 def test_walk_that_cannot_publish_its_state_crashes(
-    walk: Walked, monkeypatch: pytest.MonkeyPatch
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     walk.start()
     monkeypatch.setattr(WalkView, "build_state", fail)
@@ -116,7 +118,7 @@ def test_walk_that_cannot_publish_its_state_crashes(
 
 
 def test_app_shows_a_failed_task() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(events.TaskFailed(InternalError("Marker.")))
         assert "Marker." in driven.text
 
@@ -124,7 +126,7 @@ def test_app_shows_a_failed_task() -> None:
 
 
 def test_app_ends_when_the_walk_crashes() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(events.WalkCrashed(InternalError("Marker.")))
 
     with pytest.raises(InternalError):

@@ -42,6 +42,6 @@ def test_nothing_is_guessed(written: str, why: str) -> None:
         parse_girth_mm(written)
 
 
-def test_what_a_variety_usually_carries_is_only_a_hint() -> None:
+def test_typical_load_of_variety_is_only_a_hint() -> None:
     assert format_typical_load("Royal gala") == " Typical for young Gala trees: 6."
     assert format_typical_load("Unknown") == ""

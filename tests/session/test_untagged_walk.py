@@ -7,12 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_sentence, run
-from checked_pages import words_of
-from screens import SMALL, Driven, drive
+from called_commands import Capture, assert_one_line_error, run
+from checked_pages import extract_page_text
+from screens import SMALL, AppDriver, drive
 from textual.widgets import OptionList
-from walks.live import Walked, read
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.live import WalkHarness, make_walk_result
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 from walks.untagged import CLUSTERS, NAME, untagged_block, untagged_field
 
 from fieldcam.errors import ExitCode
@@ -30,11 +30,11 @@ from fieldcam.types.events import Done, Refused
 
 
 @pytest.fixture
-def free(tmp_path: Path) -> Iterator[Walked]:
+def free(tmp_path: Path) -> Iterator[WalkHarness]:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         block = untagged_block(store)
-        found = Walked(made, store.ensure_visit(block, FIRST_DAY))
+        found = WalkHarness(made, store.ensure_visit(block, FIRST_DAY))
         try:
             yield found
         finally:
@@ -47,10 +47,10 @@ def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def without_tag(status: Status = Status.ACCEPT) -> AnalysisResult:
-    return replace(read(17, status=status), tag=None, tags_seen=())
+    return replace(make_walk_result(17, status=status), tag=None, tags_seen=())
 
 
-def test_each_picture_is_of_another_cluster(free: Walked) -> None:
+def test_each_capture_is_a_new_cluster(free: WalkHarness) -> None:
     state = free.start()
     assert state.route.without_tags and "Photograph any clusters" in build_banner(state).message
     first = free.shoot(without_tag())
@@ -67,7 +67,7 @@ def test_each_picture_is_of_another_cluster(free: Walked) -> None:
     assert all(each.untagged and each.fruitlets is None for each in expected)
 
 
-def test_a_bad_picture_is_taken_again_and_a_decision_undone(free: Walked) -> None:
+def test_capture_can_be_retaken_and_decision_undone(free: WalkHarness) -> None:
     free.start()
     first = free.shoot(without_tag(Status.RETAKE))
     assert build_banner(first).headline == "RETAKE"
@@ -79,7 +79,7 @@ def test_a_bad_picture_is_taken_again_and_a_decision_undone(free: Walked) -> Non
     assert undone.tag_id == first.tag_id
 
 
-def test_what_needs_a_tag_says_so(free: Walked) -> None:
+def test_commands_that_need_tag_are_refused(free: WalkHarness) -> None:
     free.start()
     refused, _ = free.after(SecondView(), Refused)
     assert refused.message == "This cluster has no photo yet."
@@ -88,9 +88,9 @@ def test_what_needs_a_tag_says_so(free: Walked) -> None:
     assert refused.message == "This block has no tags."
 
 
-def test_set_up_says_that_nobody_tagged_a_block(tmp_path: Path) -> None:
+def test_setup_shows_block_as_untagged(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made, setup = MadeWalk(store), WalkSetup(store, lambda: FIRST_DAY)
+        made, setup = StoredWalk(store), WalkSetup(store, lambda: FIRST_DAY)
         setup.block = made.block
         with pytest.raises(CommandRefusedError, match="This block has tags"):
             setup.set_untagged(True)
@@ -98,7 +98,7 @@ def test_set_up_says_that_nobody_tagged_a_block(tmp_path: Path) -> None:
         setup.create_block("Free")
         setup.open_visit(FIRST_DAY)
 
-        async def script(driven: Driven) -> None:
+        async def script(driven: AppDriver) -> None:
             await driven.press("e")
             lines = driven.app.screen.query_one(OptionList)
             lines.highlighted = lines.get_option_index(Subject.TAGGED.name)
@@ -108,7 +108,7 @@ def test_set_up_says_that_nobody_tagged_a_block(tmp_path: Path) -> None:
         drive(SMALL, script, setup=setup)
 
 
-def test_growth_tells_the_share_with_its_doubts(capsys: Capture, field: Path) -> None:
+def test_growth_reports_fruit_set_with_warnings(capsys: Capture, field: Path) -> None:
     code, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--json")
     found = json.loads(out)
     assert code == ExitCode.OK
@@ -119,37 +119,41 @@ def test_growth_tells_the_share_with_its_doubts(capsys: Capture, field: Path) ->
     assert 0 < low < found["set_pct_of_initial"] < high < 100
 
 
-def test_a_spray_and_pictures_that_wait_are_told_of(capsys: Capture, tmp_path: Path) -> None:
+def test_recent_spray_and_unanalyzed_captures_give_warnings(
+    capsys: Capture, tmp_path: Path
+) -> None:
     field = untagged_field(tmp_path)
     with small_store(field) as store:
         block = untagged_block(store)
         last = list_visits(store.database, block)[-1]
         store.append(Spray(block, last.day, "6-BA"))
-        MadeWalk(store, range(900, 910)).take(last.id, 2 * FIRST_UNTAGGED_ID + 99)
+        StoredWalk(store, range(900, 910)).take(last.id, 2 * FIRST_UNTAGGED_ID + 99)
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--json")
     codes = [each["code"] for each in json.loads(out)["warnings"]]
     assert codes[:2] == ["unanalyzed_captures", "soon_after_spray"]
 
 
-def test_text_and_page_say_the_same(capsys: Capture, field: Path, tmp_path: Path) -> None:
+def test_text_and_html_report_agree(capsys: Capture, field: Path, tmp_path: Path) -> None:
     page = tmp_path / "free.html"
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--report", page)
     sentence = next(line for line in out.splitlines() if line.startswith("Predicted fruit set"))
-    assert "90% CI" in sentence and sentence.removesuffix(".") in words_of(page.read_text())
+    assert "90% CI" in sentence and sentence.removesuffix(".") in extract_page_text(
+        page.read_text()
+    )
 
 
-def test_nobody_is_followed_without_tags(capsys: Capture, field: Path) -> None:
+def test_tracking_needs_tags(capsys: Capture, field: Path) -> None:
     refused = run(capsys, "growth", "--data", field, "--block", NAME, "--associate", "paper")
-    assert_one_sentence(*refused, ExitCode.BAD_INPUT)
+    assert_one_line_error(*refused, ExitCode.BAD_INPUT)
 
 
-def test_the_growth_screen_has_it(field: Path) -> None:
+def test_growth_screen_shows_untagged_report(field: Path) -> None:
     with closing(open_read_only(field)) as store:
         block = find_block(store.database, NAME)
         assert block is not None
         state = VisitView(store, list_visits(store.database, block.id)[-1].id).build_state()
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("b", "g")
         assert "A forecast from sizes alone" in driven.text and "without tags" in driven.text

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from called_commands import Capture, run
 from walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import load_block_rows
 from fieldcam.dataset.forecast import load_block_record, track_clusters
@@ -34,7 +34,7 @@ WRONG, RIGHT = date(2000, 1, 1), FIRST_DAY + timedelta(days=LATER_DAYS)
 def store(tmp_path: Path) -> Iterator[Store]:
     """A store whose second visit was recorded with the clock set to the year 2000."""
     with small_store(tmp_path) as found:
-        walk = MadeWalk(found)
+        walk = StoredWalk(found)
         for day, sizes in ((FIRST_DAY, START), (WRONG, GROWN)):
             visit = found.ensure_visit(walk.block, day)
             for tag_id, of_tag in sizes.items():
@@ -68,7 +68,7 @@ def block(setup: WalkSetup) -> str:
     return setup.block
 
 
-def test_a_correction_says_who_and_why_and_changes_no_row(store: Store, setup: WalkSetup) -> None:
+def test_correction_records_author_and_reason_in_new_row(store: Store, setup: WalkSetup) -> None:
     visit = correct(setup)
     (word,) = get_day_corrections(store.database, block(setup)).items()
     assert word[0] == visit

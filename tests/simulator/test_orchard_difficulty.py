@@ -11,7 +11,7 @@ PUBLISHED_PRECISION, PUBLISHED_RECALL = 0.922, 0.761
 
 
 @pytest.mark.slow
-def test_paper_recipe_scores_near_its_published_figures() -> None:
+def test_paper_method_scores_near_its_published_figures() -> None:
     precision, recall = association_score(seeds=range(300, 312), clusters=10)
     assert precision == pytest.approx(PUBLISHED_PRECISION, abs=0.05)
     assert recall == pytest.approx(PUBLISHED_RECALL, abs=0.06)

@@ -45,7 +45,7 @@ def test_a_block_is_the_same_from_the_same_seed(seed: int) -> None:
 
 
 @given(seed=st.integers(0, 10**6), day=st.floats(0, 10))
-def test_fruitlets_keep_within_what_the_field_shows(seed: int, day: float) -> None:
+def test_fruitlets_stay_within_field_ranges(seed: int, day: float) -> None:
     for cluster in BlockPlan.plan(seed, 2).clusters:
         assert 3 <= len(cluster.fruitlets) <= 7
         for one in cluster.fruitlets:
@@ -54,7 +54,7 @@ def test_fruitlets_keep_within_what_the_field_shows(seed: int, day: float) -> No
             assert not (one.persists and np.isfinite(one.falls_on_day))
 
 
-def test_late_growth_tells_persisting_fruitlets_and_early_growth_does_not() -> None:
+def test_only_late_growth_separates_persisting_fruitlets() -> None:
     fruitlets = [f for s in range(80) for c in BlockPlan.plan(s, 5).clusters for f in c.fruitlets]
     stay = np.array([f.persists for f in fruitlets])
     early = np.array([f.early_rate_mm_per_day for f in fruitlets])
@@ -87,7 +87,7 @@ def test_normals_point_out_of_a_fruitlet() -> None:
     assert (np.sum(mesh.normals * mesh.vertices_mm, axis=1) > 0).mean() > 0.95
 
 
-def test_disparity_finds_the_same_surface_in_the_other_eye(
+def test_disparity_finds_the_same_surface_in_the_other_image(
     renderer: Renderer, left: CameraView
 ) -> None:
     d = compute_disparity(renderer, left)
@@ -147,7 +147,7 @@ def test_faults_change_the_exposure_in_order_of_severity(kind: FaultKind, darker
     assert exposures == sorted(exposures, reverse=darker)
 
 
-def test_no_two_pictures_of_a_day_have_the_same_time() -> None:
+def test_captures_of_a_day_have_distinct_times() -> None:
     eyes = (np.zeros((4, 6, 3), np.uint8),) * 2
     times = {make_raw_pair(eyes, 2, n, view).taken_at for n in range(30) for view in range(10)}
     assert len(times) == 300
@@ -158,7 +158,7 @@ def test_the_printed_tag_reads_as_its_id() -> None:
     assert [tag.id for tag in detect_tags(print_u8)] == [17]
 
 
-def test_the_scene_has_all_that_the_field_has() -> None:
+def test_scene_contains_every_mesh_part() -> None:
     parts = {
         MeshPart(m.part)
         for s in range(4)

@@ -19,7 +19,7 @@ def drawn(cluster: int, *days: int) -> list[ClusterSketch]:
     return list(sketch_visits(BLOCK, cluster, [SketchedVisit(day, tag_id) for day in days]))
 
 
-def test_a_hung_cluster_is_the_one_that_is_rendered() -> None:
+def test_sketched_cluster_matches_the_rendered_one() -> None:
     plan = BLOCK.clusters[0]
     hung, scene = lay_out_cluster(plan, 4), build_scene(plan, 4)
     own = [each for each in scene.fruitlets if each.in_target]
@@ -33,7 +33,7 @@ def test_a_hung_cluster_is_the_one_that_is_rendered() -> None:
     np.testing.assert_array_equal(pose.translation_mm, shot.pose.translation_mm)
 
 
-def test_sizes_are_the_true_ones_with_the_cameras_errors() -> None:
+def test_sizes_are_the_truth_plus_camera_error() -> None:
     off, stated = [], []
     for cluster in range(5):
         (sketch,) = drawn(cluster, 4)
@@ -45,7 +45,7 @@ def test_sizes_are_the_true_ones_with_the_cameras_errors() -> None:
     assert 0.3 < np.std(np.array(off) / stated) < 2.0
 
 
-def test_fewer_fruitlets_than_before_are_asked_about() -> None:
+def test_fewer_fruitlets_than_before_require_confirmation() -> None:
     before, after = drawn(4, 0, 11)
     assert len(after.fruit) < len(before.fruit)
     assert load_result(before.text).verdict.status is Status.ACCEPT
@@ -55,7 +55,7 @@ def test_fewer_fruitlets_than_before_are_asked_about() -> None:
 
 
 @pytest.mark.parametrize("eye", ["left", "right"])
-def test_the_tag_can_be_read_where_the_reading_says(eye: str) -> None:
+def test_tag_is_detected_where_the_result_says(eye: str) -> None:
     (sketch,) = drawn(1, 0)
     reading = load_result(sketch.text)
     assert reading.tag is not None

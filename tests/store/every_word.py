@@ -2,8 +2,8 @@
 
 from datetime import date
 
-from made.readings import encoded, made_reading
-from walks.stored import FIRST_DAY, MadeWalk
+from made.readings import encoded, make_analysis_result
+from walks.stored import FIRST_DAY, StoredWalk
 
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.results import build_result_row
@@ -24,20 +24,20 @@ from fieldcam.types import Answer, EntryId, MarkKind, Reason, ReasonCode, Settin
 HOSTILE = "'; DROP TABLE entry; --\0\t\\N \N{GREEN APPLE}"
 
 
-def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
+def get_result_id(walk: StoredWalk, capture: EntryId) -> EntryId:
     found = fetch_rows(
         walk.store.database, "SELECT result FROM current_capture WHERE id = ?", capture
     )
     return str(found[0]["result"])
 
 
-def say_everything(walk: MadeWalk) -> None:
+def add_every_annotation(walk: StoredWalk) -> None:
     """Add every kind of annotation twice, then undo some and redo some of those."""
     store, first, later = walk.store, walk.visit(), walk.visit(4)
     one, two = walk.accept(first, 11), walk.accept(later, 11, fruitlets=4)
     other = walk.accept(first, 12)
     walk.take(later, 21)
-    shown, again = reading_of(walk, one), reading_of(walk, two)
+    shown, again = get_result_id(walk, one), get_result_id(walk, two)
     tree = fetch_rows(store.database, "SELECT id FROM tree ORDER BY rowid")[0]["id"]
     target = Setting.TARGET_FRUIT_PER_TREE
     said: list[Row] = [
@@ -86,5 +86,5 @@ def say_everything(walk: MadeWalk) -> None:
         store.append(Undo(redone, undone=False))
     walk.read(one, 11, fruitlets=3)
     blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, "The picture is blurred."),))
-    undecided = encoded(made_reading(verdict=blurred))
+    undecided = encoded(make_analysis_result(verdict=blurred))
     store.append(build_result_row(walk.take(first, 22).key, undecided, 400.0))

@@ -16,7 +16,7 @@ DEBIAN = Path("/usr/lib/postgresql")
 START_S = 60
 
 
-def programs() -> Path:
+def find_server_programs() -> Path:
     """Return the newest server's program folder, or skip the test if there is none."""
     found = shutil.which("initdb")
     if found is not None:
@@ -30,7 +30,7 @@ def programs() -> Path:
 @contextmanager
 def postgres() -> Iterator[str]:
     """Start a server and yield its URL, for the user `office` and without a database name."""
-    where = programs()
+    where = find_server_programs()
     # PostgreSQL refuses to run as root, and Debian provides a user for it.
     user = "postgres" if os.geteuid() == 0 else None
     folder = Path(mkdtemp(prefix="fieldcam-postgres-"))

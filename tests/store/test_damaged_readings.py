@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from made.readings import encoded, made_reading
+from made.readings import encoded, make_analysis_result
 from walks.grown import grown_field
-from walks.live import read, walked
-from walks.stored import MadeWalk, small_store
+from walks.live import make_walk_result, open_walk_harness
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import CorruptResultError, ExitCode
@@ -39,7 +39,7 @@ def damage(folder: Path, change: str, which: str = "") -> None:
         database.commit()
 
 
-def sealed_anew(folder: Path) -> None:
+def recompute_checksums(folder: Path) -> None:
     with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
         database.execute("DROP TRIGGER IF EXISTS no_update_of_result")
         database.execute("UPDATE result SET sha256 = NULL")
@@ -57,7 +57,7 @@ FLIPS = {
 
 
 @pytest.mark.parametrize("change", FLIPS.values(), ids=FLIPS)
-def test_a_damaged_reading_is_left_out_and_named(
+def test_corrupt_result_is_skipped_and_reported(
     tmp_path: Path, capsys: Capture, change: str
 ) -> None:
     folder = grown_field(tmp_path)
@@ -75,15 +75,15 @@ def test_a_damaged_reading_is_left_out_and_named(
         assert run_startup_check(store).corrupt_results == ()
 
 
-def test_what_is_whole_needs_no_copy(tmp_path: Path) -> None:
+def test_intact_database_needs_no_copy(tmp_path: Path) -> None:
     with closing(open_read_only(grown_field(tmp_path))) as store:
         assert store.corrupt == ()
         assert store.database.conn.execute("PRAGMA query_only").fetchone() == (1,)
 
 
-def test_an_unsealed_reading_is_named_where_it_cannot_be_read(tmp_path: Path) -> None:
+def test_unparsable_result_without_checksum_is_reported(tmp_path: Path) -> None:
     folder = grown_field(tmp_path)
-    sealed_anew(folder)
+    recompute_checksums(folder)
     with small_store(folder) as store:
         assert find_corrupt_results(store.database) == ()
         (first, *_) = fetch_rows(store.database, "SELECT id FROM result")
@@ -93,12 +93,12 @@ def test_an_unsealed_reading_is_named_where_it_cannot_be_read(tmp_path: Path) ->
         fetch_result(store.database, first["id"])
 
 
-def test_damage_in_the_middle_of_a_walk_stops_no_screen(tmp_path: Path) -> None:
-    with walked(tmp_path) as walk:
+def test_corruption_during_walk_stops_no_screen(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
         walk.start()
-        walk.shoot(read(11))
+        walk.shoot(make_walk_result(11))
         walk.after(Accept(), Done)
-        walk.shoot(read(12))
+        walk.shoot(make_walk_result(12))
         damage(tmp_path, "document = '{}'")
         walk.live.submit(GoTo(11))
         state = walk.heard.until(
@@ -117,8 +117,8 @@ def test_damage_in_the_middle_of_a_walk_stops_no_screen(tmp_path: Path) -> None:
 
 
 @given(st.integers(0, 2**31), st.integers(0, 7))
-def test_every_flipped_bit_of_a_row_is_seen(place: int, bit: int) -> None:
-    row = build_result_row("capture", encoded(made_reading()), 400.0)
+def test_checksum_detects_every_flipped_bit(place: int, bit: int) -> None:
+    row = build_result_row("capture", encoded(make_analysis_result()), 400.0)
     values = [str(getattr(row, name)).encode() for name in CHECKSUM_COLUMNS]
     joined = max(range(len(values)), key=lambda n: len(values[n]))
     changed = bytearray(values[joined])
@@ -127,9 +127,11 @@ def test_every_flipped_bit_of_a_row_is_seen(place: int, bit: int) -> None:
     assert compute_checksum(values) != compute_checksum(others)
 
 
-def test_the_seal_is_that_of_the_stored_row(tmp_path: Path) -> None:
+def test_checksum_matches_stored_row(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        walk = MadeWalk(store)
-        whole_number = build_result_row(walk.accept(walk.visit(), 11), encoded(made_reading()), 400)
+        walk = StoredWalk(store)
+        whole_number = build_result_row(
+            walk.accept(walk.visit(), 11), encoded(make_analysis_result()), 400
+        )
         store.append(whole_number)
         assert find_corrupt_results(store.database) == ()

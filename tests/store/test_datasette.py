@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, run
-from every_word import say_everything
-from walks.stored import MadeWalk, small_store
+from every_word import add_every_annotation
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.connection import fetch_rows
@@ -17,11 +17,11 @@ def office(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("office")
     with small_store(folder) as store:
         store.sign_in("Ann")
-        say_everything(MadeWalk(store))
+        add_every_annotation(StoredWalk(store))
     return folder
 
 
-def test_every_question_has_an_answer(capsys: Capture, office: Path) -> None:
+def test_every_canned_query_returns_rows(capsys: Capture, office: Path) -> None:
     code, out, _ = run(capsys, "office", "datasette", "--db", office / "fieldcam.db")
     assert code == ExitCode.OK
     shown = json.loads(out)["databases"]["fieldcam"]

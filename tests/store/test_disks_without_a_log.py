@@ -55,7 +55,7 @@ def test_the_cause_is_named(tmp_path: Path, code: int) -> None:
         raise error
 
 
-def test_the_first_opening_says_so(card: Path) -> None:
+def test_first_open_reports_unsupported_disk(card: Path) -> None:
     with pytest.raises(StorageError, match="does not support SQLite's write-ahead log"):
         open_store(card, DataKind.FIELD)
     with pytest.raises(StorageError, match="formatted for Linux"):
@@ -63,7 +63,7 @@ def test_the_first_opening_says_so(card: Path) -> None:
     assert not list(card.glob(".probe-*"))
 
 
-def test_the_doctor_says_so(
+def test_doctor_reports_unsupported_disk(
     card: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(doctor, "run_checks", lambda data: iter([doctor.check_data_folder(data)]))

@@ -7,10 +7,10 @@ from uuid import uuid4
 
 import psycopg
 import pytest
-from called_commands import Capture, assert_one_sentence, run
-from every_word import say_everything
+from called_commands import Capture, assert_one_line_error, run
+from every_word import add_every_annotation
 from postgres_server import postgres
-from walks.stored import MadeWalk, small_store, unpack_old_version
+from walks.stored import StoredWalk, small_store, unpack_old_version
 
 from fieldcam.errors import ExitCode, InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store.connection import fetch_rows
@@ -41,16 +41,16 @@ def address(server: str) -> str:
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[MadeWalk]:
+def walk(tmp_path: Path) -> Iterator[StoredWalk]:
     with small_store(tmp_path) as store:
-        yield MadeWalk(store)
+        yield StoredWalk(store)
 
 
-def bring(walk: MadeWalk, address: str, kind: DataKind = DataKind.FIELD) -> MirrorResult:
+def run_mirror(walk: StoredWalk, address: str, kind: DataKind = DataKind.FIELD) -> MirrorResult:
     return update_mirror(walk.store.database, kind, address)
 
 
-def as_kept(value: object, mirrored: object) -> object:
+def to_postgres_value(value: object, mirrored: object) -> object:
     """Convert a SQLite value to the form in which PostgreSQL returns it."""
     if not isinstance(value, str):
         return value
@@ -58,9 +58,9 @@ def as_kept(value: object, mirrored: object) -> object:
     return json.loads(value) if json_too else value.replace("\0", "\N{REPLACEMENT CHARACTER}")
 
 
-def test_each_view_says_the_same(walk: MadeWalk, address: str) -> None:
-    say_everything(walk)
-    bring(walk, address)
+def test_each_view_matches_sqlite(walk: StoredWalk, address: str) -> None:
+    add_every_annotation(walk)
+    run_mirror(walk, address)
     assert update_mirror(walk.store.database, DataKind.FIELD, address, documents=True).new == 0
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         for name in build_views():
@@ -76,18 +76,18 @@ def test_each_view_says_the_same(walk: MadeWalk, address: str) -> None:
             ).fetchall()
             assert own, f"{name} is empty"
             for kept, there in zip(own, mirrored.fetchall(), strict=True):
-                assert tuple(map(as_kept, kept, there)) == there, name
+                assert tuple(map(to_postgres_value, kept, there)) == there, name
 
 
-def test_a_second_run_brings_only_what_is_new(walk: MadeWalk, address: str) -> None:
-    first = bring(walk, address)
+def test_second_run_copies_only_new_rows(walk: StoredWalk, address: str) -> None:
+    first = run_mirror(walk, address)
     assert first.new == first.rows > 0
-    assert bring(walk, address) == MirrorResult(first.rows, 0)
+    assert run_mirror(walk, address) == MirrorResult(first.rows, 0)
     walk.store.append(Note("Later."), Note("And later."))
-    assert bring(walk, address) == MirrorResult(first.rows + 2, 2)
+    assert run_mirror(walk, address) == MirrorResult(first.rows + 2, 2)
 
 
-def test_rows_that_come_late_fill_the_gap(walk: MadeWalk, address: str) -> None:
+def test_rows_that_come_late_fill_the_gap(walk: StoredWalk, address: str) -> None:
     """At the office, one USB drive may arrive days after a later one."""
     store = walk.store
     entry = fetch_rows(store.database, "SELECT * FROM entry ORDER BY seq DESC LIMIT 1")[0]
@@ -100,9 +100,9 @@ def test_rows_that_come_late_fill_the_gap(walk: MadeWalk, address: str) -> None:
             insert(store.database, "note", {"id": key, "subject": None, "text": str(seq)})
 
     arrive(entry["seq"] + 5)
-    bring(walk, address)
+    run_mirror(walk, address)
     arrive(entry["seq"] + 2)
-    assert bring(walk, address).new == 1
+    assert run_mirror(walk, address).new == 1
 
 
 @pytest.mark.parametrize(
@@ -117,59 +117,59 @@ def test_rows_that_come_late_fill_the_gap(walk: MadeWalk, address: str) -> None:
     ],
 )
 def test_a_password_in_the_address_is_refused_and_not_repeated(
-    walk: MadeWalk, written: str
+    walk: StoredWalk, written: str
 ) -> None:
     with pytest.raises(InputError) as caught:
-        bring(walk, written)
+        run_mirror(walk, written)
     assert SECRET not in str(caught.value)
     assert caught.value.__cause__ is None
 
 
-def test_a_server_that_does_not_answer_is_said(walk: MadeWalk) -> None:
+def test_unreachable_server_is_reported(walk: StoredWalk) -> None:
     said = r"PostgreSQL at 127\.0\.0\.1 cannot be reached: Connection refused\."
     with pytest.raises(RemoteUnreachableError, match=said):
-        bring(walk, "postgresql://me@127.0.0.1:9/orchard")
+        run_mirror(walk, "postgresql://me@127.0.0.1:9/orchard")
 
 
-def test_a_database_that_is_not_there_is_said(walk: MadeWalk, server: str) -> None:
+def test_missing_database_is_reported(walk: StoredWalk, server: str) -> None:
     with pytest.raises(RemoteError, match='refused: database "none" does not exist'):
-        bring(walk, f"{server}/none")
+        run_mirror(walk, f"{server}/none")
 
 
-def test_real_and_simulated_captures_do_not_mix(walk: MadeWalk, address: str) -> None:
-    bring(walk, address)
+def test_real_and_simulated_captures_do_not_mix(walk: StoredWalk, address: str) -> None:
+    run_mirror(walk, address)
     with pytest.raises(InputError, match="holds field captures and cannot store simulated ones"):
-        bring(walk, address, DataKind.SIMULATED)
+        run_mirror(walk, address, DataKind.SIMULATED)
 
 
-def test_a_mirror_of_a_newer_version_is_left_alone(walk: MadeWalk, address: str) -> None:
-    bring(walk, address)
+def test_a_mirror_of_a_newer_version_is_left_alone(walk: StoredWalk, address: str) -> None:
+    run_mirror(walk, address)
     with psycopg.connect(address) as connection:
         connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '999 field x'".encode())
     with pytest.raises(RemoteError, match="newer fieldcam"):
-        bring(walk, address)
+        run_mirror(walk, address)
 
 
-def test_views_of_an_earlier_version_are_made_anew(walk: MadeWalk, address: str) -> None:
-    bring(walk, address)
+def test_views_of_earlier_version_are_recreated(walk: StoredWalk, address: str) -> None:
+    run_mirror(walk, address)
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         connection.execute("DROP VIEW current_count CASCADE")
         connection.execute("CREATE VIEW current_count AS SELECT 1 AS other")
         connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '10 field x'".encode())
-    bring(walk, address)
+    run_mirror(walk, address)
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         assert connection.execute("SELECT capture, living FROM current_count").fetchall() == []
 
 
-def test_somebody_who_may_not_write_is_told(walk: MadeWalk, address: str) -> None:
+def test_missing_write_permission_is_reported(walk: StoredWalk, address: str) -> None:
     with psycopg.connect(address) as connection:
         connection.execute("DROP ROLE IF EXISTS guest")
         connection.execute("CREATE ROLE guest LOGIN")
     with pytest.raises(RemoteError, match="refused: permission denied"):
-        bring(walk, address.replace("office@", "guest@"))
+        run_mirror(walk, address.replace("office@", "guest@"))
 
 
-def test_the_command_says_how_many_came(capsys: Capture, walk: MadeWalk, address: str) -> None:
+def test_command_reports_row_count(capsys: Capture, walk: StoredWalk, address: str) -> None:
     database = walk.store.database_path
     code, out, err = run(capsys, "office", "mirror", address, "--db", database)
     assert code == ExitCode.OK
@@ -181,7 +181,7 @@ def test_the_command_says_how_many_came(capsys: Capture, walk: MadeWalk, address
 def test_the_command_never_repeats_a_password(capsys: Capture, tmp_path: Path) -> None:
     address = f"postgresql://me:{SECRET}@office/orchard"
     found = run(capsys, "office", "mirror", address, "--db", tmp_path / "none.db")
-    assert_one_sentence(*found, ExitCode.BAD_INPUT)
+    assert_one_line_error(*found, ExitCode.BAD_INPUT)
     assert SECRET not in found[2]
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from read_only_folders import read_only
 from walks.grown import grown_field
-from walks.stored import MadeWalk, small_store, unpack_old_version
+from walks.stored import StoredWalk, small_store, unpack_old_version
 
 from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, fetch_rows
@@ -16,31 +16,31 @@ from fieldcam.store.store import open_store
 from fieldcam.types import DataKind
 
 
-def pictures(folder: Path) -> int:
+def count_captures(folder: Path) -> int:
     with closing(open_read_only(folder)) as store:
         return len(fetch_rows(store.database, "SELECT id FROM capture"))
 
 
-def test_a_whole_folder_is_looked_at(tmp_path: Path) -> None:
+def test_intact_folder_is_readable(tmp_path: Path) -> None:
     folder = grown_field(tmp_path / "data")
     with read_only(folder) as place:
-        assert pictures(place) == 4
+        assert count_captures(place) == 4
         with pytest.raises(StorageError, match="`fieldcam monitor`"):
             open_store(place, DataKind.FIELD)
 
 
-def test_the_log_of_a_crash_is_looked_at_too(tmp_path: Path) -> None:
+def test_wal_left_by_crash_is_read(tmp_path: Path) -> None:
     with small_store(tmp_path / "data") as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         walk.accept(walk.visit(), 11)
         left = shutil.ignore_patterns("*-shm")
         shutil.copytree(tmp_path / "data", tmp_path / "card", ignore=left)
     with read_only(tmp_path / "card") as place:
         with pytest.raises(StorageError):
             connect_read_only(place / "fieldcam.db")
-        assert pictures(place) == 1
+        assert count_captures(place) == 1
 
 
-def test_an_older_form_is_looked_at(tmp_path: Path) -> None:
+def test_older_schema_is_readable(tmp_path: Path) -> None:
     with read_only(unpack_old_version(tmp_path) / "laptop") as place:
-        assert pictures(place) == 12
+        assert count_captures(place) == 12

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from recorded_pairs import AtOnce, FakeAnalyst, write_pairs
-from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
+from recorded_pairs import ImmediateAnalyzer, FakeAnalyst, write_pairs
+from walks.stored import FIRST_DAY, StoredWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.dataset.backlog import analyze_backlog
@@ -55,11 +55,11 @@ KNOWN = (
 )
 
 
-def walk_of(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
+def store_two_visits(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
     """Store captures of two visits with calibration and shutter times, and return their rows."""
     clock = SteppingClock()
     with small_store(folder, clock) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         calibration = store.save_calibration(b"a calibration")
         for n in range(pictures):
             store.save(
@@ -74,7 +74,7 @@ def walk_of(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
         return fetch_rows(store.database, KNOWN)
 
 
-def known(folder: Path) -> list[dict[str, Any]]:
+def read_capture_rows(folder: Path) -> list[dict[str, Any]]:
     with small_store(folder) as store:
         full_check(store.database)
         assert rehash(store.database, store.objects) == ()
@@ -86,26 +86,26 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 
 @contextmanager
-def crashed(folder: Path, card: Path) -> Iterator[Path]:
+def copy_without_wal(folder: Path, card: Path) -> Iterator[Path]:
     """Yield a copy of a folder in mid-walk that lacks its write-ahead log."""
     with small_store(folder) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         for _ in range(4):
             walk.accept(walk.visit(), 11)
         shutil.copytree(folder, card, ignore=shutil.ignore_patterns("*-wal", "*-shm"))
         yield card
 
 
-def test_a_lost_database_is_made_again(tmp_path: Path) -> None:
-    before = walk_of(tmp_path)
+def test_lost_database_is_rebuilt(tmp_path: Path) -> None:
+    before = store_two_visits(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     found = recover(tmp_path)
     assert (found.capture_count, found.backup_name, found.repair) == (6, None, None)
-    assert known(tmp_path) == before
+    assert read_capture_rows(tmp_path) == before
     assert recover(tmp_path).capture_count == 0
 
 
-def test_blocks_of_one_name_stay_apart(tmp_path: Path) -> None:
+def test_blocks_with_same_name_stay_separate(tmp_path: Path) -> None:
     def seasons() -> list[dict[str, Any]]:
         with small_store(tmp_path) as store:
             return fetch_rows(
@@ -128,7 +128,7 @@ def test_blocks_of_one_name_stay_apart(tmp_path: Path) -> None:
 def test_nothing_is_written_where_the_database_is_lost(
     tmp_path: Path, opened: Callable[[Path], object]
 ) -> None:
-    walk_of(tmp_path)
+    store_two_visits(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     before = contents(tmp_path)
     with pytest.raises(MissingRowsError, match="but no database"):
@@ -137,10 +137,10 @@ def test_nothing_is_written_where_the_database_is_lost(
 
 
 @pytest.mark.parametrize("opened", [lambda path: open_store(path, DataKind.FIELD), open_read_only])
-def test_a_copy_without_the_log_is_told_and_left_alone(
+def test_copy_without_wal_is_reported_and_unchanged(
     tmp_path: Path, opened: Callable[[Path], object]
 ) -> None:
-    with crashed(tmp_path / "data", tmp_path / "card") as card:
+    with copy_without_wal(tmp_path / "data", tmp_path / "card") as card:
         before = contents(card)
         with pytest.raises(MissingRowsError, match="-wal next to it"):
             opened(card)
@@ -151,19 +151,19 @@ def test_a_copy_without_the_log_is_told_and_left_alone(
             assert len(fetch_rows(store.database, "SELECT * FROM current_result")) == 4
 
 
-def test_a_copy_without_the_log_is_recovered_and_the_old_file_kept(tmp_path: Path) -> None:
-    with crashed(tmp_path / "data", tmp_path / "card") as card:
+def test_copy_without_wal_is_recovered_and_old_file_kept(tmp_path: Path) -> None:
+    with copy_without_wal(tmp_path / "data", tmp_path / "card") as card:
         old = (card / DATABASE_NAME).read_bytes()
         found = recover(card)
         assert found.capture_count == 4
         assert found.backup_name is not None
         assert (card / found.backup_name).read_bytes() == old
-        days = {(row["day"], row["tag_expected"]) for row in known(card)}
+        days = {(row["day"], row["tag_expected"]) for row in read_capture_rows(card)}
         assert days == {(FIRST_DAY.isoformat(), 11)}
 
 
-def test_the_last_rows_of_a_copy_are_missed_too(tmp_path: Path) -> None:
-    walk_of(tmp_path / "data")
+def test_missing_last_rows_of_copy_are_detected(tmp_path: Path) -> None:
+    store_two_visits(tmp_path / "data")
     with small_store(tmp_path / "data") as store:
         for n in range(3):
             store.save(raw_pair(100 + n))
@@ -176,12 +176,10 @@ def test_the_last_rows_of_a_copy_are_missed_too(tmp_path: Path) -> None:
         open_store(tmp_path / "card", DataKind.FIELD)
 
 
-def test_what_many_crashes_left_is_no_reason(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_repeated_crashes_need_no_recovery(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Several writers were killed, but the write-ahead log that they left is present."""
     with small_store(tmp_path / "data") as store:
-        MadeWalk(store)
+        StoredWalk(store)
         with monkeypatch.context() as patch:
             patch.setattr(store, "append", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
             for seed in range(4):
@@ -193,25 +191,25 @@ def test_what_many_crashes_left_is_no_reason(
         assert len(run_startup_check(store).cleanup.captures) == 4
 
 
-def test_a_pair_that_a_crash_left_is_no_reason(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_orphaned_pair_needs_no_recovery(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with small_store(tmp_path) as store, monkeypatch.context() as patch:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         visit = walk.visit()
         patch.setattr(store, "append", lambda *entries: (_ for _ in ()).throw(KeyboardInterrupt))
         with pytest.raises(KeyboardInterrupt):
             store.save(raw_pair(1), visit=visit, tag_expected=21)
-    assert [(row["tag_expected"], row["label"]) for row in known(tmp_path)] == []
+    assert [(row["tag_expected"], row["label"]) for row in read_capture_rows(tmp_path)] == []
     recover(tmp_path)
-    assert [(row["tag_expected"], row["label"]) for row in known(tmp_path)] == [(21, "tree 2")]
+    assert [(row["tag_expected"], row["label"]) for row in read_capture_rows(tmp_path)] == [
+        (21, "tree 2")
+    ]
 
 
 ASKED = [((), "yes\n", True), ((), "no\n", False), ((), "", False), (("--yes",), "", True)]
 """The options, the typed answer, and whether the folder is recovered."""
 
 
-def spoil(file: Path, seed: int) -> None:
+def corrupt_page(file: Path, seed: int) -> None:
     """Zero a page of the results, which fill most of the file, as a bad sector would."""
     content = bytearray(file.read_bytes())
     pages = [
@@ -224,37 +222,37 @@ def spoil(file: Path, seed: int) -> None:
 
 @pytest.mark.parametrize("command", [True, False])
 @pytest.mark.parametrize("seed", range(4))
-def test_what_can_be_read_of_a_damaged_database_is_kept(
+def test_readable_rows_of_corrupt_database_are_salvaged(
     tmp_path: Path, seed: int, command: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    before = walk_of(tmp_path, 12)
+    before = store_two_visits(tmp_path, 12)
     with small_store(tmp_path) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         for _ in range(10):
             walk.accept(walk.visit(8), 12)
-    spoil(tmp_path / DATABASE_NAME, seed)
+    corrupt_page(tmp_path / DATABASE_NAME, seed)
     if not command:
         monkeypatch.setattr(shutil, "which", lambda name: None)
     found = recover(tmp_path)
     assert found.repair is not None and found.repair.salvaged > 0
     assert found.backup_name == f"{DATABASE_NAME}.old-1"
-    after = {row["id"]: row for row in known(tmp_path)}
+    after = {row["id"]: row for row in read_capture_rows(tmp_path)}
     assert len(after) == 22
     assert [after[row["id"]]["day"] for row in before] == [row["day"] for row in before]
     with small_store(tmp_path) as store:
         assert len(fetch_rows(store.database, "SELECT * FROM current_decision")) >= 5
 
 
-def test_the_header_may_be_gone(tmp_path: Path) -> None:
-    before = walk_of(tmp_path)
+def test_recovery_works_without_database_header(tmp_path: Path) -> None:
+    before = store_two_visits(tmp_path)
     (tmp_path / DATABASE_NAME).write_bytes(b"x" * 5000)
     with pytest.raises(CorruptDatabaseError, match="fieldcam recover"):
         open_store(tmp_path, DataKind.FIELD)
     assert recover(tmp_path).capture_count == 6
-    assert known(tmp_path) == before
+    assert read_capture_rows(tmp_path) == before
 
 
-def test_nobody_else_may_have_it_open(tmp_path: Path) -> None:
+def test_recovery_needs_exclusive_access(tmp_path: Path) -> None:
     with small_store(tmp_path), pytest.raises(StorageBusyError):
         recover(tmp_path)
 
@@ -265,14 +263,12 @@ def test_there_must_be_something_to_recover(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("rejected", [False, True])
-def test_pictures_without_a_reading_are_read_and_not_decided_on(
-    tmp_path: Path, rejected: bool
-) -> None:
+def test_captures_without_result_are_analyzed_not_accepted(tmp_path: Path, rejected: bool) -> None:
     season = write_pairs(tmp_path / "season", ("2026-05-21/17_1", "2026-05-25/17_1"))
     captures = read_capture_folder(season).captures
     data = tmp_path / "data"
     with small_store(data) as store:
-        list(import_pairs(store, Block("North"), AtOnce(FakeAnalyst()), captures))
+        list(import_pairs(store, Block("North"), ImmediateAnalyzer(FakeAnalyst()), captures))
         if rejected:
             for row in fetch_rows(store.database, "SELECT id FROM capture"):
                 store.append(Decision(row["id"], Action.DISCARD))
@@ -280,11 +276,14 @@ def test_pictures_without_a_reading_are_read_and_not_decided_on(
     recover(data)
     analyst = FakeAnalyst()
     with small_store(data) as store:
-        assert [each.problem for each in analyze_backlog(store, AtOnce(analyst))] == ["", ""]
+        assert [each.problem for each in analyze_backlog(store, ImmediateAnalyzer(analyst))] == [
+            "",
+            "",
+        ]
         assert [saved.calibration is not None for saved, _ in analyst.asked] == [True, True]
         assert fetch_rows(store.database, "SELECT * FROM decision") == []
-        assert list(analyze_backlog(store, AtOnce(analyst))) == []
-        list(import_pairs(store, Block("North"), AtOnce(analyst), captures))
+        assert list(analyze_backlog(store, ImmediateAnalyzer(analyst))) == []
+        list(import_pairs(store, Block("North"), ImmediateAnalyzer(analyst), captures))
         decided = (
             "SELECT decision.action, operator.name FROM decision JOIN entry USING (id)"
             " JOIN operator ON operator.id = entry.operator"
@@ -292,8 +291,8 @@ def test_pictures_without_a_reading_are_read_and_not_decided_on(
         assert fetch_rows(store.database, decided) == [{"action": "accept", "name": "import"}] * 2
 
 
-def test_a_database_of_which_nothing_can_be_read_is_told(tmp_path: Path) -> None:
-    walk_of(tmp_path)
+def test_unreadable_database_is_reported(tmp_path: Path) -> None:
+    store_two_visits(tmp_path)
     (tmp_path / DATABASE_NAME).write_bytes(b"x" * 5000)
     lines = "\n".join(format_recovery(recover(tmp_path)))
     assert "was unreadable. All decisions, notes, marks and entered values are lost" in lines
@@ -301,7 +300,7 @@ def test_a_database_of_which_nothing_can_be_read_is_told(tmp_path: Path) -> None
 
 
 def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    walk_of(tmp_path, pictures=1)
+    store_two_visits(tmp_path, pictures=1)
     (tmp_path / DATABASE_NAME).unlink()
     with small_store(tmp_path / "other"):
         pass
@@ -318,7 +317,7 @@ def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixt
 
 
 @pytest.mark.parametrize(("options", "answer", "recovers"), ASKED)
-def test_whoever_sits_there_is_asked_before_anything_is_written(
+def test_recover_asks_before_writing(
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
@@ -326,7 +325,7 @@ def test_whoever_sits_there_is_asked_before_anything_is_written(
     answer: str,
     recovers: bool,
 ) -> None:
-    walk_of(tmp_path)
+    store_two_visits(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     before = contents(tmp_path)
     terminal = StringIO(answer)
@@ -341,7 +340,7 @@ def test_whoever_sits_there_is_asked_before_anything_is_written(
 
 
 @pytest.mark.parametrize("kind", list(DataKind))
-def test_a_folder_without_its_marker_is_told_and_mended(tmp_path: Path, kind: DataKind) -> None:
+def test_missing_marker_is_reported_and_repaired(tmp_path: Path, kind: DataKind) -> None:
     with open_store(tmp_path, kind) as store:
         for n in range(6):
             store.save(replace(raw_pair(n), simulated=kind is DataKind.SIMULATED))
@@ -359,8 +358,8 @@ def test_a_folder_without_its_marker_is_told_and_mended(tmp_path: Path, kind: Da
     assert marker.read_bytes() == before
 
 
-def test_a_folder_by_the_databases_name_is_told(tmp_path: Path) -> None:
-    walk_of(tmp_path)
+def test_folder_named_like_database_is_reported(tmp_path: Path) -> None:
+    store_two_visits(tmp_path)
     file = tmp_path / DATABASE_NAME
     file.unlink()
     file.mkdir()
@@ -379,7 +378,7 @@ def test_a_folder_by_the_databases_name_is_told(tmp_path: Path) -> None:
     assert recover(tmp_path).capture_count == 6
 
 
-def test_a_foreign_database_is_left_as_it_is(tmp_path: Path) -> None:
+def test_database_of_other_program_is_unchanged(tmp_path: Path) -> None:
     small_store(tmp_path).close()
     file = tmp_path / DATABASE_NAME
     file.unlink()
@@ -403,7 +402,7 @@ MOMENTS = st.builds(
 
 
 @given(st.text(max_size=20), st.one_of(st.none(), MOMENTS), st.one_of(st.none(), st.text()))
-def test_facts_round_trip(name: str, shutter: Moment | None, tree: str | None) -> None:
+def test_sidecar_round_trip(name: str, shutter: Moment | None, tree: str | None) -> None:
     capture = Capture(
         "visit", 17, 2, None, "a.pgm", "b.pgm", 1, 2, "mono8", "2026-05-21T09:00:00+02:00",
         5, 7, name, "R", 3, False, None, "c.yml",
@@ -414,6 +413,6 @@ def test_facts_round_trip(name: str, shutter: Moment | None, tree: str | None) -
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b"[]", b'{"schema": 2}', b'{"schema": 1}'])
-def test_what_are_no_facts_is_refused(content: bytes) -> None:
+def test_invalid_sidecar_is_rejected(content: bytes) -> None:
     with pytest.raises(ValueError, match=r"facts|Expecting"):
         load_sidecar(content)

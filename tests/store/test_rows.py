@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.store.connection import connect, fetch_rows
 from fieldcam.store.rows.base import Row, from_columns, to_columns
@@ -48,7 +48,7 @@ class Mixed:
     other: tuple[Action, ...] | None = None
 
 
-def test_columns_of_a_query_become_what_the_fields_are() -> None:
+def test_query_columns_are_converted_to_field_types() -> None:
     row = {"day": None, "at": "2026-05-21T09:00:40+00:00", "marks": '["king"]', "known": 1}
     found = from_columns(Mixed, {**row, "other": (Action.ACCEPT,)})
     at = datetime.fromisoformat("2026-05-21T09:00:40+00:00")
@@ -64,7 +64,7 @@ def test_a_kind_with_a_subject_has_a_name() -> None:
     assert all(kind.undo_label for kind in (*ANNOTATION_KINDS, *SETUP_KINDS))
 
 
-def test_no_word_on_a_reading_is_left_behind(tmp_path: Path) -> None:
+def test_every_reference_to_result_is_declared(tmp_path: Path) -> None:
     """Reprocessing relies on each kind declaring every column that refers to a result."""
     with small_store(tmp_path) as store:
         for kind in KINDS:
@@ -75,7 +75,7 @@ def test_no_word_on_a_reading_is_left_behind(tmp_path: Path) -> None:
 
 def test_views_of_another_version_are_replaced(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         walk.accept(walk.visit(), 11)
     database = connect(tmp_path / "fieldcam.db")
     database.execute("DROP VIEW current_capture")

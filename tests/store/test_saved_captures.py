@@ -52,7 +52,7 @@ def test_simulated_and_real_captures_do_not_mix(tmp_path: Path) -> None:
         store.save(raw_pair())
 
 
-def test_the_row_is_written_after_both_images_and_their_facts(
+def test_row_is_written_after_images_and_sidecar(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     written: list[tuple[str, int]] = []
@@ -77,7 +77,7 @@ def test_a_damaged_marker_is_refused(tmp_path: Path, text: str) -> None:
         open_data_folder(tmp_path, DataKind.FIELD)
 
 
-def test_where_the_data_folder_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_folder_location(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "xdg"))
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
     assert resolve_data_path(None) == tmp_path / "xdg/fieldcam"
@@ -108,7 +108,7 @@ def test_raw_images_round_trip(size: tuple[int, int, bool], seed: int) -> None:
 
 
 @given(st.binary(max_size=40), st.integers(0, 60))
-def test_fuzz_raw_images_end_in_one_sentence(noise: bytes, cut: int) -> None:
+def test_fuzz_raw_images_decode_or_give_clean_error(noise: bytes, cut: int) -> None:
     whole = encode_raw(np.zeros((5, 7), np.uint8))
     for content in (noise, whole[:cut] + noise[:1], b"P5\n" + noise):
         try:

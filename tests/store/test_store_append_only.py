@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from walks.stored import MadeWalk, SteppingClock, small_store
+from walks.stored import StoredWalk, SteppingClock, small_store
 
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.annotations import Decision, Note, Undo
@@ -38,9 +38,9 @@ def numbers(store: Store) -> list[int]:
 
 
 @pytest.fixture(scope="module")
-def walk(tmp_path_factory: pytest.TempPathFactory) -> Iterator[MadeWalk]:
+def walk(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StoredWalk]:
     with small_store(tmp_path_factory.mktemp("data")) as store:
-        yield MadeWalk(store)
+        yield StoredWalk(store)
 
 
 steps = st.lists(
@@ -55,7 +55,7 @@ steps = st.lists(
 @settings(max_examples=25)
 @given(steps)
 def test_the_last_decision_that_was_not_undone_counts(
-    walk: MadeWalk,
+    walk: StoredWalk,
     steps: list[Action | tuple[bool, int]],
 ) -> None:
     """Each step adds a decision, or undoes or redoes an earlier one, in any order."""
@@ -87,7 +87,7 @@ def test_two_writers_leave_no_gap(tmp_path: Path) -> None:
         assert len(fetch_rows(store.database, "SELECT id FROM block")) == 1
 
 
-def test_threads_share_a_store(tmp_path: Path) -> None:
+def test_threads_can_use_one_store(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         before = len(numbers(store))
         with ThreadPoolExecutor(4) as threads:
@@ -105,7 +105,7 @@ def test_rows_are_never_changed_or_deleted(tmp_path: Path) -> None:
                         store.database.execute(sql)
 
 
-def test_who_when_and_why_go_with_each_row(tmp_path: Path) -> None:
+def test_each_row_has_author_time_and_reason(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         (before,) = store.append(Note("unknown operator"))
         ann = store.sign_in("Ann")
@@ -128,9 +128,9 @@ def test_a_failed_append_leaves_nothing_and_no_gap(tmp_path: Path) -> None:
         assert numbers(store) == [*before, len(before) + 1]
 
 
-def test_the_last_word_does_not_depend_on_the_clock(tmp_path: Path) -> None:
+def test_current_row_does_not_depend_on_clock(tmp_path: Path) -> None:
     clock = SteppingClock()
-    walk = MadeWalk(small_store(tmp_path, clock))
+    walk = StoredWalk(small_store(tmp_path, clock))
     capture = walk.take(walk.visit(), 11).key
     walk.store.append(Decision(capture, Action.RETAKE))
     clock.wall -= timedelta(days=365)
@@ -141,7 +141,7 @@ def test_the_last_word_does_not_depend_on_the_clock(tmp_path: Path) -> None:
 
 def test_the_same_block_operator_and_visit_are_made_once(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         assert store.ensure_block(Block("North")) == walk.block
         assert walk.visit() == walk.visit()
         assert store.ensure_tree(walk.block, "tree 1") == store.ensure_tree(walk.block, "tree 1")

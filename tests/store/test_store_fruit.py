@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made.readings import TAG, disc_mask, encoded, made_fruitlet, made_reading
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from made.readings import TAG, disc_mask, encoded, made_fruitlet, make_analysis_result
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import load_block_rows, load_cluster_rows, load_visits
 from fieldcam.store.clock import get_machine_id
@@ -34,22 +34,22 @@ from fieldcam.types import MatchAnnotation as Match
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> Iterator[MadeWalk]:
+def walk(tmp_path: Path) -> Iterator[StoredWalk]:
     with small_store(tmp_path) as store:
-        yield MadeWalk(store)
+        yield StoredWalk(store)
 
 
-def reading_of(walk: MadeWalk, capture: EntryId) -> EntryId:
+def get_result_id(walk: StoredWalk, capture: EntryId) -> EntryId:
     sql = "SELECT result FROM current_capture WHERE id = ?"
     reading: EntryId = fetch_rows(walk.store.database, sql, capture)[0]["result"]
     return reading
 
 
-def size(walk: MadeWalk, fruit: str, diameter_mm: float, tag_id: int = 11) -> CaliperSize:
+def size(walk: StoredWalk, fruit: str, diameter_mm: float, tag_id: int = 11) -> CaliperSize:
     return CaliperSize(walk.block, tag_id, FIRST_DAY, fruit, diameter_mm)
 
 
-def test_the_last_size_of_a_fruit_on_a_day_counts(walk: MadeWalk) -> None:
+def test_the_last_size_of_a_fruit_on_a_day_counts(walk: StoredWalk) -> None:
     store = walk.store
     later = CaliperSize(walk.block, 11, FIRST_DAY + timedelta(2), "fl1", 11.0, "sizes.csv")
     store.append(size(walk, "fl1", 9.0), size(walk, "fl2", 8.0), later)
@@ -77,8 +77,8 @@ def test_the_last_size_of_a_fruit_on_a_day_counts(walk: MadeWalk) -> None:
     ],
     ids=["no size", "no name", "no name of a fruitlet", "one picture"],
 )
-def test_rows_without_a_meaning_are_refused(
-    walk: MadeWalk, row: CaliperSize | CaliperIdentity | ManualMatch
+def test_invalid_rows_are_rejected(
+    walk: StoredWalk, row: CaliperSize | CaliperIdentity | ManualMatch
 ) -> None:
     with pytest.raises(sqlite3.IntegrityError, match="CHECK"):
         walk.store.append(row)
@@ -90,10 +90,10 @@ NAMES = st.lists(st.tuples(st.integers(0, 2), st.sampled_from("abc"), st.boolean
 @settings(max_examples=25)
 @given(said=NAMES)
 def test_a_fruitlet_has_one_name_and_a_name_one_fruitlet(
-    crowded: MadeWalk, said: list[tuple[int, str, bool]]
+    crowded: StoredWalk, said: list[tuple[int, str, bool]]
 ) -> None:
     """The store is compared with a simple model of the annotations that were not undone."""
-    reading = reading_of(crowded, crowded.accept(crowded.visit(), 11))
+    reading = get_result_id(crowded, crowded.accept(crowded.visit(), 11))
     made = [(*each, crowded.store.append(CaliperIdentity(reading, *each[:2]))[0]) for each in said]
     standing: list[tuple[int, str]] = []
     for fruitlet, fruit, kept, entry in made:
@@ -110,16 +110,16 @@ def test_a_fruitlet_has_one_name_and_a_name_one_fruitlet(
 
 
 @pytest.fixture(scope="module")
-def crowded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[MadeWalk]:
+def crowded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StoredWalk]:
     with small_store(tmp_path_factory.mktemp("data")) as store:
-        yield MadeWalk(store)
+        yield StoredWalk(store)
 
 
-def test_fruit_is_compared_by_name_and_day(walk: MadeWalk) -> None:
+def test_fruit_is_compared_by_name_and_day(walk: StoredWalk) -> None:
     store, visit = walk.store, walk.visit()
     first, second, bad, other = (walk.accept(visit, tag) for tag in (11, 11, 11, 12))
     store.append(Decision(bad, Action.RETAKE))
-    a, b, c, d = (reading_of(walk, capture) for capture in (first, second, bad, other))
+    a, b, c, d = (get_result_id(walk, capture) for capture in (first, second, bad, other))
     # In a fake result, fruitlet n is 9 + n mm, and the other cluster's fruitlets have no size.
     store.append(
         CaliperIdentity(a, 0, "fl1"),
@@ -165,14 +165,14 @@ MATCHES = {
 
 
 @pytest.mark.parametrize("words, kept", MATCHES.values(), ids=MATCHES)
-def test_matches_of_two_pictures_are_one_to_one(
-    walk: MadeWalk,
+def test_matches_between_two_captures_are_one_to_one(
+    walk: StoredWalk,
     words: list[tuple[str, int, str, int | None]],
     kept: list[tuple[str, int, str, int | None]],
 ) -> None:
     ids = {
-        A: reading_of(walk, walk.accept(walk.visit(), 11)),
-        B: reading_of(walk, walk.accept(walk.visit(2), 11)),
+        A: get_result_id(walk, walk.accept(walk.visit(), 11)),
+        B: get_result_id(walk, walk.accept(walk.visit(2), 11)),
     }
 
     def row(one: str, fruitlet: int, other: str, partner: int | None) -> ManualMatch:
@@ -186,10 +186,10 @@ def test_matches_of_two_pictures_are_one_to_one(
     assert row(*words[0]).annotation in list_match_annotations(walk.store.database, ids.values())
 
 
-def test_of_two_devices_that_did_not_know_of_each_other_the_later_clock_counts(
-    walk: MadeWalk,
+def test_later_clock_wins_between_concurrent_devices(
+    walk: StoredWalk,
 ) -> None:
-    reading = reading_of(walk, walk.accept(walk.visit(), 11))
+    reading = get_result_id(walk, walk.accept(walk.visit(), 11))
     database = walk.store.database
     (known,) = walk.store.append(CaliperIdentity(reading, 0, "known to both"))
     (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", known)
@@ -208,16 +208,16 @@ def test_of_two_devices_that_did_not_know_of_each_other_the_later_clock_counts(
     assert get_fruit_names(database, reading) == {0: "late"}
 
 
-def test_what_counts_of_a_cluster_on_each_visit(walk: MadeWalk) -> None:
+def test_captures_that_count_on_each_visit(walk: StoredWalk) -> None:
     store, first, second, third = walk.store, walk.visit(), walk.visit(2), walk.visit(4)
     fewest, early, late = (walk.accept(first, 11, n) for n in (3, 5, 4))
     discarded = walk.accept(first, 11, 6)
     store.append(Decision(discarded, Action.DISCARD))
     walk.take(first, 11)
     later = walk.accept(second, 11, 4)
-    reading = reading_of(walk, later)
+    reading = get_result_id(walk, later)
     store.append(
-        TargetCorrection(reading_of(walk, late), 1),
+        TargetCorrection(get_result_id(walk, late), 1),
         FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 2),
         FruitletMark.on_fruitlet(MarkKind.FALLEN, reading, 3),
         FruitletMark.on_fruitlet(MarkKind.KING, reading, 0),
@@ -243,8 +243,8 @@ def test_what_counts_of_a_cluster_on_each_visit(walk: MadeWalk) -> None:
     assert [(visit.fallen, visit.hidden) for visit in visits] == [(0, 0), (0, 3), (3, 0)]
 
 
-def test_of_a_robots_many_views_the_two_with_the_largest_target_area_count(
-    walk: MadeWalk,
+def test_two_robot_views_with_largest_target_area_count(
+    walk: StoredWalk,
 ) -> None:
     visit = walk.visit()
     captures = [accept_discs(walk, visit, sides_px) for sides_px in ROBOT_VIEWS_PX]
@@ -256,7 +256,7 @@ ROBOT_VIEWS_PX = ((18.0,) * 5, (30.0, 30.0), (12.0,) * 6, (24.0,) * 3, (25.0,))
 """Diameters of the target's masks. The view with the most fruitlets is not the largest by area."""
 
 
-def accept_discs(walk: MadeWalk, visit: EntryId, sides_px: tuple[float, ...]) -> EntryId:
+def accept_discs(walk: StoredWalk, visit: EntryId, sides_px: tuple[float, ...]) -> EntryId:
     target = [
         replace(made_fruitlet(n, (100.0 + 40 * n, 100.0)), mask=disc_mask(100 + 40 * n, 100, side))
         for n, side in enumerate(sides_px)
@@ -264,17 +264,17 @@ def accept_discs(walk: MadeWalk, visit: EntryId, sides_px: tuple[float, ...]) ->
     near = made_fruitlet(9, (400.0, 300.0), in_target=False, cluster=1)
     other = replace(near, mask=disc_mask(400, 300, 80))
     capture = walk.take(visit, 11).key
-    reading = made_reading([*target, other], tag=replace(TAG, id=11))
+    reading = make_analysis_result([*target, other], tag=replace(TAG, id=11))
     walk.store.append(
         build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
     )
     return capture
 
 
-def test_a_cluster_is_followed_with_its_words(walk: MadeWalk) -> None:
+def test_cluster_is_tracked_with_its_annotations(walk: StoredWalk) -> None:
     captures = [walk.accept(walk.visit(day), 11, 4) for day in (0, 2)]
     walk.accept(walk.visit(), 12)
-    a, b = (reading_of(walk, capture) for capture in captures)
+    a, b = (get_result_id(walk, capture) for capture in captures)
     words = (Match(FruitletRef(a, 0), FruitletRef(b, 1)), Match(FruitletRef(b, 3), None, a))
     walk.store.append(*(ManualMatch.from_annotation(word) for word in words))
     database = walk.store.database
@@ -293,9 +293,9 @@ def test_a_cluster_is_followed_with_its_words(walk: MadeWalk) -> None:
     assert again != rows_11 and again.matches == ()
 
 
-def test_words_on_fruit_are_among_what_was_said(walk: MadeWalk) -> None:
+def test_fruit_annotations_appear_in_history(walk: StoredWalk) -> None:
     a, b = (walk.accept(walk.visit(day), 11) for day in (0, 2))
-    one, other = reading_of(walk, a), reading_of(walk, b)
+    one, other = get_result_id(walk, a), get_result_id(walk, b)
     sayings = (
         size(walk, "fl1", 9.0),
         CaliperIdentity(one, 0, "fl1"),

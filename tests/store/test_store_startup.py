@@ -11,7 +11,7 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
-from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
+from walks.stored import FIRST_DAY, StoredWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.errors import (
     CorruptDatabaseError,
@@ -40,10 +40,10 @@ def write_pair_only(path: Path, seed: int, monkeypatch: pytest.MonkeyPatch) -> N
             store.save(raw_pair(seed))
 
 
-def test_a_sound_folder_has_nothing_to_say(tmp_path: Path) -> None:
+def test_intact_folder_gives_no_messages(tmp_path: Path) -> None:
     clock = SteppingClock()
     with small_store(tmp_path, clock) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         walk.accept(walk.visit(), 11)
         report = run_startup_check(store, clock)
         assert report.messages == ()
@@ -52,7 +52,7 @@ def test_a_sound_folder_has_nothing_to_say(tmp_path: Path) -> None:
         assert rehash(store.database, store.objects) == ()
 
 
-def test_a_pair_without_a_row_is_taken_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_orphaned_pair_is_adopted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with small_store(tmp_path) as store:
         known = store.save(raw_pair(1))
     write_pair_only(tmp_path, 2, monkeypatch)
@@ -68,7 +68,7 @@ def test_a_pair_without_a_row_is_taken_up(tmp_path: Path, monkeypatch: pytest.Mo
         assert run_startup_check(store).cleanup.captures == ()
 
 
-def test_a_pair_without_a_row_waits_where_the_disk_is_full(
+def test_orphaned_pair_waits_if_disk_is_full(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object, **__: object) -> None:
@@ -113,7 +113,7 @@ def test_temporary_files_are_swept_unless_someone_writes(tmp_path: Path) -> None
         assert not left_over.exists()
 
 
-def test_a_file_without_a_row_that_is_broken_is_left_alone(tmp_path: Path) -> None:
+def test_corrupt_orphaned_file_is_left_alone(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         broken = store.objects.path("ab" + "0" * 62 + ".pgm")
         broken.parent.mkdir(parents=True)
@@ -152,11 +152,11 @@ def test_a_missing_or_changed_image_is_reported(
 @pytest.mark.parametrize(
     ("harm", "what"), [(delete, "missing"), (flip_a_byte, "Corrupted image files")]
 )
-def test_pictures_without_their_files_are_named_by_tag_and_day(
+def test_captures_with_missing_files_are_named_by_tag_and_day(
     tmp_path: Path, harm: Callable[[Path], None], what: str
 ) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         for tag_id in (11, 21):
             saved = made.take(made.visit(), tag_id)
             harm(saved.left)
@@ -167,9 +167,9 @@ def test_pictures_without_their_files_are_named_by_tag_and_day(
     assert "Restore them" in sentence and saved.left.name[:8] not in sentence
 
 
-def test_only_the_first_of_many_hurt_files_are_named(tmp_path: Path) -> None:
+def test_only_first_of_many_damaged_files_are_named(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         for days_later in (0, 1):
             for tag_id in made.tags:
                 made.take(made.visit(days_later), tag_id).left.unlink()
@@ -178,7 +178,7 @@ def test_only_the_first_of_many_hurt_files_are_named(tmp_path: Path) -> None:
     assert "missing: 9, of a calibration, tag 22 of" in sentence and " and 4 more." in sentence
 
 
-def test_a_damaged_page_is_one_sentence(tmp_path: Path) -> None:
+def test_corrupt_page_gives_one_line_error(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         for number in range(200):
             store.append(Note("x" * 500 + str(number)))
@@ -239,7 +239,7 @@ def test_a_closed_store_keeps_no_file_open(tmp_path: Path) -> None:
         gc.enable()
 
 
-def test_a_cloned_disk_gets_a_device_of_its_own(tmp_path: Path) -> None:
+def test_cloned_disk_gets_new_device_id(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         here = store.identity
         there = identify(store.database, "another machine")
@@ -249,7 +249,7 @@ def test_a_cloned_disk_gets_a_device_of_its_own(tmp_path: Path) -> None:
         assert identify(store.database).device == here.device
 
 
-def test_a_clock_set_back_is_said(tmp_path: Path) -> None:
+def test_clock_set_back_is_reported(tmp_path: Path) -> None:
     clock = SteppingClock()
     with small_store(tmp_path, clock) as store:
         store.append(Note("newest"))
@@ -260,7 +260,7 @@ def test_a_clock_set_back_is_said(tmp_path: Path) -> None:
         assert any("clock" in sentence for sentence in report.messages)
 
 
-def test_the_gate_and_the_reserve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_free_space_check_and_reserve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     space = DiskSpace(tmp_path, needed=1 << 62, reserve=1 << 16)
     with open_store(tmp_path, DataKind.FIELD, space=space) as store:
         with pytest.raises(StorageFullError, match="free"):
@@ -279,7 +279,7 @@ def test_the_gate_and_the_reserve(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert not roomy.release()
 
 
-def test_another_process_only_looks(tmp_path: Path) -> None:
+def test_another_process_can_read(tmp_path: Path) -> None:
     path = tmp_path / "fieldcam.db"
     with pytest.raises(StorageError, match="no database"):
         connect_read_only(path)

@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 import pytest
 from torture import faults, kills, power_cuts
 from torture.inspection import Losses
-from torture.small_disks import on_a_small_disk, outcome, why_not
+from torture.small_disks import run_on_small_disk, run_for_json, find_skip_reason
 
 ROUNDS = f"{sys.executable} -m torture.store_rounds"
 
@@ -18,13 +18,13 @@ ROUNDS = f"{sys.executable} -m torture.store_rounds"
 @pytest.fixture
 def small_disk(tmp_path: Path) -> Path:
     """A mount point for a small file system."""
-    if reason := why_not(tmp_path):
+    if reason := find_skip_reason(tmp_path):
         pytest.skip(reason)
     return tmp_path
 
 
 def check_killed(folder: Path, rounds: int, note: Callable[[str], None]) -> None:
-    result = outcome([*ROUNDS.split(), "kill", str(folder), str(rounds), "1"])
+    result = run_for_json([*ROUNDS.split(), "kill", str(folder), str(rounds), "1"])
     note(
         f"store: {rounds} kills, {result['acknowledged']} pictures saved,"
         f" {result['lost']} lost, {result['taken_up']} more taken up from their files."
@@ -56,20 +56,20 @@ def test_a_writer_killed_a_thousand_times_loses_nothing(
 
 
 def test_a_full_disk_loses_nothing(small_disk: Path) -> None:
-    result = on_a_small_disk(small_disk, "2m", f"{ROUNDS} full {small_disk}")
+    result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} full {small_disk}")
     assert (result["pictures"], result["rows"]) == ("StorageFull", "StorageFull")
     assert result["acknowledged"] > 0
     assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, False)
 
 
 def test_a_disk_that_is_full_at_the_start_can_be_read(small_disk: Path) -> None:
-    result = on_a_small_disk(small_disk, "2m", f"{ROUNDS} begin-full {small_disk}")
+    result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} begin-full {small_disk}")
     assert result["opened"] and result["left"] > 0
     assert result["loose"] == result["left"]
 
 
-def test_a_read_only_disk_is_said_and_can_be_read(small_disk: Path) -> None:
-    result = on_a_small_disk(
+def test_read_only_disk_is_reported_and_readable(small_disk: Path) -> None:
+    result = run_on_small_disk(
         small_disk,
         "4m",
         f"{ROUNDS} kill {small_disk} 0 1 > /dev/null",
@@ -80,15 +80,15 @@ def test_a_read_only_disk_is_said_and_can_be_read(small_disk: Path) -> None:
     assert result["devices"] == 1
 
 
-def test_a_walk_on_a_disk_that_fills_up_loses_nothing_and_goes_on(small_disk: Path) -> None:
+def test_walk_survives_disk_filling_up(small_disk: Path) -> None:
     program = f"{sys.executable} -m torture.full_disk {small_disk} 2 1"
-    result = on_a_small_disk(small_disk, "24m", program)
+    result = run_on_small_disk(small_disk, "24m", program)
     assert result["said"]["StorageTrouble"] > 0
     assert result["did_not_go_on"] == 0
     assert Losses(**result["losses"]).none
 
 
-def test_a_killed_app_loses_nothing_and_gives_the_terminal_back(
+def test_killed_app_loses_nothing_and_restores_terminal(
     memory_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
@@ -99,18 +99,18 @@ def test_a_killed_app_loses_nothing_and_gives_the_terminal_back(
 
 
 @pytest.mark.slow
-def test_an_analysis_that_always_fails_costs_no_picture(
+def test_failing_analysis_loses_no_capture(
     memory_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
-    found = faults.suffer(memory_folder, 20)
+    found = faults.run_faults(memory_folder, 20)
     assert (found.unanswered, found.gave_up) == (0, False)
     assert found.losses.none
 
 
 @pytest.mark.skipif(shutil.which("strace") is None, reason="strace is not installed")
 def test_a_power_cut_loses_nothing(memory_folder: Path) -> None:
-    found = power_cuts.recorded_and_cut(memory_folder / "cuts", 1, every=60, seed=1)
+    found = power_cuts.record_and_cut(memory_folder / "cuts", 1, every=60, seed=1)
     assert found.states > 10
     assert found.losses.pictures > 0
     assert found.losses.none
@@ -119,6 +119,6 @@ def test_a_power_cut_loses_nothing(memory_folder: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("flaw", ["rows", "images", "names"])
 @pytest.mark.skipif(shutil.which("strace") is None, reason="strace is not installed")
-def test_a_missing_sync_is_found(memory_folder: Path, flaw: str) -> None:
-    found = power_cuts.recorded_and_cut(memory_folder / "cuts", 2, every=20, seed=1, flaw=flaw)
+def test_missing_fsync_is_detected(memory_folder: Path, flaw: str) -> None:
+    found = power_cuts.record_and_cut(memory_folder / "cuts", 2, every=20, seed=1, flaw=flaw)
     assert not found.losses.none

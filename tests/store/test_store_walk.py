@@ -6,8 +6,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from made.readings import TAG, encoded, made_reading
-from walks.stored import FIRST_DAY, MadeWalk, SteppingClock, raw_pair, small_store
+from made.readings import TAG, encoded, make_analysis_result
+from walks.stored import FIRST_DAY, StoredWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.store.queries.blocks import get_settings, list_blocks, list_sprays, list_visits
 from fieldcam.store.queries.history import (
@@ -50,49 +50,49 @@ from fieldcam.types import (
 
 
 @pytest.fixture
-def walk(tmp_path: Path) -> MadeWalk:
-    return MadeWalk(small_store(tmp_path))
+def walk(tmp_path: Path) -> StoredWalk:
+    return StoredWalk(small_store(tmp_path))
 
 
-def decided(walk: MadeWalk, visit: str, action: Action) -> object:
+def add_decision(walk: StoredWalk, visit: str, action: Action) -> object:
     return walk.store.append(Decision(walk.take(visit, 11).key, action))
 
 
-def undone(walk: MadeWalk, row: Row) -> None:
+def undo_row(walk: StoredWalk, row: Row) -> None:
     walk.store.undo(walk.store.append(row)[0])
 
 
-def accept_undone(walk: MadeWalk, visit: str) -> None:
+def accept_undone(walk: StoredWalk, visit: str) -> None:
     capture = walk.take(visit, 11).key
     walk.read(capture, 11)
-    undone(walk, Decision(capture, Action.ACCEPT))
+    undo_row(walk, Decision(capture, Action.ACCEPT))
 
 
-def wrong_tag_retaken(walk: MadeWalk, visit: str) -> None:
+def wrong_tag_retaken(walk: StoredWalk, visit: str) -> None:
     """Retake a capture of a neighbor's tag, which counts for neither cluster."""
     capture = walk.take(visit, 12).key
     walk.read(capture, 11)
     walk.store.append(Decision(capture, Action.RETAKE))
 
 
-HAPPENED: dict[str, tuple[Callable[[MadeWalk, str], object], ClusterState, int]] = {
+HAPPENED: dict[str, tuple[Callable[[StoredWalk, str], object], ClusterState, int]] = {
     "taken": (lambda w, v: w.take(v, 11), ClusterState.WAITING, 12),
     "read": (lambda w, v: w.read(w.take(v, 11).key, 11), ClusterState.UNDECIDED, 12),
     "accepted": (lambda w, v: w.accept(v, 11), ClusterState.ACCEPTED, 12),
-    "to retake": (lambda w, v: decided(w, v, Action.RETAKE), ClusterState.RETAKE, 11),
+    "to retake": (lambda w, v: add_decision(w, v, Action.RETAKE), ClusterState.RETAKE, 11),
     "retaken": (
-        lambda w, v: (decided(w, v, Action.RETAKE), w.accept(v, 11)),
+        lambda w, v: (add_decision(w, v, Action.RETAKE), w.accept(v, 11)),
         ClusterState.ACCEPTED,
         12,
     ),
-    "discarded": (lambda w, v: decided(w, v, Action.DISCARD), ClusterState.TODO, 11),
+    "discarded": (lambda w, v: add_decision(w, v, Action.DISCARD), ClusterState.TODO, 11),
     "skipped": (lambda w, v: w.store.append(Skip(v, 11)), ClusterState.SKIPPED, 12),
     "skipped, then taken": (
         lambda w, v: (w.store.append(Skip(v, 11)), w.accept(v, 11)),
         ClusterState.ACCEPTED,
         12,
     ),
-    "skipping undone": (lambda w, v: undone(w, Skip(v, 11)), ClusterState.TODO, 11),
+    "skipping undone": (lambda w, v: undo_row(w, Skip(v, 11)), ClusterState.TODO, 11),
     "accepting undone": (accept_undone, ClusterState.UNDECIDED, 12),
     "wrong tag, retaken": (wrong_tag_retaken, ClusterState.TODO, 11),
     "tag corrected": (
@@ -105,8 +105,8 @@ HAPPENED: dict[str, tuple[Callable[[MadeWalk, str], object], ClusterState, int]]
 
 @pytest.mark.parametrize(("happened", "state", "next_tag"), HAPPENED.values(), ids=HAPPENED)
 def test_the_state_of_a_cluster(
-    walk: MadeWalk,
-    happened: Callable[[MadeWalk, str], object],
+    walk: StoredWalk,
+    happened: Callable[[StoredWalk, str], object],
     state: ClusterState,
     next_tag: int,
 ) -> None:
@@ -118,7 +118,7 @@ def test_the_state_of_a_cluster(
     assert (stop.state, route.next_tag()) == (state, next_tag)
 
 
-def test_an_accepted_picture_counts_for_the_tag_that_it_shows(walk: MadeWalk) -> None:
+def test_accepted_capture_counts_for_tag_it_shows(walk: StoredWalk) -> None:
     visit = walk.visit()
     capture = walk.take(visit, 12).key
     walk.read(capture, 11)
@@ -129,10 +129,10 @@ def test_an_accepted_picture_counts_for_the_tag_that_it_shows(walk: MadeWalk) ->
     }
 
 
-def test_a_picture_whose_verdict_is_retake_is_not_taken(walk: MadeWalk) -> None:
+def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     visit = walk.visit()
     capture = walk.take(visit, 11).key
-    blurred = made_reading(verdict=Verdict(Status.RETAKE), tag=replace(TAG, id=11))
+    blurred = make_analysis_result(verdict=Verdict(Status.RETAKE), tag=replace(TAG, id=11))
     walk.store.append(build_result_row(capture, encoded(blurred), 400.0))
     walk.take(visit, 12)
     walk.store.append(Skip(visit, 21))
@@ -144,7 +144,7 @@ def test_a_picture_whose_verdict_is_retake_is_not_taken(walk: MadeWalk) -> None:
     assert load_route(walk.store.database, visit).next_tag(22) is None
 
 
-def test_the_route_is_the_planned_order_and_then_what_was_learned(walk: MadeWalk) -> None:
+def test_route_lists_planned_then_learned_tags(walk: StoredWalk) -> None:
     visit = walk.visit()
     database = walk.store.database
     assert [s.tag_id for s in load_route(database, visit).stops] == [11, 12, 21, 22]
@@ -162,7 +162,7 @@ def test_the_route_is_the_planned_order_and_then_what_was_learned(walk: MadeWalk
     assert route.next_tag(after=31) == 22
 
 
-def test_the_next_tag_goes_round_and_ends(walk: MadeWalk) -> None:
+def test_next_tag_wraps_around_and_ends(walk: StoredWalk) -> None:
     visit = walk.visit()
     for tag_id in (12, 21, 22):
         walk.accept(visit, tag_id)
@@ -187,7 +187,7 @@ MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], in
     ("mark", "expected"), [case[1:] for case in MARKS], ids=[c[0] for c in MARKS]
 )
 def test_what_to_expect_of_a_cluster(
-    walk: MadeWalk,
+    walk: StoredWalk,
     mark: Callable[[str, str], FruitletMark | TargetCorrection],
     expected: int,
 ) -> None:
@@ -201,7 +201,7 @@ def test_what_to_expect_of_a_cluster(
     assert get_expectation(walk.store.database, second, 11) == Expectation(11, 5)
 
 
-def test_only_accepted_pictures_of_earlier_days_are_expected(walk: MadeWalk) -> None:
+def test_expectation_uses_only_earlier_accepted_captures(walk: StoredWalk) -> None:
     first, second, third = (walk.visit(days) for days in (0, 3, 7))
     walk.accept(first, 11, fruitlets=6)
     walk.read(walk.take(second, 11).key, 11, fruitlets=2)
@@ -213,7 +213,7 @@ def test_only_accepted_pictures_of_earlier_days_are_expected(walk: MadeWalk) -> 
     assert get_expectation(walk.store.database, third, 11) == Expectation(11, 5)
 
 
-def test_a_clusters_history(walk: MadeWalk) -> None:
+def test_a_clusters_history(walk: StoredWalk) -> None:
     first, second = walk.visit(), walk.visit(3)
     early = walk.accept(first, 11, fruitlets=5)
     late = walk.take(second, 11).key
@@ -234,7 +234,7 @@ def test_a_clusters_history(walk: MadeWalk) -> None:
     assert [(m.mark, m.count) for m in marks] == [(MarkKind.FALLEN, 1)]
 
 
-def test_the_last_reading_of_a_picture_counts(walk: MadeWalk) -> None:
+def test_latest_result_of_capture_counts(walk: StoredWalk) -> None:
     visit = walk.visit()
     capture = walk.accept(visit, 11, fruitlets=5)
     again = walk.read(capture, 11, fruitlets=3)
@@ -244,7 +244,7 @@ def test_the_last_reading_of_a_picture_counts(walk: MadeWalk) -> None:
     assert (record.result.id, record.result.living) == (again, 3)
 
 
-def test_going_on_where_the_walk_stopped(walk: MadeWalk, tmp_path: Path) -> None:
+def test_walk_resumes_where_it_stopped(walk: StoredWalk, tmp_path: Path) -> None:
     visit = walk.visit()
     walk.accept(visit, 11)
     pending = walk.take(visit, 12)
@@ -275,7 +275,7 @@ def test_going_on_where_the_walk_stopped(walk: MadeWalk, tmp_path: Path) -> None
 
 def test_seconds_per_cluster_survive_a_clock_set_back_a_year(tmp_path: Path) -> None:
     clock = SteppingClock()
-    walk = MadeWalk(small_store(tmp_path, clock))
+    walk = StoredWalk(small_store(tmp_path, clock))
     visit = walk.visit()
     for number, tag_id in enumerate(walk.tags):
         if number == 2:
@@ -293,9 +293,9 @@ def test_seconds_per_cluster_survive_a_clock_set_back_a_year(tmp_path: Path) -> 
     assert times.median_s == 30.0
 
 
-def test_pauses_are_no_work(tmp_path: Path) -> None:
+def test_pauses_do_not_count_as_work(tmp_path: Path) -> None:
     clock = SteppingClock()
-    walk = MadeWalk(small_store(tmp_path, clock))
+    walk = StoredWalk(small_store(tmp_path, clock))
     visit = walk.visit()
     for tag_id in walk.tags:
         if tag_id == 21:
@@ -313,7 +313,7 @@ def test_pauses_are_no_work(tmp_path: Path) -> None:
     assert times.duration_s is not None and times.duration_s < 300
 
 
-def test_blocks_settings_and_sprays(walk: MadeWalk) -> None:
+def test_blocks_settings_and_sprays(walk: StoredWalk) -> None:
     database, block = walk.store.database, walk.block
     visit = walk.visit()
     walk.accept(visit, 11)
@@ -342,6 +342,6 @@ def test_blocks_settings_and_sprays(walk: MadeWalk) -> None:
 @pytest.mark.parametrize(
     ("tag_id", "cluster"), [(17, "tag 17"), (FIRST_UNTAGGED_ID + 3, "cluster 3")]
 )
-def test_a_picture_is_named_by_its_cluster(tag_id: int, cluster: str) -> None:
+def test_capture_is_named_by_its_cluster(tag_id: int, cluster: str) -> None:
     picture = CaptureResults("", None, FIRST_DAY, tag_id, 1, None, None)
     assert picture.name == f"{cluster} on 21 May 2026, view 1"

@@ -101,7 +101,7 @@ def test_a_failed_upgrade_changes_nothing(old: Path) -> None:
     assert query(database, "SELECT count(*) FROM reading_now") == [(12,)]
 
 
-def test_a_users_own_view_does_not_block_the_upgrade(old: Path) -> None:
+def test_custom_view_does_not_block_upgrade(old: Path) -> None:
     database = old / "laptop" / "fieldcam.db"
     query(database, "CREATE VIEW mine AS SELECT * FROM capture_now")
     small_store(old / "laptop").close()

@@ -30,14 +30,14 @@ def homeless(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("homeless")
 @pytest.mark.parametrize("kind", list(DataKind))
-def test_without_a_home_data_needs_a_name(tmp_path: Path, kind: DataKind) -> None:
+def test_no_user_directory_requires_explicit_data_folder(tmp_path: Path, kind: DataKind) -> None:
     with pytest.raises(StorageError, match=r"no home folder.*--data"):
         resolve_data_path(None, kind)
     assert find_data_path(None, kind) is None
     assert resolve_data_path(tmp_path / "data", kind) == tmp_path / "data"
 
 
-def test_a_new_data_folder_is_for_its_user_alone(tmp_path: Path) -> None:
+def test_new_data_folder_is_private(tmp_path: Path) -> None:
     made = tmp_path / "made"
     made.mkdir(mode=0o750)
     for folder, mode in ((tmp_path / "new/data", 0o700), (made, 0o750)):
@@ -46,7 +46,7 @@ def test_a_new_data_folder_is_for_its_user_alone(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("homeless")
-def test_without_a_home_cameras_are_found(tmp_path: Path) -> None:
+def test_no_user_directory_still_finds_cameras(tmp_path: Path) -> None:
     assert settings_paths(None) == ()
     assert settings_paths(tmp_path) == (tmp_path / "camera.toml",)
     assert get_cache_folder().is_absolute()
@@ -62,7 +62,7 @@ def test_without_a_home_cameras_are_found(tmp_path: Path) -> None:
         (["demo", "--headless", "--clusters", "1", "--days", "0"], ExitCode.STORAGE),
     ],
 )
-def test_without_a_home_commands_say_one_sentence(
+def test_no_user_directory_gives_one_line_errors(
     capsys: Capture, command: list[str], code: ExitCode
 ) -> None:
     assert main(command) == code
@@ -71,9 +71,7 @@ def test_without_a_home_commands_say_one_sentence(
 
 
 @pytest.mark.parametrize("kind", list(DataKind))
-def test_a_users_folder_that_cannot_be_one_is_told(
-    monkeypatch: pytest.MonkeyPatch, kind: DataKind
-) -> None:
+def test_invalid_user_folder_is_reported(monkeypatch: pytest.MonkeyPatch, kind: DataKind) -> None:
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
     monkeypatch.setenv("XDG_DATA_HOME", "/dev/null")
     with pytest.raises(StorageError, match="/dev/null is a file, not a folder") as refused:
@@ -88,7 +86,7 @@ def test_an_empty_name_is_not_the_current_folder(capsys: Capture, command: list[
 
 
 @pytest.mark.usefixtures("homeless")
-def test_without_a_home_a_defect_is_still_logged(
+def test_no_user_directory_still_logs_internal_error(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     def fail(data: Path | None) -> None:
@@ -110,7 +108,7 @@ def test_without_a_home_a_defect_is_still_logged(
         ("x" * 300, "too long"),
     ],
 )
-def test_a_folder_that_cannot_be_is_told_in_one_sentence(
+def test_invalid_folder_gives_one_line_error(
     capsys: Capture,
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
@@ -126,6 +124,6 @@ def test_a_folder_that_cannot_be_is_told_in_one_sentence(
     assert why in capsys.readouterr().err
 
 
-def test_a_file_of_a_user_that_does_not_exist_is_asked_for_again() -> None:
+def test_path_of_unknown_user_is_asked_for_again() -> None:
     with pytest.raises(InputError, match="nosuchuser"):
         answers.parse_path("~nosuchuser/route.csv")

@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from walks.stored import MadeWalk, SteppingClock, raw_pair, small_store
+from walks.stored import StoredWalk, SteppingClock, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
@@ -24,7 +24,7 @@ Capture = pytest.CaptureFixture[str]
 def sound(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("sound")
     with small_store(folder, SteppingClock()) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         for tag in (11, 12, 21):
             walk.accept(walk.visit(), tag)
         calibration = store.save_calibration(b"a calibration")
@@ -46,7 +46,7 @@ def file_of(folder: Path, suffix: str) -> Path:
     return max(folder.rglob(f"*{suffix}"), key=lambda path: (path.stat().st_mtime_ns, path.name))
 
 
-def spoil(file: Path) -> None:
+def corrupt_file(file: Path) -> None:
     content = bytearray(file.read_bytes())
     content[len(content) // 2] ^= 1
     file.write_bytes(content)
@@ -67,9 +67,12 @@ LAST = "SELECT id FROM entry WHERE kind = '{}' ORDER BY logical_time DESC LIMIT 
 LAST_PICTURE = LAST.format("capture")
 FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "an image is gone": (lambda f: file_of(f, ".pgm").unlink(), "missing: .*pgm, of tag 22"),
-    "an image is changed": (lambda f: spoil(file_of(f, ".pgm")), "changed: .*pgm, of tag 22"),
+    "an image is changed": (
+        lambda f: corrupt_file(file_of(f, ".pgm")),
+        "changed: .*pgm, of tag 22",
+    ),
     "a calibration is changed": (
-        lambda f: spoil(file_of(f, ".yml")),
+        lambda f: corrupt_file(file_of(f, ".yml")),
         "changed: .*yml, of a calibration",
     ),
     "an image that no row names": (
@@ -88,7 +91,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
         lambda f: file_of(f, SIDECAR_SUFFIX).unlink(),
         r"missing: facts \(.json\), of tag 22",
     ),
-    "facts are changed": (lambda f: spoil(file_of(f, SIDECAR_SUFFIX)), "changed: .*json"),
+    "facts are changed": (lambda f: corrupt_file(file_of(f, SIDECAR_SUFFIX)), "changed: .*json"),
     "a size is another one": (
         lambda f: run(f, f"UPDATE result SET sizes = '[]' WHERE id = ({LAST.format('result')})"),
         "The result for tag 21 on .*, view 1 is corrupted",
@@ -125,7 +128,7 @@ def test_each_fault_is_named_and_left_as_it_is(
     assert contents(folder) == before
 
 
-def test_what_is_sound_is_said_to_be(folder: Path, capsys: Capture) -> None:
+def test_intact_folder_is_reported_as_intact(folder: Path, capsys: Capture) -> None:
     before = contents(folder)
     assert main(["--data", str(folder), "verify", "--json"]) == ExitCode.OK
     document = json.loads(capsys.readouterr().out)
@@ -134,17 +137,17 @@ def test_what_is_sound_is_said_to_be(folder: Path, capsys: Capture) -> None:
     assert contents(folder) == before
 
 
-def test_a_folder_without_its_marker_is_told(folder: Path, capsys: Capture) -> None:
+def test_missing_marker_is_reported(folder: Path, capsys: Capture) -> None:
     (folder / MARKER_NAME).unlink()
     assert main(["--data", str(folder), "verify"]) == ExitCode.STORAGE
     assert MARKER_NAME in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("left", [("-wal",), ("-wal", "-shm")])
-def test_rows_that_only_the_log_has_count(tmp_path: Path, left: tuple[str, ...]) -> None:
+def test_rows_only_in_wal_are_counted(tmp_path: Path, left: tuple[str, ...]) -> None:
     """This is the state after a crash, and in a copy made then."""
     with small_store(tmp_path / "data") as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         walk.accept(walk.visit(), 11)
         others = {"-wal", "-shm"} - set(left)
         ignored = shutil.ignore_patterns(*(f"*{end}" for end in others))
@@ -157,7 +160,7 @@ def test_rows_that_only_the_log_has_count(tmp_path: Path, left: tuple[str, ...])
 
 def test_a_folder_in_use_is_checked_too(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         walk.accept(walk.visit(), 11)
         assert verify_folder(tmp_path).is_ok
         walk.accept(walk.visit(), 12)

@@ -16,7 +16,7 @@ SSHD = "/usr/sbin/sshd"
 START_S = 20.0
 
 
-def why_not() -> str:
+def find_skip_reason() -> str:
     """Return why no server can be started here, or an empty string if one can."""
     needed = (SSHD, RRSYNC, "rsync", "ssh", "ssh-keygen")
     missing = [program for program in needed if shutil.which(program) is None]
@@ -24,7 +24,7 @@ def why_not() -> str:
 
 
 @contextmanager
-def served_inbox(folder: Path, inbox: Path) -> Iterator[Path]:
+def serve_inbox(folder: Path, inbox: Path) -> Iterator[Path]:
     """Serve the inbox and yield a folder for PATH whose `ssh` reaches the host `office`."""
     folder.mkdir()
     for key in ("host", "laptop"):

@@ -31,7 +31,7 @@ def test_a_key_may_only_use_the_inbox(tmp_path: Path) -> None:
         "long": ("x" * 20_000, "too large"),
     }.values(),
 )
-def test_what_is_no_key_is_refused(tmp_path: Path, content: str, said: str) -> None:
+def test_invalid_key_is_rejected(tmp_path: Path, content: str, said: str) -> None:
     key = tmp_path / "id.pub"
     key.write_text(content)
     with pytest.raises(InputError, match=said):

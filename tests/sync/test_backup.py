@@ -23,9 +23,7 @@ def laptop(tmp_path: Path) -> Laptop:
     return made
 
 
-def test_a_new_machine_gets_everything_from_it(
-    tmp_path: Path, laptop: Laptop, capsys: Capture
-) -> None:
+def test_new_machine_restores_everything(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
     copy = tmp_path / "copy"
     for _ in range(2):
         assert back_up(laptop, copy) == ExitCode.OK
@@ -38,7 +36,7 @@ def test_a_new_machine_gets_everything_from_it(
 
 @pytest.mark.parametrize("kind", ["objects", "log"])
 @pytest.mark.parametrize("harm", [lambda f: f.write_bytes(b"x"), Path.unlink], ids=["torn", "gone"])
-def test_what_was_damaged_in_the_copy_is_written_anew(
+def test_corrupt_file_in_backup_is_rewritten(
     tmp_path: Path, laptop: Laptop, kind: str, harm: Callable[[Path], object]
 ) -> None:
     copy = tmp_path / "copy"
@@ -50,28 +48,28 @@ def test_what_was_damaged_in_the_copy_is_written_anew(
     assert file.read_bytes() == before
 
 
-def test_a_picture_that_is_damaged_here_is_no_proof(
-    tmp_path: Path, laptop: Laptop, capsys: Capture
-) -> None:
+def test_corrupt_local_image_fails_backup(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
     next(laptop.path.rglob("*.pgm")).write_bytes(b"x")
     assert back_up(laptop, tmp_path / "copy") == ExitCode.STORAGE
     assert "1 file could not be copied. `fieldcam verify`" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("inside", [".", "objects"])
-def test_the_data_folder_is_no_copy_of_itself(inside: str, laptop: Laptop, capsys: Capture) -> None:
+def test_backup_inside_data_folder_is_rejected(
+    inside: str, laptop: Laptop, capsys: Capture
+) -> None:
     before = content(laptop.path)
     assert back_up(laptop, laptop.path / inside) == ExitCode.BAD_INPUT
     assert "is inside the data folder" in capsys.readouterr().err
     assert content(laptop.path) == before
 
 
-def test_only_a_folder_can_be_read_back(laptop: Laptop, capsys: Capture) -> None:
+def test_backup_target_must_be_folder(laptop: Laptop, capsys: Capture) -> None:
     assert back_up(laptop, "crew@office:inbox") == ExitCode.BAD_INPUT
     assert "`fieldcam sync crew@office:inbox`" in capsys.readouterr().err
 
 
-def test_the_places_that_are_away_do_not_hold_up_the_others(
+def test_unreachable_remotes_do_not_block_others(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """This happens at night, with no network or with the USB drive in someone's pocket."""

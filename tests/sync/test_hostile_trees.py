@@ -15,11 +15,11 @@ from fieldcam.errors import InputError
 Lines = list[dict[str, Any]]
 
 
-def changed(row: int, **values: object) -> Callable[[Lines], object]:
+def edit_row(row: int, **values: object) -> Callable[[Lines], object]:
     return lambda lines: lines[row].update(values)
 
 
-def said(kind: str, **values: object) -> Callable[[Lines], object]:
+def edit_first_row_of(kind: str, **values: object) -> Callable[[Lines], object]:
     """Return an edit that changes values in the first row of a kind."""
 
     def change(lines: Lines) -> None:
@@ -29,39 +29,39 @@ def said(kind: str, **values: object) -> Callable[[Lines], object]:
 
 
 WHOLE: dict[str, tuple[Callable[[Lines], object], str]] = {
-    "newer form": (changed(0, schema=99), "newer fieldcam"),
-    "simulated images": (changed(0, data="simulated"), "cannot be mixed with"),
-    "another device's rows": (changed(0, device="0" * 8), "not match its file name"),
+    "newer form": (edit_row(0, schema=99), "newer fieldcam"),
+    "simulated images": (edit_row(0, data="simulated"), "cannot be mixed with"),
+    "another device's rows": (edit_row(0, device="0" * 8), "not match its file name"),
     "a path for a file": (
-        said("capture", left_file="../../../etc/passwd"),
+        edit_first_row_of("capture", left_file="../../../etc/passwd"),
         "it references invalid file names",
     ),
-    "a number twice": (changed(3, seq=2), "not match its file name"),
+    "a number twice": (edit_row(3, seq=2), "not match its file name"),
     "a number ignored because": (lambda lines: lines.pop(3), "not match its file name"),
-    "something unknown": (changed(2, more=1), "contains invalid records"),
+    "something unknown": (edit_row(2, more=1), "contains invalid records"),
 }
 ROW: dict[str, Callable[[Lines], object]] = {
-    "unknown table": changed(-1, kind="here"),
-    "SQL for a table": changed(-1, kind="entry; DROP TABLE entry"),
-    "SQL for a column": said("capture", **{"view) --": 1}),
-    "no time": said("capture", taken_at="yesterday"),
-    "no day anywhere": changed(-1, at_utc="9999-12-31T23:59:59+00:00"),
-    "not a number": said("capture", view="first"),
-    "a number for a day": said("visit", day=-5),
-    "a number for a row": said("tree", block=-1),
-    "a day that is none": said("visit", day="2026-02-30"),
-    "a book for a name": said("block", name="x" * 200_000),
-    "a name that clears the screen": said("block", name="Hol\x1b[2Jlow"),
-    "no name": said("block", name=" "),
-    "a name that cannot be typed": said("block", name="Hollow "),
-    "a variety of two lines": said("block", variety="Ga\nla"),
-    "an operator who rings": said("operator", name="Ann\a"),
-    "the last turn": changed(-1, logical_time=2**62),
-    "more than SQLite counts": said("capture", left_bytes=2**63),
-    "what a table forbids": said("decision", action="delete"),
-    "a reading that was changed": said("result", target_count=99),
-    "a reading of nothing": said("result", document="{}", sha256=None),
-    "sizes for nothing": said("result", sizes='[{"id": 0}]', sha256=None),
+    "unknown table": edit_row(-1, kind="here"),
+    "SQL for a table": edit_row(-1, kind="entry; DROP TABLE entry"),
+    "SQL for a column": edit_first_row_of("capture", **{"view) --": 1}),
+    "no time": edit_first_row_of("capture", taken_at="yesterday"),
+    "no day anywhere": edit_row(-1, at_utc="9999-12-31T23:59:59+00:00"),
+    "not a number": edit_first_row_of("capture", view="first"),
+    "a number for a day": edit_first_row_of("visit", day=-5),
+    "a number for a row": edit_first_row_of("tree", block=-1),
+    "a day that is none": edit_first_row_of("visit", day="2026-02-30"),
+    "a book for a name": edit_first_row_of("block", name="x" * 200_000),
+    "a name that clears the screen": edit_first_row_of("block", name="Hol\x1b[2Jlow"),
+    "no name": edit_first_row_of("block", name=" "),
+    "a name that cannot be typed": edit_first_row_of("block", name="Hollow "),
+    "a variety of two lines": edit_first_row_of("block", variety="Ga\nla"),
+    "an operator who rings": edit_first_row_of("operator", name="Ann\a"),
+    "the last turn": edit_row(-1, logical_time=2**62),
+    "more than SQLite counts": edit_first_row_of("capture", left_bytes=2**63),
+    "what a table forbids": edit_first_row_of("decision", action="delete"),
+    "a reading that was changed": edit_first_row_of("result", target_count=99),
+    "a reading of nothing": edit_first_row_of("result", document="{}", sha256=None),
+    "sizes for nothing": edit_first_row_of("result", sizes='[{"id": 0}]', sha256=None),
 }
 
 
@@ -88,7 +88,7 @@ def harm_log(inbox: Path, harm: Callable[[Lines], object]) -> Lines:
 
 
 @pytest.mark.parametrize(("harm", "why"), WHOLE.values(), ids=list(WHOLE))
-def test_a_file_that_fieldcam_does_not_write_is_left_out(
+def test_invalid_file_is_skipped(
     inbox: Path, tmp_path: Path, harm: Callable[[Lines], object], why: str
 ) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
@@ -104,7 +104,7 @@ def test_a_file_that_fieldcam_does_not_write_is_left_out(
 
 
 @pytest.mark.parametrize("harm", ROW.values(), ids=list(ROW))
-def test_a_row_that_fieldcam_does_not_write_holds_back_only_what_rests_on_it(
+def test_invalid_row_blocks_only_dependent_rows(
     inbox: Path, tmp_path: Path, harm: Callable[[Lines], object]
 ) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
@@ -127,14 +127,14 @@ def test_a_row_that_fieldcam_does_not_write_holds_back_only_what_rests_on_it(
             resting.add(line["id"])
     assert came.keys() >= written.keys() - resting
     laptop.send(inbox)
-    assert laptop.standing().confirmed == 0
+    assert laptop.get_sync_status().confirmed == 0
     office.ingest(inbox)
     assert content(office.path).items() >= written.items()
     assert laptop.send(inbox) == [(0, 0), (0, 0)]
-    assert laptop.standing().confirmed == 1
+    assert laptop.get_sync_status().confirmed == 1
 
 
-def test_names_and_links_lead_nowhere(inbox: Path, tmp_path: Path) -> None:
+def test_hostile_names_and_links_are_not_followed(inbox: Path, tmp_path: Path) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
     laptop.send(inbox)
     office.admit(laptop)

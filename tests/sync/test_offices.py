@@ -34,7 +34,7 @@ def office(tmp_path: Path, laptop: Laptop) -> Office:
     return made
 
 
-def test_a_second_office_takes_back_nothing_that_the_first_said(
+def test_second_office_does_not_revoke_receipts_of_first(
     tmp_path: Path, laptop: Laptop, office: Office, capsys: Capture
 ) -> None:
     inbox = tmp_path / "inbox"
@@ -44,28 +44,28 @@ def test_a_second_office_takes_back_nothing_that_the_first_said(
         assert main(arguments) == ExitCode.OK
         assert "This inbox has receipts from another office, so" in capsys.readouterr().err
         laptop.send(inbox)
-        (place,) = laptop.standing().targets
+        (place,) = laptop.get_sync_status().targets
         assert (place.confirmed, place.refused) == (2, ())
     office.ingest(inbox)
     assert main(["office", "ingest", str(inbox), "--db", str(office.path)]) == ExitCode.OK
     assert "This inbox has receipts from another office" not in capsys.readouterr().err
 
 
-def test_a_folder_answers_for_nobody_whom_it_did_not_admit(tmp_path: Path, laptop: Laptop) -> None:
+def test_folder_confirms_only_admitted_devices(tmp_path: Path, laptop: Laptop) -> None:
     """This holds even if it has all captures, like a spare laptop, and it cannot confirm its own."""
     inbox, spare = tmp_path / "inbox", Office(tmp_path / "spare")
     spare.pull(inbox)
     spare.ingest(inbox)
     laptop.send(inbox)
-    assert laptop.standing().confirmed == 0
+    assert laptop.get_sync_status().confirmed == 0
     itself = Office(laptop.path)
     itself.admit(laptop)
     itself.ingest(inbox)
     laptop.send(inbox)
-    assert laptop.standing().confirmed == 0
+    assert laptop.get_sync_status().confirmed == 0
 
 
-def test_a_laptop_that_is_the_office_too_knows_itself(tmp_path: Path, laptop: Laptop) -> None:
+def test_laptop_that_is_also_office_recognizes_itself(tmp_path: Path, laptop: Laptop) -> None:
     both, other = Office(laptop.path), Laptop(tmp_path / "two")
     other.walk(21)
     other.send(tmp_path / "inbox")
@@ -79,7 +79,7 @@ def test_a_laptop_that_is_the_office_too_knows_itself(tmp_path: Path, laptop: La
 
 
 @pytest.mark.parametrize("content", [b"", b"[" * 5000, b'{"form": 99}', b'{"taken": 1}'])
-def test_a_receipt_that_cannot_be_read_holds_up_nothing(
+def test_unreadable_receipt_blocks_nothing(
     tmp_path: Path, laptop: Laptop, office: Office, content: bytes
 ) -> None:
     inbox = tmp_path / "inbox"
@@ -88,13 +88,13 @@ def test_a_receipt_that_cannot_be_read_holds_up_nothing(
     receipt.write_bytes(content)
     laptop.walk(21)
     assert laptop.send(inbox)[-1] == (1, 1)
-    assert laptop.standing().confirmed == 0
+    assert laptop.get_sync_status().confirmed == 0
     office.ingest(inbox)
     laptop.send(inbox)
-    assert laptop.standing().confirmed == 3
+    assert laptop.get_sync_status().confirmed == 3
 
 
-def test_a_stick_that_takes_no_writing_is_taken_in(
+def test_read_only_drive_is_ingested(
     tmp_path: Path, laptop: Laptop, office: Office, capsys: Capture
 ) -> None:
     with read_only(tmp_path / "inbox") as stick:
@@ -104,7 +104,7 @@ def test_a_stick_that_takes_no_writing_is_taken_in(
     assert images(office.path) == images(laptop.path)
 
 
-def test_what_was_refused_on_one_stick_is_told_after_the_next(
+def test_refusal_on_one_drive_is_reported_after_next(
     tmp_path: Path, laptop: Laptop, office: Office
 ) -> None:
     other = Laptop(tmp_path / "two")
@@ -120,7 +120,7 @@ def test_what_was_refused_on_one_stick_is_told_after_the_next(
     )
 
 
-def test_machines_of_one_copied_disk_are_all_counted(tmp_path: Path, laptop: Laptop) -> None:
+def test_machines_with_cloned_disk_are_all_counted(tmp_path: Path, laptop: Laptop) -> None:
     twins = [laptop]
     for name in ("two", "three"):
         shutil.copytree(laptop.path, tmp_path / name)
@@ -137,9 +137,7 @@ def test_machines_of_one_copied_disk_are_all_counted(tmp_path: Path, laptop: Lap
     assert sum(each.rows.pictures for each in standings) == 8
 
 
-def test_an_image_that_one_of_two_twins_did_not_bring_is_not_confirmed_to_it(
-    tmp_path: Path, laptop: Laptop
-) -> None:
+def test_image_missing_from_one_clone_is_not_confirmed(tmp_path: Path, laptop: Laptop) -> None:
     shutil.copytree(laptop.path, tmp_path / "two")
     twin, office, inbox = Laptop(tmp_path / "two"), Office(tmp_path / "office"), tmp_path / "inbox"
     office.admit(laptop)
@@ -153,10 +151,10 @@ def test_an_image_that_one_of_two_twins_did_not_bring_is_not_confirmed_to_it(
     office.ingest(inbox)
     lost_file.write_bytes(kept)
     twin.send(inbox)
-    assert twin.standing().confirmed == 2
+    assert twin.get_sync_status().confirmed == 2
 
 
-def test_no_two_laptops_have_one_name(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
+def test_laptop_names_are_unique(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
     other, inbox = Laptop(tmp_path / "two"), tmp_path / "inbox"
     other.walk(21)
     other.send(inbox)
@@ -175,7 +173,7 @@ def test_no_two_laptops_have_one_name(tmp_path: Path, laptop: Laptop, capsys: Ca
     assert name(other.device, "Crew 2") == ExitCode.OK
 
 
-def test_a_data_folder_is_no_inbox_and_an_inbox_no_data_folder(
+def test_data_folder_and_inbox_are_not_interchangeable(
     tmp_path: Path, laptop: Laptop, office: Office, capsys: Capture
 ) -> None:
     inbox, before = tmp_path / "inbox", images(office.path)
@@ -191,14 +189,14 @@ def test_a_data_folder_is_no_inbox_and_an_inbox_no_data_folder(
     assert not (inbox / "orchard.db").exists()
 
 
-def test_only_names_of_receipts_are_read() -> None:
+def test_only_valid_receipt_names_are_read() -> None:
     name = ReceiptName(str(UUID(int=1)), str(UUID(int=2)))
     assert ReceiptName.parse(name.path) == name
     for path in ("receipts/x.json", f"receipts/../{name.device}.json", f"{name.path}x"):
         assert ReceiptName.parse(path) is None
 
 
-def test_a_recovery_makes_up_no_pairs_of_what_was_taken_in(
+def test_recovery_invents_no_pairs_from_ingested_images(
     tmp_path: Path, laptop: Laptop, office: Office
 ) -> None:
     """Images arrive in any order, so their timestamps cannot be used to pair them."""
@@ -206,15 +204,15 @@ def test_a_recovery_makes_up_no_pairs_of_what_was_taken_in(
     office.ingest(tmp_path / "inbox")
     find_database(office.path).unlink()
     said = " ".join(format_recovery(recover(office.path)))
-    assert office.standing().pictures == 1
+    assert office.get_sync_status().pictures == 1
     assert "`fieldcam office ingest`" in said
     office.admit(laptop)
     office.ingest(tmp_path / "inbox")
-    assert office.standing().pictures == 3
+    assert office.get_sync_status().pictures == 3
     assert verify_folder(office.path).is_ok
 
 
-def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
+def test_truncated_file_at_office_is_sent_again(
     tmp_path: Path, laptop: Laptop, office: Office
 ) -> None:
     inbox = tmp_path / "inbox"
@@ -224,12 +222,12 @@ def test_what_is_cut_short_at_the_office_is_not_confirmed_and_comes_again(
     for confirmed in (1, 2):
         office.ingest(inbox)
         laptop.send(inbox)
-        assert laptop.standing().confirmed == confirmed
+        assert laptop.get_sync_status().confirmed == confirmed
     assert verify_folder(office.path).is_ok
 
 
 @pytest.mark.parametrize("command", ["office ingest", "sync --pull"])
-def test_a_place_that_nobody_synced_to_is_called_so(
+def test_never_synced_remote_is_reported(
     tmp_path: Path, office: Office, command: str, capsys: Capture
 ) -> None:
     """For example, the root of a USB drive was given instead of the folder on it."""
@@ -238,9 +236,7 @@ def test_a_place_that_nobody_synced_to_is_called_so(
         assert ("No laptop" in capsys.readouterr().err) == (place == tmp_path)
 
 
-def test_a_device_that_was_named_is_called_unknown_no_longer(
-    tmp_path: Path, laptop: Laptop, capsys: Capture
-) -> None:
+def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
     office = Office(tmp_path / "office")
     office.ingest(tmp_path / "inbox")
     office.admit(laptop)
@@ -249,7 +245,7 @@ def test_a_device_that_was_named_is_called_unknown_no_longer(
     assert "does not know" not in said and "`fieldcam office ingest`" in said
 
 
-def test_what_verify_finds_changed_at_the_office_is_not_confirmed_and_comes_again(
+def test_file_failing_verify_at_office_is_sent_again(
     tmp_path: Path, laptop: Laptop, office: Office
 ) -> None:
     inbox = tmp_path / "inbox"
@@ -261,5 +257,5 @@ def test_what_verify_finds_changed_at_the_office_is_not_confirmed_and_comes_agai
     for confirmed in (1, 2):
         office.ingest(inbox)
         laptop.send(inbox)
-        assert laptop.standing().confirmed == confirmed
+        assert laptop.get_sync_status().confirmed == confirmed
     assert verify_folder(office.path).is_ok

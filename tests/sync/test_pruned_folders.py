@@ -37,7 +37,7 @@ def disks(monkeypatch: pytest.MonkeyPatch) -> None:
     give_disks(monkeypatch, lambda folder: "" if folder.name in beside else str(folder))
 
 
-class Home:
+class SyncedLaptop:
     """A laptop with two captures that an office has confirmed, and a backup of them."""
 
     def __init__(self, folder: Path) -> None:
@@ -65,8 +65,8 @@ class Home:
 
 
 @pytest.fixture
-def home(tmp_path: Path) -> Home:
-    made = Home(tmp_path)
+def home(tmp_path: Path) -> SyncedLaptop:
+    made = SyncedLaptop(tmp_path)
     assert made.run("backup", str(made.copy)) == ExitCode.OK
     return made
 
@@ -76,7 +76,7 @@ def flip_last_bit(file: Path) -> None:
     file.write_bytes(content[:-1] + bytes([content[-1] ^ 1]))
 
 
-def test_whoever_reads_images_says_where_they_are(home: Home, capsys: Capture) -> None:
+def test_commands_report_where_pruned_images_are(home: SyncedLaptop, capsys: Capture) -> None:
     home.prune()
     check_images(home.laptop.path)
     with home.laptop.opened() as store:
@@ -99,8 +99,8 @@ def test_whoever_reads_images_says_where_they_are(home: Home, capsys: Capture) -
 
 
 @pytest.mark.parametrize("harm", [Path.unlink, flip_last_bit, lambda f: f.write_bytes(b"x")])
-def test_the_office_brings_back_what_a_copy_lost_later(
-    home: Home, harm: Callable[[Path], object], capsys: Capture
+def test_office_restores_images_that_backup_lost(
+    home: SyncedLaptop, harm: Callable[[Path], object], capsys: Capture
 ) -> None:
     before = images(home.copy)
     home.prune()
@@ -117,7 +117,7 @@ def test_the_office_brings_back_what_a_copy_lost_later(
     assert images(home.copy) == before
 
 
-def test_a_lost_database_is_made_anew_without_the_images(home: Home) -> None:
+def test_lost_database_is_rebuilt_without_images(home: SyncedLaptop) -> None:
     home.prune()
     (home.laptop.path / DATABASE_NAME).unlink()
     assert not verify_folder(home.laptop.path).is_ok
@@ -126,7 +126,7 @@ def test_a_lost_database_is_made_anew_without_the_images(home: Home) -> None:
         assert _captures(store) == set(home.captures)
 
 
-def test_images_that_are_copied_back_are_here_again(home: Home) -> None:
+def test_images_copied_back_are_local_again(home: SyncedLaptop) -> None:
     home.prune()
     shutil.copytree(home.copy / "objects", home.laptop.path / "objects", dirs_exist_ok=True)
     found = verify_folder(home.laptop.path)

@@ -2,9 +2,9 @@
 
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
-from torture.way_home import WayHome
+from torture.way_home import SyncMachine
 
 
-def test_nothing_is_lost_on_the_way_home() -> None:
+def test_sync_loses_nothing() -> None:
     few = settings(max_examples=3, stateful_step_count=10, deadline=None, derandomize=True)
-    run_state_machine_as_test(WayHome, settings=few)
+    run_state_machine_as_test(SyncMachine, settings=few)

@@ -32,7 +32,7 @@ def sync(laptop: Laptop, *arguments: str | Path) -> int:
     return main(["--data", str(laptop.path), "sync", *map(str, arguments)])
 
 
-def test_what_lacks_or_differs_there_is_sent_again_and_counted(
+def test_missing_or_changed_files_are_resent_and_counted(
     tmp_path: Path, laptop: Laptop, capsys: Capture
 ) -> None:
     stick = tmp_path / "stick"
@@ -52,7 +52,7 @@ def test_what_lacks_or_differs_there_is_sent_again_and_counted(
     assert laptop.send(stick) == [(0, 0), (0, 0)]
 
 
-def test_a_host_that_is_away_is_named_with_one_colon(
+def test_unreachable_host_is_named_with_one_colon(
     laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def away(target: str) -> None:
@@ -64,7 +64,7 @@ def test_a_host_that_is_away_is_named_with_one_colon(
     assert "office: It is away." in capsys.readouterr().err
 
 
-def test_an_empty_mount_point_is_no_stick(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
+def test_empty_mount_point_is_not_a_remote(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
     stick = tmp_path / "stick"
     sync(laptop, stick)
     stick.rename(tmp_path / "away")
@@ -79,7 +79,7 @@ def test_an_empty_mount_point_is_no_stick(tmp_path: Path, laptop: Laptop, capsys
     assert images(stick) == images(laptop.path)
 
 
-def test_a_stick_that_is_pulled_leaves_nothing_on_this_disk(tmp_path: Path, laptop: Laptop) -> None:
+def test_unplugged_drive_leaves_nothing_on_local_disk(tmp_path: Path, laptop: Laptop) -> None:
     stick = tmp_path / "stick"
     with laptop.opened() as store:
         steps = push_folder(store.folder, store.database, open_remote(str(stick)), str(stick))
@@ -91,7 +91,7 @@ def test_a_stick_that_is_pulled_leaves_nothing_on_this_disk(tmp_path: Path, lapt
     assert not list(stick.iterdir())
 
 
-def test_two_sticks_by_turns_are_two_places(
+def test_two_drives_at_one_path_are_two_remotes(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.sync.remotes.is_mounted", lambda folder: True)
@@ -101,10 +101,10 @@ def test_two_sticks_by_turns_are_two_places(
     sync(laptop, mount)
     office.ingest(mount)
     sync(laptop)
-    assert laptop.standing().confirmed == 2
+    assert laptop.get_sync_status().confirmed == 2
     mount.rename(one)
     sync(laptop, mount)
-    assert laptop.standing().confirmed == 2
+    assert laptop.get_sync_status().confirmed == 2
     mount.rename(other)
     one.rename(mount)
     assert laptop.send(mount) == [(0, 0), (0, 0)]
@@ -117,7 +117,7 @@ def test_two_sticks_by_turns_are_two_places(
     assert not load_all_states(laptop.path)
 
 
-def test_a_place_that_is_full_holds_up_no_other(
+def test_full_remote_does_not_block_others(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     one, full = tmp_path / "one-stick", tmp_path / "full-stick"
@@ -137,7 +137,7 @@ def test_a_place_that_is_full_holds_up_no_other(
     assert images(one) == images(laptop.path)
 
 
-def test_what_a_killed_copy_left_goes_once_it_is_old(tmp_path: Path, laptop: Laptop) -> None:
+def test_stale_temporary_files_are_removed(tmp_path: Path, laptop: Laptop) -> None:
     stick = tmp_path / "stick"
     laptop.send(stick)
     folder = next(stick.glob("objects/*"))
@@ -159,7 +159,7 @@ def test_what_a_killed_copy_left_goes_once_it_is_old(tmp_path: Path, laptop: Lap
         (errno.EIO, "Cannot write {}: Input/output error"),
     ],
 )
-def test_a_target_that_takes_nothing_is_named_and_not_remembered(
+def test_unwritable_remote_is_reported_and_not_remembered(
     tmp_path: Path,
     laptop: Laptop,
     capsys: Capture,
@@ -203,7 +203,7 @@ def file_for_its_folder(path: Path) -> None:
     ids=["a folder", "a full folder", "a pipe", "a link", "a file for its folder"],
 )
 @pytest.mark.parametrize("which", ["objects/*/*.pgm", "log/*/*"])
-def test_what_lies_in_the_way_of_a_file_is_set_aside(
+def test_obstacle_at_file_path_is_moved_aside(
     tmp_path: Path, laptop: Laptop, put: Callable[[Path], object], kept: int, which: str
 ) -> None:
     stick, spare = tmp_path / "stick", Laptop(tmp_path / "spare")
@@ -213,7 +213,7 @@ def test_what_lies_in_the_way_of_a_file_is_set_aside(
     put(blocked)
     for _ in range(2):
         laptop.send(stick)
-    (place,) = laptop.standing().targets
+    (place,) = laptop.get_sync_status().targets
     assert (place.sent, place.waiting, place.lacking) == (2, 0, 0)
     spare.pull(stick)
     assert images(spare.path) == images(laptop.path)
@@ -221,7 +221,7 @@ def test_what_lies_in_the_way_of_a_file_is_set_aside(
     assert [path.read_text() for path in aside] == ["of somebody"] * kept
 
 
-def test_what_came_without_its_images_is_neither_sent_nor_waiting(
+def test_captures_pulled_without_images_are_not_pending(
     tmp_path: Path, laptop: Laptop, capsys: Capture
 ) -> None:
     stick, spare = tmp_path / "stick", Laptop(tmp_path / "spare")
@@ -231,14 +231,14 @@ def test_what_came_without_its_images_is_neither_sent_nor_waiting(
     lost.unlink()
     assert sync(spare, stick, "--pull") == ExitCode.OK
     assert "1 photo arrived without images, and no known remote has them" in capsys.readouterr().out
-    (place,) = spare.standing().targets
+    (place,) = spare.get_sync_status().targets
     assert (place.sent, place.waiting) == (1, 0)
     lost.write_bytes(kept)
     assert sync(spare, stick, "--pull") == ExitCode.OK
-    assert (spare.standing().absent, spare.standing().targets[0].sent) == (0, 2)
+    assert (spare.get_sync_status().absent, spare.get_sync_status().targets[0].sent) == (0, 2)
 
 
-def test_an_office_goes_on_telling_what_it_left_out(tmp_path: Path, laptop: Laptop) -> None:
+def test_office_keeps_reporting_skipped_files(tmp_path: Path, laptop: Laptop) -> None:
     office, inbox = Office(tmp_path / "office"), tmp_path / "inbox"
     laptop.send(inbox)
     (log,) = inbox.glob("log/*/*")

@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.request import Request, urlopen
 
 import pytest
-from loopback_ssh import served_inbox, why_not
+from loopback_ssh import serve_inbox, find_skip_reason
 from prerequisites import skip_unless_required
 from synced_folders import Laptop, Office, content, images
 
@@ -31,11 +31,11 @@ def folder(tmp_path: Path) -> Iterator[str]:
 
 @contextmanager
 def ssh(tmp_path: Path) -> Iterator[str]:
-    if reason := why_not():
+    if reason := find_skip_reason():
         skip_unless_required(reason)
     (tmp_path / "inbox").mkdir()
     path = os.environ["PATH"]
-    with served_inbox(tmp_path / "ssh", tmp_path / "inbox") as programs:
+    with serve_inbox(tmp_path / "ssh", tmp_path / "inbox") as programs:
         os.environ["PATH"] = f"{programs}:{path}"
         try:
             yield "office:"
@@ -78,7 +78,7 @@ def target(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
         yield name
 
 
-def test_pictures_arrive_are_confirmed_and_come_back(target: str, tmp_path: Path) -> None:
+def test_captures_are_pushed_confirmed_and_pulled(target: str, tmp_path: Path) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
     spare = Laptop(tmp_path / "spare")
     laptop.walk(11, 12)
@@ -88,15 +88,13 @@ def test_pictures_arrive_are_confirmed_and_come_back(target: str, tmp_path: Path
     assert not office.ingest(inbox).refused
     assert images(office.path) == images(laptop.path)
     assert laptop.send(target) == [(0, 0), (0, 0)]
-    assert laptop.standing().confirmed == 2
+    assert laptop.get_sync_status().confirmed == 2
     spare.pull(target)
     assert content(spare.path).items() >= content(laptop.path).items()
     assert images(spare.path) == images(laptop.path)
 
 
-def test_what_is_there_is_passed_over_and_what_is_damaged_here_is_not_sent(
-    target: str, tmp_path: Path
-) -> None:
+def test_existing_and_corrupt_files_are_not_sent(target: str, tmp_path: Path) -> None:
     here = tmp_path / "here"
     names = [f"{sha256(each).hexdigest()}.pgm" for each in (b"one", b"two", b"gone")]
     for name, file in zip(names[:2], (b"one", b"two"), strict=True):
@@ -127,10 +125,10 @@ def test_a_damaged_file_is_sent_again(target: str, tmp_path: Path) -> None:
         office.ingest(name)
         laptop.send(target)
     assert images(office.path) == images(laptop.path)
-    assert laptop.standing().confirmed == 1
+    assert laptop.get_sync_status().confirmed == 1
 
 
-def test_a_host_that_is_not_known_or_not_there_is_told(tmp_path: Path) -> None:
+def test_unknown_or_unreachable_host_is_reported(tmp_path: Path) -> None:
     with ssh(tmp_path) as name:
         known, let_in = tmp_path / "ssh/known", tmp_path / "ssh/authorized"
         host, _, key = known.read_text().partition(" ")
@@ -150,13 +148,13 @@ def test_a_host_that_is_not_known_or_not_there_is_told(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", " ", "ftp://x/y", "ssh://crew@office/inbox", "S3://bucket/x"])
-def test_an_address_of_another_kind_is_no_folder(text: str) -> None:
+def test_unsupported_url_is_not_treated_as_folder(text: str) -> None:
     with pytest.raises(InputError) as refused:
         normalize_address(text)
     assert "HOST:FOLDER" in refused.value.hint
 
 
-def test_only_places_are_targets(tmp_path: Path) -> None:
+def test_option_like_target_is_treated_as_path(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(InputError, match="is a file"):
         normalize_address(str(tmp_path / "file"))

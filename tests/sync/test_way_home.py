@@ -4,7 +4,7 @@ from pathlib import Path
 from shutil import copytree
 
 import pytest
-from recorded_pairs import AtOnce, FakeAnalyst
+from recorded_pairs import ImmediateAnalyzer, FakeAnalyst
 from synced_folders import Laptop, Office, content, give_each_folder_its_disk, images
 from walks.stored import raw_pair
 
@@ -36,9 +36,7 @@ def inbox(tmp_path: Path) -> Path:
     return tmp_path / "inbox"
 
 
-def test_pictures_of_two_laptops_come_together_and_are_confirmed(
-    tmp_path: Path, inbox: Path
-) -> None:
+def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox: Path) -> None:
     one, two, office = Laptop(tmp_path / "one"), Laptop(tmp_path / "two"), Office(tmp_path / "home")
     one.walk(11, 12)
     two.walk(11)
@@ -49,13 +47,13 @@ def test_pictures_of_two_laptops_come_together_and_are_confirmed(
     assert not found.refused and not found.corrupt
     assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
     assert images(office.path) == images(one.path) | images(two.path)
-    assert one.standing().confirmed == 0
+    assert one.get_sync_status().confirmed == 0
     assert one.send(inbox) == [(0, 0), (0, 0)]
-    standing = one.standing()
+    standing = one.get_sync_status()
     assert (standing.pictures, standing.confirmed, standing.waiting) == (2, 2, 0)
 
 
-def test_what_lies_on_the_same_disk_is_nowhere_safe(
+def test_copy_on_same_disk_does_not_count_as_safe(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The exception is when another program copies the folder to an office on another machine."""
@@ -63,15 +61,15 @@ def test_what_lies_on_the_same_disk_is_nowhere_safe(
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "office")
     laptop.walk(11, 12)
     laptop.send(inbox)
-    assert (laptop.standing().waiting, laptop.standing().targets[0].sent) == (2, 2)
+    assert (laptop.get_sync_status().waiting, laptop.get_sync_status().targets[0].sent) == (2, 2)
     office.admit(laptop)
     office.ingest(inbox)
     laptop.send(inbox)
-    assert (laptop.standing().confirmed, laptop.standing().waiting) == (2, 2)
+    assert (laptop.get_sync_status().confirmed, laptop.get_sync_status().waiting) == (2, 2)
     office.path.rename(tmp_path / "far")
-    assert laptop.standing().waiting == 2
+    assert laptop.get_sync_status().waiting == 2
     monkeypatch.setattr("fieldcam.sync.remotes.gethostname", lambda: "another")
-    assert laptop.standing().waiting == 0
+    assert laptop.get_sync_status().waiting == 0
     inbox.rename(tmp_path / "away")
     assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
     said = capsys.readouterr().out
@@ -96,7 +94,7 @@ def test_partitions_and_volumes_of_one_drive_are_one_disk(
     assert identify_disk(one) == identify_disk(other) != identify_disk(third)
 
 
-def test_what_was_taken_in_is_not_taken_twice(tmp_path: Path, inbox: Path) -> None:
+def test_rows_are_not_ingested_twice(tmp_path: Path, inbox: Path) -> None:
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
     laptop.send(inbox)
@@ -130,14 +128,14 @@ def test_a_device_waits_until_the_office_knows_it(tmp_path: Path, inbox: Path) -
     laptop.send(inbox)
     assert set(office.ingest(inbox).refused.values()) == {UNNAMED}
     laptop.send(inbox)
-    assert laptop.standing().confirmed == 0
-    (left_out,) = laptop.standing().targets[0].refused
+    assert laptop.get_sync_status().confirmed == 0
+    (left_out,) = laptop.get_sync_status().targets[0].refused
     assert left_out == f"device {laptop.device[:8]}: {UNNAMED}"
     office.admit(laptop)
     assert not office.ingest(inbox).refused
 
 
-def test_a_spare_laptop_knows_what_was_there(tmp_path: Path, inbox: Path) -> None:
+def test_spare_laptop_pulls_everything(tmp_path: Path, inbox: Path) -> None:
     laptop, spare = Laptop(tmp_path / "one"), Laptop(tmp_path / "spare")
     laptop.walk(11, 12)
     laptop.send(inbox)
@@ -150,7 +148,7 @@ def test_a_spare_laptop_knows_what_was_there(tmp_path: Path, inbox: Path) -> Non
     assert content(spare.path) == content(laptop.path)
 
 
-def test_laptops_of_one_copied_disk_lose_no_row(tmp_path: Path, inbox: Path) -> None:
+def test_laptops_with_cloned_disk_lose_no_row(tmp_path: Path, inbox: Path) -> None:
     one = Laptop(tmp_path / "one")
     one.walk(11)
     copytree(one.path, tmp_path / "two")
@@ -166,11 +164,11 @@ def test_laptops_of_one_copied_disk_lose_no_row(tmp_path: Path, inbox: Path) -> 
     assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
     spare = Laptop(tmp_path / "spare")
     assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    assert spare.standing().confirmed == spare.standing().pictures
+    assert spare.get_sync_status().confirmed == spare.get_sync_status().pictures
     two.walk(12)
     two.send(inbox)
     assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    assert spare.standing().confirmed == spare.standing().pictures - 1
+    assert spare.get_sync_status().confirmed == spare.get_sync_status().pictures - 1
     spare.send(tmp_path / "stick")
     found = office.ingest(tmp_path / "stick")
     assert {log.device for log in found.refused} == {spare.device}
@@ -180,7 +178,7 @@ def test_laptops_of_one_copied_disk_lose_no_row(tmp_path: Path, inbox: Path) -> 
     assert not any(each.gaps for each in standings)
 
 
-def test_what_follows_lost_rows_is_sent(tmp_path: Path, inbox: Path) -> None:
+def test_rows_after_lost_rows_are_sent(tmp_path: Path, inbox: Path) -> None:
     """An older database was restored, or the current one lost its write-ahead log."""
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
@@ -205,7 +203,7 @@ def test_what_follows_lost_rows_is_sent(tmp_path: Path, inbox: Path) -> None:
     assert laptop.device != device
 
 
-def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inbox: Path) -> None:
+def test_original_result_wins_over_recovered_one(tmp_path: Path, inbox: Path) -> None:
     """In either order of arrival, the fruitlet annotations belong to the walk's own result."""
 
     def counting(folder: Laptop) -> list[dict[str, str]]:
@@ -221,7 +219,9 @@ def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inb
     with laptop.opened() as store:
         for picture in list_pending_captures(store.database):
             expected = Expectation(tag_id=picture.tag_expected)
-            ResultRecorder(store, None).analyze(AtOnce(FakeAnalyst()), picture.saved, expected)
+            ResultRecorder(store, None).analyze(
+                ImmediateAnalyzer(FakeAnalyst()), picture.saved, expected
+            )
     assert all(row["result"] for row in counting(laptop)) and counting(laptop) != before
     laptop.send(tmp_path / "late")
     spare.pull(tmp_path / "late")
@@ -231,7 +231,7 @@ def test_what_a_recovery_read_gives_way_to_the_first_reading(tmp_path: Path, inb
         assert counting(each) == before
 
 
-def test_what_a_twin_brought_stands_for_no_picture_of_ones_own(tmp_path: Path, inbox: Path) -> None:
+def test_rows_of_clone_do_not_count_as_local_captures(tmp_path: Path, inbox: Path) -> None:
     """Rows from cloned laptops have the same sequence numbers."""
     one = Laptop(tmp_path / "one")
     one.walk(11)
@@ -241,17 +241,17 @@ def test_what_a_twin_brought_stands_for_no_picture_of_ones_own(tmp_path: Path, i
     two.walk(21)
     two.send(inbox)
     assert main(["--data", str(one.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    (place,) = one.standing().targets
-    assert (place.sent, place.waiting, one.standing().waiting) == (1, 2, 2)
+    (place,) = one.get_sync_status().targets
+    assert (place.sent, place.waiting, one.get_sync_status().waiting) == (1, 2, 2)
     one.send(inbox)
     office.admit(one)
     office.ingest(inbox)
     assert content(office.path).keys() >= content(one.path).keys()
     one.send(inbox)
-    assert one.standing().confirmed == 3
+    assert one.get_sync_status().confirmed == 3
 
 
-def test_a_file_stands_for_no_row_that_it_lacks(tmp_path: Path, inbox: Path) -> None:
+def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> None:
     """A device that relays the rows of others may not have all of them."""
     laptop, between = Laptop(tmp_path / "one"), Laptop(tmp_path / "between")
     for tag in (11, 12, 21):
@@ -269,7 +269,7 @@ def test_a_file_stands_for_no_row_that_it_lacks(tmp_path: Path, inbox: Path) -> 
     assert content(spare.path).items() >= content(laptop.path).items()
 
 
-def test_one_block_that_two_crews_walked_is_one(tmp_path: Path, inbox: Path) -> None:
+def test_block_walked_by_two_crews_is_merged(tmp_path: Path, inbox: Path) -> None:
     """Both captures count, even for the same tag in the same minute."""
     one, two, office = Laptop(tmp_path / "one"), Laptop(tmp_path / "two"), Office(tmp_path / "home")
     office.admit(one, two)
@@ -285,9 +285,7 @@ def test_one_block_that_two_crews_walked_is_one(tmp_path: Path, inbox: Path) -> 
             assert (visit.tag_id, len(visit.captures)) == (11, 2)
 
 
-def test_a_spare_laptop_goes_on_with_the_block_of_several_crews(
-    tmp_path: Path, inbox: Path
-) -> None:
+def test_spare_laptop_resumes_block_of_several_crews(tmp_path: Path, inbox: Path) -> None:
     """Each crew created the block, and the one that counts here may have the higher ID."""
     for number in range(6):
         laptop = Laptop(tmp_path / str(number))
@@ -302,7 +300,7 @@ def test_a_spare_laptop_goes_on_with_the_block_of_several_crews(
         assert len(days) == 2
 
 
-def test_the_demo_goes_the_way_home_and_never_among_real_pictures(
+def test_demo_data_syncs_but_never_mixes_with_real_data(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     real, demo = tmp_path / "data", tmp_path / "data-demo"

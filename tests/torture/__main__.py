@@ -19,16 +19,16 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from torture import faults, kills, power_cuts, way_home
 from torture.inspection import Losses
-from torture.small_disks import on_a_small_disk, why_not
+from torture.small_disks import run_on_small_disk, find_skip_reason
 
 HEAD = "| what happened | times | announced pictures | lost | rows without image | damaged |"
 SMALL_DISK = "24m"
-PICTURES = 4
+CAPTURES = 4
 """The number of captures per session in the power cut test."""
 
 
 def main() -> None:
-    options = _options()
+    options = _parse_options()
     say(f"{_cpu()}, {os.cpu_count()} cores, load {os.getloadavg()[0]:.1f};")
     say(f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC; seed {options.seed}.\n")
     say(f"{HEAD}\n| --- | ---: | ---: | ---: | ---: | ---: |")
@@ -45,52 +45,54 @@ def say(line: str) -> None:
     sys.stdout.flush()
 
 
-def _row(what: str, times: object, losses: Losses) -> str:
+def _format_row(what: str, times: object, losses: Losses) -> str:
     lost = losses.lost + losses.gaps
     figures = (times, losses.pictures, lost, losses.without_image, losses.damaged)
     return f"| {what} | " + " | ".join(map(str, figures)) + " |"
 
 
-def _kills(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+def _run_kills(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     tally = kills.rounds(folder, options.kills, options.seed)
     each = ", ".join(f"{number} {victim}" for victim, number in sorted(tally.kills.items()))
-    yield _row(f"kill -9 ({each})", tally.kills.total(), tally.losses)
+    yield _format_row(f"kill -9 ({each})", tally.kills.total(), tally.losses)
     yield (
         f"| terminal left broken by these | {tally.terminals_broken} of {tally.lives} apps"
         " | | | | |"
     )
 
 
-def _faults(folder: Path, options: argparse.Namespace) -> Iterator[str]:
-    found = faults.suffer(folder, options.faults)
+def _run_faults(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+    found = faults.run_faults(folder, options.faults)
     each = ", ".join(f"{number} {fault}" for fault, number in sorted(found.faults.items()))
-    yield _row(f"analysis fails ({each})", found.faults.total(), found.losses)
+    yield _format_row(f"analysis fails ({each})", found.faults.total(), found.losses)
     yield f"| pictures left without an answer by these | {found.unanswered} | | | | |"
 
 
-def _full(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+def _run_full_disk(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     mount = folder / "small"
     mount.mkdir()
-    if reason := why_not(mount):
+    if reason := find_skip_reason(mount):
         yield f"| disk full: not run, {reason} | | | | | |"
         return
     arguments = f"{mount} {options.full} {options.seed}"
-    found = on_a_small_disk(mount, SMALL_DISK, f"{sys.executable} -m torture.full_disk {arguments}")
+    found = run_on_small_disk(
+        mount, SMALL_DISK, f"{sys.executable} -m torture.full_disk {arguments}"
+    )
     refused = found["said"]["StorageTrouble"]
-    yield _row(f"disk full ({refused} times said)", options.full, Losses(**found["losses"]))
+    yield _format_row(f"disk full ({refused} times said)", options.full, Losses(**found["losses"]))
     yield f"| walks that did not go on with room again | {found['did_not_go_on']} | | | | |"
 
 
-def _cuts(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+def _run_power_cuts(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     if shutil.which("strace") is None:
         yield "| power cuts: not run, strace is not installed | | | | | |"
         return
     for flaw in power_cuts.FLAWS:
-        found = power_cuts.recorded_and_cut(
-            folder / f"cuts-{flaw}", PICTURES, options.every, options.seed, flaw
+        found = power_cuts.record_and_cut(
+            folder / f"cuts-{flaw}", CAPTURES, options.every, options.seed, flaw
         )
         label = f"; to prove the check: {flaw} not synced" if flaw else ""
-        yield _row(f"power cut, states opened{label}", found.states, found.losses)
+        yield _format_row(f"power cut, states opened{label}", found.states, found.losses)
 
 
 def _cpu() -> str:
@@ -100,7 +102,7 @@ def _cpu() -> str:
     return "unknown processor"
 
 
-def _home(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+def _run_sync(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     steps = settings(
         max_examples=options.home,
         stateful_step_count=50,
@@ -108,16 +110,22 @@ def _home(folder: Path, options: argparse.Namespace) -> Iterator[str]:
         # Data generation waits for earlier steps, which can be slow on a shared machine.
         suppress_health_check=list(HealthCheck),
     )
-    run_state_machine_as_test(way_home.WayHome, settings=steps)
+    run_state_machine_as_test(way_home.SyncMachine, settings=steps)
     happened = way_home.HAPPENED
     each = ", ".join(f"{number} {what}" for what, number in sorted(happened.items()))
     yield f"| on the way home nothing was lost ({each}) | {happened.total()} | | 0 | | |"
 
 
-PARTS = {"kills": _kills, "faults": _faults, "full": _full, "cuts": _cuts, "home": _home}
+PARTS = {
+    "kills": _run_kills,
+    "faults": _run_faults,
+    "full": _run_full_disk,
+    "cuts": _run_power_cuts,
+    "home": _run_sync,
+}
 
 
-def _options() -> argparse.Namespace:
+def _parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m torture")
     parser.add_argument("--kills", type=int, default=1000)
     parser.add_argument("--faults", type=int, default=200)

@@ -85,7 +85,7 @@ class Disk:
                 _rename(names, change)
         for path in sorted(names):
             file = names[path]
-            yield path, None if file is None else _patched(file.durable, file.pending, keep)
+            yield path, None if file is None else _apply_patches(file.durable, file.pending, keep)
 
     def _on_openat(self, call: Call) -> None:
         path = call.paths[-1]
@@ -139,7 +139,7 @@ class Disk:
             self._settle(lambda change: path in _folders(change) and change.ended < call.began)
             return
         covered = [patch for patch in file.pending if patch.ended < call.began]
-        file.durable = _patched(file.durable, covered, lambda: True)
+        file.durable = _apply_patches(file.durable, covered, lambda: True)
         file.pending = [patch for patch in file.pending if patch not in covered]
         self._settle(lambda change: change.file is file and change.removed is None)
 
@@ -171,7 +171,7 @@ class Disk:
                 self._changes.remove(first)
 
 
-def some(chance: Random, share: float) -> Keep:
+def keep_fraction(chance: Random, share: float) -> Keep:
     """Return a `Keep` function that keeps the given fraction of pending changes."""
     return lambda: chance.random() < share
 
@@ -191,7 +191,7 @@ def _rename(names: dict[Path, File | None], change: Renaming) -> None:
         names[change.added] = change.file
 
 
-def _patched(durable: bytes, patches: Iterable[Patch], keep: Keep) -> bytes:
+def _apply_patches(durable: bytes, patches: Iterable[Patch], keep: Keep) -> bytes:
     content = bytearray(durable)
     for patch in patches:
         if patch.data is None:

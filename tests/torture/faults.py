@@ -26,7 +26,7 @@ _Event = TypeVar("_Event", bound=LiveEvent)
 
 
 @dataclass(slots=True)
-class Suffered:
+class FaultReport:
     """The faults that the captures triggered, and the resulting losses."""
 
     faults: Counter[str] = field(default_factory=Counter)
@@ -36,10 +36,10 @@ class Suffered:
     losses: Losses = field(default_factory=Losses)
 
 
-def suffer(folder: Path, pictures: int) -> Suffered:
+def run_faults(folder: Path, pictures: int) -> FaultReport:
     """Take captures whose analysis fails, each as soon as the previous one is answered."""
     os.environ |= IMPORTS
-    found, heard = Suffered(), Queue[LiveEvent]()
+    found, heard = FaultReport(), Queue[LiveEvent]()
     with TemporaryDirectory(dir=folder) as data:
         store, visit = open_row(Path(data))
         with store:

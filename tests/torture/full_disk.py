@@ -13,7 +13,7 @@ from pathlib import Path
 from queue import Queue
 from random import Random
 
-from walks.live import ToldAnalysis, read
+from walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types.commands import Accept, Command, GoTo, Shoot, SkipCluster
@@ -36,7 +36,7 @@ OUTCOMES = (Saved, Done, ConfirmationRequested, Refused, StorageFailed)
 
 
 @dataclass(slots=True)
-class Filled:
+class FullDiskReport:
     """The events that were reported, and the resulting losses."""
 
     said: dict[str, int] = field(default_factory=dict)
@@ -62,9 +62,9 @@ class Ballast:
         self._path.unlink()
 
 
-def fill(folder: Path, rounds: int, seed: int) -> Filled:
+def fill(folder: Path, rounds: int, seed: int) -> FullDiskReport:
     """Run the rounds, each in its own data folder."""
-    chance, found = Random(seed), Filled()
+    chance, found = Random(seed), FullDiskReport()
     for number in range(rounds):
         data = folder / str(number)
         _round(data, Ballast(folder / "ballast"), chance, found)
@@ -72,16 +72,16 @@ def fill(folder: Path, rounds: int, seed: int) -> Filled:
     return found
 
 
-def _round(data: Path, ballast: Ballast, chance: Random, found: Filled) -> None:
+def _round(data: Path, ballast: Ballast, chance: Random, found: FullDiskReport) -> None:
     announced, heard = Announced(), Queue[LiveEvent]()
     store, visit = open_row(data)
     with store:
         store.space.ensure_reserve()
         ballast.leave(chance.randint(*ROOM_BYTES))
-        analysis = ToldAnalysis()
+        analysis = ScriptedAnalysis()
         walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, heard.put)
         for step in range(STEPS):
-            analysis.outcomes = [read(10 + step)]
+            analysis.outcomes = [make_walk_result(10 + step)]
             commands: list[Command] = [Shoot(), Shoot(), Accept(), SkipCluster()]
             walk.submit(chance.choice(commands))
             said = _outcome(heard)

@@ -67,13 +67,13 @@ def _one_folder(data: Path, kills: int, chance: Random, tally: Tally) -> None:
     announced = Announced()
     for _ in range(LIVES_IN_A_FOLDER):
         if tally.kills.total() < kills:
-            _live(data, announced, chance, tally)
-            _look(data, announced)
+            _run_until_killed(data, announced, chance, tally)
+            _check_losses(data, announced)
     with open_folder(data) as store:
         tally.losses += inspect(store, announced)
 
 
-def _look(data: Path, announced: Announced) -> None:
+def _check_losses(data: Path, announced: Announced) -> None:
     """Check for losses immediately, before the next app could hide them."""
     if announced.pictures or announced.rows:
         database = connect_read_only(data / DATABASE_NAME)
@@ -81,7 +81,7 @@ def _look(data: Path, announced: Announced) -> None:
         database.close()
 
 
-def _live(data: Path, announced: Announced, chance: Random, tally: Tally) -> None:
+def _run_until_killed(data: Path, announced: Announced, chance: Random, tally: Tally) -> None:
     """Run one app from its start until it is killed."""
     with _app(data, announced) as terminal:
         up = chance.random() < 0.8  # otherwise it is killed during startup
@@ -97,7 +97,7 @@ def _live(data: Path, announced: Announced, chance: Random, tally: Tally) -> Non
         tally.kills[victim] += 1
         terminal.ended()
         if victim == "launcher":
-            terminal.all_ended()
+            terminal.wait_until_closed()
         tally.terminals_broken += bool(terminal.left_on())
     tally.lives += 1
 
@@ -106,7 +106,7 @@ def _walk(terminal: Terminal, chance: Random) -> None:
     """Press random keys for a while."""
     for _ in range(chance.randint(0, 16)):
         terminal.press(chance.choice(KEYS))
-        terminal.look_on(chance.uniform(0, MAX_S / 16))
+        terminal.read_for(chance.uniform(0, MAX_S / 16))
 
 
 def _kill_app(terminal: Terminal) -> None:
@@ -135,7 +135,7 @@ def _kill(processes: list[int]) -> bool:
 def _app_in(terminal: Terminal) -> int:
     """Find the launcher's child, which the kernel's list of children can miss while it is busy."""
     while not (found := children(terminal.pid)):
-        terminal.look(0.001)
+        terminal.read_output(0.001)
     return found[0]
 
 

@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 from sqlite_utils import Database
-from walks.live import ToldAnalysis, read
+from walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.errors import StorageError
 from fieldcam.session.walk import LiveWalk
@@ -28,13 +28,13 @@ from fieldcam.store.store import Store
 from fieldcam.types import EntryId
 from fieldcam.types.commands import Shoot, SkipCluster
 from fieldcam.types.events import Done, LiveEvent, Saved, VerdictReady
-from torture.disks import Disk, some
+from torture.disks import Disk, keep_fraction
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.paths import IMPORTS
 from torture.rowed_walk import QuickCamera, open_folder, open_row
-from torture.traces import COMMAND, calls
+from torture.traces import COMMAND, parse_calls
 
-SHARES = (0.0, 0.5, 0.9, 1.0)
+SURVIVING_FRACTIONS = (0.0, 0.5, 0.9, 1.0)
 """Fractions of the unsynced data that survive a cut. The surviving parts are random."""
 LOG_PAGES = 60
 """The checkpoint interval in log pages, kept short so that cuts also hit checkpoints."""
@@ -49,7 +49,7 @@ class Cuts:
     losses: Losses = field(default_factory=Losses)
 
 
-def recorded_and_cut(folder: Path, pictures: int, every: int, seed: int, flaw: str = "") -> Cuts:
+def record_and_cut(folder: Path, pictures: int, every: int, seed: int, flaw: str = "") -> Cuts:
     """Record a walk and check one disk state per call and surviving fraction."""
     scratch = folder / "states"
     scratch.mkdir(parents=True)
@@ -71,24 +71,24 @@ def cut(trace: Path, root: Path, scratch: Path, seed: int, every: int = 1) -> Cu
     chance, found, announced = Random(seed), Cuts(), Announced()
     disk = Disk(root)
     with trace.open() as lines:
-        for number, call in enumerate(calls(lines)):
+        for number, call in enumerate(parse_calls(lines)):
             for line in disk.replay(call).decode().splitlines():
                 announced.hear(line)
             if number % every or not disk.changed:
                 continue
-            for share in SHARES:
+            for share in SURVIVING_FRACTIONS:
                 found.states += 1
-                found.losses += _opened(disk, root, scratch, announced, share, chance)
+                found.losses += _check_state(disk, root, scratch, announced, share, chance)
     return found
 
 
-def _opened(
+def _check_state(
     disk: Disk, root: Path, scratch: Path, announced: Announced, share: float, chance: Random
 ) -> Losses:
     """Open one disk state and return its losses."""
     with TemporaryDirectory(dir=scratch) as state:
         data = Path(state) / "data"
-        for path, content in disk.contents(some(chance, share)):
+        for path, content in disk.contents(keep_fraction(chance, share)):
             _restore(data / path.relative_to(root), content)
         try:
             store = open_folder(data)
@@ -112,19 +112,19 @@ def walk(folder: Path, pictures: int) -> None:
     for _ in range(2):
         store, visit = open_row(folder)
         with store:
-            _sit(store, visit, pictures)
+            _run_session(store, visit, pictures)
 
 
-def _sit(store: Store, visit: EntryId, pictures: int) -> None:
-    heard, analysis = Queue[LiveEvent](), ToldAnalysis()
+def _run_session(store: Store, visit: EntryId, pictures: int) -> None:
+    heard, analysis = Queue[LiveEvent](), ScriptedAnalysis()
     live = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, heard.put)
     for _ in range(pictures):
-        analysis.outcomes = [read(0)]
+        analysis.outcomes = [make_walk_result(0)]
         live.submit(Shoot())
-        _tell(store.database, _next(heard, Saved))
-        _tell(store.database, _next(heard, VerdictReady))
+        _announce(store.database, _next(heard, Saved))
+        _announce(store.database, _next(heard, VerdictReady))
         live.submit(SkipCluster())
-        _tell(store.database, _next(heard, Done))
+        _announce(store.database, _next(heard, Done))
     live.close()
 
 
@@ -134,7 +134,7 @@ def _next(heard: Queue[LiveEvent], kind: type[LiveEvent]) -> LiveEvent:
     return event
 
 
-def _tell(database: Database, event: LiveEvent) -> None:
+def _announce(database: Database, event: LiveEvent) -> None:
     os.write(1, f"{announcement(database, event)}\n".encode())
 
 

@@ -3,7 +3,7 @@
 import secrets
 from pathlib import Path
 
-from walks.live import ToldCamera
+from walks.live import ScriptedCamera
 from walks.stored import FIRST_DAY, raw_pair
 
 from fieldcam.store.folder import DiskSpace
@@ -17,7 +17,7 @@ SHAPE = (90, 120)
 SMALL_RESERVE = 1 << 16
 
 
-class QuickCamera(ToldCamera):
+class QuickCamera(ScriptedCamera):
     """A camera that returns small, unique images."""
 
     def capture(self, deadline_s: float) -> RawPair:

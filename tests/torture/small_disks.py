@@ -12,7 +12,7 @@ from torture.paths import IMPORTS
 _NAMESPACE = ["unshare", "--user", "--map-root-user", "--mount"]
 
 
-def why_not(folder: Path) -> str:
+def find_skip_reason(folder: Path) -> str:
     """Return why no small disk can be mounted there, or an empty string if one can."""
     if shutil.which("unshare") is None:
         return "unshare is not installed"
@@ -22,12 +22,12 @@ def why_not(folder: Path) -> str:
     return "this kernel gives no user namespace to mount it in" if tried.returncode else ""
 
 
-def on_a_small_disk(folder: Path, size: str, *steps: str) -> dict[str, Any]:
+def run_on_small_disk(folder: Path, size: str, *steps: str) -> dict[str, Any]:
     """Run shell steps on a small disk and return the JSON that the last one prints."""
-    return outcome([*_NAMESPACE, "sh", "-ec", "\n".join((_mount(folder, size), *steps))])
+    return run_for_json([*_NAMESPACE, "sh", "-ec", "\n".join((_mount(folder, size), *steps))])
 
 
-def outcome(command: list[str]) -> dict[str, Any]:
+def run_for_json(command: list[str]) -> dict[str, Any]:
     """Run a program that may import test modules, and return the JSON that it prints."""
     environment = os.environ | IMPORTS
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)

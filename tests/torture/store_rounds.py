@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
+from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.errors import StorageError, StorageFullError
 from fieldcam.session.setup import WalkSetup
@@ -55,7 +55,7 @@ def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
 
 def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
     store = small_store(folder)
-    walk = MadeWalk(store)
+    walk = StoredWalk(store)
     visit = walk.visit()
     os.write(acknowledge, b"\n")
     for number in range(first, first + 10_000):
@@ -69,10 +69,10 @@ def fill(folder: Path) -> dict[str, Any]:
     saved: list[str] = []
     with open_store(folder, DataKind.FIELD, space=space) as store:
         run_startup_check(store)
-        pictures_ended = ended(
+        pictures_ended = repeat_until_error(
             lambda: saved.append(store.save(raw_pair(len(saved), (90, 120))).key)
         )
-        rows_ended = ended(lambda: store.append(Note("x" * 2000)))
+        rows_ended = repeat_until_error(lambda: store.append(Note("x" * 2000)))
         result = state(store, saved)
     return {**result, "pictures": pictures_ended, "rows": rows_ended}
 
@@ -80,7 +80,7 @@ def fill(folder: Path) -> dict[str, Any]:
 def begin_full(folder: Path) -> dict[str, Any]:
     """Open a store with orphaned images on a full disk, and again once there is space."""
     with small_store(folder) as store:
-        visit = MadeWalk(store).visit()
+        visit = StoredWalk(store).visit()
         store.save(raw_pair(1), visit=visit, tag_expected=11)
         for size in range(1, 40):
             store.objects.save(bytes(size), ".pgm")
@@ -102,7 +102,7 @@ def begin_full(folder: Path) -> dict[str, Any]:
         }
 
 
-def ended(step: Callable[[], object]) -> str:
+def repeat_until_error(step: Callable[[], object]) -> str:
     """Repeat a step until it fails, and return the name of the error."""
     for _ in range(10_000):
         try:

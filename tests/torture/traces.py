@@ -43,7 +43,7 @@ class Call:
         return [Path(text.decode()) for text in self.texts]
 
 
-def calls(lines: Iterable[str]) -> Iterator[Call]:
+def parse_calls(lines: Iterable[str]) -> Iterator[Call]:
     """Yield the successful calls, rejoining those that other threads split in the trace."""
     begun: dict[str, tuple[str, int]] = {}
     for number, line in enumerate(lines):

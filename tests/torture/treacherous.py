@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 from scripted_analysis import DEEDS
-from walks.live import read
+from walks.live import make_walk_result
 
 from fieldcam._util.processes import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
@@ -36,7 +36,7 @@ class Treacherous:
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         DEEDS[fault_of(saved, self.one_in)]()
-        return read(expectation.tag_id or 0)
+        return make_walk_result(expectation.tag_id or 0)
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
         return ()

@@ -41,7 +41,7 @@ class CutTransport(FolderTransport):
             yield from super().put(root, [path])
 
 
-class WayHome(RuleBasedStateMachine):
+class SyncMachine(RuleBasedStateMachine):
     """A state machine: after enough syncs, all rows and images are everywhere."""
 
     def __init__(self) -> None:
@@ -146,7 +146,7 @@ class WayHome(RuleBasedStateMachine):
             self._office.ingest(self._inbox)
         for laptop in self._laptops:
             laptop.send(self._inbox)
-            standing = laptop.standing()
+            standing = laptop.get_sync_status()
             assert standing.confirmed == standing.pictures
             assert content(self._office.path).keys() >= content(laptop.path).keys()
         assert images(self._office.path) >= self._images

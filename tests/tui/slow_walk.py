@@ -3,8 +3,8 @@
 from pathlib import Path
 from time import sleep
 
-from walks.live import ToldAnalysis, ToldCamera
-from walks.stored import MadeWalk, small_store
+from walks.live import ScriptedAnalysis, ScriptedCamera
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.session.walk import LiveWalk
 from fieldcam.tui.runner import run_app
@@ -14,7 +14,7 @@ from fieldcam.types.events import Listener
 EXPOSED = "exposed"
 
 
-class SlowCamera(ToldCamera):
+class SlowCamera(ScriptedCamera):
     """A camera that exposes until a file appears, so that it can be interrupted mid-capture."""
 
     def __init__(self, until: Path) -> None:
@@ -30,10 +30,10 @@ class SlowCamera(ToldCamera):
 def walk_in(folder: Path) -> None:
     """Run the app on a fake block until it is terminated."""
     with small_store(folder) as store:
-        visit = MadeWalk(store).visit()
+        visit = StoredWalk(store).visit()
 
         def start(listener: Listener) -> LiveWalk:
-            analysis = ToldAnalysis()
+            analysis = ScriptedAnalysis()
             return LiveWalk(
                 store, visit, SlowCamera(folder / EXPOSED).open, lambda changed: analysis, listener
             )

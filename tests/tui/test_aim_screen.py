@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from made.cues import good_cue, tag
 from made.states import AIM, ROUTE, shown_with, verdict
-from screens import LARGE, SMALL, Driven, check_golden, drive
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.session.aiming import AutoCapture
@@ -36,7 +36,7 @@ DUE = 12
 GOOD = good_cue(DUE)
 
 
-def seen(cue: Cue) -> Previewed:
+def make_preview(cue: Cue) -> Previewed:
     return Previewed(PICTURE, cue)
 
 
@@ -44,10 +44,10 @@ def seen(cue: Cue) -> Previewed:
 def test_aim_screen(size: tuple[int, int]) -> None:
     shown: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
-        await driven.tell(seen(GOOD))
+        await driven.tell(make_preview(GOOD))
         shown.append(driven.text)
 
     drive(size, script)
@@ -98,7 +98,7 @@ NEW_TAGS: dict[str, Cue] = {
 
 
 @pytest.mark.parametrize("sentence", NEW_TAGS)
-def test_a_new_cluster_is_aimed_at_as_a_known_one_is(sentence: str) -> None:
+def test_new_cluster_gets_same_cues_as_known_one(sentence: str) -> None:
     banner = build_aim_banner(LEARNING, NEW_TAGS[sentence], AutoCapture())
     assert sentence in banner.message
     found = [line.found for line in build_cue_lines(NEW_TAGS[sentence])]
@@ -118,7 +118,7 @@ STATES: dict[str, WalkState] = {
 
 
 @pytest.mark.parametrize("sentence", STATES)
-def test_states_of_camera_and_walk_go_first(sentence: str) -> None:
+def test_camera_and_walk_states_take_priority(sentence: str) -> None:
     banner = build_aim_banner(STATES[sentence], GOOD, AutoCapture())
     assert sentence in banner.message
     assert (
@@ -128,7 +128,7 @@ def test_states_of_camera_and_walk_go_first(sentence: str) -> None:
 
 
 @pytest.mark.parametrize("width", [20, 44, 70])
-def test_the_bar_shows_the_working_range_and_its_best(width: int) -> None:
+def test_bar_shows_working_range_and_optimum(width: int) -> None:
     mark, bar = format_range_bar(438.0, width)
     assert len(bar) == width
     assert bar[mark.index("▼")] == BEST
@@ -140,8 +140,8 @@ def test_the_bar_shows_the_working_range_and_its_best(width: int) -> None:
     assert NEAREST_MM < 330 < FARTHEST_MM
 
 
-def test_the_camera_is_looked_through_only_while_the_screen_is_on_top() -> None:
-    async def script(driven: Driven) -> None:
+def test_previews_run_only_while_screen_is_on_top() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         for key, looking in {
             "a": 1, "question_mark": 0, "x": 1, "o": 0, "escape": 1, "g": 1,
@@ -151,13 +151,13 @@ def test_the_camera_is_looked_through_only_while_the_screen_is_on_top() -> None:
         await driven.press("escape")
         assert driven.walk.previews == 0
         assert isinstance(driven.app.screen, WalkScreen)
-        await driven.tell(seen(GOOD))
+        await driven.tell(make_preview(GOOD))
 
     drive(SMALL, script)
 
 
-def test_remotes_take_the_picture_on_both_screens() -> None:
-    async def script(driven: Driven) -> None:
+def test_remote_control_triggers_capture_on_both_screens() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("pagedown", "raise_volume", "a")
         await driven.press("space", "pageup", "pagedown", "lower_volume")
@@ -165,12 +165,12 @@ def test_remotes_take_the_picture_on_both_screens() -> None:
     assert drive(SMALL, script).walk.asked == [Shoot()] * 6
 
 
-def test_a_remotes_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FIELDCAM_SHUTTER_KEYS", "f5, f6, escape")
     assert set(join_shutter_keys("z").split(",")) >= {"space", "pagedown", "f5", "f6", "z"}
     assert "escape" not in join_shutter_keys()
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("f5", "z")
         for learned in ("z", "escape"):
@@ -185,7 +185,7 @@ def test_a_remotes_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_arrows_and_big_buttons_work_here_too() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a", "left", "right", "k")
         await driven.press("enter")
@@ -202,16 +202,16 @@ def test_arrows_and_big_buttons_work_here_too() -> None:
     assert asked == [Step(-1), Step(1), SkipCluster(), UndoLast(), Shoot()]
 
 
-def test_it_fires_by_itself_when_that_is_switched_on() -> None:
-    async def script(driven: Driven) -> None:
+def test_auto_capture_fires_when_enabled() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
         assert "Automatic off" in driven.text
-        await driven.tell(*[seen(GOOD)] * 3)
+        await driven.tell(*[make_preview(GOOD)] * 3)
         assert not driven.walk.asked
         await driven.press("g")
         assert "Automatic ON: fires when all is good." in driven.text
-        await driven.tell(*[seen(GOOD)] * 5)
+        await driven.tell(*[make_preview(GOOD)] * 5)
         assert driven.walk.asked == [Shoot()]
         assert "Automatic ON, but already taken: Space." in driven.text
         await driven.press("g")
@@ -221,10 +221,10 @@ def test_it_fires_by_itself_when_that_is_switched_on() -> None:
 
 
 def test_nothing_fires_behind_another_screen() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a", "g", "question_mark")
-        await driven.tell(*[seen(GOOD)] * 5)
+        await driven.tell(*[make_preview(GOOD)] * 5)
 
     assert not drive(SMALL, script).walk.asked
 
@@ -232,8 +232,8 @@ def test_nothing_fires_behind_another_screen() -> None:
 @pytest.mark.parametrize(
     "event", [Saved(SAVED, DUE, 9.0), StorageFailed(StorageFullError("3 MB are free."))]
 )
-def test_what_came_of_the_picture_is_on_the_walk_screen(event: Saved | StorageFailed) -> None:
-    async def script(driven: Driven) -> None:
+def test_capture_outcome_is_shown_on_walk_screen(event: Saved | StorageFailed) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
         await driven.tell(event)
@@ -243,8 +243,8 @@ def test_what_came_of_the_picture_is_on_the_walk_screen(event: Saved | StorageFa
     drive(SMALL, script)
 
 
-def test_a_camera_that_is_lost_and_found_is_said_where_one_aims() -> None:
-    async def script(driven: Driven) -> None:
+def test_camera_loss_and_recovery_are_shown() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
         trouble = CameraFailed(CameraUnpluggedError("The camera is unplugged.", "Check its cable."))
@@ -252,7 +252,7 @@ def test_a_camera_that_is_lost_and_found_is_said_where_one_aims() -> None:
         assert "The camera is unplugged. Check its cable." in driven.text
         assert "The camera is not responding" in driven.text
         assert "▀" not in driven.text and "440 mm" not in driven.text
-        await driven.tell(CameraReady(missed="The camera is unplugged."), AIM, seen(GOOD))
+        await driven.tell(CameraReady(missed="The camera is unplugged."), AIM, make_preview(GOOD))
         assert "The last photo was not taken: The camera is unplugged." in driven.text
         assert "Space takes the photo." in driven.text
 
@@ -267,7 +267,7 @@ def test_after_an_acceptance_automatic_aiming_goes_on(tmp_path: Path, automatic:
     )
     following = replace(AIM, tag_id=21, route=replace(ROUTE, stops=stops))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         if automatic:
             await driven.press("a", "g", "escape")
@@ -278,20 +278,20 @@ def test_after_an_acceptance_automatic_aiming_goes_on(tmp_path: Path, automatic:
     drive(SMALL, script)
 
 
-def test_a_cluster_with_a_picture_is_aimed_at_without_firing(tmp_path: Path) -> None:
+def test_auto_capture_skips_cluster_with_capture(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("a", "g")
-        await driven.tell(*[seen(GOOD)] * 4)
+        await driven.tell(*[make_preview(GOOD)] * 4)
         assert "already taken" in driven.text
 
     assert not drive(SMALL, script).walk.asked
 
 
-def test_the_preview_may_be_grey_or_in_colour() -> None:
-    async def script(driven: Driven) -> None:
+def test_preview_may_be_gray_or_color() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
         for picture in (PICTURE, np.repeat(PICTURE[..., None], 3, axis=2)):
@@ -303,8 +303,8 @@ def test_the_preview_may_be_grey_or_in_colour() -> None:
     drive(SMALL, script)
 
 
-def test_a_camera_without_hardware_has_its_tricks_in_the_palette() -> None:
-    async def script(driven: Driven) -> None:
+def test_simulated_camera_faults_are_in_palette() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("ctrl+p", *"trick")
         assert "Tricks it" in driven.text

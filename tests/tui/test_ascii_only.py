@@ -32,7 +32,7 @@ UMLAUT_IN_LATIN_1 = "\udcfc"
         ({"LANG": "C", "LC_ALL": "en_US.UTF-8"}, True),
     ],
 )
-def test_what_the_locale_says(environ: dict[str, str], expected: bool) -> None:
+def test_utf8_is_detected_from_locale(environ: dict[str, str], expected: bool) -> None:
     assert has_utf8(environ) is expected
     look = choose_appearance({"TERM": "xterm", **environ}, lambda: ImageStyle.BLOCKS)
     assert look == Appearance(ImageStyle.BLOCKS if expected else ImageStyle.CELLS)

@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, Driven, drive
+from screens import LARGE, SMALL, AppDriver, drive
 from textual.widgets import Input
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.growth.agreement import Agreement
 from fieldcam.session.view import WalkView
@@ -29,7 +29,7 @@ SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 class AtTag:
     """A walk at tag 11, whose capture shows five fruitlets."""
 
-    made: MadeWalk
+    made: StoredWalk
     state: WalkState
     capture: str
     reading: str
@@ -38,7 +38,7 @@ class AtTag:
 @pytest.fixture
 def at_tag(tmp_path: Path) -> Iterator[AtTag]:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         visit = made.visit()
         capture = made.accept(visit, 11)
         view = WalkView(store, visit)
@@ -49,12 +49,12 @@ def at_tag(tmp_path: Path) -> Iterator[AtTag]:
         yield AtTag(made, state, capture, found["id"])
 
 
-def chosen(driven: Driven) -> int | None:
+def chosen(driven: AppDriver) -> int | None:
     return driven.app.screen.query_one(SizesView).chosen
 
 
 def test_a_fruitlet_is_picked_by_key_and_measured(at_tag: AtTag) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         await driven.press("v", "down", "down", "c")
         assert "Fruitlet C by caliper:" in driven.text
@@ -81,8 +81,8 @@ def test_a_fruitlet_is_picked_by_key_and_measured(at_tag: AtTag) -> None:
     ]
 
 
-def test_without_a_picture_there_is_nothing_to_measure(at_tag: AtTag) -> None:
-    async def script(driven: Driven) -> None:
+def test_nothing_to_measure_without_capture(at_tag: AtTag) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(at_tag.state, tag_id=12))
         await driven.press("v")
         for key in ("c", "m", "k", "left"):
@@ -97,7 +97,7 @@ def test_without_a_picture_there_is_nothing_to_measure(at_tag: AtTag) -> None:
 def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
     store, block = at_tag.made.store, at_tag.made.block
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         await driven.press("v")
         assert "by caliper" not in driven.text
@@ -130,7 +130,7 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         ),
     ],
 )
-def test_agreement_in_words(found: Agreement | None, words: str) -> None:
+def test_agreement_line_text(found: Agreement | None, words: str) -> None:
     assert format_agreement(found) == words
     assert len(words) <= 78
 
@@ -141,7 +141,7 @@ def test_agreement_in_words(found: Agreement | None, words: str) -> None:
 def test_a_click_on_a_fruitlet_picks_it(
     at_tag: AtTag, size: tuple[int, int], pictures: ImageStyle, screen: str
 ) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         if screen == "Cluster":
             await driven.press("v")

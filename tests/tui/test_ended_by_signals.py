@@ -11,7 +11,7 @@ from time import monotonic, sleep
 import pytest
 from slow_walk import EXPOSED, walk_in
 from terminals import PATIENCE_S, Terminal
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
@@ -23,7 +23,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
 
 @pytest.mark.parametrize("number", SIGNALS)
-def test_a_signal_while_a_picture_is_taken(
+def test_signal_during_capture(
     tmp_path: Path, number: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
@@ -38,12 +38,12 @@ def test_a_signal_while_a_picture_is_taken(
         assert terminal.left_on() == []
         assert terminal.seen.rstrip().endswith("fieldcam: stopped.")
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         assert len(list_visit_captures(store.database, made.visit())) == 1
 
 
 @pytest.mark.parametrize("in_a_thread", [False, True])
-def test_a_defect_of_a_screen_is_in_the_log(
+def test_screen_crash_is_logged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_a_thread: bool
 ) -> None:
     def defect() -> None:
@@ -68,7 +68,7 @@ def test_a_defect_of_a_screen_is_in_the_log(
     assert "ZeroDivisionError: a bug" in log and "in defect" in log
 
 
-def test_a_signal_where_the_demo_is_offered() -> None:
+def test_signal_during_demo_offer() -> None:
     with Terminal(lambda: offer_demo("No camera: none was found.")) as terminal:
         terminal.wait_for("DEMO")
         os.kill(terminal.pid, signal.SIGTERM)
@@ -76,7 +76,7 @@ def test_a_signal_where_the_demo_is_offered() -> None:
         assert terminal.left_on() == []
 
 
-def test_the_window_shrinks_while_a_picture_is_taken(tmp_path: Path) -> None:
+def test_window_shrinks_during_capture(tmp_path: Path) -> None:
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
         terminal.wait_for("aim and press Space")
         terminal.press(" ")

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, Driven, drive, until
+from screens import LARGE, SMALL, AppDriver, drive, until
 from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.session.setup import WalkSetup
@@ -24,7 +24,7 @@ def test_a_table_is_found_by_keys(
     monkeypatch.setenv("HOME", str(home))
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         SetupDialogs(
             driven.app, setup, setup.get_state(), lambda change: taken.append(change())
         ).ask_route()

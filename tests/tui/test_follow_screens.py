@@ -13,7 +13,7 @@ from made.cues import good_cue
 from made.states import AIM, shown_with, verdict
 from screens import check_golden, settled, text_of
 from textual.pilot import Pilot
-from walks.live import read
+from walks.live import make_walk_result
 
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped
 from fieldcam.tui.monitor_app import MonitorApp
@@ -26,7 +26,7 @@ PHONE, TERMINAL = (48, 46), (80, 24)
 """The size in cells of a 390x844-point phone in portrait, and of a terminal."""
 
 
-class Watching:
+class MonitorDriver:
     """The app under a Textual pilot, fed with fake updates."""
 
     def __init__(self) -> None:
@@ -54,11 +54,13 @@ class Watching:
         self.closed = True
 
 
-def watch(size: tuple[int, int], script: Callable[[Watching], Awaitable[None]]) -> Watching:
+def watch(
+    size: tuple[int, int], script: Callable[[MonitorDriver], Awaitable[None]]
+) -> MonitorDriver:
     """Run a script against the app in a terminal of the given size."""
 
-    async def run() -> Watching:
-        watching = Watching()
+    async def run() -> MonitorDriver:
+        watching = MonitorDriver()
         async with watching.app.run_test(size=size) as pilot:
             watching.pilot = pilot
             await script(watching)
@@ -67,11 +69,11 @@ def watch(size: tuple[int, int], script: Callable[[Watching], Awaitable[None]]) 
     return asyncio.run(run())
 
 
-def seen(size: tuple[int, int], *sights: MonitorUpdate) -> list[str]:
+def render_updates(size: tuple[int, int], *sights: MonitorUpdate) -> list[str]:
     """Return the screen's text for each update in sequence."""
     texts: list[str] = []
 
-    async def script(watching: Watching) -> None:
+    async def script(watching: MonitorDriver) -> None:
         texts.extend([await watching.see(sight) for sight in sights])
 
     assert watch(size, script).closed
@@ -85,7 +87,7 @@ def test_the_phones_layout(tmp_path: Path) -> None:
         "retake": verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED),
         "unseen": NoWalk("There is no data folder at /data. Choose another folder with --data."),
     }
-    for name, text in zip(sights, seen(PHONE, *sights.values()), strict=True):
+    for name, text in zip(sights, render_updates(PHONE, *sights.values()), strict=True):
         check_golden(f"phone-{name}-{PHONE[0]}x{PHONE[1]}", text)
 
 
@@ -93,13 +95,13 @@ def preview(cue: Cue) -> Previewed:
     return Previewed(np.full((90, 120), 90, np.uint8), cue)
 
 
-def test_the_phones_layout_while_somebody_aims() -> None:
-    text = seen(PHONE, AIM, preview(good_cue(12)))[1]
+def test_phone_layout_while_aiming() -> None:
+    text = render_updates(PHONE, AIM, preview(good_cue(12)))[1]
     check_golden(f"phone-aim-{PHONE[0]}x{PHONE[1]}", text)
 
 
-def test_aiming_and_its_end_turn_the_page() -> None:
-    async def script(watching: Watching) -> None:
+def test_page_switches_when_aiming_starts_and_ends() -> None:
+    async def script(watching: MonitorDriver) -> None:
         assert "Walk   North" in await watching.see(AIM)
         text = await watching.see(preview(good_cue(12, 800.0)))
         assert "Aim   North" in text and "800 mm: move closer." in text
@@ -118,8 +120,8 @@ def test_aiming_and_its_end_turn_the_page() -> None:
     watch(PHONE, script)
 
 
-def test_another_terminal_can_follow_too(tmp_path: Path) -> None:
-    (text,) = seen(TERMINAL, verdict(tmp_path, Status.ACCEPT))
+def test_monitor_works_in_terminal(tmp_path: Path) -> None:
+    (text,) = render_updates(TERMINAL, verdict(tmp_path, Status.ACCEPT))
     check_golden(f"follow-accept-{TERMINAL[0]}x{TERMINAL[1]}", text)
 
 
@@ -132,20 +134,20 @@ WORDS: dict[str, MonitorUpdate] = {
 
 
 @pytest.mark.parametrize("size", [PHONE, TERMINAL, (44, 30)], ids=["phone", "terminal", "least"])
-def test_what_is_said_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None:
+def test_messages_without_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     words = {
         **WORDS,
         "Saved and being analyzed": replace(AIM, shown=shown_with(tmp_path)),
         "Tag 12 was accepted.": replace(
-            AIM, shown=shown_with(tmp_path, read(12), action=Action.ACCEPT)
+            AIM, shown=shown_with(tmp_path, make_walk_result(12), action=Action.ACCEPT)
         ),
     }
-    for expected, text in zip(words, seen(size, *words.values()), strict=True):
+    for expected, text in zip(words, render_updates(size, *words.values()), strict=True):
         assert expected in " ".join(text.split())
 
 
-def test_old_numbers_go_when_there_is_nothing_to_see(tmp_path: Path) -> None:
-    before, gone, after = seen(
+def test_old_numbers_are_cleared_when_nothing_is_shown(tmp_path: Path) -> None:
+    before, gone, after = render_updates(
         PHONE, verdict(tmp_path, Status.ACCEPT), NoWalk("The disk is gone."), AIM
     )
     assert "9.00 mm" in before and "good" in before
@@ -155,12 +157,12 @@ def test_old_numbers_go_when_there_is_nothing_to_see(tmp_path: Path) -> None:
 
 
 def test_a_window_that_is_too_small_says_so() -> None:
-    (text,) = seen((43, 20), AIM)
+    (text,) = render_updates((43, 20), AIM)
     assert "needs a window of 44x20, but this one is 43x20." in " ".join(text.split())
 
 
-def test_no_key_changes_anything_but_the_colours(tmp_path: Path) -> None:
-    async def script(watching: Watching) -> None:
+def test_keys_change_only_theme(tmp_path: Path) -> None:
+    async def script(watching: MonitorDriver) -> None:
         before = await watching.see(verdict(tmp_path, Status.ACCEPT))
         keys = "space enter r s f h t c x n k u o l v b i g left right up down ctrl+p ctrl+c escape"
         assert await watching.press(*keys.split()) == before
@@ -173,10 +175,10 @@ def test_no_key_changes_anything_but_the_colours(tmp_path: Path) -> None:
     watch(PHONE, script)
 
 
-def test_it_ends_with_whoever_started_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_monitor_exits_with_its_parent(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.tui.monitor_app.PARENT_CHECK_S", 0.01)
 
-    async def script(watching: Watching) -> None:
+    async def script(watching: MonitorDriver) -> None:
         assert watching.app.is_running
         monkeypatch.setattr("os.getppid", lambda: 1 << 30)
         while watching.app.return_code is None:

@@ -9,11 +9,11 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from made.readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
 from made.tracks import tracked_by_id
-from screens import LARGE, SMALL, Driven, check_golden, drive
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.widgets import OptionList
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows, load_block_rows
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
@@ -36,17 +36,17 @@ DAYS = (0, 4, 8)
 class Grown:
     """Four clusters of six fruitlets on three visits; the smaller half has nearly stopped growing."""
 
-    made: MadeWalk
+    made: StoredWalk
     state: WalkState
 
 
-def grow(made: MadeWalk, tag_id: int, day: int) -> None:
+def grow(made: StoredWalk, tag_id: int, day: int) -> None:
     """Add a capture in which fruitlet n starts at 7 + n / 2 mm and grows n / 5 mm a day."""
     capture = made.take(made.visit(day), tag_id).key
     fruitlets = [
         made_fruitlet(n, (100.0 + 30 * n, 100.0), 7 + n / 2 + day * n / 5) for n in range(6)
     ]
-    reading = made_reading(fruitlets, tag=replace(TAG, id=tag_id))
+    reading = make_analysis_result(fruitlets, tag=replace(TAG, id=tag_id))
     made.store.append(
         build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
     )
@@ -68,7 +68,7 @@ def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
     monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", by_id_or_half)
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         for day in DAYS:
             for tag_id in made.tags:
                 grow(made, tag_id, day)
@@ -76,7 +76,7 @@ def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
         yield Grown(made, state)
 
 
-def set_up(made: MadeWalk, bloom: float, target: float) -> None:
+def set_up(made: StoredWalk, bloom: float, target: float) -> None:
     made.store.append(
         BlockSetting(made.block, Setting.BLOOM_CLUSTERS_PER_TREE, bloom),
         BlockSetting(made.block, Setting.TARGET_FRUIT_PER_TREE, target),
@@ -86,10 +86,10 @@ def set_up(made: MadeWalk, bloom: float, target: float) -> None:
 
 
 @SIZES
-def test_the_prediction_and_what_it_is_made_of(grown: Grown, size: tuple[int, int]) -> None:
+def test_prediction_and_its_inputs_are_shown(grown: Grown, size: tuple[int, int]) -> None:
     set_up(grown.made, bloom=40, target=70)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         check_golden(f"growth-{size[0]}x{size[1]}", driven.text)
@@ -100,7 +100,7 @@ def test_the_prediction_and_what_it_is_made_of(grown: Grown, size: tuple[int, in
 
 
 def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         assert "NO RECOMMENDATION: Enter the bloom count" in driven.text
@@ -112,10 +112,10 @@ def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) 
     drive(LARGE, script)
 
 
-def test_size_order_far_away_is_warned_of(grown: Grown) -> None:
+def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
     set_up(grown.made, bloom=40, target=70)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         pages = [driven.text]
@@ -137,12 +137,12 @@ def test_without_two_visits_there_is_no_forecast(
     tmp_path: Path, visits: int, size: tuple[int, int]
 ) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         for day in range(visits):
             grow(made, 11, day)
         state = WalkView(store, made.visit()).build_state()
 
-        async def script(driven: Driven) -> None:
+        async def script(driven: AppDriver) -> None:
             await driven.tell(state)
             await driven.press("b", "g", "pagedown", "down")
             assert "No forecast yet" in driven.text and "growth forecast needs two." in driven.text
@@ -159,7 +159,9 @@ def test_without_two_visits_there_is_no_forecast(
         drive(size, script)
 
 
-def test_only_what_changed_is_followed_again(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_changed_clusters_are_tracked_again(
+    grown: Grown, monkeypatch: pytest.MonkeyPatch
+) -> None:
     followed: list[int] = []
 
     def counting(
@@ -173,7 +175,7 @@ def test_only_what_changed_is_followed_again(grown: Grown, monkeypatch: pytest.M
 
     monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", counting)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         assert sorted(followed) == [11, 11, 12, 12, 21, 21, 22, 22]
@@ -191,7 +193,7 @@ def test_only_what_changed_is_followed_again(grown: Grown, monkeypatch: pytest.M
 
 
 def test_a_cluster_of_the_list_is_opened(grown: Grown) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         listed = driven.app.screen.query_one(OptionList)
@@ -210,7 +212,7 @@ def test_a_cluster_of_the_list_is_opened(grown: Grown) -> None:
     drive(SMALL, script)
 
 
-def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     reached, go_on = threading.Event(), threading.Event()
 
     def waiting(
@@ -226,7 +228,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
 
     monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", waiting)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         try:
             await driven.pilot.press("b", "g")
@@ -244,7 +246,7 @@ def test_how_far_the_following_is(grown: Grown, monkeypatch: pytest.MonkeyPatch)
     drive(SMALL, script)
 
 
-def test_what_is_below_or_above_is_said() -> None:
+def test_hidden_lines_above_and_below_are_counted() -> None:
     assert [format_scroll_hint(*lines) for lines in ((0, 0), (1, 0), (12, 3), (0, 3))] == [
         "",
         "PgDn: 1 more line below",
@@ -253,7 +255,7 @@ def test_what_is_below_or_above_is_said() -> None:
     ]
 
 
-def test_a_look_up_that_dies_is_told(
+def test_crashed_query_is_reported(
     grown: Grown, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def dying(*_: object, **__: object) -> None:
@@ -262,7 +264,7 @@ def test_a_look_up_that_dies_is_told(
     monkeypatch.setattr("fieldcam.tui.screens.growth_screen.forecast_block_cached", dying)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         assert "internal error (StopIteration)" in driven.text
@@ -272,10 +274,10 @@ def test_a_look_up_that_dies_is_told(
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE])
-def test_rates_and_doubtful_matches_take_the_place_of_words_and_clusters(
+def test_rates_and_uncertain_matches_replace_main_panels(
     grown: Grown, size: tuple[int, int]
 ) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g", "r", "m")
         assert "faster fruit will set" in driven.text
@@ -288,10 +290,10 @@ def test_rates_and_doubtful_matches_take_the_place_of_words_and_clusters(
     drive(size, script)
 
 
-def test_a_doubtful_match_opens_on_its_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g", "m")
         (first, *_) = driven.app.screen.query_one(OptionList).options
@@ -311,8 +313,8 @@ def test_a_doubtful_match_opens_on_its_days(grown: Grown, monkeypatch: pytest.Mo
     drive(LARGE, script)
 
 
-def test_without_colours_it_says_the_same(grown: Grown) -> None:
-    async def script(driven: Driven) -> None:
+def test_text_is_same_without_color(grown: Grown) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
         assert "Predicted fruit set" in driven.text
@@ -330,7 +332,7 @@ def test_bloom_is_the_mean_of_the_trees(grown: Grown) -> None:
     assert plan is not None and (plan.bloom_clusters, plan.target_fruit) == (80, None)
 
 
-def test_a_target_for_each_cm2_is_that_of_the_measured_trunks(grown: Grown) -> None:
+def test_target_per_cm2_uses_measured_trunks(grown: Grown) -> None:
     store, block = grown.made.store, grown.made.block
     store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 80))
     store.append(BlockSetting(block, Setting.TARGET_FRUIT_PER_CM2, 8))
@@ -345,7 +347,7 @@ def test_a_target_for_each_cm2_is_that_of_the_measured_trunks(grown: Grown) -> N
     assert plan is not None and plan.target_fruit == 90
 
 
-def test_a_blocks_growth_out_of_its_store(grown: Grown) -> None:
+def test_block_growth_is_computed_from_store(grown: Grown) -> None:
     database, block = grown.made.store.database, grown.made.block
     known = list(track_clusters(database, load_block_rows(database, block), {}))
     growth = build_block_report(database, block, known)

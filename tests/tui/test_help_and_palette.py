@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM
-from screens import SMALL, Driven, drive
+from screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.appearance import (
     CONSOLE,
@@ -44,7 +44,7 @@ KEYS = {
 
 @pytest.mark.parametrize("title", OPENED)
 def test_help_explains_the_screen_that_it_is_pressed_on(title: str) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press(*KEYS[title], "question_mark")
         lines = driven.text.splitlines()
@@ -71,7 +71,7 @@ PLAIN = (
 
 
 def test_the_palette_has_every_command_of_the_screen() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         screen = driven.app.screen
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
@@ -87,7 +87,7 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
 
 
 def test_a_command_is_found_by_its_name() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("ctrl+p", *"accept")
         await driven.pilot.pause(0.5)
@@ -101,10 +101,10 @@ def test_a_command_is_found_by_its_name() -> None:
     ("keys", "ended"),
     [(("q",), False), (("q", "x"), False), (("q", "y"), True), (("ctrl+q",), True)],
 )
-def test_quitting_is_not_one_key_beside_another(keys: tuple[str, ...], ended: bool) -> None:
+def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) -> None:
     exits: list[bool] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         driven.app.exit = lambda *args, **kwargs: exits.append(True)  # type: ignore[method-assign]
         await driven.tell(AIM)
         await driven.press(*keys)
@@ -126,10 +126,10 @@ def test_the_chosen_theme_is_remembered(monkeypatch: pytest.MonkeyPatch, tmp_pat
     assert load_saved_theme() is None
 
 
-def test_the_app_says_which_theme_was_chosen() -> None:
+def test_app_reports_chosen_theme() -> None:
     chosen: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         driven.app.save_theme = chosen.append
         await driven.tell(AIM)
         await driven.press("d", "d")

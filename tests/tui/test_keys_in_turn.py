@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 from made.states import AIM
-from screens import SMALL, Driven, drive
+from screens import SMALL, AppDriver, drive
 from textual.events import Key
 
 from fieldcam.tui.dialogs.basic import Field, FormDialog
@@ -13,7 +13,7 @@ from fieldcam.types.commands import SkipCluster, WriteNote
 NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
 
 
-async def burst(driven: Driven, text: str) -> None:
+async def burst(driven: AppDriver, text: str) -> None:
     """Send keys in one burst and wait until the final D has changed the theme."""
     theme = driven.app.theme
     for each in f"{text}d":
@@ -27,7 +27,7 @@ async def burst(driven: Driven, text: str) -> None:
 def test_each_text_gets_into_its_field(text: str) -> None:
     taken: list[object] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         form = FormDialog("Which?", [Field(label) for label in "abc"], lambda *texts: texts)
         await driven.app.push_screen(form, taken.append)
         await driven.settle()
@@ -38,8 +38,8 @@ def test_each_text_gets_into_its_field(text: str) -> None:
 
 
 @pytest.mark.parametrize("key", ["n", "N"])
-def test_the_letters_of_a_note_are_no_commands(key: str) -> None:
-    async def script(driven: Driven) -> None:
+def test_letters_of_note_are_not_commands(key: str) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await burst(driven, f"{key}Some rust\rk1")
 
@@ -50,7 +50,7 @@ def test_the_letters_of_a_note_are_no_commands(key: str) -> None:
 
 
 def test_a_question_that_is_asked_again_begins_empty() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await burst(driven, "nab\rnc\rk1k1k\r")
 
@@ -58,10 +58,10 @@ def test_a_question_that_is_asked_again_begins_empty() -> None:
     assert drive(SMALL, script).walk.asked == [WriteNote("ab"), WriteNote("c"), *skips]
 
 
-def test_a_turn_that_never_ends_does_not_hold_the_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stuck_handler_does_not_block_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.tui.base_app.KEY_TIMEOUT_S", 0.05)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         theme = driven.app.theme
         with monkeypatch.context() as deaf:
             deaf.setattr(driven.app.screen, "call_later", lambda *asked: True)

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 import usb.core
 from made.states import AIM, ROUTE
-from screens import LARGE, SMALL, Driven, drive
+from screens import LARGE, SMALL, AppDriver, drive
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
@@ -51,8 +51,8 @@ STATES: list[tuple[WalkState, str]] = [
 
 
 @SIZES
-def test_every_screen_that_tells_events_tells_them_whole(size: tuple[int, int]) -> None:
-    async def script(driven: Driven) -> None:
+def test_every_screen_shows_events_in_full(size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         for key in SCREENS:
             await driven.press("escape", key)
@@ -60,7 +60,9 @@ def test_every_screen_that_tells_events_tells_them_whole(size: tuple[int, int]) 
             for event in EVENTS:
                 await driven.tell(event)
                 told = to_notice(event)
-                assert told is not None and spaced(told.text) in spaced(driven.text)
+                assert told is not None and normalize_spaces(told.text) in normalize_spaces(
+                    driven.text
+                )
                 assert footer(driven) == keys
 
     drive(size, script)
@@ -68,22 +70,24 @@ def test_every_screen_that_tells_events_tells_them_whole(size: tuple[int, int]) 
 
 @SIZES
 @pytest.mark.parametrize(("state", "sentence"), STATES, ids=["lost", "progress"])
-def test_a_state_is_told_whole(size: tuple[int, int], state: WalkState, sentence: str) -> None:
-    async def script(driven: Driven) -> None:
+def test_state_message_is_shown_in_full(
+    size: tuple[int, int], state: WalkState, sentence: str
+) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         keys = footer(driven)
         await driven.tell(state)
-        assert spaced(sentence) in spaced(driven.text)
+        assert normalize_spaces(sentence) in normalize_spaces(driven.text)
         assert footer(driven) == keys
 
     drive(size, script)
 
 
-def footer(driven: Driven) -> str:
+def footer(driven: AppDriver) -> str:
     return driven.text.splitlines()[-1]
 
 
-def spaced(text: str) -> str:
+def normalize_spaces(text: str) -> str:
     """Normalize whitespace, so that line breaks do not matter."""
     return " ".join(text.split())
 
@@ -92,7 +96,7 @@ def spaced(text: str) -> str:
 def test_a_long_name_of_a_block_leaves_room_for_the_day(size: tuple[int, int]) -> None:
     named = replace(AIM, block="Row 5, 3 clusters, walked without a screen", simulated=True)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(named)
         for key in SCREENS:
             await driven.press("escape", key)

@@ -7,9 +7,9 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, Driven, check_golden, drive, until
+from screens import LARGE, SMALL, AppDriver, check_golden, drive, until
 from textual.widgets import Input
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.drift import TagSizes
 from fieldcam.dataset.history import load_cluster_days
@@ -48,7 +48,7 @@ SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 class Past:
     """A block with two days and part of a third, and the walk state of the second day."""
 
-    made: MadeWalk
+    made: StoredWalk
     state: WalkState
     pictures: list[str]
     """The captures of tag 11, earliest first."""
@@ -57,7 +57,7 @@ class Past:
 @pytest.fixture
 def past(tmp_path: Path) -> Iterator[Past]:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         store.sign_in("Ann")
         first, second = made.visit(), made.visit(2)
         pictures = [made.take(first, 11).key]
@@ -77,7 +77,7 @@ def screen_of(size: tuple[int, int], state: WalkState, *keys: str) -> str:
     """Return the screen's text after the given keys."""
     shown: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press(*keys)
         shown.append(driven.text)
@@ -90,7 +90,7 @@ NAMES = {"v": "Cluster", "b": "Block", "i": "Device"}
 
 
 @SIZES
-def test_screens_that_look_back(
+def test_history_screens(
     size: tuple[int, int], past: Past, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
@@ -98,7 +98,7 @@ def test_screens_that_look_back(
         "fieldcam.tui.screens.device_screen.read_batteries", lambda: (Battery(87, "charging"),)
     )
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         for key, name in NAMES.items():
             await driven.press(key)
@@ -107,8 +107,8 @@ def test_screens_that_look_back(
     drive(size, script)
 
 
-def test_pictures_are_gone_through_in_a_circle(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+def test_browsing_captures_wraps_around(past: Past) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v")
         seen = []
@@ -129,8 +129,8 @@ def test_pictures_are_gone_through_in_a_circle(past: Past) -> None:
     drive(SMALL, script)
 
 
-def test_marks_go_to_the_picture_that_is_shown(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+def test_marks_apply_to_displayed_capture(past: Past) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v", "left")
         await driven.press("down", "down", "k", "m", *"9.5", "enter", "u", "m", "escape")
@@ -141,8 +141,8 @@ def test_marks_go_to_the_picture_that_is_shown(past: Past) -> None:
     assert asked == [MarkKing(capture, 2), AddByHand(capture, 9.5), UndoFruit(11)]
 
 
-def test_a_picture_without_a_decision_is_decided_on_walk(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+def test_undecided_capture_is_decided_on_walk_screen(past: Past) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v", "enter")
         assert "This photo is already decided" in driven.text
@@ -161,7 +161,7 @@ def test_a_picture_without_a_decision_is_decided_on_walk(past: Past) -> None:
 
 
 @pytest.mark.parametrize("view", [1, 12])
-def test_what_decides_is_not_cut_in_80_columns(past: Past, view: int) -> None:
+def test_key_information_fits_in_80_columns(past: Past, view: int) -> None:
     record = past.state.shown.record if past.state.shown is not None else None
     assert record is not None
     longest = replace(record, view=view, retake_of="another", action=None)
@@ -170,7 +170,7 @@ def test_what_decides_is_not_cut_in_80_columns(past: Past, view: int) -> None:
 
 
 def test_what_was_marked_is_shown(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v")
         record = past.made.store.database.query(
@@ -189,8 +189,8 @@ def test_what_was_marked_is_shown(past: Past) -> None:
     drive(SMALL, script)
 
 
-def test_a_cluster_without_pictures_and_a_block_without_clusters(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+def test_empty_cluster_and_empty_block(past: Past) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(past.state, tag_id=21))
         await driven.press("v")
         assert "This cluster has no photo yet." in driven.text
@@ -205,10 +205,10 @@ def test_a_cluster_without_pictures_and_a_block_without_clusters(past: Past) -> 
     drive(SMALL, script)
 
 
-def test_the_words_can_be_scrolled(past: Past) -> None:
+def test_annotations_can_be_scrolled(past: Past) -> None:
     past.made.store.append(*(Note(f"Note {n}.", past.pictures[2]) for n in range(20)))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v")
         assert "Note 19." in driven.text and "Note 2." not in driven.text
@@ -223,7 +223,7 @@ def test_the_words_can_be_scrolled(past: Past) -> None:
 
 
 def test_enter_goes_to_a_missing_cluster(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("b")
         assert "3 missing" in driven.text
@@ -233,7 +233,7 @@ def test_enter_goes_to_a_missing_cluster(past: Past) -> None:
     assert drive(SMALL, script).walk.asked == [GoTo(21)]
 
 
-def test_when_nothing_is_missing_it_is_said(past: Past) -> None:
+def test_no_missing_clusters_is_reported(past: Past) -> None:
     stops = tuple(replace(s, state=ClusterState.ACCEPTED) for s in past.state.route.stops)
     route = replace(past.state.route, stops=stops)
     assert "No clusters are missing." in screen_of(
@@ -244,7 +244,7 @@ def test_when_nothing_is_missing_it_is_said(past: Past) -> None:
 def test_the_analysis_can_be_started_again(past: Past) -> None:
     off = AnalysisStatus(AnalysisState.STOPPED, pending=2, restarts=5, last_error="It hung.")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(past.state, analysis=off))
         await driven.press("i")
         assert "! stopped, restarts 5, waiting 2; R starts it again" in driven.text
@@ -256,13 +256,13 @@ def test_the_analysis_can_be_started_again(past: Past) -> None:
     assert drive(SMALL, script).walk.asked == [RestartAnalysis()]
 
 
-def test_the_first_sync_asks_where_to(past: Past, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_first_sync_asks_for_remote(past: Past, monkeypatch: pytest.MonkeyPatch) -> None:
     media = past.state.folder / "media"
     stick = media / "ana/STICK"
     stick.mkdir(parents=True)
     monkeypatch.setattr(device_screen, "MEDIA_FOLDERS", (media,))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("i")
         assert "never synced: press" in driven.text
@@ -280,8 +280,8 @@ def test_the_first_sync_asks_where_to(past: Past, monkeypatch: pytest.MonkeyPatc
     assert drive(SMALL, script).walk.asked == [StartSync(str(stick)), StartSync("office:inbox")]
 
 
-def test_a_store_that_cannot_be_read_is_said(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+def test_unreadable_store_is_reported(past: Past) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(past.state, folder=past.state.folder / "gone"))
         for key in NAMES:
             await driven.press(key)
@@ -291,7 +291,7 @@ def test_a_store_that_cannot_be_read_is_said(past: Past) -> None:
 
 
 def test_each_screen_is_reached_in_three_ways_and_left_in_two(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         for key, name in NAMES.items():
             await driven.press(key)
@@ -312,8 +312,8 @@ def test_each_screen_is_reached_in_three_ways_and_left_in_two(past: Past) -> Non
     drive(SMALL, script)
 
 
-def test_one_look_back_leads_to_another(past: Past) -> None:
-    async def script(driven: Driven) -> None:
+def test_history_screens_link_to_each_other(past: Past) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         for key, name in [*NAMES.items(), ("o", "Route"), ("l", "Log"), ("v", "Cluster")]:
             await driven.press(key)
@@ -347,7 +347,7 @@ def test_bars_of_sizes_by_day() -> None:
     )
 
 
-def test_growth_is_told_as_exactly_as_it_can_be(
+def test_growth_is_shown_with_available_precision(
     past: Past, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first, second = load_cluster_days(past.made.store.database, past.made.block, 11)
@@ -367,7 +367,7 @@ def test_growth_is_told_as_exactly_as_it_can_be(
     assert list(format_days([first, unseen]))[3:] == ["23 May  no accepted picture"]
 
 
-def test_durations_are_said_in_words() -> None:
+def test_durations_are_formatted_with_units() -> None:
     assert [format_duration(s) for s in (48.4, 60, 3599, 3900)] == [
         "48 s",
         "1 min",
@@ -376,7 +376,7 @@ def test_durations_are_said_in_words() -> None:
     ]
 
 
-def test_what_needs_a_hand_is_marked() -> None:
+def test_items_that_need_attention_are_marked() -> None:
     bad = [
         *describe_camera(CameraState.LOST, None),
         describe_disk(Disk(72_000_000_000, 0, 100)),

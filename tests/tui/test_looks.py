@@ -10,10 +10,10 @@ import cv2
 import numpy as np
 import pytest
 from made.states import AIM, shown_with, verdict
-from screens import LARGE, SMALL, Driven, check_golden, drive
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.widget import Widget
-from walks.live import read
-from walks.stored import MadeWalk, small_store
+from walks.live import make_walk_result
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import MissingExtraError
 from fieldcam.session.view import WalkView
@@ -52,7 +52,7 @@ CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘�
         ({"TERM": "vt100", "FIELDCAM_IMAGES": "kitty"}, COLOURLESS),
     ],
 )
-def test_the_look_follows_the_terminal(
+def test_appearance_depends_on_terminal(
     environ: dict[str, str], expected: Appearance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loaded: list[str] = []
@@ -62,13 +62,13 @@ def test_the_look_follows_the_terminal(
     assert loaded == ["textual_image.widget"] * (expected.image_style is ImageStyle.SIXEL)
 
 
-def test_what_is_asked_for_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_requested_image_style_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(appearance, "find_spec", lambda name: None)
     with pytest.raises(MissingExtraError, match="pictures"):
         choose_appearance({"TERM": "xterm", "FIELDCAM_IMAGES": "sixel"})
 
 
-def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_real_terminal_is_queried(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(appearance, "find_spec", lambda name: object())
     # Querying would raise ImportError or write to the terminal.
     monkeypatch.setitem(sys.modules, "textual_image", None)
@@ -76,7 +76,7 @@ def test_only_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
     assert detect_image_style() is ImageStyle.BLOCKS
 
 
-def test_the_terminal_says_what_it_can(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_terminal_reports_its_capabilities(monkeypatch: pytest.MonkeyPatch) -> None:
     library, renderable = ModuleType("textual_image"), ModuleType("textual_image.renderable")
     vars(renderable).update(TGPImage="tgp", SixelImage="sixel", Image="tgp")
     vars(library).update(renderable=renderable)
@@ -92,12 +92,10 @@ def test_the_terminal_says_what_it_can(monkeypatch: pytest.MonkeyPatch) -> None:
     assert tuple(found.values()) == expected
 
 
-def test_without_colours_there_are_only_words_and_numbers(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_no_color_mode_uses_only_text(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_COLOR", "1")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         check_golden("walk-colourless-80x24", driven.text)
         strips = driven.app.screen._compositor.render_strips()
@@ -110,21 +108,19 @@ def test_without_colours_there_are_only_words_and_numbers(
 
 
 @pytest.fixture
-def console_walk(tmp_path: Path) -> Iterator[MadeWalk]:
+def console_walk(tmp_path: Path) -> Iterator[StoredWalk]:
     with small_store(tmp_path) as store:
-        yield MadeWalk(store)
+        yield StoredWalk(store)
 
 
-def test_the_console_is_asked_for_no_glyph_that_it_lacks(
-    console_walk: MadeWalk, tmp_path: Path
-) -> None:
+def test_console_uses_only_available_glyphs(console_walk: StoredWalk, tmp_path: Path) -> None:
     visit = console_walk.visit()
     for tag_id in (11, 12):
         console_walk.accept(visit, tag_id)
     stored = WalkView(console_walk.store, visit).build_state()
-    shown = shown_with(tmp_path, read(12))
+    shown = shown_with(tmp_path, make_walk_result(12))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(stored, tag_id=12, shown=shown))
         texts = {"walk": driven.text}
         for key in (
@@ -149,12 +145,12 @@ def test_the_console_is_asked_for_no_glyph_that_it_lacks(
     drive(SMALL, script, ON_CONSOLE)
 
 
-def test_a_wide_window_shows_the_days_beside_the_sizes(console_walk: MadeWalk) -> None:
+def test_wide_window_shows_days_next_to_sizes(console_walk: StoredWalk) -> None:
     console_walk.accept(console_walk.visit(), 11, 3)
     state = WalkView(console_walk.store, console_walk.visit(2)).build_state()
     days = "21 May  3: 10.00 mm"
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         assert days in driven.text
         await driven.pilot.resize_terminal(120, 40)
@@ -179,10 +175,8 @@ def spoiled(state: WalkState, spoil: Callable[[Path], object]) -> WalkState:
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
-def test_a_picture_that_is_not_there_says_so_in_its_place(
-    tmp_path: Path, size: tuple[int, int]
-) -> None:
-    async def script(driven: Driven) -> None:
+def test_missing_image_shows_placeholder(tmp_path: Path, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
         state = verdict(tmp_path, Status.ACCEPT)
         await driven.tell(spoiled(state, Path.unlink))
         assert HALF_BLOCK not in driven.text
@@ -199,7 +193,7 @@ def test_a_picture_that_is_not_there_says_so_in_its_place(
 
 
 @pytest.mark.parametrize("suffix", [".png", ".jpg"])
-def test_a_picture_that_was_imported_is_drawn(tmp_path: Path, suffix: str) -> None:
+def test_imported_capture_is_displayed(tmp_path: Path, suffix: str) -> None:
     state = verdict(tmp_path, Status.ACCEPT)
     assert state.shown is not None
     left = tmp_path / f"left{suffix}"
@@ -213,7 +207,7 @@ def test_a_picture_that_was_imported_is_drawn(tmp_path: Path, suffix: str) -> No
         ),
     )
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         assert HALF_BLOCK in driven.text
         red = {
@@ -231,28 +225,30 @@ def test_a_picture_that_was_imported_is_drawn(tmp_path: Path, suffix: str) -> No
     drive(SMALL, script)
 
 
-class ToldImage(Widget):
+class FakeImageWidget(Widget):
     """A stand-in for the library's image widget."""
 
     image: ImageU8 | None = None
 
 
-def test_pixels_are_left_to_the_library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pixel_graphics_are_delegated_to_library(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     library, pillow = ModuleType("textual_image.widget"), ModuleType("PIL")
-    vars(library).update(SixelImage=ToldImage, TGPImage=ToldImage)
+    vars(library).update(SixelImage=FakeImageWidget, TGPImage=FakeImageWidget)
     vars(pillow).update(Image=SimpleNamespace(fromarray=lambda array: array, Image=object))
     for module in (ModuleType("textual_image"), library, pillow):
         monkeypatch.setitem(sys.modules, module.__name__, module)
     monkeypatch.delitem(sys.modules, "fieldcam.tui.widgets.pixel_view", raising=False)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
-        image = driven.app.screen.query_one(ToldImage).image
+        image = driven.app.screen.query_one(FakeImageWidget).image
         cells = driven.app.screen.query_one(CaptureView).size
         assert image is not None and image.any()
         assert image.shape == (cells.height * 16, cells.width * 8, 3)
         await driven.tell(AIM)
-        assert driven.app.screen.query_one(ToldImage).image is None
+        assert driven.app.screen.query_one(FakeImageWidget).image is None
         await driven.tell(spoiled(verdict(tmp_path, Status.ACCEPT), Path.unlink))
         assert "missing." in driven.text
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from made.tracks import tracked_by_id
-from screens import LARGE, SMALL, Driven, drive
-from walks.stored import MadeWalk, small_store
+from screens import LARGE, SMALL, AppDriver, drive
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.growth.tracks import ClusterVisit, Track
@@ -23,10 +23,10 @@ SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 
 @dataclass
-class Asked:
+class PendingConfirmation:
     """Tag 11 with five fruitlets on the first day, and an undecided capture with three."""
 
-    made: MadeWalk
+    made: StoredWalk
     visit: EntryId
     earlier: EntryId
     """The result ID."""
@@ -43,29 +43,29 @@ class Asked:
 
 
 @pytest.fixture
-def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Asked]:
+def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PendingConfirmation]:
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         first, second = made.visit(), made.visit(2)
         before = made.take(first, 11).key
         earlier = made.read(before, 11)
         store.append(made.accepted(before))
         capture = made.take(second, 11).key
         made.read(capture, 11, 3)
-        yield Asked(made, second, earlier, capture)
+        yield PendingConfirmation(made, second, earlier, capture)
 
 
-def chosen(driven: Driven) -> str:
+def chosen(driven: AppDriver) -> str:
     """Return the table line that the cursor is on."""
     return next(line for line in driven.text.splitlines() if line.startswith(" >"))
 
 
 @SIZES
-def test_two_days_opens_from_confirm_for_the_picture_that_is_not_decided(
-    asked: Asked, size: tuple[int, int]
+def test_confirm_opens_two_days_for_undecided_capture(
+    asked: PendingConfirmation, size: tuple[int, int]
 ) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         assert "2 missing." in driven.text
         await driven.press("2")
@@ -83,7 +83,9 @@ def test_two_days_opens_from_confirm_for_the_picture_that_is_not_decided(
     ]
 
 
-def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fruitlet_without_table_row_can_be_answered(
+    asked: PendingConfirmation, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """This happens when the earlier capture has no depth for the fruitlet."""
 
     def without_e(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
@@ -91,7 +93,7 @@ def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.Monke
 
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", without_e)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
         assert "An unlisted fruitlet without depth is missing: F fallen, H hidden" in driven.text
@@ -101,8 +103,8 @@ def test_one_that_has_no_row_is_told_too(asked: Asked, monkeypatch: pytest.Monke
     assert asked_for == [ExplainMissing(asked.capture, None, Answer.HIDDEN)]
 
 
-def test_after_the_last_answer_the_walk_goes_on(asked: Asked) -> None:
-    async def script(driven: Driven) -> None:
+def test_after_the_last_answer_the_walk_goes_on(asked: PendingConfirmation) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
         await driven.tell(asked.state())
@@ -113,8 +115,8 @@ def test_after_the_last_answer_the_walk_goes_on(asked: Asked) -> None:
     drive(SMALL, script)
 
 
-def test_the_button_leads_there_too(asked: Asked) -> None:
-    async def script(driven: Driven) -> None:
+def test_button_also_opens_two_days(asked: PendingConfirmation) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.pilot.click("#do-two_days")
         await driven.settle()
@@ -123,8 +125,8 @@ def test_the_button_leads_there_too(asked: Asked) -> None:
     drive(SMALL, script)
 
 
-def test_what_was_told_is_shown_and_the_next_one_is_asked_for(asked: Asked) -> None:
-    async def script(driven: Driven) -> None:
+def test_answer_is_shown_and_next_fruitlet_is_selected(asked: PendingConfirmation) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
         asked.made.store.append(
@@ -142,7 +144,9 @@ def test_what_was_told_is_shown_and_the_next_one_is_asked_for(asked: Asked) -> N
     assert drive(SMALL, script).walk.asked == [UndoLast()]
 
 
-def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fruitlet_without_depth_is_shown_and_explained(
+    asked: PendingConfirmation, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It may be one of the apparently missing fruitlets, but it has no 3D position."""
 
     def without_c(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
@@ -162,7 +166,7 @@ def test_what_has_no_depth_is_drawn_and_told(asked: Asked, monkeypatch: pytest.M
 
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", without_c)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
         assert "C on 23 May has no depth and may be any of these" in driven.text

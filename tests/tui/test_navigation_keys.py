@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from made.tracks import tracked_by_id
-from screens import SMALL, Driven, drive
-from walks.stored import FIRST_DAY, MadeWalk, raw_pair, small_store
+from screens import SMALL, AppDriver, drive
+from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.view import WalkView
@@ -37,7 +37,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
 def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
     """Return a second visit that stands at an undecided photo with missing fruitlets."""
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
-    made = MadeWalk(store)
+    made = StoredWalk(store)
     made.accept(made.visit(), 11)
     visit = made.visit(2)
     made.read(made.take(visit, 11).key, 11, 3)
@@ -45,7 +45,7 @@ def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
     return replace(view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route()))
 
 
-def take_changes(driven: Driven) -> list[object]:
+def take_changes(driven: AppDriver) -> list[object]:
     """Return and forget the commands sent so far, except those that only move the operator."""
     commands, driven.walk.asked = driven.walk.asked, []
     return [each for each in commands if not isinstance(each, GoTo | Step)]
@@ -72,14 +72,14 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
     setup.resume()
     setup.operator = "Ana"
 
-    async def go_to_screen(driven: Driven) -> FullScreen:
+    async def go_to_screen(driven: AppDriver) -> FullScreen:
         driven.app.back_to_walk()
         await driven.press(*path.split())
         driven.app.navigation_guard.reset()
         assert isinstance(driven.app.screen, FullScreen)
         return driven.app.screen
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         screen = await go_to_screen(driven)
         for key in list_keys(screen):
@@ -94,7 +94,7 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
 
 
 def test_the_opening_key_asks_until_it_is_confirmed(state: WalkState) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("2", "2", "2", "n", "down", "2")
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
@@ -107,7 +107,7 @@ def test_the_opening_key_asks_until_it_is_confirmed(state: WalkState) -> None:
 def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> None:
     saved = Saved(store.save(raw_pair()), 11, 10.0)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("o", "enter", "space")
         await driven.tell(saved)
@@ -136,7 +136,7 @@ def test_custom_keys_are_guarded_too(
     custom = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
     assert not custom.problems
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press(*keys.split())
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM, verdict
-from screens import SMALL, Driven, drive
+from screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.app import BINDING_GROUPS
 from fieldcam.tui.keys import CustomKeys, read_keys
@@ -70,16 +70,14 @@ def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
         ("accept = true", 'accept needs a key in quotes, such as accept = "f5".'),
     ],
 )
-def test_a_wrong_line_is_one_sentence_and_changes_nothing(
-    tmp_path: Path, text: str, why: str
-) -> None:
+def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str, why: str) -> None:
     found = read(tmp_path, text)
     (told,) = found.problems
     assert why in told and "\n" not in told
     assert why.split()[0] not in found.keymap
 
 
-def test_a_line_costs_itself_only(tmp_path: Path) -> None:
+def test_invalid_line_does_not_affect_others(tmp_path: Path) -> None:
     found = read(tmp_path, '\ufeffaccept = "f5"\r\naccept = "f6"\nretake\nnote = "f7" # ours\n')
     assert found.keymap == {"accept": "f5", "note": "f7"}
     assert found.problems == (
@@ -91,16 +89,14 @@ def test_a_line_costs_itself_only(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "content", [b"\x89PNG\xff\xfe", b"\x00\x01\n" * 100, b"Dear reader,\n" * 9]
 )
-def test_a_file_of_something_else_is_told_in_a_few_sentences(
-    tmp_path: Path, content: bytes
-) -> None:
+def test_unrelated_file_gives_few_errors(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "keys.toml").write_bytes(content)
     found = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
     assert not found.keymap and 0 < len(found.problems) <= 6
     assert "codec" not in "".join(found.problems)
 
 
-def test_a_line_that_leans_on_a_wrong_one_is_not_followed_either(tmp_path: Path) -> None:
+def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
     """Retake's default key stays reserved unless Retake is validly remapped."""
     found = read(tmp_path, 'accept = "r"\nretake = "q"\n')
     assert len(found.problems) == 2 and not found.keymap
@@ -110,7 +106,7 @@ def test_help_footer_and_buttons_name_the_keys_of_the_file(tmp_path: Path) -> No
     found = read(tmp_path, 'accept = "f5"\nretake = "j"\nnote = "f6"\ncapture = "f7"\n')
     assert found.problems == ()
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         assert "f6 Note" in driven.text and "n Note" not in driven.text
         assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
@@ -121,10 +117,10 @@ def test_help_footer_and_buttons_name_the_keys_of_the_file(tmp_path: Path) -> No
     assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [Retake(), Accept(), Shoot()]
 
 
-def test_sentences_name_the_keys_of_the_file(tmp_path: Path) -> None:
+def test_messages_name_custom_keys(tmp_path: Path) -> None:
     found = read(tmp_path, 'two_days = "f2"\nfallen = "f3"\nundo = "f4"\n')
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
         assert "Press F2 to compare the days." in driven.text
         await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))

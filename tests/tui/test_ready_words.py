@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM
-from screens import SMALL, Driven, drive
+from screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.dialogs.presets import MAX_CHARS, Presets, read_presets
 from fieldcam.types.commands import SkipCluster, WriteNote
@@ -29,7 +29,7 @@ def test_the_list_of_the_file_is_used(tmp_path: Path) -> None:
         (b"\xff\xfe", USUAL, "cannot be read"),
     ],
 )
-def test_a_wrong_line_costs_itself_only(
+def test_invalid_line_does_not_affect_others(
     tmp_path: Path, content: bytes, lines: tuple[str, ...], why: str
 ) -> None:
     path = tmp_path / "notes.txt"
@@ -39,7 +39,7 @@ def test_a_wrong_line_costs_itself_only(
     assert why in found.problem and bool(why) == bool(found.problem)
 
 
-def test_one_key_says_why_a_cluster_is_skipped_or_what_is_to_note(
+def test_one_key_selects_skip_reason_or_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
@@ -48,7 +48,7 @@ def test_one_key_says_why_a_cluster_is_skipped_or_what_is_to_note(
     (tmp_path / "fieldcam/skips.txt").write_text("\n".join(skips))
     (tmp_path / "fieldcam/notes.txt").write_text("Hail\n")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("k")
         assert "2  Bees" in driven.text and "0  Reason 10" in driven.text

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 from made.states import AIM
-from screens import LARGE, SMALL, Driven, drive
+from screens import LARGE, SMALL, AppDriver, drive
 
 from fieldcam.types import ClusterState, Stop, WalkRoute
 
@@ -31,10 +31,10 @@ def block(trees: int, clusters: int) -> WalkRoute:
     ("size", "clusters", "words"),
     [(SMALL, 7, False), (SMALL, 4, True), (LARGE, 7, True), (SMALL, 2, True)],
 )
-def test_ten_trees_are_seen_whole(size: tuple[int, int], clusters: int, words: bool) -> None:
+def test_ten_trees_fit_on_screen(size: tuple[int, int], clusters: int, words: bool) -> None:
     route = block(10, clusters)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(AIM, route=route, tag_id=500, progress=None))
         await driven.press("o")
         lines = driven.text.splitlines()
@@ -53,7 +53,7 @@ def test_ten_trees_are_seen_whole(size: tuple[int, int], clusters: int, words: b
 def test_a_state_that_becomes_longer_is_not_cut() -> None:
     first, *others = block(1, 2).stops
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         for state in (ClusterState.TODO, ClusterState.WAITING, ClusterState.SKIPPED):
             route = replace(AIM.route, stops=(replace(first, state=state), *others))
             await driven.tell(replace(AIM, route=route, tag_id=500, progress=None))

@@ -10,7 +10,7 @@ import pytest
 from made.states import AIM, shown_with
 from textual.color import Color
 from textual.theme import Theme
-from walks.live import read
+from walks.live import make_walk_result
 
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.tui import appearance
@@ -35,7 +35,7 @@ MIN_CONTRAST = 7.0
 
 @pytest.mark.parametrize("theme", appearance.ALL_THEMES, ids=lambda theme: theme.name)
 @pytest.mark.parametrize("name", ["primary", "success", "warning", "error", "foreground"])
-def test_status_colours_can_be_read_in_the_sun(theme: Theme, name: str) -> None:
+def test_status_colors_are_readable_in_sunlight(theme: Theme, name: str) -> None:
     assert contrast(getattr(theme, name), theme.background) >= MIN_CONTRAST
 
 
@@ -46,23 +46,23 @@ def test_bars_can_be_read_in_the_sun(theme: Theme) -> None:
     assert contrast(key, ground) >= MIN_CONTRAST
 
 
-def test_one_of_a_thing_is_not_many(tmp_path: Path) -> None:
+def test_count_of_one_uses_singular(tmp_path: Path) -> None:
     one = replace(AIM, previous_count=1)
     assert build_banner(one).message.endswith("It had 1 fruitlet on the last visit.")
-    assert format_sizes_heading(replace(one, shown=shown_with(tmp_path, read(12, 1)))).startswith(
-        "1 fruitlet, last visit 1"
-    )
-    assert format_sizes_heading(replace(AIM, shown=shown_with(tmp_path, read(12, 2)))).startswith(
-        "2 fruitlets, last visit 5"
-    )
+    assert format_sizes_heading(
+        replace(one, shown=shown_with(tmp_path, make_walk_result(12, 1)))
+    ).startswith("1 fruitlet, last visit 1")
+    assert format_sizes_heading(
+        replace(AIM, shown=shown_with(tmp_path, make_walk_result(12, 2)))
+    ).startswith("2 fruitlets, last visit 5")
 
 
-def test_a_light_claims_nothing_that_was_not_measured(tmp_path: Path) -> None:
+def test_indicator_is_unknown_if_not_measured(tmp_path: Path) -> None:
     """Depth is not judged without a tag, and sharpness is not judged in the dark."""
 
     def shining(*codes: ReasonCode) -> dict[str, bool | None]:
         reasons = tuple(Reason(code, "") for code in codes)
-        unread = replace(read(12), verdict=Verdict(Status.RETAKE, reasons))
+        unread = replace(make_walk_result(12), verdict=Verdict(Status.RETAKE, reasons))
         return get_lights(shown_with(tmp_path, unread))
 
     dark = shining(ReasonCode.TOO_DARK, ReasonCode.NO_TAG)
@@ -110,7 +110,7 @@ def test_shapes_are_as_high_as_letters(name: str) -> None:
     assert len(lines) == HEIGHT and len({len(line) for line in lines}) == 1
 
 
-def test_a_small_picture_is_made_of_block_means() -> None:
+def test_thumbnail_uses_block_means() -> None:
     image = np.arange(4 * 6 * 3, dtype=np.uint8).reshape(4, 6, 3)
     small = downscale(image, Crop(0, 0, 2), (3, 2))
     np.testing.assert_array_equal(
@@ -118,20 +118,20 @@ def test_a_small_picture_is_made_of_block_means() -> None:
     )
 
 
-def test_outside_the_picture_it_is_black() -> None:
+def test_area_outside_image_is_black() -> None:
     small = downscale(np.full((4, 4, 3), 9, np.uint8), Crop(-2, -2, 2), (4, 4))
     expected = np.zeros((4, 4), bool)
     expected[1:3, 1:3] = True
     np.testing.assert_array_equal(small.any(axis=2), expected)
 
 
-def test_a_picture_of_fewer_pixels_than_cells_repeats_them() -> None:
+def test_image_smaller_than_grid_repeats_pixels() -> None:
     small = downscale(np.full((6, 8, 3), 9, np.uint8), Crop(0, 0, 0.2), (40, 30))
     assert small.shape == (30, 40, 3) and (small == 9).all()
 
 
 @pytest.mark.parametrize("pixel_format", list(PixelFormat))
-def test_each_pixel_format_has_its_colours(pixel_format: PixelFormat) -> None:
+def test_each_pixel_format_has_correct_colors(pixel_format: PixelFormat) -> None:
     red, green, blue = (200, 100, 50)
     cells = {
         PixelFormat.BAYER_RG8: [[red, green], [green, blue]],
@@ -148,8 +148,8 @@ def test_each_pixel_format_has_its_colours(pixel_format: PixelFormat) -> None:
     assert (to_preview_rgb(image, pixel_format) == (red, green, blue)).all()
 
 
-def test_the_picture_shows_the_target_and_its_outlines(tmp_path: Path) -> None:
-    reading = read(12)
+def test_thumbnail_shows_target_and_outlines(tmp_path: Path) -> None:
+    reading = make_walk_result(12)
     shown = shown_with(tmp_path, reading, struck=(1,), pixel_format=PixelFormat.MONO8)
     shown.left.write_bytes(encode_raw(np.full((480, 640), 40, np.uint8)))
     small = render_capture(shown, (40, 30))
@@ -162,11 +162,11 @@ def test_the_picture_shows_the_target_and_its_outlines(tmp_path: Path) -> None:
     assert (small == 40).any()
 
 
-def test_without_a_reading_the_whole_picture_is_shown() -> None:
+def test_whole_image_is_shown_without_result() -> None:
     assert choose_crop(None, (640, 480), (40, 30)) == Crop(0, 0, 16)
 
 
-def test_cells_of_a_picture() -> None:
+def test_image_is_rendered_as_half_blocks() -> None:
     small = np.zeros((4, 5, 3), np.uint8)
     assert [strip.text for strip in render_half_blocks(small)] == ["▀▀▀▀▀"] * 2
     assert [strip.text for strip in render_full_cells(small)] == ["     "] * 4
@@ -205,7 +205,7 @@ def test_the_sound_is_chosen_by_name(monkeypatch: pytest.MonkeyPatch, player: st
     assert [chosen(name) for name in ("", "bell", "none")] == [Player, Bell, Silence]
 
 
-def test_a_choice_that_is_not_known_is_told() -> None:
+def test_unknown_choice_is_reported() -> None:
     odd = {"FIELDCAM_SOUND": "foo", "FIELDCAM_IMAGES": "blocks", "FIELDCAM_DATA": "/data"}
     assert [*iter_variable_warnings(odd)] == [
         "FIELDCAM_SOUND has the unknown value 'foo'. Valid values: bell, none."

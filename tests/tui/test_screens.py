@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM, ROUTE, shown_with, verdict
-from screens import LARGE, SMALL, Driven, check_golden, drive
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.color import Color
 from textual.widgets import Input
-from walks.live import read
+from walks.live import make_walk_result
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.tui.screens.walk_screen import WalkScreen
@@ -65,7 +65,7 @@ def screens_of(size: tuple[int, int], *states: WalkState) -> list[str]:
     """Return the screen's text for each state in sequence."""
     shown: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         for state in states:
             await driven.tell(state)
             shown.append(driven.text)
@@ -78,7 +78,7 @@ def screen_of(size: tuple[int, int], *told: LiveEvent | WalkState, keys: str = "
     """Return the screen's text after the given events and keys."""
     shown: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(*told)
         await driven.press(*keys.split())
         shown.append(driven.text)
@@ -145,7 +145,7 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
         assert expected in text
 
 
-def ended(*states: ClusterState) -> WalkState:
+def make_finished_state(*states: ClusterState) -> WalkState:
     """Return a state with no cluster due and the route's clusters in the given states."""
     pairs = zip(ROUTE.stops, states, strict=True)
     stops = tuple(replace(stop, state=state) for stop, state in pairs)
@@ -154,14 +154,14 @@ def ended(*states: ClusterState) -> WalkState:
 
 
 @SIZES
-def test_all_is_done_only_where_nothing_was_left_out(size: tuple[int, int]) -> None:
+def test_all_done_only_if_nothing_was_skipped(size: tuple[int, int]) -> None:
     done, skipped = ClusterState.ACCEPTED, ClusterState.SKIPPED
     undecided = ClusterState.UNDECIDED
     left_out, kept, not_decided = screens_of(
         size,
-        ended(done, skipped, done, done),
-        ended(*[done] * 4),
-        ended(skipped, undecided, skipped, done),
+        make_finished_state(done, skipped, done, done),
+        make_finished_state(*[done] * 4),
+        make_finished_state(skipped, undecided, skipped, done),
     )
     assert "Skipped: tag 12. O goes there." in left_out and "3/4 taken, 1 skipped" in left_out
     assert "No cluster on this route needs a photo." in kept and "4/4 taken" in kept
@@ -170,23 +170,23 @@ def test_all_is_done_only_where_nothing_was_left_out(size: tuple[int, int]) -> N
     assert "2/4 taken, 2 skipped" in not_decided
 
 
-def test_the_last_numbers_go_while_a_picture_is_taken(tmp_path: Path) -> None:
+def test_previous_sizes_are_cleared_during_capture(tmp_path: Path) -> None:
     state = replace(verdict(tmp_path, Status.ACCEPT), camera=CameraState.EXPOSING)
     assert "fruitlets" not in screen_of(SMALL, state)
 
 
 def decided(folder: Path, action: Action) -> WalkState:
-    return replace(AIM, shown=shown_with(folder, read(12), action=action))
+    return replace(AIM, shown=shown_with(folder, make_walk_result(12), action=action))
 
 
 def test_a_struck_fruitlet_is_marked(tmp_path: Path) -> None:
-    state = replace(AIM, shown=shown_with(tmp_path, read(12), struck=(1,)))
+    state = replace(AIM, shown=shown_with(tmp_path, make_walk_result(12), struck=(1,)))
     text = screen_of(SMALL, state)
     assert "B  struck out" in text and "4 fruitlets, last visit 5" in text
 
 
-def test_bars_begin_below_each_other(tmp_path: Path) -> None:
-    shown = shown_with(tmp_path, read(12, 7))
+def test_bars_are_left_aligned(tmp_path: Path) -> None:
+    shown = shown_with(tmp_path, make_walk_result(12, 7))
     reading = shown.record.result
     assert reading is not None
     king, known, *others = reading.fruitlets
@@ -200,7 +200,7 @@ def test_bars_begin_below_each_other(tmp_path: Path) -> None:
     assert "7 fruitlets, 2 more than last visit" in text
 
 
-def test_warnings_about_the_tag_are_said(tmp_path: Path) -> None:
+def test_tag_warnings_are_shown(tmp_path: Path) -> None:
     wrong = verdict(tmp_path, Status.RETAKE, ReasonCode.WRONG_TAG)
     text = screen_of(SMALL, replace(wrong, warnings=("Tag 11 is already done.",)))
     assert "It is wrong_tag. Tag 11 is already done." in text
@@ -220,7 +220,7 @@ def test_what_is_not_marked_as_simulated_is_real() -> None:
         (0, "0 MB"),
     ],
 )
-def test_little_room_is_shown_in_megabytes(free_bytes: int, shown: str) -> None:
+def test_low_disk_space_is_shown_in_megabytes(free_bytes: int, shown: str) -> None:
     assert shown in screen_of(SMALL, replace(AIM, free_bytes=free_bytes))
 
 
@@ -231,7 +231,7 @@ def test_a_window_that_is_too_small_says_so(size: tuple[int, int]) -> None:
 
 
 def test_a_window_may_grow_and_shrink() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.pilot.resize_terminal(40, 10)
         await driven.settle()
@@ -244,10 +244,12 @@ def test_a_window_may_grow_and_shrink() -> None:
 
 
 @pytest.mark.parametrize("opened", [(), ("v",), ("v", "t"), ("a",), ("o",), ("b",), ("b", "g")])
-def test_no_key_works_unseen(tmp_path: Path, opened: tuple[str, ...]) -> None:
+def test_keys_are_ignored_while_window_is_too_small(
+    tmp_path: Path, opened: tuple[str, ...]
+) -> None:
     keys = ("v", "b", "g", "t", "o", "a", "V", "0", "1", "pageup", "escape", "ctrl+p")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         await driven.press(*opened)
         screens = list(driven.app.screen_stack)
@@ -287,7 +289,7 @@ KEYS = {
 
 
 def test_each_key_is_one_command(tmp_path: Path) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         for key in KEYS:
             await driven.press(*key.split())
@@ -296,7 +298,7 @@ def test_each_key_is_one_command(tmp_path: Path) -> None:
 
 
 def test_arrows_choose_the_fruitlet_that_is_marked(tmp_path: Path) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         await driven.press("down", "down", "x", "up", "x", "up", "up", "x")
 
@@ -305,7 +307,7 @@ def test_arrows_choose_the_fruitlet_that_is_marked(tmp_path: Path) -> None:
 
 
 def test_a_note_and_a_tag_are_typed(tmp_path: Path) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         await driven.press("n", *"a", "space", *"leaf", "enter")
         await driven.press("t", *"2x1", "enter")
@@ -315,12 +317,12 @@ def test_a_note_and_a_tag_are_typed(tmp_path: Path) -> None:
     assert drive(SMALL, script).walk.asked == [WriteNote("a leaf"), CorrectTag(21)]
 
 
-def test_a_ready_note_takes_one_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_preset_note_takes_one_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     (tmp_path / "fieldcam").mkdir()
     (tmp_path / "fieldcam" / "notes.txt").write_text("Hail\nBirds\n")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         await driven.press("n")
         assert "2  Birds" in driven.text
@@ -331,8 +333,8 @@ def test_a_ready_note_takes_one_key(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert drive(SMALL, script).walk.asked == [WriteNote("Birds"), WriteNote("2 webs")]
 
 
-def test_a_tag_is_not_asked_for_without_a_picture() -> None:
-    async def script(driven: Driven) -> None:
+def test_tag_correction_needs_capture() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("t")
         assert "This cluster has no photo yet." in driven.text
@@ -343,7 +345,7 @@ def test_a_tag_is_not_asked_for_without_a_picture() -> None:
 
 @SIZES
 def test_big_buttons_do_what_their_keys_do(size: tuple[int, int], tmp_path: Path) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         for action in ("shoot", "accept", "retake"):
             button = driven.app.screen.query_one(f"#do-{action}")
@@ -358,12 +360,12 @@ def test_big_buttons_do_what_their_keys_do(size: tuple[int, int], tmp_path: Path
     assert asked == [Shoot(), Accept(), Retake(), AnswerQuestion(Answer.HIDDEN)]
 
 
-def test_a_doubt_takes_no_key_that_was_meant_for_the_walk() -> None:
+def test_confirmation_ignores_keys_meant_for_walk() -> None:
     """Pressing Enter twice or Space once too often never accepts an unseen capture."""
     insisted: list[str] = []
     doubt = ConfirmationRequested("Keep it anyway?", lambda: insisted.append("yes"))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         for answer in ("y", "Y", "n", "escape"):
             await driven.tell(AIM, doubt)
             for key in ("enter", "space", "r", "backspace"):
@@ -376,10 +378,10 @@ def test_a_doubt_takes_no_key_that_was_meant_for_the_walk() -> None:
     assert insisted == ["yes", "yes"]
 
 
-def test_a_doubt_is_answered_by_mouse_too() -> None:
+def test_confirmation_can_be_answered_by_mouse() -> None:
     insisted: list[str] = []
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         for button in range(2):
             await driven.tell(
                 AIM, ConfirmationRequested("Keep it?", lambda: insisted.append("yes"))
@@ -392,10 +394,10 @@ def test_a_doubt_is_answered_by_mouse_too() -> None:
     assert insisted == ["yes"]
 
 
-def test_a_question_goes_when_its_picture_has_a_verdict(tmp_path: Path) -> None:
+def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
     doubt = ConfirmationRequested("This photo has no verdict. Keep it anyway?", lambda: None)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         saved = replace(AIM, shown=shown_with(tmp_path))
         await driven.tell(saved, doubt, saved)
         assert "Keep it anyway?" in driven.text
@@ -406,8 +408,8 @@ def test_a_question_goes_when_its_picture_has_a_verdict(tmp_path: Path) -> None:
     drive(SMALL, script)
 
 
-def test_a_question_that_is_denied_is_told_so() -> None:
-    async def script(driven: Driven) -> None:
+def test_declined_confirmation_is_reported() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM, ConfirmationRequested("Keep it?", lambda: None))
         await driven.press("escape")
         assert "Canceled." in driven.text
@@ -415,7 +417,7 @@ def test_a_question_that_is_denied_is_told_so() -> None:
     drive(SMALL, script)
 
 
-def test_the_verdict_of_an_earlier_picture_is_told_so(tmp_path: Path) -> None:
+def test_verdict_of_earlier_capture_is_labeled(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path))
     earlier = replace(SAVED, key="earlier")
     found = Verdict(Status.RETAKE)
@@ -429,7 +431,7 @@ def test_the_verdict_of_an_earlier_picture_is_told_so(tmp_path: Path) -> None:
 
 
 def test_the_route_goes_to_any_cluster() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("o", "down", "enter")
         assert "aim and press Space" in driven.text
@@ -438,8 +440,8 @@ def test_the_route_goes_to_any_cluster() -> None:
 
 
 def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
-    async def script(driven: Driven) -> None:
-        await driven.tell(ended(*[ClusterState.ACCEPTED] * 4))
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(make_finished_state(*[ClusterState.ACCEPTED] * 4))
         await driven.press("o", "enter", "o", "down", "enter", "o", "left", "enter")
         assert "There is no cluster here. Select one with the arrows." in driven.text
         assert "cluster 1" in driven.text
@@ -455,8 +457,8 @@ def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
         StorageFailed(StorageFullError("Said before.")),
     ],
 )
-def test_the_last_verdict_stands_beside_the_answer_to_a_key(answer: LiveEvent) -> None:
-    async def script(driven: Driven) -> None:
+def test_last_verdict_is_shown_with_key_response(answer: LiveEvent) -> None:
+    async def script(driven: AppDriver) -> None:
         verdicts = (VerdictReady(SAVED, tag, Verdict(Status.RETAKE), 400.0) for tag in (10, 11))
         await driven.tell(AIM, answer, *verdicts, AIM)
         assert "Said before. Tag 11: RETAKE (0.4 s)." in driven.text
@@ -464,8 +466,8 @@ def test_the_last_verdict_stands_beside_the_answer_to_a_key(answer: LiveEvent) -
     drive(SMALL, script)
 
 
-def test_what_was_not_saved_stays_until_something_is() -> None:
-    async def script(driven: Driven) -> None:
+def test_not_saved_warning_stays_until_next_save() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(StorageFailed(StorageFullError("Only 3 MB are free.")), AIM)
         assert "NOT SAVED: Only 3 MB are free." in driven.text
         await driven.tell(AIM)
@@ -476,8 +478,8 @@ def test_what_was_not_saved_stays_until_something_is() -> None:
     assert drive(SMALL, script).sound.played == [Tune.BAD]
 
 
-def test_trouble_with_the_camera_is_said_and_heard() -> None:
-    async def script(driven: Driven) -> None:
+def test_camera_error_is_shown_and_sounded() -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(CameraFailed(CameraUnpluggedError("Camera answers.", "Plug it in.")))
         assert "Camera answers. Plug it in." in driven.text
 
@@ -485,7 +487,7 @@ def test_trouble_with_the_camera_is_said_and_heard() -> None:
 
 
 def test_one_key_switches_between_day_and_night() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("d")
         assert driven.app.theme == "fieldcam-light"
@@ -495,15 +497,15 @@ def test_one_key_switches_between_day_and_night() -> None:
     drive(SMALL, script)
 
 
-def test_a_missing_picture_leaves_the_numbers(tmp_path: Path) -> None:
+def test_sizes_are_shown_without_image(tmp_path: Path) -> None:
     state = verdict(tmp_path, Status.ACCEPT)
     (tmp_path / "left.pgm").unlink()
     assert "5 fruitlets, last visit 5" in screen_of(SMALL, state)
 
 
 @pytest.mark.parametrize("keys", [("question_mark", "z", "z"), ("question_mark", "z", "z", "z")])
-def test_keys_that_come_too_late_for_a_page_take_no_other_away(keys: tuple[str, ...]) -> None:
-    async def script(driven: Driven) -> None:
+def test_late_keys_do_not_close_another_screen(keys: tuple[str, ...]) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.pilot.press(*keys)
         await driven.settle()
@@ -518,7 +520,7 @@ def test_keys_that_come_too_late_for_a_page_take_no_other_away(keys: tuple[str, 
 
 @pytest.mark.parametrize("keys", ["", "o", "l", "a", "v", "b", "i"])
 def test_ctrl_c_says_which_key_ends_the_app(keys: str) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press(*keys, "ctrl+c")
         assert "Q quits" in driven.text
@@ -528,7 +530,7 @@ def test_ctrl_c_says_which_key_ends_the_app(keys: str) -> None:
 
 
 def test_letters_mean_the_same_with_caps_lock() -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("F", "H", "U")
         assert driven.walk.asked == [
@@ -540,20 +542,20 @@ def test_letters_mean_the_same_with_caps_lock() -> None:
     drive(SMALL, script)
 
 
-def test_bars_have_the_colours_of_the_theme_at_once(tmp_path: Path) -> None:
-    async def script(driven: Driven) -> None:
+def test_bars_use_theme_colors_immediately(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         for _ in range(2):
             await driven.press("d")
             theme = driven.app.current_theme
-            drawn = bar_colours(driven.app.screen.query_one(SizesView))
+            drawn = get_bar_colors(driven.app.screen.query_one(SizesView))
             assert Color.parse(theme.foreground or "").hex in drawn
             assert Color.parse(theme.background or "").hex not in drawn
 
     drive(SMALL, script)
 
 
-def bar_colours(sizes: SizesView) -> set[str]:
+def get_bar_colors(sizes: SizesView) -> set[str]:
     """Return the colors of the displayed bars as #RRGGBB."""
     segments = (each for y in range(sizes.size.height) for each in sizes.render_line(y))
     return {
@@ -563,7 +565,7 @@ def bar_colours(sizes: SizesView) -> set[str]:
     }
 
 
-def test_no_screen_changes_how_another_one_looks(tmp_path: Path) -> None:
+def test_screen_styles_do_not_leak(tmp_path: Path) -> None:
     """Textual keeps each opened screen's styles and applies them to all later screens."""
     state = verdict(tmp_path, Status.ACCEPT)
     screens = ("a", "o", "l", "v", "question_mark")
@@ -571,7 +573,7 @@ def test_no_screen_changes_how_another_one_looks(tmp_path: Path) -> None:
     def shown_in(order: Iterable[str]) -> dict[str, str]:
         shown: dict[str, str] = {}
 
-        async def script(driven: Driven) -> None:
+        async def script(driven: AppDriver) -> None:
             await driven.tell(state)
             for key in order:
                 await driven.press(key)

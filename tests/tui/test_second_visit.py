@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from made.clusters import CAMERA, Pose, later, made_view, ring
 from made.cues import good_cue
-from screens import LARGE, SMALL, Driven, check_golden, drive
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.tui.widgets.capture_view import project_last_crop
@@ -29,10 +29,8 @@ def preview(range_mm: float = 440.0) -> Previewed:
 
 
 @SIZES
-def test_the_last_visit_stands_beside_the_live_picture(
-    cluster: Revisited, size: tuple[int, int]
-) -> None:
-    async def script(driven: Driven) -> None:
+def test_last_visit_is_shown_next_to_preview(cluster: Revisited, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(cluster.state)
         check_golden(f"walk-last-visit-{size[0]}x{size[1]}", driven.text)
         await driven.press("a")
@@ -43,20 +41,20 @@ def test_the_last_visit_stands_beside_the_live_picture(
 
 
 @SIZES
-def test_growth_and_what_is_missing_stand_beside_the_new_sizes(
+def test_growth_and_missing_fruitlets_are_shown_with_sizes(
     cluster: Revisited, size: tuple[int, int]
 ) -> None:
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(cluster.state)
         check_golden(f"walk-grown-{size[0]}x{size[1]}", driven.text)
 
     drive(size, script)
 
 
-def test_the_last_visits_numbers_go_when_there_is_a_picture_of_now(cluster: Revisited) -> None:
-    async def script(driven: Driven) -> None:
+def test_last_visit_sizes_are_hidden_after_capture(cluster: Revisited) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(cluster.state)
         await driven.press("x")
         assert "This cluster has no photo yet" in driven.text
@@ -72,7 +70,7 @@ def test_the_last_visits_numbers_go_when_there_is_a_picture_of_now(cluster: Revi
 
 
 @pytest.mark.parametrize("range_mm", [380.0, 440.0, 520.0])
-def test_the_live_picture_shows_the_same_cut(range_mm: float) -> None:
+def test_preview_shows_same_crop(range_mm: float) -> None:
     """If the camera has not moved, the tag's corner is at the same position in the crop."""
     last = made_view("", ring(), Pose()).result
     boxes = np.array(project_last_crop(last, preview(range_mm)))
@@ -86,7 +84,7 @@ def test_the_live_picture_shows_the_same_cut(range_mm: float) -> None:
     assert y == pytest.approx(boxes[0, 1] - (fruitlet.box_px[1] - tag.center_px[1]) * nearer / 3)
 
 
-def test_all_is_shown_until_the_tag_is_at_a_good_range() -> None:
+def test_full_frame_is_shown_until_tag_is_in_range() -> None:
     last = made_view("", ring(), Pose()).result
     assert project_last_crop(last, preview(250.0)) == () == project_last_crop(None, preview())
     without_tag = Previewed(preview().image, replace(good_cue(TAG), position_mm=None))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM
-from screens import LARGE, SMALL, Driven, check_golden, drive
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.geometry import Offset
 from textual.widgets import Input, OptionList
 from walks.stored import FIRST_DAY, small_store
@@ -69,7 +69,7 @@ def north(setup: WalkSetup) -> WalkSetup:
     return setup
 
 
-async def choose(driven: Driven, subject: Subject) -> None:
+async def choose(driven: AppDriver, subject: Subject) -> None:
     """Press Enter on the given line."""
     options = driven.app.screen.query_one(OptionList)
     options.highlighted = options.get_option_index(subject.name)
@@ -77,14 +77,14 @@ async def choose(driven: Driven, subject: Subject) -> None:
 
 
 @SIZES
-def test_what_is_set_up_is_seen(north: WalkSetup, size: tuple[int, int]) -> None:
+def test_settings_are_shown(north: WalkSetup, size: tuple[int, int]) -> None:
     north.set_trees(10)
     north.set_setting(BLOOM, 120)
     north.set_setting(BLOOM, 95, north.get_state().trees[1].id)
     north.set_setting(TARGET, 40)
     north.add_spray(FIRST_DAY - timedelta(days=2), "Brevis", "2.2 kg/ha")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         check_golden(f"setup-{size[0]}x{size[1]}", driven.text)
 
@@ -92,7 +92,7 @@ def test_what_is_set_up_is_seen(north: WalkSetup, size: tuple[int, int]) -> None
 
 
 def test_the_first_start_is_set_up_by_keys(setup: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("o", "l", "escape")
         assert "Choose or create a block first." in driven.text
         await choose(driven, Subject.OPERATOR)
@@ -113,7 +113,7 @@ def test_every_line_is_changed_and_undone(north: WalkSetup, tmp_path: Path) -> N
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,6\n2,8\n")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TREES)
         await driven.type("2")
@@ -149,8 +149,8 @@ def test_every_line_is_changed_and_undone(north: WalkSetup, tmp_path: Path) -> N
     drive(SMALL, script, setup=north)
 
 
-def test_the_apples_of_a_tree_are_not_taken_for_those_of_a_cm2(north: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+def test_per_tree_target_is_not_accepted_per_cm2(north: WalkSetup) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.DENSITY)
         await driven.type("100")
@@ -163,7 +163,7 @@ def test_the_apples_of_a_tree_are_not_taken_for_those_of_a_cm2(north: WalkSetup)
 def test_trunks_and_prices_are_taken_as_written(north: WalkSetup) -> None:
     north.set_trees(2)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TRUNK)
         await driven.press("home", "enter")
@@ -191,13 +191,13 @@ def test_trunks_and_prices_are_taken_as_written(north: WalkSetup) -> None:
         (Subject.TRUNK, Setting.TRUNK_GIRTH_MM, "0 needs a unit"),
     ],
 )
-def test_a_number_is_emptied_and_brought_back_and_never_zero(
+def test_number_can_be_cleared_and_restored_but_not_zero(
     north: WalkSetup, subject: Subject, name: Setting, why: str
 ) -> None:
     north.set_setting(name, 160)
     north.set_setting(name, 140)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, subject)
         await driven.type("0")
@@ -211,7 +211,7 @@ def test_a_number_is_emptied_and_brought_back_and_never_zero(
 
 
 def test_an_implausible_number_is_stored_only_when_confirmed(north: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         for answer, expected_mm in (("n", None), ("y", 38)):
             await choose(driven, Subject.TRUNK)
@@ -234,7 +234,7 @@ def test_a_route_that_moves_bloom_counts_is_confirmed_first(
     for tree in north.get_state().trees:
         north.set_setting(BLOOM, 80, tree.id)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.ROUTE)
         await driven.type(str(route))
@@ -246,8 +246,8 @@ def test_a_route_that_moves_bloom_counts_is_confirmed_first(
     assert counts == {"A": 80, "B": 80, "C": 80}
 
 
-def test_what_a_block_is_can_be_corrected(north: WalkSetup, store: Store) -> None:
-    async def script(driven: Driven) -> None:
+def test_block_details_can_be_corrected(north: WalkSetup, store: Store) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.FACTS)
         for text in ("Home", "Fuji", "2025", "misread"):
@@ -263,10 +263,10 @@ def test_what_a_block_is_can_be_corrected(north: WalkSetup, store: Store) -> Non
     assert row == {"variety": "Fuji", "why": "misread", "name": "Ana"}
 
 
-def test_a_spray_that_was_none_is_struck_out(north: WalkSetup) -> None:
+def test_mistaken_spray_can_be_removed(north: WalkSetup) -> None:
     north.add_spray(FIRST_DAY, "Mistake", "")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.SPRAYS)
         assert "2026-05-21  Mistake   (Enter, then Y, removes it)" in driven.text
@@ -279,10 +279,10 @@ def test_a_spray_that_was_none_is_struck_out(north: WalkSetup) -> None:
     assert north.get_state().sprays == ()
 
 
-def test_what_is_typed_wrongly_stays_with_a_sentence(north: WalkSetup) -> None:
+def test_invalid_input_is_kept_with_error_message(north: WalkSetup) -> None:
     before = north.get_state()
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TREES)
         await driven.type("none")
@@ -294,10 +294,10 @@ def test_what_is_typed_wrongly_stays_with_a_sentence(north: WalkSetup) -> None:
     assert north.get_state() == before
 
 
-def test_a_form_says_what_enter_does_and_checks_a_field_that_is_left(north: WalkSetup) -> None:
+def test_form_labels_enter_and_validates_on_leaving_field(north: WalkSetup) -> None:
     sentence = "Enter the date as year-month-day"
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.SPRAYS)
         assert "NEXT  Enter" in driven.text and "SAVE  Enter" not in driven.text
@@ -312,7 +312,7 @@ def test_a_form_says_what_enter_does_and_checks_a_field_that_is_left(north: Walk
 
 
 def test_a_block_is_named_before_the_rest(north: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.BLOCK)
         await driven.press("end", "enter", "enter")
@@ -328,7 +328,7 @@ def test_a_bad_route_keeps_its_question_open(north: WalkSetup, tmp_path: Path) -
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,5\n")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.ROUTE)
         await driven.type(str(tmp_path / "nowhere.csv"))
@@ -365,16 +365,18 @@ WRONG: list[tuple[Callable[[str], object], str, str]] = [
 
 
 @pytest.mark.parametrize(("read", "text", "sentence"), WRONG)
-def test_what_is_no_answer_is_said(read: Callable[[str], object], text: str, sentence: str) -> None:
+def test_invalid_answer_is_reported(
+    read: Callable[[str], object], text: str, sentence: str
+) -> None:
     with pytest.raises(InputError) as found:
         read(text)
     assert str(found.value) == sentence
 
 
-def test_what_is_there_already_is_said_while_the_question_is_open(north: WalkSetup) -> None:
+def test_existing_trees_are_reported_while_prompt_is_open(north: WalkSetup) -> None:
     north.set_trees(10)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TREES)
         await driven.type("4")
@@ -390,8 +392,8 @@ def test_what_is_there_already_is_said_while_the_question_is_open(north: WalkSet
     drive(SMALL, script, setup=north)
 
 
-def test_all_of_it_by_mouse(north: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+def test_everything_works_by_mouse(north: WalkSetup) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         row = list(Subject).index(Subject.TREES)
         await driven.pilot.click("#subjects", offset=Offset(5, 1 + row))
@@ -410,15 +412,15 @@ def test_all_of_it_by_mouse(north: WalkSetup) -> None:
     drive(SMALL, script, setup=north)
 
 
-async def click(driven: Driven, label: str) -> None:
+async def click(driven: AppDriver, label: str) -> None:
     """Click the big button with the given label."""
     buttons = driven.app.screen.query(BigButton)
     await driven.pilot.click(next(each for each in buttons if label in str(each.label)))
     await driven.settle()
 
 
-def test_set_up_is_reached_from_everywhere_but_a_question(north: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         for keys in ("", "o", "l"):
             await driven.press(*keys, "e")
@@ -433,7 +435,7 @@ def test_set_up_is_reached_from_everywhere_but_a_question(north: WalkSetup) -> N
     drive(SMALL, script, setup=north)
 
 
-def test_a_trunk_unlike_the_others_is_asked_about_at_once(north: WalkSetup) -> None:
+def test_outlier_trunk_needs_confirmation(north: WalkSetup) -> None:
     north.set_trees(5)
     assert north.set_setting(Setting.TRUNK_GIRTH_MM, 126) == "Saved."
     said = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].id)
@@ -445,7 +447,7 @@ def test_another_block_is_another_walk(north: WalkSetup) -> None:
     north.choose_block("North")
     north.open_visit(FIRST_DAY)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.BLOCK)
         await driven.press("home", "down", "enter", "escape")
@@ -459,7 +461,7 @@ def test_an_operator_is_asked_for_once_and_never_needed(setup: WalkSetup, store:
     setup.create_block("North")
     setup.open_visit(FIRST_DAY)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         assert "Who is the operator?" in driven.text
         await driven.press("escape", "space")
         assert driven.walk.asked == [Shoot()]
@@ -476,14 +478,14 @@ def test_an_operator_is_asked_for_once_and_never_needed(setup: WalkSetup, store:
         (("n", "escape"), date(2026, 5, 14)),
     ],
 )
-def test_a_clock_set_back_is_asked_about(
+def test_clock_set_back_needs_confirmation(
     north: WalkSetup, store: Store, clock: Clock, keys: tuple[str, ...], day: date
 ) -> None:
     clock.day = date(2026, 5, 14)
     setup = WalkSetup(store, clock)
     setup.resume()
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         assert "The clock says 14 May 2026, but the last visit was on 21 May 2026." in " ".join(
             driven.text.split()
         )
@@ -496,14 +498,14 @@ def test_a_clock_set_back_is_asked_about(
     assert [visit.day for visit in visits(store, setup)] == sorted([FIRST_DAY, day])
 
 
-def test_a_flat_clock_battery_is_asked_about_on_a_first_walk(
+def test_dead_clock_battery_is_caught_on_first_walk(
     setup: WalkSetup, store: Store, clock: Clock
 ) -> None:
     clock.day = date(2000, 1, 1)
     setup.sign_in("Ana")
     setup.create_block("North")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         assert "before this version of fieldcam was released" in " ".join(driven.text.split())
         await driven.press("enter", "space")
         assert driven.started == 0
@@ -515,13 +517,13 @@ def test_a_flat_clock_battery_is_asked_about_on_a_first_walk(
     assert [visit.day for visit in visits(store, setup)] == [date(2026, 5, 23)]
 
 
-def test_a_walk_that_outlives_its_day_is_asked_about(
+def test_walk_past_its_date_needs_confirmation(
     north: WalkSetup, store: Store, clock: Clock
 ) -> None:
     """This holds with or without a capture request, and only the answer keys have an effect."""
     north.sign_in("Ana")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         clock.day = FIRST_DAY + timedelta(days=4)
         await driven.tell(AIM, DateConfirmationRequested(DateChange(FIRST_DAY, clock.day)))
         driven.app.check_calendar()
@@ -552,10 +554,10 @@ def test_a_walk_that_outlives_its_day_is_asked_about(
     assert [visit.day for visit in visits(store, north)] == [FIRST_DAY, date(2026, 5, 26)]
 
 
-def test_the_calendar_takes_no_letters_from_what_is_typed(north: WalkSetup, clock: Clock) -> None:
+def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock) -> None:
     north.sign_in("Ana")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("n")
         clock.day = FIRST_DAY + timedelta(days=4)
@@ -569,7 +571,7 @@ def test_the_calendar_takes_no_letters_from_what_is_typed(north: WalkSetup, cloc
 def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
     """A walk in progress restarts, because its previews must use the new tag size."""
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TAGS)
         await driven.type("3")
@@ -585,7 +587,7 @@ def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
 
 
 def test_the_day_of_a_visit_is_corrected(north: WalkSetup, store: Store) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.VISITS)
         assert "2026-05-21  0 photos" in driven.text
@@ -607,13 +609,13 @@ def visits(store: Store, setup: WalkSetup) -> tuple[VisitSummary, ...]:
     return visits_of(store.database, setup.block)
 
 
-def test_what_the_start_up_check_found_is_read_first(north: WalkSetup) -> None:
+def test_startup_check_findings_are_shown_first(north: WalkSetup) -> None:
     found = [
         "Missing image files: 2 (of tag 11 of 21 May 2026",
         "The disk is nearly full.",
     ]
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         assert all(sentence in driven.text for sentence in found)
         await driven.press("space")
         assert isinstance(driven.app.screen, WalkScreen)
@@ -624,11 +626,11 @@ def test_what_the_start_up_check_found_is_read_first(north: WalkSetup) -> None:
     assert drive(SMALL, script, setup=north, lines=found).walk.asked == []
 
 
-def test_a_full_disk_is_said(north: WalkSetup, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_is_reported(north: WalkSetup, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: object, **__: object) -> None:
         raise StorageFullError("No room is left.")
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TREES)
         with monkeypatch.context() as patch:
@@ -640,7 +642,7 @@ def test_a_full_disk_is_said(north: WalkSetup, monkeypatch: pytest.MonkeyPatch) 
 
 
 def test_a_small_window_says_so(north: WalkSetup) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.press("e")
         assert "fieldcam needs a window of 80x24" in " ".join(driven.text.split())
 

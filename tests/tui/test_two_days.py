@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 from made.states import shown_with
 from made.tracks import tracked_by_id
-from screens import LARGE, SMALL, Driven, check_golden, drive
-from walks.live import read
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from walks.live import make_walk_result
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.dataset.comparison import pair_captures
@@ -43,7 +43,7 @@ WORDS = Appearance(ImageStyle.NONE)
 class Walked:
     """Tag 11 on two days, with five fruitlets and then four."""
 
-    made: MadeWalk
+    made: StoredWalk
     state: WalkState
     one: str
     other: str
@@ -55,7 +55,7 @@ def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         first, second = made.visit(), made.visit(2)
         for visit, count in ((first, 5), (second, 4)):
             made.accept(visit, 11, count)
@@ -72,7 +72,7 @@ def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
 @SIZES
 @pytest.mark.parametrize("look", [Appearance(), WORDS], ids=["blocks", "words"])
 def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appearance) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "down")
         name = "two-days" if look.image_style is ImageStyle.BLOCKS else "two-days-words"
@@ -83,8 +83,8 @@ def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appe
     drive(size, script, look)
 
 
-def test_one_key_says_who_a_fruitlet_is(walked: Walked) -> None:
-    async def script(driven: Driven) -> None:
+def test_one_key_matches_fruitlet(walked: Walked) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "2", "down", "0", "up", "up", "3", "5")
         assert "A match needs one fruitlet from each photo" in driven.text
@@ -108,7 +108,7 @@ def test_one_key_says_who_a_fruitlet_is(walked: Walked) -> None:
     ]
 
 
-def test_what_was_said_is_shown_and_nothing_is_followed_twice(
+def test_manual_match_is_shown_without_tracking_twice(
     walked: Walked, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     followed: list[int] = []
@@ -120,7 +120,7 @@ def test_what_was_said_is_shown_and_nothing_is_followed_twice(
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", counting)
     word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "down", "down")
         assert ">  3    C 11.00    C 11.00   +0.00    ? 60% sure" in driven.text
@@ -165,13 +165,13 @@ def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, .
     return tuple(tracks)
 
 
-def test_what_a_word_changes_for_others_is_told(
+def test_side_effects_of_manual_match_are_reported(
     walked: Walked, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", matched)
     word = MatchAnnotation(FruitletRef(walked.one, 0), FruitletRef(walked.other, 1))
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t")
         walked.made.store.append(ManualMatch.from_annotation(word))
@@ -185,7 +185,7 @@ def test_what_a_word_changes_for_others_is_told(
     drive(SMALL, script)
 
 
-def test_what_changes_on_other_days_is_told_too(tmp_path: Path) -> None:
+def test_changes_on_other_days_are_reported(tmp_path: Path) -> None:
     def track(number: int, *places: FruitletRef) -> Track:
         sized = Sighting(Presence.SIZED, 9.0)
         days = (FIRST_DAY + timedelta(int(place.reading)) for place in places)
@@ -194,7 +194,7 @@ def test_what_changes_on_other_days_is_told_too(tmp_path: Path) -> None:
             {day: TrackedVisit(sized, (place,)) for day, place in zip(days, places, strict=True)},
         )
 
-    shown = shown_with(tmp_path, read(5))
+    shown = shown_with(tmp_path, make_walk_result(5))
     summary = shown.record.result
     assert summary is not None
     pair = tuple(
@@ -215,7 +215,7 @@ def test_what_changes_on_other_days_is_told_too(tmp_path: Path) -> None:
 
 
 def test_clicks_choose_on_the_left_and_match_on_the_right(walked: Walked) -> None:
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t")
         view = driven.app.screen.query_one(CaptureView)
@@ -236,11 +236,11 @@ def test_clicks_choose_on_the_left_and_match_on_the_right(walked: Walked) -> Non
     assert drive(LARGE, script).walk.asked == [MatchFruit(word)]
 
 
-def test_all_pictures_of_all_days_can_be_compared(walked: Walked) -> None:
+def test_all_captures_of_all_days_can_be_compared(walked: Walked) -> None:
     walked.made.accept(walked.made.visit(2), 11, 3)
     walked.made.accept(walked.made.visit(4), 11, 3)
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t")
         headings = []
@@ -262,8 +262,8 @@ def test_all_pictures_of_all_days_can_be_compared(walked: Walked) -> None:
 
 
 @pytest.mark.parametrize("tag_id", [12, 21])
-def test_with_less_than_two_pictures_it_is_said(walked: Walked, tag_id: int) -> None:
-    async def script(driven: Driven) -> None:
+def test_fewer_than_two_captures_is_reported(walked: Walked, tag_id: int) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(replace(walked.state, tag_id=tag_id))
         await driven.press("v", "t", "left", "s", "down", "1", "0")
         assert f"Tag {tag_id}" in driven.text
@@ -303,7 +303,7 @@ def test_pairs_of_days_and_views(tmp_path: Path) -> None:
         (-1.6, (None, None), "8.80       7.20   -0.80    ? no fruit shrinks so"),
     ],
 )
-def test_growth_that_no_fruitlet_has_is_marked(
+def test_implausible_growth_is_marked(
     tmp_path: Path, grown_mm: float, sds_mm: tuple[float | None, float | None], ends: str
 ) -> None:
     later = shown_with(tmp_path)
@@ -326,7 +326,7 @@ def test_growth_that_no_fruitlet_has_is_marked(
     assert heading.index("mm/day") == line.index(f"{grown_mm / 2:+.2f}")
 
 
-def test_what_a_key_says(tmp_path: Path, walked: Walked) -> None:
+def test_key_maps_to_match_annotation(tmp_path: Path, walked: Walked) -> None:
     shown = walked.state.shown
     assert shown is not None and shown.record.result is not None
     summary = shown.record.result
@@ -361,7 +361,7 @@ def test_what_a_key_says(tmp_path: Path, walked: Walked) -> None:
         assert build_match_annotation(rows, chosen, number, (one, other)) == word, (chosen, number)
 
 
-def test_lines_are_whole_or_dashed() -> None:
+def test_lines_are_solid_or_dashed() -> None:
     image = np.zeros((9, 40, 3), np.uint8)
     draw_line(image, (0, 4), (39, 4), (9, 9, 9))
     assert (image[4, :, 0] == 9).all() and not image[[3, 5]].any()
@@ -371,7 +371,7 @@ def test_lines_are_whole_or_dashed() -> None:
     draw_line(dashed, (-5, -5), (60, 60), (9, 9, 9))
 
 
-def test_numbers_are_stamped_inside_the_picture() -> None:
+def test_numbers_are_stamped_inside_image() -> None:
     image = np.full((40, 60, 3), 7, np.uint8)
     for x, y in ((30.0, 20.0), (-5.0, -5.0), (90.0, 90.0)):
         found = burn_in_labels(Painted(image, (Label(x, y, "12", (200, 0, 0)),)), 2)
@@ -381,14 +381,14 @@ def test_numbers_are_stamped_inside_the_picture() -> None:
         assert written.sum() == (4 + 1 + 3 + 2) * 7 * 4
 
 
-def test_every_cluster_with_pictures_is_reached_without_a_route(walked: Walked) -> None:
+def test_clusters_with_captures_are_reachable_without_route(walked: Walked) -> None:
     """As in a block walked without the UI, there is no current cluster."""
     state = replace(
         walked.state, tag_id=None, shown=None, route=replace(walked.state.route, stops=())
     )
     one, other = walked.one, walked.other
 
-    async def script(driven: Driven) -> None:
+    async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("v")
         assert "Tag 11   2 days, 2 photos" in driven.text

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM, shown_with, verdict
-from walks.live import read
+from walks.live import make_walk_result
 
 from fieldcam.tui.text.walk import build_banner
 from fieldcam.types import ReasonCode, Status
@@ -36,6 +36,6 @@ def test_banner_keeps_tag_warnings_when_fruitlets_are_missing(tmp_path: Path) ->
     assert "A warning." in build_banner(replace(state, warnings=("A warning.",))).message
 
 
-def test_striking_a_fruitlet_asks_about_it_without_changing_the_verdict(tmp_path: Path) -> None:
-    state = replace(AIM, shown=shown_with(tmp_path, read(12, 5), struck=(1,)))
+def test_removing_fruitlet_asks_without_changing_verdict(tmp_path: Path) -> None:
+    state = replace(AIM, shown=shown_with(tmp_path, make_walk_result(12, 5), struck=(1,)))
     assert (build_banner(state).headline, state.missing) == ("ACCEPT", 1)

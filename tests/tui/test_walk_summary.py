@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from made.states import AIM
 from screens import LARGE, SMALL, walk_text
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 from fieldcam.session.view import WalkView
 from fieldcam.store.rows.annotations import Decision, FruitletMark, Skip
@@ -17,9 +17,9 @@ from fieldcam.types.state import WalkSummary
 SUMMARY = WalkSummary(8, 1, 2, 3, 1, (9, 10), True)
 
 
-def test_the_store_is_summed_up_once_nothing_is_due(tmp_path: Path) -> None:
+def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         first, visit = made.visit(), made.visit(2)
         made.accept(first, 11)
         view = WalkView(store, visit)
@@ -39,7 +39,7 @@ def test_the_store_is_summed_up_once_nothing_is_due(tmp_path: Path) -> None:
         assert view.build_state().summary == WalkSummary(3, 1, 1, 2, 1, (21,), True)
 
 
-def test_the_sentence_names_all() -> None:
+def test_summary_lists_all_counts() -> None:
     assert format_summary(SUMMARY) == (
         "Taken 8, retaken 1, skipped 2; missing: 3 fallen, 1 hidden; doubtful: tags 9, 10."
     )
@@ -52,7 +52,7 @@ def test_the_sentence_names_all() -> None:
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 @pytest.mark.parametrize("state", [ClusterState.ACCEPTED, ClusterState.SKIPPED])
-def test_the_walk_screen_shows_it_whole(size: tuple[int, int], state: ClusterState) -> None:
+def test_walk_screen_shows_full_summary(size: tuple[int, int], state: ClusterState) -> None:
     stops = tuple(replace(stop, state=state) for stop in AIM.route.stops)
     route = replace(AIM.route, stops=stops)
     ended = replace(AIM, tag_id=None, next_tag=None, progress=None, route=route, summary=SUMMARY)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from screens import SMALL, Driven
+from screens import SMALL, AppDriver
 
 from fieldcam._util.systemd import (
     PINGS_PER_PERIOD,
@@ -27,7 +27,7 @@ def heard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str,
         yield address, bound
 
 
-def test_each_word_is_one_datagram(heard: tuple[str, socket.socket]) -> None:
+def test_each_notification_is_one_datagram(heard: tuple[str, socket.socket]) -> None:
     address, bound = heard
     manager = get_service_manager({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "90000000"})
     assert manager.ping_interval_s == 90 / PINGS_PER_PERIOD
@@ -40,21 +40,21 @@ def test_each_word_is_one_datagram(heard: tuple[str, socket.socket]) -> None:
     "environment",
     [{}, {"NOTIFY_SOCKET": "/nowhere/notify"}, {"WATCHDOG_USEC": "soon"}, {"WATCHDOG_USEC": "0"}],
 )
-def test_nobody_has_to_listen(environment: dict[str, str]) -> None:
+def test_notifications_work_without_listener(environment: dict[str, str]) -> None:
     manager = get_service_manager(environment)
     manager.notify(ServiceState.READY)
     assert manager.ping_interval_s is None
 
 
 @pytest.mark.parametrize("answers", [True, False])
-def test_the_screens_loop_feeds_it_while_the_analysis_answers(
+def test_ui_loop_feeds_watchdog_while_worker_responds(
     tmp_path: Path, answers: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     address = str(tmp_path / "notify")
 
     async def run(bound: socket.socket) -> None:
-        driven = Driven()
+        driven = AppDriver()
         driven.walk.is_responsive = answers
         driven.app.manager = ServiceManager(address, ping_interval_s=0.01)
         async with driven.app.run_test(size=SMALL) as pilot:

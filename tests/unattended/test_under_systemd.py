@@ -51,7 +51,7 @@ TTYVTDisallocate=no
 
 @pytest.mark.slow
 @pytest.mark.skipif(os.getuid() != 0 or not SYSTEMD.exists(), reason="needs root and systemd")
-def test_a_screen_that_stands_still_is_ended_and_told(tmp_path: Path) -> None:
+def test_frozen_ui_is_terminated_and_reported(tmp_path: Path) -> None:
     units, runtime = tmp_path / "config/systemd/user", tmp_path / "run"
     program = Path(sys.executable).with_name("fieldcam")
     runtime.mkdir(mode=0o700)

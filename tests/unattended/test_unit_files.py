@@ -19,7 +19,7 @@ from fieldcam.cli.main import build_parser, main
 from fieldcam.errors import ExitCode
 
 Capture = pytest.CaptureFixture[str]
-WORST = 1.6
+MAX_EXPOSURE = 1.6
 """The maximum exposure score from `systemd-analyze security`, where 10 is unrestricted root."""
 ANALYZE = shutil.which("systemd-analyze")
 needs_systemd = pytest.mark.skipif(ANALYZE is None, reason="systemd-analyze is not installed")
@@ -57,11 +57,11 @@ def test_systemd_finds_nothing_wrong(installed: Path, unit: str) -> None:
 
 @needs_systemd
 @pytest.mark.parametrize("unit", [name for name in NAMES if name.endswith(".service")])
-def test_each_service_can_do_little(installed: Path, unit: str) -> None:
+def test_each_service_is_sandboxed(installed: Path, unit: str) -> None:
     done = analyzed(installed, "security", "--offline=yes", unit)
     level = re.search(r"exposure level for \S+: ([\d.]+)", done.stdout)
     assert level is not None, done.stderr
-    assert float(level[1]) <= WORST, done.stdout
+    assert float(level[1]) <= MAX_EXPOSURE, done.stdout
 
 
 def test_each_unit_starts_the_installed_program_by_its_path(installed: Path) -> None:
@@ -70,7 +70,7 @@ def test_each_unit_starts_the_installed_program_by_its_path(installed: Path) -> 
     assert len(units) == sum("'/opt/field tools 100%%/fieldcam'" in unit for unit in units) == 6
 
 
-def test_what_the_units_start_are_commands_of_ours() -> None:
+def test_units_start_valid_commands() -> None:
     started = [
         line.partition("fieldcam ")[2].replace("%i", "x.service").split()
         for file in load_unit_files()
@@ -107,7 +107,7 @@ def test_install_is_repeatable_and_remove_takes_all_of_it(tmp_path: Path, capsys
     assert run("remove") == set()
 
 
-def test_what_somebody_changed_or_wrote_is_left_alone(tmp_path: Path, capsys: Capture) -> None:
+def test_user_modified_files_are_left_alone(tmp_path: Path, capsys: Capture) -> None:
     root = ["--root", str(tmp_path)]
     program = tmp_path / PROGRAM
     program.parent.mkdir(parents=True)
@@ -123,7 +123,7 @@ def test_what_somebody_changed_or_wrote_is_left_alone(tmp_path: Path, capsys: Ca
     assert files(tmp_path) == {timer.relative_to(tmp_path), PROGRAM}
 
 
-def test_an_older_version_is_renewed(tmp_path: Path) -> None:
+def test_older_version_is_updated(tmp_path: Path) -> None:
     place = UNITS / "fieldcam-sync.timer"
     target = tmp_path / place
     target.parent.mkdir(parents=True)

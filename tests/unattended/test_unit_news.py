@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from made.states import AIM
-from screens import SMALL, Driven
+from screens import SMALL, AppDriver
 
 from fieldcam._util.systemd import (
     STICK,
@@ -34,12 +34,12 @@ AT = datetime(2026, 5, 21, 21, 4)
         (STICK, "", "", "It is safe to remove the USB drive"),
     ],
 )
-def test_each_ending_has_its_sentence(unit: str, result: str, status: str, said: str) -> None:
+def test_each_outcome_has_message(unit: str, result: str, status: str, said: str) -> None:
     monitor = {"MONITOR_SERVICE_RESULT": result, "MONITOR_EXIT_STATUS": status}
     assert said in format_unit_message(unit, monitor, AT)
 
 
-def test_news_is_told_once_and_the_last_of_each_unit(
+def test_latest_notification_of_each_unit_is_shown_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
@@ -52,12 +52,12 @@ def test_news_is_told_once_and_the_last_of_each_unit(
     assert pop_unit_messages() == ()
 
 
-def test_the_screen_tells_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_screen_shows_notification(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("fieldcam.tui.app.UNITS_EVERY_S", 0.01)
 
     async def run() -> str:
-        driven = Driven()
+        driven = AppDriver()
         driven.app.manager = ServiceManager(ping_interval_s=30)
         async with driven.app.run_test(size=SMALL) as driven.pilot:
             await driven.tell(AIM)

@@ -35,7 +35,7 @@ def drawn(mask: Mask) -> set[tuple[int, int]]:
 
 
 @given(regions(), regions())
-def test_an_overlap_holds_the_pixels_of_both(one: Region, two: Region) -> None:
+def test_region_overlap_is_the_pixel_intersection(one: Region, two: Region) -> None:
     shared = one.intersect(two)
     assert pixels(shared) == pixels(one) & pixels(two)
     inner = Mask(one.x0, one.y0, np.zeros((one.height, one.width), np.bool_))
@@ -44,7 +44,7 @@ def test_an_overlap_holds_the_pixels_of_both(one: Region, two: Region) -> None:
 
 
 @given(masks(), masks(), regions())
-def test_masks_share_what_both_hold(one: Mask, two: Mask, region: Region) -> None:
+def test_mask_overlap_counts_common_pixels(one: Mask, two: Mask, region: Region) -> None:
     both = drawn(one) & drawn(two)
     assert one.count_overlap_px(two) == two.count_overlap_px(one) == len(both)
     assert one.iou(two) == (len(both) / len(drawn(one) | drawn(two)) if both else 0.0)
@@ -83,7 +83,7 @@ def test_points_of_an_ellipse_lie_on_it() -> None:
 
 
 @given(st.floats(0, 1439), st.floats(0, 1079), st.floats(100, 2000))
-def test_a_place_and_its_range_are_a_point(x: float, y: float, range_mm: float) -> None:
+def test_pixel_and_range_give_a_3d_point(x: float, y: float, range_mm: float) -> None:
     point = CAMERA.back_project(np.array([x, y]), np.array(range_mm))
     assert point[2] == range_mm
     assert CAMERA.project(point) == pytest.approx([x, y], abs=1e-6)
@@ -92,7 +92,7 @@ def test_a_place_and_its_range_are_a_point(x: float, y: float, range_mm: float) 
 
 
 @pytest.mark.parametrize("pixel_format", list(BAYER_CELLS))
-def test_a_mosaic_keeps_each_colour_where_its_filter_is(pixel_format: PixelFormat) -> None:
+def test_mosaic_keeps_each_color_at_its_filter_position(pixel_format: PixelFormat) -> None:
     colours = to_bayer(np.full((4, 6, 3), (10, 20, 30), np.uint8), pixel_format)
     assert (colours[:2, 2:4] == colours[2:, :2]).all()
     named = pixel_format.value.removeprefix("bayer_").removesuffix("8")

@@ -32,7 +32,7 @@ class Fruit:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Drawn:
+class SyntheticScene:
     """The output of perfect networks for a synthetic scene."""
 
     instances: tuple[Instance, ...]
@@ -48,7 +48,7 @@ def draw(
     camera: Calibration = CAMERA,
     wall_mm: float = 520.0,
     covers: Sequence[tuple[Region, float]] = (),
-) -> Drawn:
+) -> SyntheticScene:
     """Draw fruit in front of a wall, with (region, range) rectangles as occluders."""
     shape = (camera.height_px, camera.width_px)
     depth = np.full(shape, wall_mm)
@@ -67,7 +67,7 @@ def draw(
     disparity = (camera.focal_px * camera.baseline_mm / depth).astype(np.float32)
     found = [(k, _instance(k, window, inside, owner)) for k, (window, inside) in enumerate(edges)]
     seen = [(k, i) for k, i in found if i.visible.area_px > 0]
-    return Drawn(
+    return SyntheticScene(
         tuple(i for _, i in seen),
         tuple(k for k, _ in seen),
         DisparityWindow(Region(0, 0, camera.width_px, camera.height_px), disparity),

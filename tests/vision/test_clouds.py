@@ -29,7 +29,7 @@ def test_a_cloud_lies_on_the_near_side_of_its_fruitlet() -> None:
     assert cloud.points_mm.dtype == np.float32
 
 
-def test_unknown_pixels_stay_unknown_and_do_not_bend_their_neighbours() -> None:
+def test_unknown_pixels_stay_unknown_and_do_not_affect_neighbors() -> None:
     disparity = np.full((40, 40), 230.0, np.float32)
     disparity[10:20, 10:20] = np.nan
     smooth = filter_bilateral(disparity, PARAMETERS)
@@ -37,7 +37,7 @@ def test_unknown_pixels_stay_unknown_and_do_not_bend_their_neighbours() -> None:
     np.testing.assert_allclose(smooth[np.isfinite(smooth)], 230.0, atol=0.01)
 
 
-def test_the_bilateral_filter_takes_noise_off_and_keeps_a_step() -> None:
+def test_bilateral_filter_removes_noise_and_keeps_a_step() -> None:
     rng = np.random.default_rng(0)
     disparity = np.full((60, 60), 230.0)
     disparity[:, 30:] = 240.0
@@ -109,7 +109,7 @@ def test_back_projection_inverts_projection() -> None:
     assert 1000.0 * y / z + 40.0 == pytest.approx(11.0)
 
 
-def test_thinning_leaves_one_point_to_a_cell() -> None:
+def test_downsampling_leaves_one_point_per_voxel() -> None:
     rng = np.random.default_rng(1)
     points = rng.uniform(-5, 5, (4000, 3)).astype(np.float32)
     few = downsample(points, 1.0)

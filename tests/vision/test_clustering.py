@@ -63,7 +63,7 @@ def test_known_arrangements(case: str) -> None:
     assert find_clusters(points) == expected
 
 
-def test_two_visible_fruitlets_of_a_neighbour_join_only_by_the_papers_limit() -> None:
+def test_two_neighboring_fruitlets_join_only_with_the_paper_limit() -> None:
     tagged = at((0, 0, 0), (20, 0, 0), (10, 18, 0))
     points = np.concatenate([tagged, at((62, 0, 0), (66, 25, 0))])
     assert find_clusters(points) == ((0, 1, 2), (3, 4))
@@ -109,7 +109,7 @@ def test_no_fruitlet_that_could_join_a_community_is_left_over(points: Vectors) -
             assert farthest >= PARAMETERS.single_mm
 
 
-def test_separate_bunches_are_told_apart() -> None:
+def test_separate_bunches_are_distinguished() -> None:
     rng = np.random.default_rng(2)
     points = np.concatenate([bunch(rng, (110.0 * k, 0, 430), 5) for k in range(4)])
     assert find_clusters(points) == tuple(tuple(range(5 * k, 5 * k + 5)) for k in range(4))
@@ -135,7 +135,7 @@ def test_the_target_is_the_community_nearest_the_tag(
     assert find_target_cluster(communities, points, (0.0, 0.0, 0.0)) == expected
 
 
-def test_a_last_fruitlet_keeps_its_tag() -> None:
+def test_last_remaining_fruitlet_keeps_its_tag() -> None:
     points = np.concatenate([at((40, 0, 0)), NEAR_TAG + 95])
     found = add_singletons(find_clusters(points), range(len(points)))
     best = find_target_cluster(found, points, (0.0, 0.0, 0.0))

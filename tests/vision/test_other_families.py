@@ -27,7 +27,7 @@ def shown(dictionary: int, side_px: int = 90) -> ImageU8:
 
 
 @pytest.mark.parametrize("name", sorted(set(MARKER_FAMILIES) - set(IGNORED_FAMILIES)))
-def test_a_marker_of_opencvs_is_named(name: str) -> None:
+def test_aruco_marker_is_named(name: str) -> None:
     assert detect_other_family(shown(MARKER_FAMILIES[name])) == name
 
 
@@ -36,12 +36,12 @@ def test_an_apriltag_of_another_family_is_named() -> None:
     assert detect_other_family(np.repeat(picture[..., None], 3, axis=2)) == "tag25h9"
 
 
-def test_ours_and_nothing_are_of_no_other_family() -> None:
+def test_supported_tag_and_empty_image_give_no_family() -> None:
     square = np.array([(150, 150), (250, 150), (250, 250), (150, 250)], float)
     for picture in (draw_tag(square, (400, 400)), GREY, GREY[:2, :2], shown(0, 24)):
         assert detect_other_family(picture) == ""
 
 
-def test_leaves_and_apples_are_no_tags(real: Path) -> None:
+def test_leaves_and_apples_are_not_tags(real: Path) -> None:
     for path in sorted((real / "apples_green" / "images").glob("*.jpg"))[:5]:
         assert detect_other_family(read_image(path)) == ""

@@ -63,7 +63,7 @@ def random_ellipses(count: int, seed: int = 0) -> list[tuple[float, Floats]]:
     return drawn
 
 
-def test_the_zero_line_is_found_to_a_fraction_of_a_pixel() -> None:
+def test_zero_contour_has_subpixel_accuracy() -> None:
     inside = ellipse_distance(41.3, 1.0, 0.0, (60.4, 59.7))
     outline = trace_zero_contour(seen(inside).visible_logits, 1000, 500)
     offset = outline.points_px - (1060.4, 559.7)
@@ -99,7 +99,7 @@ def half_plane(inside: Floats, share: float, angle_rad: float) -> Floats:
 
 
 @pytest.mark.parametrize(("share", "limit_px"), [(0.1, 0.8), (0.2, 0.8), (0.4, 1.6)])
-def test_a_cover_hardly_changes_the_width(share: float, limit_px: float) -> None:
+def test_occlusion_barely_changes_the_width(share: float, limit_px: float) -> None:
     rng = np.random.default_rng(5)
     errors = []
     for minor, inside in random_ellipses(30, seed=1):
@@ -109,7 +109,7 @@ def test_a_cover_hardly_changes_the_width(share: float, limit_px: float) -> None
     assert np.quantile(np.abs(errors), 0.9) < limit_px
 
 
-def test_the_stated_uncertainty_grows_with_the_cover_and_bounds_the_error() -> None:
+def test_uncertainty_grows_with_occlusion_and_bounds_the_error() -> None:
     stated, errors = [], []
     for share in (0.02, 0.3, 0.6):
         fits = [
@@ -122,7 +122,7 @@ def test_the_stated_uncertainty_grows_with_the_cover_and_bounds_the_error() -> N
     assert np.quantile(errors, 0.95) < 2.5
 
 
-def test_edges_made_by_a_cover_are_told_from_the_fruitlets_own() -> None:
+def test_occlusion_edges_are_separated_from_fruitlet_edges() -> None:
     inside = ellipse_distance(50, 1.1, 0.3, (60, 60))
     covered = half_plane(inside, 0.3, 0.0)
     instance = seen(inside, covered)
@@ -134,7 +134,7 @@ def test_edges_made_by_a_cover_are_told_from_the_fruitlets_own() -> None:
     assert own[~on_cover].mean() > 0.8
 
 
-def test_without_a_whole_silhouette_something_nearer_marks_the_cover() -> None:
+def test_depth_marks_the_occluder_without_an_amodal_mask() -> None:
     minor = 50.0
     inside = ellipse_distance(minor, 1.05, 0.3, (60, 60))
     covered = half_plane(inside, 0.25, 0.0)
@@ -145,7 +145,7 @@ def test_without_a_whole_silhouette_something_nearer_marks_the_cover() -> None:
     assert abs(blind - minor) > 2 * abs(informed - minor)
 
 
-def test_a_dent_is_not_the_fruitlets_own_edge() -> None:
+def test_dent_is_not_a_fruitlet_edge() -> None:
     inside = ellipse_distance(50, 1.0, 0.0, (60, 60))
     twig = 4.0 - np.abs(COLUMNS - 60.0)
     twig[ROWS > 60] = -50.0

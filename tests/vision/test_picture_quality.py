@@ -34,20 +34,20 @@ def drawn(blur_px: float = 0.7, dark: float = 25.0, light: float = 215.0) -> Ima
 
 
 @pytest.mark.parametrize("blur_px", [0.7, 1.5, 2.5, 3.5])
-def test_the_tags_edges_tell_the_blur(blur_px: float, tag: TagPose) -> None:
+def test_blur_is_measured_from_tag_edges(blur_px: float, tag: TagPose) -> None:
     clear, faint = drawn(blur_px), drawn(blur_px, 60.0, 110.0)
     for image in (clear, noisy(clear), faint):
         assert measure_tag_blur_px(image, tag) == pytest.approx(blur_px, rel=0.2, abs=0.3)
 
 
 @pytest.mark.parametrize("angle_rad", [0.0, 0.8, np.pi / 2])
-def test_the_worst_direction_of_a_smear_counts(angle_rad: float, tag: TagPose) -> None:
+def test_motion_blur_is_measured_in_its_worst_direction(angle_rad: float, tag: TagPose) -> None:
     smear = measure_tag_blur_px(smeared(drawn(), 11.0, angle_rad), tag)
     assert smear is not None
     assert smear > 2.2
 
 
-def test_a_tag_without_contrast_tells_no_blur(tag: TagPose) -> None:
+def test_tag_without_contrast_gives_no_blur(tag: TagPose) -> None:
     assert measure_tag_blur_px(np.full((200, 200), 90, np.uint8), tag) is None
 
 
@@ -92,13 +92,13 @@ Spoil = Callable[[ImageU8], ImageU8]
     ],
     ids=["sharp", "noisy", "low contrast", "defocused", "smeared", "smeared aslant"],
 )
-def test_any_edges_tell_the_blur(spoil: Spoil, blurred: bool) -> None:
+def test_blur_is_measured_from_any_edges(spoil: Spoil, blurred: bool) -> None:
     blur = measure_edge_blur_px(spoil(texture()))
     assert blur is not None
     assert (blur > 1.9) == blurred
 
 
-def test_an_empty_picture_has_no_edges() -> None:
+def test_blank_image_has_no_edges() -> None:
     assert measure_edge_blur_px(np.full((200, 200), 30, np.uint8)) is None
 
 
@@ -109,7 +109,7 @@ def moved(image: ImageU8, left_px: float, down_px: float) -> ImageU8:
 
 
 @pytest.mark.parametrize("shift", [(90.0, 0.0), (-90.0, 0.0), (60.0, 3.5), (60.0, -25.0)])
-def test_spots_are_found_again_to_a_fraction_of_a_pixel(shift: tuple[float, float]) -> None:
+def test_features_are_matched_with_subpixel_accuracy(shift: tuple[float, float]) -> None:
     left = texture()
     found = match_patches(left, moved(left, *shift), Region(200, 60, 520, 420))
     assert found.matched_fraction > 0.7
@@ -117,7 +117,7 @@ def test_spots_are_found_again_to_a_fraction_of_a_pixel(shift: tuple[float, floa
     assert found.swapped_fraction == float(shift[0] < 0)
 
 
-def test_spots_of_another_scene_are_not_found() -> None:
+def test_features_of_another_scene_are_not_matched() -> None:
     found = match_patches(texture(1), texture(2), Region(200, 60, 520, 420))
     assert found.matched_fraction < 0.2
 
@@ -150,7 +150,7 @@ def test_a_black_or_white_frame_has_a_reason(grey: int) -> None:
 
 
 @pytest.mark.parametrize("share", [0.2, 1.0])
-def test_the_simulators_leaf_hides_the_tag_from_both_eyes(share: float) -> None:
+def test_simulated_leaf_occludes_the_tag_in_both_images(share: float) -> None:
     pytest.importorskip("embreex")
     from fieldcam.simulator import BlockPlan, Faults
     from fieldcam.simulator.capture import draw_shot, get_calibration
@@ -167,7 +167,7 @@ def test_the_simulators_leaf_hides_the_tag_from_both_eyes(share: float) -> None:
         assert leaf in hiding
 
 
-def test_dark_fruit_behind_the_cluster_makes_no_dark_picture() -> None:
+def test_dark_background_fruit_does_not_make_the_image_dark() -> None:
     grey = texture() // 8
     grey[100:136, 300:336] = 150
     region = Region(200, 60, 520, 420)

@@ -8,7 +8,7 @@ from functools import partial
 
 import numpy as np
 import pytest
-from drawn_fruit import CAMERA, Drawn, Fruit, draw
+from drawn_fruit import CAMERA, SyntheticScene, Fruit, draw
 from made.evidence import make_tag
 from ramp_network import RampNetwork
 
@@ -49,7 +49,7 @@ STAGES = {"tags", "segmentation", "stereo", "clouds", "clustering", "sizing", "j
 
 
 @dataclass
-class DrawnTags:
+class FakeTagDetector:
     """A detector that returns the given tags, shifted by their disparity in the right image."""
 
     tags: Sequence[TagPose]
@@ -73,10 +73,10 @@ def _shifted(tag: TagPose, x0: int, y0: int) -> TagPose:
 
 
 @dataclass
-class DrawnInstances:
+class FakeSegmenter:
     """A segmenter that returns the synthetic masks and records the requested region."""
 
-    drawn: Drawn
+    drawn: SyntheticScene
     region: Region | None = None
 
     def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
@@ -91,7 +91,7 @@ class DrawnInstances:
 
 
 @dataclass
-class DrawnDisparity:
+class FakeMatcher:
     """A matcher that looks up the residual disparity from the crops' encoded columns."""
 
     truth: FloatMap
@@ -99,8 +99,8 @@ class DrawnDisparity:
     scale: float = 1.0
     offsets: list[int] = field(default_factory=list)
 
-    def with_search_range(self, search_px: float) -> DrawnDisparity:
-        return DrawnDisparity(self.truth, search_px, self.scale, self.offsets)
+    def with_search_range(self, search_px: float) -> FakeMatcher:
+        return FakeMatcher(self.truth, search_px, self.scale, self.offsets)
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
         x0, y0 = origin(left)
@@ -127,7 +127,7 @@ def origin(crop: ImageU8) -> tuple[int, int]:
     return column + ((high & 15) << 8), row + (high >> 4 << 8)
 
 
-def analyse(
+def analyze_scene(
     fruits: Sequence[Fruit],
     tags: Sequence[TagPose] = (tag_pose(),),
     expectation: Expectation | None = None,
@@ -138,16 +138,16 @@ def analyse(
 
 
 def opened(
-    drawn: Drawn, tags: Sequence[TagPose] = (tag_pose(),)
-) -> tuple[Pipeline, DrawnDisparity]:
-    matcher = DrawnDisparity(drawn.window.disparity_px)
+    drawn: SyntheticScene, tags: Sequence[TagPose] = (tag_pose(),)
+) -> tuple[Pipeline, FakeMatcher]:
+    matcher = FakeMatcher(drawn.window.disparity_px)
     matchers = dict.fromkeys(Matcher, matcher)
-    read = DrawnTags(tags)
-    return Pipeline(DrawnInstances(drawn), matchers, {"stereo": "ab"}, read_tags=read), matcher
+    read = FakeTagDetector(tags)
+    return Pipeline(FakeSegmenter(drawn), matchers, {"stereo": "ab"}, read_tags=read), matcher
 
 
-def test_the_cluster_beside_the_tag_is_found_and_sized() -> None:
-    reading = analyse(NEAR + FAR, expectation=Expectation(17, 4))
+def test_cluster_next_to_the_tag_is_found_and_sized() -> None:
+    reading = analyze_scene(NEAR + FAR, expectation=Expectation(17, 4))
     assert reading.tag is not None
     assert [f.in_target for f in reading.fruitlets] == [True] * 4 + [False] * 2
     for fruitlet, truth in zip(reading.fruitlets, NEAR + FAR, strict=True):
@@ -159,8 +159,8 @@ def test_the_cluster_beside_the_tag_is_found_and_sized() -> None:
     assert {f.cluster for f in reading.target} != {f.cluster for f in reading.fruitlets[4:]}
 
 
-def test_a_reading_says_how_it_was_made() -> None:
-    reading = analyse(NEAR)
+def test_result_records_its_provenance() -> None:
+    reading = analyze_scene(NEAR)
     assert set(reading.timing_ms) == STAGES
     parts = sum(v for k, v in reading.timing_ms.items() if k != "total")
     assert parts <= reading.timing_ms["total"]
@@ -180,7 +180,7 @@ def test_the_region_is_180_mm_wide_around_the_tag_and_clipped() -> None:
 
 
 @pytest.mark.parametrize("range_mm", [350.0, 441.0, 900.0])
-def test_raft_stereo_sees_the_square_at_one_size_whatever_its_range(range_mm: float) -> None:
+def test_raft_input_size_is_independent_of_range(range_mm: float) -> None:
     region = get_tag_region(tag_pose(z_mm=range_mm), CAMERA, 1440, 1080)
     assert region.width == region.height
     network = RampNetwork(slope=0.0, base=0.0)
@@ -200,8 +200,8 @@ def test_the_tags_range_gives_the_offset() -> None:
     assert matcher.offsets == [round(CAMERA.disparity_px(440.0))]
 
 
-def test_without_a_tag_fruitlets_are_reported_and_a_retake_is_asked_for() -> None:
-    reading = analyse(NEAR, tags=())
+def test_missing_tag_reports_fruitlets_and_requests_a_retake() -> None:
+    reading = analyze_scene(NEAR, tags=())
     assert len(reading.fruitlets) == 4
     assert reading.target == ()
     assert reading.verdict.status is Status.RETAKE
@@ -209,7 +209,7 @@ def test_without_a_tag_fruitlets_are_reported_and_a_retake_is_asked_for() -> Non
     assert all(f.diameter_mm is not None for f in reading.fruitlets)
 
 
-def test_where_no_tag_hangs_the_cluster_in_the_middle_is_meant() -> None:
+def test_untagged_mode_targets_the_central_cluster() -> None:
     """The cluster's range is used in place of the tag's."""
     pipeline, matcher = opened(draw(NEAR + FAR))
     reading = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(FIRST_UNTAGGED_ID))
@@ -228,24 +228,24 @@ def test_where_no_tag_hangs_the_cluster_in_the_middle_is_meant() -> None:
         ([Fruit((0.0, 0.0, 290.0), 9.0), Fruit((12.0, 4.0, 291.0), 9.0)], ReasonCode.TOO_NEAR),
     ],
 )
-def test_a_cluster_without_a_tag_has_to_be_there_and_in_range(
+def test_untagged_cluster_must_be_present_and_in_range(
     fruits: list[Fruit], code: ReasonCode
 ) -> None:
-    verdict = analyse(fruits, expectation=Expectation(FIRST_UNTAGGED_ID)).verdict
+    verdict = analyze_scene(fruits, expectation=Expectation(FIRST_UNTAGGED_ID)).verdict
     assert verdict.status is Status.RETAKE
     assert [reason.code for reason in verdict.reasons] == [code]
 
 
 @pytest.mark.parametrize("settings", [Settings(whole_image=True), Settings(method=Method.PAPER)])
 def test_whole_image_modes_search_the_whole_image(settings: Settings) -> None:
-    reading = analyse(NEAR + FAR, settings=settings)
+    reading = analyze_scene(NEAR + FAR, settings=settings)
     assert reading.window is not None
     assert reading.window.region == Region(0, 0, 1440, 1080)
     assert len(reading.target) == 4
 
 
 def test_the_papers_method_gives_the_papers_bias() -> None:
-    reading = analyse(NEAR, settings=Settings(method=Method.PAPER))
+    reading = analyze_scene(NEAR, settings=Settings(method=Method.PAPER))
     errors = [
         f.diameter_mm - t.diameter_mm
         for f, t in zip(reading.fruitlets, NEAR, strict=True)
@@ -269,22 +269,24 @@ def test_a_fruitlet_outside_the_searched_window_has_no_range_and_no_cluster() ->
 @pytest.mark.parametrize(
     ("status", "sizes_mm"), [(Status.CONFIRM, [9.0] * 3), (Status.RETAKE, [9.0, None])]
 )
-def test_a_sound_picture_is_searched_beyond_the_square_that_cuts_its_cluster(
+def test_search_expands_if_the_region_cuts_the_cluster(
     monkeypatch: pytest.MonkeyPatch, status: Status, sizes_mm: list[float | None]
 ) -> None:
     monkeypatch.setattr("fieldcam.vision.pipeline.judge", lambda *_: Verdict(status))
     fruits = [Fruit((x, y, 440.0), 9.0) for x, y in ((75.0, 0.0), (91.0, 14.0), (105.0, -5.0))]
-    assert [each.diameter_mm for each in analyse(fruits).target] == pytest.approx(sizes_mm, abs=0.2)
+    assert [each.diameter_mm for each in analyze_scene(fruits).target] == pytest.approx(
+        sizes_mm, abs=0.2
+    )
 
 
-def test_fewer_fruitlets_than_before_is_for_the_operator_to_confirm() -> None:
-    reading = analyse(NEAR, expectation=Expectation(17, 6))
+def test_fewer_fruitlets_than_before_require_confirmation() -> None:
+    reading = analyze_scene(NEAR, expectation=Expectation(17, 6))
     assert ReasonCode.FEWER_THAN_BEFORE in {r.code for r in reading.verdict.reasons}
 
 
-def test_the_expected_tag_counts_when_several_are_in_view() -> None:
+def test_expected_tag_is_chosen_among_several() -> None:
     other = tag_pose(-70.0, -55.0, 470.0, tag_id=23)
-    reading = analyse(NEAR + FAR, tags=(tag_pose(), other), expectation=Expectation(23))
+    reading = analyze_scene(NEAR + FAR, tags=(tag_pose(), other), expectation=Expectation(23))
     assert reading.tag is not None
     assert reading.tag.id == 23
     assert reading.tags_seen == (17, 23)
@@ -292,15 +294,15 @@ def test_the_expected_tag_counts_when_several_are_in_view() -> None:
     assert [f.in_target for f in reading.fruitlets][-2:] == [True, True]
 
 
-def test_an_empty_picture_has_a_verdict_too() -> None:
-    reading = analyse([])
+def test_empty_capture_has_a_verdict() -> None:
+    reading = analyze_scene([])
     assert reading.fruitlets == ()
     assert reading.verdict.status is Status.RETAKE
     assert isinstance(reading.window, DisparityWindow)
 
 
 @pytest.mark.parametrize(("width_sd", "in_target"), [(None, 4), (0.05, 4), (0.15, 3)])
-def test_what_the_network_cannot_outline_joins_no_cluster(
+def test_detection_without_a_reliable_outline_joins_no_cluster(
     width_sd: float | None, in_target: int
 ) -> None:
     drawn = draw(NEAR)

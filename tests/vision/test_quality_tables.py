@@ -3,10 +3,10 @@
 import pytest
 from drawn_fruit import CAMERA, Fruit, draw
 
-from export.ablation import DEFAULT, LABELS, table, ways
-from export.bench.__main__ import report
-from export.bench.machine import HIDDEN, machine, playable
-from export.bench.tables import CONTENDERS, PAPER
+from export.ablation import DEFAULT, LABELS, format_table, build_sizing_variants
+from export.bench.__main__ import format_report
+from export.bench.machine import MASKED_FEATURES, describe_machine, find_cpu_classes
+from export.bench.tables import CANDIDATES, PAPER
 from export.evaluate import Outcome
 from fieldcam.types import Region
 from fieldcam.vision.clouds import compute_cloud
@@ -31,12 +31,12 @@ def cells(line: str) -> list[str]:
     return [cell.strip() for cell in line.strip("|").split("|")]
 
 
-def test_the_ablations_rows_are_compared_on_what_all_of_them_size() -> None:
+def test_ablation_rows_are_compared_on_commonly_sized_fruitlets() -> None:
     rows = {
         "rough": [outcome("a", {0: 0.4, 1: -0.2, 2: 0.3}), outcome("b", {0: 0.1})],
         "fine": [outcome("a", {0: 0.1, 3: 0.5}), outcome("b", {0: 0.0})],
     }
-    header, _, rough, fine = table(rows)
+    header, _, rough, fine = format_table(rows)
     assert "MAE on the 2 that every row sizes" in header
     assert cells(rough) == ["rough", "4", "0.250", "+0.150", "0.39", "0.250", "66.7%", "50.0%"]
     assert cells(fine) == ["fine", "3", "0.200", "+0.200", "0.46", "0.050", "33.3%", "37.5%"]
@@ -47,7 +47,7 @@ def test_every_correction_is_switched_on_once_and_left_out_once() -> None:
     drawn = draw(fruits, covers=[(Region(690, 400, 720, 485), 400.0)])
     clouds = [compute_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
     observed = build_observations(drawn.instances, clouds, drawn.window, CAMERA)
-    found = ways(SizingParameters())
+    found = build_sizing_variants(SizingParameters())
     assert len(found) == 2 * len(LABELS) + 2
     assert [found[DEFAULT](o) for o in observed] != []
     for each in observed:
@@ -73,7 +73,7 @@ def test_the_benchmarks_table_adds_up_the_papers_networks() -> None:
         "default@avx2": figures("stereo", 500.0, 300.0),
     }
     result = {
-        "machine": machine(),
+        "machine": describe_machine(),
         "threads": 2,
         "load_after": 0.1,
         "shortened": "8 iterations instead of 32",
@@ -81,27 +81,27 @@ def test_the_benchmarks_table_adds_up_the_papers_networks() -> None:
         "left out": {"avx_vnni": "this processor has no avx_vnni"},
         "memory": [{"pairs": 50, "MiB": 301.7}],
     }
-    lines = list(report(result))
+    lines = list(format_report(result))
     assert any("SHORTENED" in line and "instead of 32" in line for line in lines)
     assert "fieldcam size on avx2 is 188 times faster than these two." in lines
     assert "Left out, avx_vnni: this processor has no avx_vnni." in lines
     assert lines[-1] == "| 50 | 302 |"
     segmentation, stereo, _, both = (line for line in lines if "000" in line or "avx2 |" in line)
-    assert CONTENDERS[PAPER[1]] in stereo
+    assert CANDIDATES[PAPER[1]] in stereo
     assert cells(segmentation)[1:3] == ["", "4,000"]
     expected = ["", "4,000", "90,000", "0", "94,000", "94,002", "188,000", "", "3,900"]
     assert cells(both)[1:] == expected
 
 
 def test_the_machine_is_described() -> None:
-    about = machine()
+    about = describe_machine()
     assert about["cores"] >= 1
     assert {type(about[label]) for label in ("AVX-512", "AMX")} == {bool}
 
 
-def test_a_machine_plays_its_own_class_and_says_what_it_cannot() -> None:
-    played, left_out = playable(frozenset({"avx2", "avx512f"}))
+def test_machine_emulates_its_own_class_and_lists_the_rest() -> None:
+    played, left_out = find_cpu_classes(frozenset({"avx2", "avx512f"}))
     assert [each.name for each in played] == ["avx512f"] and not played[0].environment
     assert "no avx_vnni" in left_out["avx_vnni"] and "cannot hide" in left_out["avx2"]
-    assert [each.name for each in playable(frozenset())[0]] == [""]
-    assert set(left_out) | {"avx512f"} == {"avx512_vnni", *HIDDEN}
+    assert [each.name for each in find_cpu_classes(frozenset())[0]] == [""]
+    assert set(left_out) | {"avx512f"} == {"avx512_vnni", *MASKED_FEATURES}

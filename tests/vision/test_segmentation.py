@@ -75,7 +75,7 @@ def test_masks_are_clipped_to_the_region() -> None:
     assert not is_cut(inside, region)
 
 
-def test_each_pixel_goes_to_one_instance_and_the_edge_lies_between_the_two() -> None:
+def test_overlapping_instances_split_their_pixels() -> None:
     found = decode_instances(raw((60.0, 60.0, 20.0, 0.9), (90.0, 60.0, 20.0, 0.8)), IMAGE, 0.4)
     painted = np.zeros((160, 200), dtype=int)
     for instance in found:
@@ -89,7 +89,7 @@ def test_each_pixel_goes_to_one_instance_and_the_edge_lies_between_the_two() -> 
     assert ((left.visible_logits > 0) == left.visible.window).all()
 
 
-def test_low_scores_doubles_and_specks_are_left_out_and_the_best_comes_first() -> None:
+def test_weak_duplicate_and_tiny_detections_are_dropped() -> None:
     found = decode_instances(
         raw(
             (60.0, 60.0, 20.0, 0.6),
@@ -140,7 +140,7 @@ def test_a_region_is_segmented_in_image_pixels_at_any_scale(
     assert found.whole_logits is not None
 
 
-def test_what_scores_too_low_is_kept_as_a_place_beside_the_fruitlets() -> None:
+def test_low_score_detections_are_kept_as_locations() -> None:
     made = raw((60, 60, 20, 0.9), (62, 58, 18, 0.5), (140, 60, 9, 0.5), (140, 100, 9, 0.1))
     found = decode_instances(made, IMAGE, 0.8)
     assert len(found) == 1
@@ -148,7 +148,7 @@ def test_what_scores_too_low_is_kept_as_a_place_beside_the_fruitlets() -> None:
 
 
 @pytest.mark.parametrize("content", [None, b"", b"not a network"])
-def test_a_missing_or_broken_network_is_said_so(tmp_path: Path, content: bytes | None) -> None:
+def test_missing_or_corrupt_network_is_reported(tmp_path: Path, content: bytes | None) -> None:
     path = tmp_path / "segmentation.onnx"
     if content is not None:
         path.write_bytes(content)

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from drawn_fruit import CAMERA, Drawn, Fruit, draw
+from drawn_fruit import CAMERA, SyntheticScene, Fruit, draw
 
 from fieldcam.types import DisparityWindow, Flag, Region
 from fieldcam.vision.clouds import compute_cloud
@@ -20,12 +20,12 @@ from fieldcam.vision.sizing import (
 )
 
 
-def observed_in(drawn: Drawn) -> list[Observation]:
+def observed_in(drawn: SyntheticScene) -> list[Observation]:
     clouds = [compute_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
     return build_observations(drawn.instances, clouds, drawn.window, CAMERA)
 
 
-def sizes(drawn: Drawn) -> list[SizedOutline]:
+def sizes(drawn: SyntheticScene) -> list[SizedOutline]:
     return [size_fruitlet(o) for o in observed_in(drawn)]
 
 
@@ -56,14 +56,14 @@ def errors(fruits: Sequence[Fruit], results: Sequence[SizedOutline]) -> list[flo
     ]
 
 
-def test_perfect_masks_and_depths_give_the_diameter_anywhere_in_the_image() -> None:
+def test_perfect_input_gives_the_diameter_anywhere_in_the_image() -> None:
     fruits = scattered(12)
     found = errors(fruits, sizes(draw(fruits)))
     assert abs(np.mean(found)) < 0.02
     assert np.abs(found).max() < 0.12
 
 
-def test_the_papers_formula_is_short_by_the_pixel_contour_and_the_depth() -> None:
+def test_paper_formula_is_biased_low_by_contour_and_depth() -> None:
     fruits = scattered(12)
     found = errors(fruits, [size_by_paper(o) for o in observed_in(draw(fruits))])
     # 0.9 px of contour at 0.26 mm, and 0.7 radii of depth.
@@ -71,7 +71,7 @@ def test_the_papers_formula_is_short_by_the_pixel_contour_and_the_depth() -> Non
 
 
 @pytest.mark.parametrize("name", ["subpixel", "center_depth", "perspective"])
-def test_each_correction_takes_error_away(name: str) -> None:
+def test_each_correction_reduces_the_error(name: str) -> None:
     fruits = scattered(12, seed=3)
     observed = observed_in(draw(fruits))
     full = errors(fruits, [size_fruitlet(o) for o in observed])
@@ -80,7 +80,7 @@ def test_each_correction_takes_error_away(name: str) -> None:
     assert np.abs(less).mean() > 2 * np.abs(full).mean()
 
 
-def test_only_own_edges_are_fitted() -> None:
+def test_occlusion_edges_are_not_fitted() -> None:
     fruit = Fruit((0.0, 0.0, 440.0), 12.0)
     covered = draw([fruit], covers=[(Region(640, 400, 692, 600), 400.0)])
     assert covered.visible_fraction[0] == pytest.approx(0.7, abs=0.1)
@@ -102,7 +102,7 @@ def test_a_fruitlet_partly_behind_another_keeps_its_size() -> None:
     assert np.abs(found).max() < 0.2
 
 
-def test_the_edge_bias_of_a_network_is_taken_off() -> None:
+def test_network_edge_bias_is_subtracted() -> None:
     fruit = Fruit((0.0, 0.0, 440.0), 12.0)
     observed = observed_in(draw([fruit]))[0]
     biased = SizingParameters(edge_bias_px=1.0)
@@ -110,27 +110,27 @@ def test_the_edge_bias_of_a_network_is_taken_off() -> None:
     assert size_fruitlet(observed, biased).diameter_mm == pytest.approx(expected, abs=0.05)
 
 
-def mostly_hidden() -> Drawn:
+def mostly_hidden() -> SyntheticScene:
     """Draw a fruitlet of which an occluder leaves one eighth visible."""
     fruit = Fruit((0.0, 0.0, 440.0), 14.0)
     return draw([fruit], covers=[(Region(640, 400, 715, 600), 400.0)])
 
 
-def without_depth() -> Drawn:
+def without_depth() -> SyntheticScene:
     drawn = draw([Fruit((0.0, 0.0, 440.0), 12.0)])
     unknown = np.full_like(drawn.window.disparity_px, np.nan)
     return replace(drawn, window=DisparityWindow(drawn.window.region, unknown))
 
 
-def at_the_border() -> Drawn:
+def at_the_border() -> SyntheticScene:
     return draw([Fruit(((3 - CAMERA.cx_px) * 440 / CAMERA.focal_px, 0.0, 440.0), 12.0)])
 
 
-def a_leaf() -> Drawn:
+def a_leaf() -> SyntheticScene:
     return draw([Fruit((0.0, 0.0, 440.0), 9.0, elongation=2.5, axis=(1.0, 1.0, 0.0))])
 
 
-def giant() -> Drawn:
+def giant() -> SyntheticScene:
     return draw([Fruit((0.0, 0.0, 440.0), 60.0)])
 
 
@@ -144,21 +144,21 @@ def giant() -> Drawn:
         (giant, Flag.OUTLIER),
     ],
 )
-def test_no_size_beats_a_wrong_one(drawn: object, flag: Flag) -> None:
+def test_unreliable_size_is_withheld(drawn: object, flag: Flag) -> None:
     assert callable(drawn)
-    scene: Drawn = drawn()
+    scene: SyntheticScene = drawn()
     (result,) = sizes(scene)
     assert result.diameter_mm is None
     assert flag in result.flags
 
 
-def test_visible_fraction_is_that_of_the_whole_outline() -> None:
+def test_visible_fraction_is_relative_to_the_whole_outline() -> None:
     drawn = draw([Fruit((0.0, 0.0, 440.0), 12.0)], covers=[(Region(640, 400, 692, 600), 400.0)])
     (result,) = sizes(drawn)
     assert result.visible_fraction == pytest.approx(drawn.visible_fraction[0], abs=0.04)
 
 
-def test_a_detection_that_the_network_is_unsure_of_is_seen_but_not_sized() -> None:
+def test_low_confidence_detection_is_not_sized() -> None:
     drawn = draw([Fruit((0.0, 0.0, 440.0), 12.0)])
     (observed,) = observed_in(drawn)
     unsure = replace(observed, instance=replace(observed.instance, score=0.8))
@@ -167,14 +167,14 @@ def test_a_detection_that_the_network_is_unsure_of_is_seen_but_not_sized() -> No
     assert size_fruitlet(observed).diameter_mm is not None
 
 
-def test_the_parts_of_an_uncertainty_add_as_squares() -> None:
+def test_uncertainty_components_add_in_quadrature() -> None:
     uncertainty = Uncertainty(of_outline=2.0, of_width=1.0, least_mm=0.03, of_diameter=0.004)
     assert uncertainty.sd_mm(10.0, 0.06, 0.0) == pytest.approx(0.13)
     assert uncertainty.sd_mm(10.0, 0.0, 0.012) == pytest.approx(0.13)
     assert uncertainty.sd_mm(10.0, 0.0, None) == pytest.approx(0.05)
 
 
-def test_a_size_that_the_network_is_unsure_of_is_not_given_out() -> None:
+def test_low_confidence_size_is_withheld() -> None:
     sure = observed_in(draw([Fruit((0.0, 0.0, 440.0), 9.0)]))[0]
     parameters = SizingParameters(uncertainty=Uncertainty(of_width=1.0))
     unsure = replace(sure, instance=replace(sure.instance, width_sd=0.2, seen_fraction=0.5))

@@ -75,7 +75,7 @@ def test_disparities_outside_the_window_are_unknown_not_clamped() -> None:
     assert np.nanmax(np.abs(found - 70)) <= 24
 
 
-def test_pixels_whose_match_would_lie_outside_the_right_image_are_unknown() -> None:
+def test_pixels_matching_outside_the_right_image_are_unknown() -> None:
     truth = np.full((60, 300), 50)
     found = match_region(dotted_pair(truth), Region(0, 0, 300, 60), 50, SgbmMatcher(16))
     assert np.isnan(found.disparity_px[:, :34]).all()
@@ -94,7 +94,7 @@ def raft(network: Network, scale: float = 0.5, offset_px: int = 0) -> RaftMatche
     return RaftMatcher(network, network_search_px=8, multiple=16, scale=scale, offset_px=offset_px)
 
 
-def test_half_resolution_disparity_comes_back_doubled_and_in_place() -> None:
+def test_half_resolution_disparity_is_doubled_and_aligned() -> None:
     network = RampNetwork(slope=0.1, base=-2.0)
     image = np.zeros((50, 120, 3), np.uint8)
     found = raft(network).match(image, image)
@@ -105,7 +105,7 @@ def test_half_resolution_disparity_comes_back_doubled_and_in_place() -> None:
     np.testing.assert_allclose(found[25, 44:116], expected[44:116], atol=1e-4)
 
 
-def test_unsure_and_out_of_reach_pixels_are_unknown() -> None:
+def test_low_confidence_and_out_of_range_pixels_are_unknown() -> None:
     image = np.zeros((32, 256, 3), np.uint8)
     found = raft(RampNetwork(slope=0.1, base=0.0)).match(image, image)
     assert np.isnan(found[:, :40]).all()  # confidence below zero
@@ -124,9 +124,7 @@ class FromZeroUp:
 
 
 @pytest.mark.parametrize(("offset_px", "found_px"), [(0, 0.0), (8, -5.0)])
-def test_a_network_that_knows_none_below_zero_sees_all_of_them_larger(
-    offset_px: int, found_px: float
-) -> None:
+def test_nonnegative_network_gets_shifted_disparities(offset_px: int, found_px: float) -> None:
     left, right = np.zeros((32, 64, 3), np.uint8), np.zeros((32, 64, 3), np.uint8)
     left[:, 30:], right[:, 35:] = 255, 255
     found = raft(FromZeroUp(), scale=1.0, offset_px=offset_px).match(left, right)
@@ -134,9 +132,7 @@ def test_a_network_that_knows_none_below_zero_sees_all_of_them_larger(
 
 
 @pytest.mark.parametrize(("bound", "scale"), [(16, 1.0), (32, 0.5), (64, 0.25), (8, 2.0)])
-def test_the_network_works_at_the_resolution_where_its_search_fits(
-    bound: float, scale: float
-) -> None:
+def test_resolution_is_chosen_to_fit_the_search_range(bound: float, scale: float) -> None:
     matcher = raft(RampNetwork(0, 0)).with_search_range(bound / 2)
     assert matcher.scale == pytest.approx(scale)
     assert matcher.search_px == pytest.approx(bound / 2)
@@ -178,7 +174,7 @@ class CoarseThenFine(SgbmMatcher):
         )
 
 
-def test_a_whole_image_with_layers_further_apart_than_the_window_is_refined_in_each() -> None:
+def test_widely_separated_depth_layers_are_each_refined() -> None:
     truth = step(near=130, far=40, shape=(240, 640))
     pair = dotted_pair(truth)
     whole = match_whole(pair, CoarseThenFine(), 160).disparity_px
@@ -198,7 +194,7 @@ class BlindWhenCoarse(CoarseThenFine):
         return np.full_like(found, np.nan) if self._shrink > 1 else found
 
 
-def test_the_likely_disparity_is_matched_whatever_the_coarse_pass_saw() -> None:
+def test_likely_disparity_is_matched_despite_the_coarse_pass() -> None:
     truth = step(near=130, far=40, shape=(240, 640))
     pair = dotted_pair(truth)
     assert np.isnan(match_whole(pair, BlindWhenCoarse(), 160).disparity_px).all()

@@ -97,9 +97,7 @@ def test_error_on_middlebury(
 
 @pytest.mark.real
 @pytest.mark.parametrize("scene", ["Cones", "Teddy"])
-def test_the_network_knows_more_of_a_real_scene_than_sgbm(
-    real: Path, scene: str, tmp_path: Path
-) -> None:
+def test_network_beats_sgbm_on_a_real_scene(real: Path, scene: str, tmp_path: Path) -> None:
     truth = read(real / "stereo" / f"middlebury2003_{scene}")
     given = np.isfinite(truth.disparity_px)
     wrong = {}

@@ -30,7 +30,7 @@ def square(side_px: float, center_px: tuple[float, float], turn_deg: float = 0.0
 
 @pytest.mark.parametrize("side_px", [16, 30, 60, 110])
 @pytest.mark.parametrize("turn_deg", [0, 20, 90, 200])
-def test_corners_are_in_pixels_centred_at_integers(side_px: int, turn_deg: int) -> None:
+def test_corners_use_integer_pixel_centers(side_px: int, turn_deg: int) -> None:
     truth = square(side_px, (80.3, 78.8), turn_deg)
     (tag,) = detect_tags(draw_tag(truth, (160, 160)))
     errors = np.array(tag.corners_px) - truth
@@ -39,7 +39,7 @@ def test_corners_are_in_pixels_centred_at_integers(side_px: int, turn_deg: int) 
     assert np.abs(np.array(tag.center_px) - (80.3, 78.8)).max() < (0.1 if side_px >= 60 else 0.4)
 
 
-def test_a_colour_picture_gives_the_same_tags_as_a_grey_one() -> None:
+def test_color_and_gray_images_give_the_same_tags() -> None:
     grey = draw_tag(square(60, (80, 80)), (160, 160))
     assert detect_tags(np.repeat(grey[..., None], 3, axis=2)) == detect_tags(grey)
 
@@ -114,14 +114,14 @@ def tag(tag_id: int, x: float, y: float) -> TagPose:
         ((tag(7, 10, 10), tag(7, 290, 240), tag(2, 319, 239)), 7, (7, 290)),
     ],
 )
-def test_the_expected_tag_counts_else_the_nearest_the_centre(
+def test_expected_tag_is_chosen_else_the_most_central(
     tags: tuple[TagPose, ...], expected: int | None, chosen: tuple[int, float] | None
 ) -> None:
     found = choose_tag(tags, expected, (640, 480))
     assert (None if found is None else (found.id, found.center_px[0])) == chosen
 
 
-def test_threads_may_share_the_detector() -> None:
+def test_detector_is_thread_safe() -> None:
     pictures = [draw_tag(square(60, (80, 80)), (160, 160), tag_id) for tag_id in range(8)]
     with ThreadPoolExecutor(4) as pool:
         found = list(pool.map(detect_tags, pictures * 4))
@@ -160,7 +160,7 @@ def sides_px(corners: Array) -> Array:
         ("34139872896_defdb2f8d9_c", 10),
     ],
 )
-def test_photographed_tags_are_where_the_reference_says(real: Path, name: str, count: int) -> None:
+def test_photographed_tags_match_the_reference(real: Path, name: str, count: int) -> None:
     found = detect_tags(read_image(real / PHOTOGRAPHS / f"{name}.jpg"))
     references = reference_tags(real / PHOTOGRAPHS / f"{name}.txt")
     assert len(references) == count

@@ -19,11 +19,11 @@ def _flat(range_mm: float) -> DisparityWindow:
     return DisparityWindow(SEARCHED, np.full((720, 720), disparity, np.float32))
 
 
-def test_a_cluster_that_was_understood_is_accepted() -> None:
+def test_confidently_detected_cluster_is_accepted() -> None:
     assert judged(evidence()).status is Status.ACCEPT
 
 
-def test_one_unsure_place_beside_three_fruitlets_is_usual() -> None:
+def test_one_weak_detection_with_three_fruitlets_is_accepted() -> None:
     assert judged(evidence(faint_px=(BESIDE,))).status is Status.ACCEPT
 
 
@@ -37,7 +37,7 @@ def test_one_unsure_place_beside_three_fruitlets_is_usual() -> None:
     ],
     ids=["faint", "faint beside one", "too unsure to be sized", "of no cluster"],
 )  # fmt: skip
-def test_much_that_may_be_fruit_is_asked_about(changes: dict[str, object]) -> None:
+def test_many_weak_detections_require_confirmation(changes: dict[str, object]) -> None:
     verdict = judged(evidence(**changes))
     assert verdict.status is Status.CONFIRM
     reasons = [r for r in verdict.reasons if r.code is ReasonCode.UNCERTAIN_FRUIT]
@@ -50,7 +50,7 @@ def test_much_that_may_be_fruit_is_asked_about(changes: dict[str, object]) -> No
     ("sized", "unsized", "status"),
     [(0, 1, Status.CONFIRM), (1, 2, Status.CONFIRM), (2, 2, Status.ACCEPT)],
 )
-def test_a_cluster_is_asked_about_where_most_of_it_has_no_size(
+def test_mostly_unsized_cluster_requires_confirmation(
     flag: Flag, sized: int, unsized: int, status: Status
 ) -> None:
     fruitlets = (make_fruitlet(),) * sized + (make_fruitlet(BESIDE, (flag,)),) * unsized
@@ -58,25 +58,25 @@ def test_a_cluster_is_asked_about_where_most_of_it_has_no_size(
     assert judged(evidence(fruitlets=fruitlets, expectation=no_earlier_count)).status is status
 
 
-def test_an_untagged_cluster_without_any_size_is_taken_again() -> None:
+def test_untagged_cluster_without_sizes_requires_a_retake() -> None:
     hidden = (make_fruitlet(BESIDE, (Flag.HIDDEN,)),)
     seen = replace(evidence(fruitlets=hidden), tag=None, expectation=Expectation(FIRST_UNTAGGED_ID))
     assert judged(seen).status is Status.RETAKE
 
 
-def test_a_doubtful_box_without_depth_is_asked_about_and_spoils_no_picture() -> None:
+def test_weak_box_without_depth_needs_confirmation_not_retake() -> None:
     leaf = make_fruitlet(BESIDE, (Flag.NO_DEPTH, Flag.BAD_OUTLINE), in_target=False)
     verdict = judged(evidence(fruitlets=(make_fruitlet(), leaf), expectation=Expectation()))
     assert [reason.code for reason in verdict.reasons] == [ReasonCode.UNCERTAIN_FRUIT]
 
 
-def test_what_hangs_elsewhere_is_no_doubt_about_this_cluster() -> None:
+def test_distant_weak_detection_is_ignored() -> None:
     assert find_uncertain_spots(evidence(faint_px=(FAR_ASIDE,))) == ()
     behind = evidence(faint_px=(BESIDE,), window=_flat(520.0))
     assert find_uncertain_spots(behind) == ()
 
 
-def test_a_place_of_unknown_range_may_belong_to_the_cluster() -> None:
+def test_detection_of_unknown_range_may_belong_to_the_cluster() -> None:
     nothing = DisparityWindow(SEARCHED, np.full((720, 720), np.nan, np.float32))
     assert find_uncertain_spots(evidence(faint_px=(BESIDE,), window=nothing)) == (BESIDE,)
 
@@ -91,7 +91,7 @@ def test_a_blurred_capture_keeps_the_low_confidence_reason() -> None:
     ("own_mm", "other_mm", "asked"),
     [(40.0, 80.0, False), (40.0, 51.0, False), (40.0, 49.0, True), (40.0, 40.0, True)],
 )
-def test_a_cluster_as_near_to_the_tag_is_asked_about(
+def test_equally_near_cluster_requires_confirmation(
     own_mm: float, other_mm: float, asked: bool
 ) -> None:
     tag = make_tag()

@@ -99,7 +99,7 @@ def test_each_finding_has_its_reason(
     assert codes(found) == wanted
 
 
-def test_a_picture_that_is_too_coarse_says_so() -> None:
+def test_low_resolution_is_reported() -> None:
     coarse = [
         r.text for r in judged(evidence(calibration=HALF_SIZE)).reasons if r.code == "too_coarse"
     ]
@@ -118,7 +118,7 @@ def test_a_picture_that_is_too_coarse_says_so() -> None:
         ({"other_family": "tag25h9", "edge_blur_px": 9.0}, "No tag could be detected in it."),
     ],
 )
-def test_a_tag_that_was_not_read_is_told_by_its_cause(changes: dict[str, Any], words: str) -> None:
+def test_undetected_tag_is_reported_with_its_cause(changes: dict[str, Any], words: str) -> None:
     (text,) = [r.text for r in judged(evidence(**UNREAD | changes)).reasons if r.code == "no_tag"]
     assert words in text
 
@@ -139,7 +139,7 @@ def test_a_tag_that_was_not_read_is_told_by_its_cause(changes: dict[str, Any], w
         (0.0, -1.9, Status.RETAKE, {"swapped_eyes"}),
     ],
 )
-def test_the_tag_in_both_eyes_tells_drift_from_another_moment(
+def test_tag_in_both_images_separates_drift_from_mispairing(
     rows_px: float, wider: float, status: Status, wanted: set[str]
 ) -> None:
     found = evidence(right_tag=in_right(make_tag(), rows_px, wider))
@@ -148,18 +148,18 @@ def test_the_tag_in_both_eyes_tells_drift_from_another_moment(
 
 
 @pytest.mark.parametrize("z_mm", [250.0, 700.0])
-def test_out_of_range_a_tags_corners_prove_no_drift(z_mm: float) -> None:
+def test_out_of_range_tag_does_not_indicate_drift(z_mm: float) -> None:
     tag = make_tag(z_mm=z_mm)
     found = codes(evidence(tag=tag, right_tag=in_right(tag, 3.0, 0.05)))
     assert not found & {"calibration_drift", "mispaired"}
 
 
-def test_an_overexposed_tag_proves_no_drift() -> None:
+def test_overexposed_tag_does_not_indicate_drift() -> None:
     found = evidence(right_tag=in_right(make_tag(), 0.0, 0.05), clipped_share=0.5)
     assert codes(found) == {"overexposed"}
 
 
-def test_rows_that_grow_with_nearness_mean_another_moment() -> None:
+def test_row_offset_that_grows_with_disparity_means_mispairing() -> None:
     shifted = in_right(make_tag(), 4.0)
     assert codes(evidence(right_tag=shifted, eyes=spots(-4.0))) == {"calibration_drift"}
     assert codes(evidence(right_tag=shifted, eyes=spots(slope=-0.017))) == {"mispaired"}
@@ -178,7 +178,7 @@ def test_rows_that_grow_with_nearness_mean_another_moment() -> None:
         (PatchMatches(2, np.zeros((0, 2))), set()),
     ],
 )
-def test_spots_speak_where_one_eye_does_not_read_the_tag(
+def test_feature_matches_are_used_if_one_image_lacks_the_tag(
     eyes: PatchMatches, wanted: set[str]
 ) -> None:
     assert codes(evidence(right_tag=None, eyes=eyes)) == wanted
@@ -188,7 +188,7 @@ def test_spots_speak_where_one_eye_does_not_read_the_tag(
 @pytest.mark.parametrize(
     ("x_px", "y_px"), [(250.0, 540.0), (1425.0, 540.0), (860.0, 20.0), (860.0, 1065.0)]
 )
-def test_a_cluster_at_the_border_of_either_eye_is_cut(x_px: float, y_px: float) -> None:
+def test_cluster_at_the_border_of_either_image_is_cut(x_px: float, y_px: float) -> None:
     """The right camera cannot see the first 234 columns of the left image."""
     scale = CAMERA.focal_px / 440.0
     toward = (np.array([x_px, y_px]) - (CAMERA.cx_px, CAMERA.cy_px)) / scale
@@ -201,7 +201,7 @@ def test_a_cluster_at_the_border_of_either_eye_is_cut(x_px: float, y_px: float) 
     assert codes(found) == {"cut_by_border"}
 
 
-def test_a_neighbour_at_the_border_does_not_matter() -> None:
+def test_neighbor_at_the_border_is_ignored() -> None:
     others = (*evidence().fruitlets, make_fruitlet((1430, 540), in_target=False))
     assert codes(evidence(fruitlets=others)) == set()
 
@@ -225,15 +225,13 @@ def test_a_tag_at_the_border_has_its_cluster_cut(
     assert codes(evidence(tag=tag, fruitlets=fruitlets, expectation=Expectation(17))) == wanted
 
 
-def test_a_distant_fruitlet_without_depth_is_not_the_clusters() -> None:
+def test_distant_fruitlet_without_depth_is_not_in_the_cluster() -> None:
     far_off = make_fruitlet((1300, 900), in_target=False)
     assert codes(evidence(fruitlets=(far_off,), depth_share=0.0)) == {"no_fruitlets"}
 
 
 @pytest.mark.parametrize(("lost", "wanted"), [(1, set[str]()), (2, {"no_depth", "unsure_fruit"})])
-def test_fruitlets_beside_the_tag_without_depth_ask_for_a_retake(
-    lost: int, wanted: set[str]
-) -> None:
+def test_fruitlets_near_the_tag_without_depth_require_a_retake(lost: int, wanted: set[str]) -> None:
     measured = (make_fruitlet(), make_fruitlet((870, 580)))
     blind = (make_fruitlet((800 + 40 * i, 600), (Flag.NO_DEPTH,), False) for i in range(lost))
     found = evidence(fruitlets=(*measured, *blind), expectation=Expectation(17))

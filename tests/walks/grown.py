@@ -11,7 +11,7 @@ from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.fruit import CaliperIdentity
 from fieldcam.types import Action, TagPose
-from walks.stored import FIRST_DAY, MadeWalk, small_store
+from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 START = {11: (9.0, 8.0, 7.5, 8.5), 12: (7.0, 7.5, 8.2, 9.1)}
 GROWN = {11: (12.0, 9.0, 9.5, 8.9), 12: (10.5, 7.9, 8.4, 12.0)}
@@ -25,7 +25,7 @@ def grown_field(folder: Path, sd_mm: float | None = None) -> Path:
     `sd_mm` is the standard deviation of every size, or None if it is unknown.
     """
     with small_store(folder) as store:
-        walk = MadeWalk(store)
+        walk = StoredWalk(store)
         for days_later, sizes in ((0, START), (LATER_DAYS, GROWN)):
             visit = walk.visit(days_later)
             for tag_id, of_tag in sizes.items():
@@ -34,7 +34,7 @@ def grown_field(folder: Path, sd_mm: float | None = None) -> Path:
 
 
 def photograph(
-    walk: MadeWalk,
+    walk: StoredWalk,
     visit: str,
     tag_id: int,
     sizes: Sequence[float | None],

@@ -10,7 +10,7 @@ from threading import Lock
 from typing import Self, TypeVar
 
 import numpy as np
-from made.readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import FlashStereoDevice, Preview
@@ -34,13 +34,13 @@ from fieldcam.types.commands import Command, Shoot
 from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WalkState
-from walks.stored import MadeWalk, raw_pair, small_store
+from walks.stored import StoredWalk, raw_pair, small_store
 
 PATIENCE_S = 60.0
 _Event = TypeVar("_Event", bound=LiveEvent)
 
 
-class ToldCamera:
+class ScriptedCamera:
     """A camera that returns a different image each time, until it is unplugged."""
 
     serials = ("L", "R")
@@ -98,7 +98,7 @@ class ToldCamera:
         self.close()
 
 
-class ToldAnalysis:
+class ScriptedAnalysis:
     """An analysis that returns the next scripted outcome at once, or waits if there is none."""
 
     def __init__(self) -> None:
@@ -156,7 +156,7 @@ class ToldAnalysis:
         self.closed = True
 
 
-class Heard:
+class EventRecorder:
     """A recorder of all events, in order."""
 
     def __init__(self) -> None:
@@ -181,12 +181,16 @@ class Heard:
         return state
 
 
-class Walked:
+class WalkHarness:
     """A live walk with its store, camera and analysis."""
 
-    def __init__(self, made: MadeWalk, visit: EntryId) -> None:
+    def __init__(self, made: StoredWalk, visit: EntryId) -> None:
         self.made, self.store, self.visit = made, made.store, visit
-        self.camera, self.analysis, self.heard = ToldCamera(), ToldAnalysis(), Heard()
+        self.camera, self.analysis, self.heard = (
+            ScriptedCamera(),
+            ScriptedAnalysis(),
+            EventRecorder(),
+        )
 
     def start(
         self,
@@ -225,7 +229,7 @@ class Walked:
         return self.after(Shoot(), kind)[1]
 
 
-def read(
+def make_walk_result(
     tag_id: int,
     fruitlets: int = 5,
     status: VerdictStatus = VerdictStatus.ACCEPT,
@@ -239,15 +243,15 @@ def read(
     ]
     reasons = () if code is None else (Reason(code, f"It is {code}."),)
     tag = replace(TAG, id=tag_id)
-    return made_reading([*target, *others], verdict=Verdict(status, reasons), tag=tag)
+    return make_analysis_result([*target, *others], verdict=Verdict(status, reasons), tag=tag)
 
 
 @contextmanager
-def walked(path: Path, days_later: int = 0) -> Iterator[Walked]:
+def open_walk_harness(path: Path, days_later: int = 0) -> Iterator[WalkHarness]:
     """Yield a walk of four clusters in two trees that has not been started."""
     with small_store(path) as store:
-        made = MadeWalk(store)
-        found = Walked(made, made.visit(days_later))
+        made = StoredWalk(store)
+        found = WalkHarness(made, made.visit(days_later))
         try:
             yield found
         finally:

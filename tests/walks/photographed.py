@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-from made.readings import CAMERA, TAG, encoded, made_fruitlet, made_reading
+from made.readings import CAMERA, TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.store.results import build_result_row
@@ -21,7 +21,7 @@ from fieldcam.types import (
     RawPair,
     Region,
 )
-from walks.stored import START, MadeWalk, small_store
+from walks.stored import START, StoredWalk, small_store
 
 TARGET, OTHER = ((100.0, 100.0), (130.0, 100.0), (160.0, 104.5)), ((300.0, 100.0),)
 """The centers of fruitlets 0, 1, 2 and 3, in both clusters."""
@@ -40,7 +40,7 @@ def two_clusters(tag_id: int) -> AnalysisResult:
     other = [made_fruitlet(3, OTHER[0], 8.0, in_target=False, cluster=1)]
     disparity_px = np.full((WINDOW.height, WINDOW.width), 103.6, np.float32)
     disparity_px[:10] = np.nan
-    reading = made_reading([*target, *other], tag=replace(TAG, id=tag_id))
+    reading = make_analysis_result([*target, *other], tag=replace(TAG, id=tag_id))
     return replace(reading, window=DisparityWindow(WINDOW, disparity_px))
 
 
@@ -49,7 +49,7 @@ class Photographed:
 
     def __init__(self, folder: Path) -> None:
         self.store = small_store(folder)
-        self.walk = MadeWalk(self.store)
+        self.walk = StoredWalk(self.store)
         self.visit = self.walk.visit()
         self._calibration = self.store.save_calibration(format_rectified_calibration(CAMERA))
         self._taken: datetime = START

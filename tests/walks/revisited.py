@@ -15,7 +15,7 @@ from fieldcam.store.rows.annotations import Decision
 from fieldcam.types import Action, EntryId
 from fieldcam.types.state import WalkState
 from fieldcam.vision.verdict import combine_findings, judge_count
-from walks.stored import MadeWalk, small_store
+from walks.stored import StoredWalk, small_store
 
 TAG, GONE, DAYS = 11, 1, 4
 TURNED = Pose((0.1, -0.1, 0.1), (6.0, -4.0, 425.0))
@@ -26,7 +26,7 @@ LEAF = replace(TURNED, leaf_mm={"from": 8.0, "to": 40.0})
 class Revisited:
     """A cluster whose first visit is complete."""
 
-    made: MadeWalk
+    made: StoredWalk
     first: EntryId
     """The result ID of the first visit."""
     visit: EntryId
@@ -61,7 +61,7 @@ class Revisited:
 def revisited(folder: Path) -> Iterator[Revisited]:
     """Yield a revisited cluster in its own data folder."""
     with small_store(folder) as store:
-        made = MadeWalk(store)
+        made = StoredWalk(store)
         cluster = Revisited(made, "", made.visit(DAYS))
         cluster.first = cluster.photograph(made.visit(), ring(), Pose())
         yield cluster

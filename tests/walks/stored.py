@@ -7,7 +7,7 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-from made.readings import TAG, encoded, made_fruitlet, made_reading
+from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
 from sqlite_utils import Database
 
 from fieldcam.store.captures import Sidecar
@@ -24,7 +24,7 @@ START = datetime(2026, 5, 21, 9, 0, 0, tzinfo=UTC)
 FIRST_DAY = date(2026, 5, 21)
 
 
-def _facts_without_rows(
+def _make_old_sidecar(
     _database: Database, key: EntryId, capture: Capture, shutter: Moment | None
 ) -> Sidecar:
     """Build the sidecar of a capture in a database with an older schema."""
@@ -65,7 +65,7 @@ def unpack_old_version(folder: Path) -> Path:
     return folder
 
 
-class MadeWalk:
+class StoredWalk:
     """A block of two trees with two tags each, and shortcuts for walking it."""
 
     tags: tuple[int, ...] = (11, 12, 21, 22)
@@ -96,7 +96,7 @@ class MadeWalk:
             made_fruitlet(fruitlets + n, (300.0, 100.0), None, in_target=False, cluster=1)
             for n in range(3)
         ]
-        reading = made_reading([*target, *others], tag=replace(TAG, id=tag_read))
+        reading = make_analysis_result([*target, *others], tag=replace(TAG, id=tag_read))
         return self.store.append(build_result_row(capture, encoded(reading), 400.0))[0]
 
     def accepted(self, capture: EntryId) -> Decision:
