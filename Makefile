@@ -49,10 +49,10 @@ test-runtime: $(VENV)/.test-ready
 	$(BIN)/python -m pytest -m runtime $(PYTEST_ARGS)
 
 bench: $(VENV)/.export-ready
-	$(BIN)/python -m export.bench $(BENCH_ARGS)
+	$(BIN)/python -m export benchmark $(BENCH_ARGS)
 
 evaluate: $(VENV)/.demo-ready
-	$(BIN)/python -m export.evaluate
+	$(BIN)/python -m export evaluate-sizes
 
 fuzz: $(VENV)/.test-ready
 	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
@@ -61,26 +61,26 @@ torture: $(VENV)/.test-ready
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
 soak: $(VENV)/.test-ready
-	$(BIN)/python -m pytest -m slow tests/camera/test_head_soak.py $(PYTEST_ARGS)
+	$(BIN)/python -m pytest -m slow tests/camera/test_rig_soak.py $(PYTEST_ARGS)
 
 measure: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m measuring $(MEASURE_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m benchmarks $(MEASURE_ARGS)
 
 sweep-calibrations: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m measuring.sweep_calibrations
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.sweep_calibrations
 
 study: $(VENV)/.test-ready
-	$(BIN)/python -m export.study_captures $(STUDY_ARGS)
-	$(BIN)/python -m export.study $(STUDY_ARGS)
+	$(BIN)/python -m export capture-study $(STUDY_ARGS)
+	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
 
 coverage: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m measuring.growth_coverage $(COVERAGE_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.growth_coverage $(COVERAGE_ARGS)
 
 coverage-sizes: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m measuring.size_coverage $(COVERAGE_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.size_coverage $(COVERAGE_ARGS)
 
 growth-speed: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m measuring.growth_speed
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.growth_speed
 
 clean:
 	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -9,20 +9,20 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.calibration.rig import rectified_file
+from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.demo_season import write_season
 from fieldcam.io.images import write_png
-from fieldcam.simulator import BlockPlan, capture
+from fieldcam.simulator import BlockPlan, render_capture
 
 DAYS = (0, 4, 8)
 CALIPER_SD_MM = 0.2
 
 block = BlockPlan.plan(1, 70)
 
-shot = capture(block, cluster_index=0, day=4)
+shot = render_capture(block, cluster_index=0, day=4)
 write_png(Path("left.png"), shot.pair.left)
 write_png(Path("right.png"), shot.pair.right)
-Path("camera.yml").write_bytes(rectified_file(shot.calibration))
+Path("camera.yml").write_bytes(format_rectified_calibration(shot.calibration))
 
 rng = np.random.default_rng(1)
 dates = [str(date(2026, 5, 18) + timedelta(day)) for day in DAYS]
@@ -31,7 +31,7 @@ for index, cluster in enumerate(block.clusters):
     for number, fruitlet in enumerate(cluster.fruitlets, start=1):
         sizes = [
             f"{rng.normal(fruitlet.diameter_mm(day), CALIPER_SD_MM):.1f}"
-            if fruitlet.hangs(day)
+            if fruitlet.is_present(day)
             else "fallen"
             for day in DAYS
         ]

@@ -1,6 +1,6 @@
 """`python -m fieldcam` is the `fieldcam` command."""
 
-from fieldcam._util.processes import remove_cwd_from_path
+from fieldcam._util.safe_path import remove_cwd_from_path
 
 remove_cwd_from_path()
 

@@ -17,12 +17,12 @@ import cv2
 import numpy as np
 import pytest
 from called_commands import CAMERA_INFO, HEIGHT, WIDTH
-from drawn_tags import tag_cells
+from factories.results import CAMERA
 from fake_pipeline import FakePipeline
 from hypothesis import HealthCheck, settings
-from made.readings import CAMERA
 from prerequisites import skip_unless_required
 from processes import stop_inheriting_signal_handling
+from synthetic_tags import tag_cells
 from watched_analysis import HERE, PATIENT, Watch, Watched
 
 from fieldcam import api
@@ -98,7 +98,7 @@ def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
 @pytest.fixture
 def stereo_cameras(usb_bus: UsbBus) -> EmulatedRig:
     """A plugged-in stereo rig of two small cameras."""
-    from emulated_camera.pictures import gradients
+    from emulated_camera.scenes import gradients
     from emulated_camera.sensor import Sensor
     from emulated_camera.shapes import Shape, make_emulated_rig
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from made.readings import make_analysis_result
+from factories.results import make_analysis_result
 
 from fieldcam.types import AnalysisResult, Calibration, Expectation, Settings, StereoPair
 

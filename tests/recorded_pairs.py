@@ -9,7 +9,7 @@ from typing import Protocol
 
 import cv2
 import numpy as np
-from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
+from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.errors import FieldcamError
 from fieldcam.store.store import open_store

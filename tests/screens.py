@@ -12,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 import textual.app
 import textual.pilot
-from made.states import StubWalk
+from factories.states import StubWalk
 from textual.app import App
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet

@@ -10,7 +10,7 @@ from pathlib import Path
 from threading import Event, Timer
 
 import numpy as np
-from made.readings import TAG, made_fruitlet, make_analysis_result
+from factories.results import TAG, made_fruitlet, make_analysis_result
 
 from fieldcam.errors import ImageReadError, ModelError
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, TagPose

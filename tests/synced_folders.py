@@ -8,7 +8,7 @@ from typing import Any
 from zlib import crc32
 
 from pytest import MonkeyPatch
-from walks.stored import StoredWalk, SteppingClock, small_store
+from walks.stored import SteppingClock, StoredWalk, small_store
 
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import find_database

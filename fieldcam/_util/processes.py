@@ -1,8 +1,4 @@
-"""Process setup: subprocess lifetime, a safe module search path and CPU detection.
-
-A memory card or download may contain a `pickle.py` or `json.py`, which would shadow the standard
-library if the working directory came first on `sys.path`.
-"""
+"""Process setup: subprocess lifetime and CPU detection."""
 
 import ctypes
 import os
@@ -20,8 +16,7 @@ FAST_INT8_CPU_CLASSES = ("avx512_vnni", "avx_vnni", "avx2")
 With AVX2 alone, a pair still takes 20% less time. AVX-512 without VNNI was not measured.
 """
 PYTHON = (sys.executable, "-P")
-"""The prefix of every command that runs Python."""
-_SAFE_PATH_VARIABLE = "PYTHONSAFEPATH"
+"""The prefix of every command that runs Python. `-P` keeps the working directory off its path."""
 
 
 def exit_with_parent(parent_pid: int, number: int = signal.SIGKILL) -> None:
@@ -43,15 +38,3 @@ def detect_cpu_class(cpuinfo: Path = Path("/proc/cpuinfo")) -> str:
     except OSError:
         return ""
     return next((name for name in CPU_CLASSES if name in flags), "")
-
-
-def enable_safe_path() -> None:
-    """Enable the safe path in Python subprocesses started by libraries like multiprocessing."""
-    os.environ[_SAFE_PATH_VARIABLE] = "1"
-
-
-def remove_cwd_from_path() -> None:
-    """Remove the directory that `python -m` adds to `sys.path`, unless it contains fieldcam."""
-    install_root = Path(__file__).resolve().parents[2]
-    if not sys.flags.safe_path and sys.path and Path(sys.path[0] or ".").resolve() != install_root:
-        del sys.path[0]

@@ -20,7 +20,8 @@ from typing import Any, Generic, Protocol, Self, TypeVar, cast
 
 import numpy as np
 
-from fieldcam._util.processes import enable_safe_path, exit_with_parent
+from fieldcam._util.processes import exit_with_parent
+from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.camera.interface import Preview
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, FieldcamError
 from fieldcam.types import Calibration, ImageU8, RawPair

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fieldcam import __version__
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam._util.processes import enable_safe_path
+from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.cli import (
     calibrate,
     completion,

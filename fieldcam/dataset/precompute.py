@@ -12,7 +12,8 @@ from multiprocessing.context import SpawnProcess
 from pathlib import Path
 from typing import Self
 
-from fieldcam._util.processes import enable_safe_path, exit_with_parent
+from fieldcam._util.processes import exit_with_parent
+from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.dataset.forecast import precompute_cluster
 from fieldcam.errors import FieldcamError
 from fieldcam.store.read_only import run_query

@@ -6,7 +6,7 @@ second's. Many hypotheses are handled at once, along the first axis (H) of every
 The match model gives the log odds that two sightings are the same fruitlet. If they are, their
 positions differ by stem movement, growth and measurement error, and their sizes by nonnegative
 growth. Different fruitlets can be anywhere in the cluster and have any size. The parameters were
-measured on rendered tuning blocks (`export.study_captures`).
+measured on rendered tuning blocks (`export.evaluate.study_captures`).
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ from multiprocessing import get_context
 from pathlib import Path
 from shutil import rmtree
 
-from fieldcam._util.processes import enable_safe_path
+from fieldcam._util.safe_path import enable_safe_path
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.replay import RecordedDay, ReplayProcess

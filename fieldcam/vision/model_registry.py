@@ -70,7 +70,7 @@ class ModelFile:
 
 @dataclass(frozen=True, slots=True)
 class Uncertainty:
-    """The error model of a diameter, fitted to true errors by `export.tune_uncertainty`.
+    """The error model of a diameter, fitted to true errors by `export.evaluate.tune_uncertainty`.
 
     The components are independent. The outline's standard deviation alone is too small, because the
     errors of its points are correlated and the depth has an error too.

@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 import pytest
 from rendered_boards import (
-    Rig,
     Pose,
+    Rig,
     photograph,
     printed_charuco,
     printed_checkerboard,

@@ -23,7 +23,7 @@ from fieldcam.calibration.formats.sources import WHOLE, open_documents
 from fieldcam.errors import CalibrationError
 from fieldcam.types import Calibration
 
-SAMPLES = Path(__file__).parents[1] / "foreign_samples"
+SAMPLES = Path(__file__).parents[1] / "samples"
 CASES = SAMPLES / "calibration"
 RIGHT = Calibration(1440, 1080, 1716.03, 732.9, 488.7, 60.18)
 

@@ -8,11 +8,11 @@ import numpy as np
 import pytest
 from rendered_boards import (
     Array,
-    Rig,
     Pose,
+    Rig,
     printed_checkerboard,
-    random_rig,
     random_poses,
+    random_rig,
 )
 
 from fieldcam.calibration.boards import Board, BoardKind, BoardView, Pixels

@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made.readings import CAMERA
+from factories.results import CAMERA
 from walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.formats.readers import load_camera

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 from emulated_camera.descriptors import Identity
-from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus
+from emulated_camera.scenes import gradients
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 

@@ -17,7 +17,7 @@ from emulated_camera.camera import Camera
 from emulated_camera.clocks import SteppedClock
 from emulated_camera.descriptors import Speed
 from emulated_camera.faults import Fault
-from emulated_camera.pictures import gradients
+from emulated_camera.scenes import gradients
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 from hypothesis import given

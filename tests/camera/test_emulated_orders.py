@@ -15,9 +15,9 @@ from emulated_camera.clocks import SteppedClock
 from emulated_camera.descriptors import Speed
 from emulated_camera.faults import Fault
 from emulated_camera.orders import Orders
-from emulated_camera.pictures import gradients
+from emulated_camera.scenes import gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import HEAD_SERIAL, Shape, EmulatedRig, make_emulated_rig
+from emulated_camera.shapes import HEAD_SERIAL, EmulatedRig, Shape, make_emulated_rig
 
 ROOT = Path(__file__).resolve().parents[2]
 RUN = (sys.executable, "-m", "tests.emulated_camera", "--gradients", "--usb2")

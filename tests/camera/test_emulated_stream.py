@@ -13,9 +13,9 @@ from emulated_camera.bus import UsbBus
 from emulated_camera.clocks import SteppedClock
 from emulated_camera.descriptors import Speed
 from emulated_camera.faults import Fault
-from emulated_camera.pictures import NOMINAL_US, gradients
+from emulated_camera.scenes import NOMINAL_US, gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import Shape, EmulatedRig, make_emulated_rig
+from emulated_camera.shapes import EmulatedRig, Shape, make_emulated_rig
 from plain_host import EVENTS, Block, CommandError, PlainHost, cameras
 
 WIDTH, HEIGHT, DISPARITY = 1440, 1080, 96

@@ -14,8 +14,8 @@ import pytest
 from emulated_camera.bus import UsbBus
 from emulated_camera.descriptors import Speed
 from emulated_camera.faults import ALWAYS, Fault
-from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
+from emulated_camera.scenes import gradients
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 from emulated_camera.uevents import murmur_hash

@@ -24,7 +24,7 @@ from fieldcam.camera.genapi import (
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, FeatureFileError, FieldcamError
 
-FOREIGN = Path(__file__).parents[1] / "foreign_samples"
+FOREIGN = Path(__file__).parents[1] / "samples"
 CAMERA_XML = FOREIGN / "camera_xml"
 SMALL = feature_file(
     '<Category Name="Root"><pFeature>Device</pFeature><pFeature>Width</pFeature></Category>',

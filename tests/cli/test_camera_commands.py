@@ -16,10 +16,10 @@ from emulated_camera.bus import UsbBus
 from emulated_camera.control import ControlChannel, Reply
 from emulated_camera.descriptors import Speed
 from emulated_camera.faults import ALWAYS, Fault
-from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus
+from emulated_camera.scenes import gradients
 from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, EmulatedRig, make_emulated_rig
+from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, EmulatedRig, Shape, make_emulated_rig
 from register_files import HEAD
 
 from fieldcam.camera.usb3vision import pyusb_transport

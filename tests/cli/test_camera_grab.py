@@ -13,8 +13,8 @@ from typing import Self
 import cv2
 import numpy as np
 import pytest
-from emulated_camera.pictures import gradients
 from emulated_camera.plugged_bus import PluggedBus
+from emulated_camera.scenes import gradients
 from emulated_camera.sensor import Sensor
 from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 

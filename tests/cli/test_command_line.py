@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 import pytest
 from called_commands import Capture, assert_one_line_error, run
+from factories.results import made_fruitlet, make_analysis_result
 from fake_pipeline import FakePipeline
-from made.readings import made_fruitlet, make_analysis_result
 
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode

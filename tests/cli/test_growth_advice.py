@@ -11,7 +11,7 @@ from called_commands import Capture, run
 
 from fieldcam.errors import ExitCode
 
-TABLES = Path(__file__).parents[1] / "foreign_samples" / "forecast"
+TABLES = Path(__file__).parents[1] / "samples" / "forecast"
 PLAN = ("--bloom-clusters", "70", "--target", "110")
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, assert_one_line_error, run
-from made.blocks import Measuring, measured_block
+from factories.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
 from fieldcam.io.calipers.tables import format_wide_table

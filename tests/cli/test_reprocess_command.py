@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, assert_one_line_error, run
-from walks.reread import SMALLER_MM, calibrated_field, threads
+from walks.reanalyzed import SMALLER_MM, calibrated_field, threads
 
 from fieldcam.errors import ExitCode
 from fieldcam.types.state import WorkerConfig

@@ -25,8 +25,8 @@ from .bus import UsbBus
 from .descriptors import Speed
 from .orchard import Orchard
 from .orders import Orders
-from .pictures import gradients
 from .plugged_bus import PluggedBus, find_unsupported_reason
+from .scenes import gradients
 from .sensor import Sensor
 from .shapes import Shape, make_emulated_rig
 

@@ -10,7 +10,7 @@ from .control import MAX_ACK_BYTES, MAX_COMMAND_BYTES
 from .descriptors import Identity, Speed
 from .framing import TransferSizes
 from .protocol import CHUNK_LAYOUT, LEADER, TRAILER, Abrm, Eirm, Sbrm, Sirm, Status
-from .registers import TEXT_LENGTH, Access, AddressSpace, Block, RegisterAccessError, Register
+from .registers import TEXT_LENGTH, Access, AddressSpace, Block, Register, RegisterAccessError
 
 SBRM, SIRM, EIRM = 0x0005_0000, 0x0006_2000, 0x0006_4000
 MANIFEST, FILE = 0x0100_0000, 0x0110_0000

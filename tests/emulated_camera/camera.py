@@ -15,13 +15,13 @@ from .faults import Fault, Faults
 from .features import EVENTS, LINES, SHUTTER_LINE, STROBE_LINE, SYNC_LINE, table
 from .framing import Frame, transfers
 from .genapi_xml import description
-from .head import Head
 from .image_chunks import ExposureMetadata, with_chunks
-from .pictures import Image
 from .pipes import InPipe
 from .protocol import EXPOSURE_END_EVENT, SHUTTER_EVENT, TEST_EVENT, Abrm, Sirm
 from .registers import AddressSpace
-from .sensor import Views, Imager, Sensor
+from .rig import Head
+from .scenes import Image
+from .sensor import Imager, Sensor, Views
 from .settings import Settings
 from .shutter import READOUT_NS, Exposure, Shutter
 

@@ -4,8 +4,8 @@ import struct
 from dataclasses import dataclass
 
 from .features import CHUNK_IDS, CHUNKS, SOURCE_CHUNK_ID
-from .pictures import Image
 from .protocol import CHUNK_TAIL
+from .scenes import Image
 from .settings import Settings
 
 IMAGE_CHUNK_ID = 0x0001

@@ -4,7 +4,7 @@ from functools import partial
 
 from fieldcam.camera.simulated import OrchardProcess, SimulatedVisit, plan_block
 
-from .pictures import Image, mosaic
+from .scenes import Image, mosaic
 
 
 class Orchard:

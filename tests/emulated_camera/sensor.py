@@ -6,7 +6,7 @@ from enum import Enum
 import numpy as np
 
 from .bootstrap import FileKind
-from .pictures import AMBIENT, NOMINAL_US, Darkroom, Development, Image
+from .scenes import AMBIENT, NOMINAL_US, Darkroom, Development, Image
 from .settings import Settings
 from .shutter import Exposure
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from .features import Choice, Feature, Integer, Lock, Real, Scaled, Switch
 from .layout import BASE, STRIDE, end_of, laid_out
 from .protocol import Status
-from .registers import Access, AddressSpace, RegisterAccessError, Register
+from .registers import Access, AddressSpace, Register, RegisterAccessError
 
 Snapshot = Mapping[str, tuple[bytes, ...]]
 

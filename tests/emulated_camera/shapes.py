@@ -6,9 +6,9 @@ from enum import StrEnum
 from .bus import UsbBus
 from .camera import Camera
 from .descriptors import Identity, Speed
-from .head import Head
-from .pictures import SceneSource
-from .sensor import Views, Sensor
+from .rig import Head
+from .scenes import SceneSource
+from .sensor import Sensor, Views
 
 LEFT_SERIAL, RIGHT_SERIAL, HEAD_SERIAL = "EMU-LEFT-01", "EMU-RIGHT-02", "EMU-HEAD-03"
 

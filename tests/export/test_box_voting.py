@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from export.segmentation.roi_ignore import vote_boxes
+from export.models.mask_rcnn import vote_boxes
 
 pytestmark = pytest.mark.export
 

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from export.segmentation import certainty_head as head
+from export.models import certainty_head as head
 
 pytestmark = pytest.mark.export
 

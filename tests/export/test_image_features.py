@@ -4,8 +4,8 @@ import pytest
 import torch
 from torch.nn import functional as F
 
-from export import image_features as features
-from export.segmentation.mask_rcnn import PIXEL_MEAN, PIXEL_SCALE, FruitletMaskRCNN
+from export.models.mask_rcnn import PIXEL_MEAN, PIXEL_SCALE, FruitletMaskRCNN
+from export.train import init_weights as features
 
 pytestmark = pytest.mark.export
 

@@ -6,7 +6,7 @@ import pytest
 import torch
 from torch import nn
 
-from export.learning import Muon, orthogonalize
+from export.train.optimizer import Muon, orthogonalize
 
 pytestmark = pytest.mark.export
 

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from export.segmentation.mask_branch import MaskBranch, MaskShape, compute_width_loss
+from export.models.mask_branch import MaskBranch, MaskShape, compute_width_loss
 
 pytestmark = pytest.mark.export
 

@@ -6,9 +6,8 @@ import numpy as np
 import pytest
 
 pytest.importorskip("torch")
-from export.drawn_crops import draw_window
-from export.quantize.graph import quantize
-from export.quantize.rounding import MAX_STEPS, round_gptq, compute_second_moments
+from export.convert.quantization import MAX_STEPS, compute_second_moments, quantize, round_gptq
+from export.data.draw_crops import draw_window
 from fieldcam.vision.model_registry import Precision, find_models
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.segmentation import SIGNATURE, Segmenter

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made_weights import make_test_image, made_weights
+from made_weights import made_weights, make_test_image
 
 from fieldcam.errors import ExitCode
 from fieldcam.vision.model_registry import NetworkRole, add_model, find_models
 
 torch = pytest.importorskip("torch")
-raft = pytest.importorskip("export.raft")
-conversion = pytest.importorskip("export.raft_stereo")
-foreign = pytest.importorskip("export.checkpoints.foreign_weights")
-errors = pytest.importorskip("export.checkpoints.weights_file")
+raft = pytest.importorskip("export.models.raft")
+conversion = pytest.importorskip("export.convert.raft_stereo")
+foreign = pytest.importorskip("export.models.checkpoints")
+errors = pytest.importorskip("export.models.checkpoints")
 
 pytestmark = pytest.mark.export
 
@@ -81,7 +81,7 @@ def test_mismatched_graph_is_not_written(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = save(raft.RaftStereo(replace(raft.REALTIME, **NARROW)), tmp_path / "public.pth")
-    monkeypatch.setattr("export.export_stereo.measure_parity_px", lambda *_: 0.06)
+    monkeypatch.setattr("export.convert.stereo.measure_parity_px", lambda *_: 0.06)
     command = [str(path), str(tmp_path / "out"), "--iterations", "1"]
     assert conversion.main(command) == ExitCode.BAD_INPUT
     assert "differs by 0.06 px" in capsys.readouterr().err

@@ -6,9 +6,8 @@ import cv2
 import numpy as np
 import pytest
 
-from export.scenes import pasted
-from export.segmentation import data, real_tiles
-from export.segmentation import window as windows
+from export.data.segmentation import compositing, dataset, yolo
+from export.data.segmentation import crops as windows
 from fieldcam.types import BoolMask
 
 pytestmark = pytest.mark.export
@@ -30,7 +29,7 @@ def _tile(folder: Path, name: str, labels: str | bytes | None = LABELS, side: in
 
 def test_boxes_are_clipped_and_in_pixels(tmp_path: Path) -> None:
     _tile(tmp_path, "a_1")
-    window = real_tiles.read_tiles(tmp_path)[0].read()
+    window = yolo.read_tiles(tmp_path)[0].read()
     assert window is not None
     assert window.boxes.tolist() == [
         [24, 16, 40, 48],
@@ -59,7 +58,7 @@ def test_tile_with_bad_labels_is_reported_and_skipped(
 ) -> None:
     _tile(tmp_path, "a_1", labels)
     _tile(tmp_path, "bb_1")
-    assert [t.path.stem for t in real_tiles.read_tiles(tmp_path)] == ["bb_1"]
+    assert [t.path.stem for t in yolo.read_tiles(tmp_path)] == ["bb_1"]
     message = capsys.readouterr().err
     assert "a_1.png is left out" in message
     assert said in message
@@ -67,7 +66,7 @@ def test_tile_with_bad_labels_is_reported_and_skipped(
 
 def test_stray_clicks_are_dropped_and_slivers_ignored(tmp_path: Path) -> None:
     _tile(tmp_path, "a_1", "0 0.5 0.5 0.1 0.0\n0 0.5 0.5 0.005 0.2\n0 0.2 0.2 0.1 0.1")
-    tile = real_tiles.read_tiles(tmp_path)[0]
+    tile = yolo.read_tiles(tmp_path)[0]
     assert len(tile.boxes) == 1
     assert len(tile.unknown) == 1
 
@@ -77,7 +76,7 @@ def test_truncated_image_is_reported_and_skipped(
 ) -> None:
     path = _tile(tmp_path, "a_1")
     path.write_bytes(path.read_bytes()[:40])
-    assert real_tiles.read_tiles(tmp_path) == ()
+    assert yolo.read_tiles(tmp_path) == ()
     assert "a_1.png cannot be decoded" in capsys.readouterr().err
 
 
@@ -85,7 +84,7 @@ def test_empty_labels_are_reported_as_no_fruit(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     _tile(tmp_path, "a_1", "")
-    assert len(real_tiles.read_tiles(tmp_path)) == 1
+    assert len(yolo.read_tiles(tmp_path)) == 1
     assert "without fruit: 1 photo, first a_1.png" in capsys.readouterr().err
 
 
@@ -93,7 +92,7 @@ def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:
     for photograph in range(40):
         for part in range(2):
             _tile(tmp_path, f"DSC_{photograph}_{part}", side=8)
-    tiles = real_tiles.read_tiles(tmp_path)
+    tiles = yolo.read_tiles(tmp_path)
     photographs = {(tile.path.stem.rsplit("_", 1)[0], tile.is_held_out) for tile in tiles}
     assert len(photographs) == 40
     assert 0 < sum(held_back for _, held_back in photographs) < 20
@@ -125,7 +124,7 @@ def test_mostly_cropped_box_is_excluded_from_the_loss() -> None:
     sample = windows.cut_crop(window, windows.CropTransform(50, 50, 50, 50, 0, False), 50)
     assert sample.certain == 1
     assert sample.boxes.tolist() == [[10, 10, 40, 40], [0, 0, 40, 40]]
-    _, target = data.as_tensors(sample)
+    _, target = dataset.as_tensors(sample)
     assert target["labels"].tolist() == [1, -1]
 
 
@@ -145,7 +144,7 @@ def test_pasted_foreground_keeps_its_pixels_and_occludes_boxes() -> None:
         np.full((64, 64, 3), 60, np.uint8), np.zeros((64, 64), np.uint8),
         np.zeros((0, 64, 64), bool), boxes,
     )  # fmt: skip
-    joined = pasted.paste(window, front, back, np.random.default_rng(0))
+    joined = compositing.paste(window, front, back, np.random.default_rng(0))
     assert np.all(joined.image[13:27, 13:27] == 220)
     assert joined.boxes.tolist() == [[40, 40, 60, 60], [20, 20, 44, 44]]
     assert len(joined.unknown) == 0
@@ -166,7 +165,7 @@ def test_rendered_foreground_has_whole_fruit_and_occluders(tmp_path: Path) -> No
     )
     seen = set()
     for seed in range(20):
-        _, front = pasted.read_foreground(path, np.random.default_rng(seed))
+        _, front = compositing.read_foreground(path, np.random.default_rng(seed))
         assert front[10:14].all()
         assert front[labels == 1].all()
         assert not front[0].any()

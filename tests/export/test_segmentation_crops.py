@@ -5,11 +5,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from export import drawn_crops as drawn
-from export.scenes import drawn_objects as objects
-from export.scenes.shards import list_shards
-from export.segmentation import data, photometric
-from export.segmentation import window as windows
+from export.data import draw_crops as drawn
+from export.data import drawing as objects
+from export.data.segmentation import augment, dataset
+from export.data.segmentation import crops as windows
+from export.data.shards import list_shards
 
 pytestmark = pytest.mark.export
 
@@ -64,7 +64,7 @@ def test_barely_visible_fruitlets_are_ignored_and_last(
         200,
     )
     assert (np.arange(len(sample.boxes)) >= sample.certain).tolist() == expected
-    _, target = data.as_tensors(sample)
+    _, target = dataset.as_tensors(sample)
     assert target["labels"].tolist() == [-1 if e else 1 for e in expected]
     assert len(target["masks"]) == expected.count(False)
 
@@ -91,7 +91,7 @@ def test_lighting_augmentation_changes_only_color() -> None:
     rng = np.random.default_rng(1)
     image = rng.integers(0, 255, (64, 80, 3), dtype=np.uint8)
     fruit = np.zeros((64, 80), np.float32)
-    changed = [photometric.jitter(image, fruit, np.random.default_rng(i)) for i in range(30)]
+    changed = [augment.jitter(image, fruit, np.random.default_rng(i)) for i in range(30)]
     assert all(c.shape == image.shape and c.dtype == np.uint8 for c in changed)
     assert any(not np.array_equal(c, image) for c in changed)
 
@@ -128,10 +128,10 @@ def test_synthetic_visible_pixels_lie_inside_their_outline() -> None:
 def test_stream_is_reproducible_from_any_sample(tmp_path: Path) -> None:
     for seed in range(3):
         drawn.save_canvas(drawn.draw_canvas(np.random.default_rng(seed)), tmp_path / f"{seed}.npz")
-    sources = data.Sources(drawn=tmp_path)
+    sources = dataset.Sources(drawn=tmp_path)
     settings = windows.CropSettings(size_px=96)
-    first = iter(data.CropStream(sources, settings, 3, 0))
+    first = iter(dataset.CropStream(sources, settings, 3, 0))
     images = [next(first)[0] for _ in range(4)]
-    later = iter(data.CropStream(sources, settings, 3, 2))
+    later = iter(dataset.CropStream(sources, settings, 3, 2))
     assert bool((next(later)[0] == images[2]).all())
     assert bool((next(later)[0] == images[3]).all())

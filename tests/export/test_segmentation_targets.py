@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from export.segmentation import mask_branch
+from export.models import mask_branch
 from fieldcam.types import Region
 from fieldcam.vision.outline import trace_zero_contour
 from fieldcam.vision.segmentation import resample

@@ -8,15 +8,15 @@ import numpy as np
 import pytest
 import torch
 
-from export import drawn_crops as drawn
-from export import export_segmentation as conversion
-from export import train_segmentation
-from export.segmentation import data, state
-from export.segmentation import mask_rcnn as network
-from export.segmentation import roi_ignore as ignore
-from export.segmentation import run as train
-from export.segmentation.mask_branch import MaskShape
-from export.segmentation.window import CropSettings
+from export.convert import segmentation as conversion
+from export.data import draw_crops as drawn
+from export.data.segmentation import dataset
+from export.data.segmentation.crops import CropSettings
+from export.models import mask_rcnn as ignore
+from export.models import mask_rcnn as network
+from export.models.mask_branch import MaskShape
+from export.train import segmentation, segmentation_state
+from export.train import segmentation_trainer as train
 from fieldcam.errors import InputError, StorageError
 
 pytestmark = pytest.mark.export
@@ -43,8 +43,8 @@ def shards(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def _recipe(shards: Path, out: Path) -> train.SegmentationConfig:
     return train.SegmentationConfig(
-        sources=data.Sources(drawn=shards / "train"),
-        validation=data.Sources(drawn=shards / "val"),
+        sources=dataset.Sources(drawn=shards / "train"),
+        validation=dataset.Sources(drawn=shards / "val"),
         out=out,
         batch=2,
         threads=1,
@@ -61,7 +61,7 @@ def _same(module: torch.nn.Module, before: dict[str, torch.Tensor]) -> bool:
     return all(torch.equal(v, before[k]) for k, v in module.state_dict().items())
 
 
-def _batch() -> data.Batch:
+def _batch() -> dataset.Batch:
     masks = torch.zeros(2, 2, 96, 96, dtype=torch.uint8)
     masks[0, :, 20:50, 10:45] = 255
     masks[1, :, 40:80, 50:90] = 255
@@ -82,14 +82,14 @@ def test_run_survives_unwritable_weights(shards: Path, tmp_path: Path) -> None:
     blocked.rmdir()
     assert train.SegmentationTrainer(recipe).finished
     train.train_until_stopped(recipe)
-    assert state.load_weights(blocked)[1]["progress"]["step"] == 3
+    assert segmentation_state.load_weights(blocked)[1]["progress"]["step"] == 3
 
 
 @pytest.mark.parametrize("option", ["--real", "--drawn", "--rendered"])
 def test_a_mistyped_folder_is_named(
     tmp_path: Path, option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert train_segmentation.main([option, "nowhere", "--out", str(tmp_path)]) != 0
+    assert segmentation.main([option, "nowhere", "--out", str(tmp_path)]) != 0
     assert "nowhere" in capsys.readouterr().err
 
 
@@ -97,7 +97,7 @@ def test_without_images_training_and_crops_stop(tmp_path: Path) -> None:
     recipe = _recipe(tmp_path, tmp_path)
     with pytest.raises(InputError, match="Stage 1"):
         train.train_until_stopped(recipe)
-    assert not list(data.CropStream(recipe.sources, recipe.crop, 1, 0))
+    assert not list(dataset.CropStream(recipe.sources, recipe.crop, 1, 0))
 
 
 def test_boxes_are_learned_without_masks(shards: Path, tmp_path: Path) -> None:
@@ -191,7 +191,7 @@ def test_run_resumes_where_it_stopped(shards: Path, tmp_path: Path) -> None:
 def test_learning_rate_warms_up_holds_and_decays(
     step: int, cooling_from: int | None, share: float
 ) -> None:
-    progress = state.Progress(step_in_stage=step, cooling_from_step=cooling_from)
+    progress = segmentation_state.Progress(step_in_stage=step, cooling_from_step=cooling_from)
     assert train.compute_rate_factor(progress, 500) == pytest.approx(share)
 
 
@@ -227,7 +227,7 @@ def test_stage_ends_after_its_learning_rate_decays(shards: Path, tmp_path: Path)
 
 def test_a_run_from_earlier_weights_keeps_their_norms(shards: Path, tmp_path: Path) -> None:
     start = tmp_path / "start.safetensors"
-    state.save_weights(network.FruitletMaskRCNN(SHAPE), {}, start)
+    segmentation_state.save_weights(network.FruitletMaskRCNN(SHAPE), {}, start)
     run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), start=start))
     before = {k: v.clone() for k, v in run.model.named_buffers()}
     run.step(_batch())
@@ -319,7 +319,7 @@ def test_manifest_keeps_the_other_role(
     monkeypatch.setattr(conversion, "draw_parity_images", lambda: _images((128, 128)))
     (tmp_path / "manifest.json").write_text('{"schema": 1, "stereo": {"file": "x.onnx"}}')
     weights = tmp_path / "model.safetensors"
-    state.save_weights(graph.model, {"quality": {"recall": 0.5}}, weights)
+    segmentation_state.save_weights(graph.model, {"quality": {"recall": 0.5}}, weights)
     assert conversion.main([str(weights), "--out", str(tmp_path)]) == 0
     manifest = json.loads((tmp_path / "manifest.json").read_text())
     assert manifest["stereo"] == {"file": "x.onnx"}

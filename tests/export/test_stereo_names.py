@@ -3,7 +3,7 @@
 import pytest
 
 torch = pytest.importorskip("torch")
-raft = pytest.importorskip("export.raft")
+raft = pytest.importorskip("export.models.raft")
 
 pytestmark = pytest.mark.export
 

@@ -14,24 +14,24 @@ import numpy as np
 import pytest
 from tiny_stereo import TINY
 
-from export.manifest import update_manifest
+from export.convert.manifest import update_manifest
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from export.stereo.data import StereoBatch
+    from export.data.stereo.dataset import StereoBatch
 
 torch = pytest.importorskip("torch")
 pytest.importorskip("onnxruntime")
-raft = pytest.importorskip("export.raft")
-data = pytest.importorskip("export.stereo.data")
-command = pytest.importorskip("export.train_stereo")
-rendered = pytest.importorskip("export.stereo.rendered_pairs")
-training = pytest.importorskip("export.stereo.run")
-losses = pytest.importorskip("export.stereo.loss")
-states = pytest.importorskip("export.stereo.state")
-weights = pytest.importorskip("export.checkpoints.weights_file")
-conversion = pytest.importorskip("export.export_stereo")
+raft = pytest.importorskip("export.models.raft")
+data = pytest.importorskip("export.data.stereo.dataset")
+command = pytest.importorskip("export.train.stereo")
+rendered = pytest.importorskip("export.train.stereo_trainer")
+training = pytest.importorskip("export.train.stereo_trainer")
+losses = pytest.importorskip("export.train.stereo_loss")
+states = pytest.importorskip("export.train.stereo_state")
+weights = pytest.importorskip("export.models.checkpoints")
+conversion = pytest.importorskip("export.convert.stereo")
 
 pytestmark = pytest.mark.export
 

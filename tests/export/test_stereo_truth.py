@@ -7,13 +7,13 @@ import cv2
 import numpy as np
 import pytest
 
-from export.scenes.shards import list_shards
+from export.data.shards import list_shards
 
 pytest.importorskip("torch")
-sample = pytest.importorskip("export.stereo.sample")
-data = pytest.importorskip("export.stereo.data")
-scenes = pytest.importorskip("export.stereo.scenes")
-augment = pytest.importorskip("export.stereo.augment")
+sample = pytest.importorskip("export.data.stereo.samples")
+data = pytest.importorskip("export.data.stereo.dataset")
+scenes = pytest.importorskip("export.data.stereo.scenes")
+augment = pytest.importorskip("export.data.stereo.samples")
 
 pytestmark = pytest.mark.export
 

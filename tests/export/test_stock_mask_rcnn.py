@@ -15,10 +15,10 @@ from fieldcam.vision.segmentation import resample
 
 torch = pytest.importorskip("torch")
 pytest.importorskip("torchvision")
-conversion = pytest.importorskip("export.stock_mask_rcnn")
-configs = pytest.importorskip("export.detectron2.config")
-graphs = pytest.importorskip("export.segmentation.stock_graph")
-networks = pytest.importorskip("export.export_segmentation")
+conversion = pytest.importorskip("export.convert.mask_rcnn")
+configs = pytest.importorskip("export.models.detectron2.config")
+graphs = pytest.importorskip("export.convert.mask_rcnn_graph")
+networks = pytest.importorskip("export.convert.segmentation")
 
 pytestmark = pytest.mark.export
 
@@ -128,7 +128,7 @@ def test_detections_match_torchvision(tmp_path: Path) -> None:
     graph = graphs.StockGraph(network)
     networks.write_onnx(graph, tmp_path / "mine.onnx")
     agreement = graphs.agreement(graph, tmp_path / "mine.onnx", [picture])
-    assert agreement.holds
+    assert agreement.is_within_limits
     assert agreement.fruitlets
 
 
@@ -168,7 +168,7 @@ def test_configuration_can_inherit_from_another(tmp_path: Path) -> None:
         "_BASE_: base.yaml\nMODEL: {ROI_HEADS: {NMS_THRESH_TEST: 0.45}}\nINPUT: {FORMAT: RGB}\n"
     )
     config = configs.read_config(tmp_path / "mine.yaml")
-    assert (config.overlap, config.least_score, config.bgr) == (0.45, 0.4, False)
+    assert (config.overlap, config.min_score, config.bgr) == (0.45, 0.4, False)
     assert config.box_weights == (8, 8, 4, 4)
     assert config.anchor_sizes_px == ((16, 32, 64, 128),) * 5
 

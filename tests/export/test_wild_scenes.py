@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from export.render_windows import render_close_up, render_scene_windows, render_stereo_window
-from export.scenes import wild_scenes
+from export.data import randomization
+from export.data.render_windows import render_close_up, render_scene_windows, render_stereo_window
 from fieldcam.simulator.meshes import MeshPart
 from fieldcam.simulator.render import SceneLight
 
@@ -13,8 +13,8 @@ pytestmark = pytest.mark.export
 
 def test_equal_seeds_give_equal_scenes() -> None:
     one, other = (
-        wild_scenes.build_randomized_scene(
-            wild_scenes.sample_cluster_plan(7), np.random.default_rng(3)
+        randomization.build_randomized_scene(
+            randomization.sample_cluster_plan(7), np.random.default_rng(3)
         )
         for _ in range(2)
     )
@@ -25,7 +25,7 @@ def test_equal_seeds_give_equal_scenes() -> None:
 
 
 def test_fruit_is_up_to_20_mm_and_crowded() -> None:
-    plans = [wild_scenes.sample_cluster_plan(seed) for seed in range(60)]
+    plans = [randomization.sample_cluster_plan(seed) for seed in range(60)]
     sizes = [f.first_diameter_mm for plan in plans for f in plan.fruitlets]
     assert 5 <= min(sizes) < 7
     assert 19 < max(sizes) <= 20
@@ -35,8 +35,8 @@ def test_fruit_is_up_to_20_mm_and_crowded() -> None:
 def test_some_fruit_has_the_color_of_its_leaves() -> None:
     gaps = []
     for seed in range(12):
-        scene = wild_scenes.build_randomized_scene(
-            wild_scenes.sample_cluster_plan(seed), np.random.default_rng(seed)
+        scene = randomization.build_randomized_scene(
+            randomization.sample_cluster_plan(seed), np.random.default_rng(seed)
         )
         tones = {
             part: np.mean([m.albedo.mean(axis=0) for m in scene.meshes if m.part is part], axis=0)
@@ -50,7 +50,7 @@ def test_some_fruit_has_the_color_of_its_leaves() -> None:
 
 def test_the_sun_lights_what_the_lamps_do_not_reach() -> None:
     rng = np.random.default_rng(0)
-    lights = [wild_scenes.randomize_light(SceneLight.draw(rng, 60.0), rng) for _ in range(30)]
+    lights = [randomization.randomize_light(SceneLight.draw(rng, 60.0), rng) for _ in range(30)]
     assert any(light.sun is None for light in lights)
     assert any(light.sun is not None and light.lamp_strength == 0 for light in lights)
 

@@ -9,8 +9,7 @@ import numpy as np
 import pytest
 
 pytest.importorskip("torch")
-from export.checkpoints.foreign_weights import read_weights
-from export.checkpoints.weights_file import WeightsError
+from export.models.checkpoints import WeightsError, read_weights
 
 pytestmark = pytest.mark.export
 KERNEL = np.arange(24, dtype=np.float32).reshape(2, 3, 4)

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from export import raft
+from export.models import raft
 
 TINY = replace(
     raft.BUNDLED,

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from factories.clusters import Pose, Sphere, later, list_track_ids, made_view, made_visit, ring
 from hypothesis import given
 from hypothesis import strategies as st
-from made.clusters import Pose, Sphere, list_track_ids, later, made_view, made_visit, ring
 from paper_association import associate
 from scipy.spatial.transform import Rotation
 

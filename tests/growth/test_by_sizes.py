@@ -5,8 +5,8 @@ from datetime import date, timedelta
 
 import numpy as np
 import pytest
-from made.blocks import Measuring, day_date, measured_block
-from measuring.size_coverage import Case, Trial, trial, walked
+from benchmarks.size_coverage import Case, Trial, trial, walked
+from factories.blocks import Measuring, day_date, measured_block
 
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made.clusters import Pose, Sphere, list_track_ids, later, made_view, made_visit, ring
+from factories.clusters import Pose, Sphere, later, list_track_ids, made_view, made_visit, ring
 
 from fieldcam.growth.missing import compute_fall_probabilities
 from fieldcam.growth.tracking import track_fruitlets

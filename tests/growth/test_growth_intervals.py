@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from benchmarks.growth_coverage import Case, coverage, trial
 from checked_pages import extract_page_text
-from made.blocks import Measuring, day_date, measured_block
+from factories.blocks import Measuring, day_date, measured_block
 from made_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
-from measuring.growth_coverage import Case, coverage, trial
 
 from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.bootstrap import interval90

@@ -6,9 +6,9 @@ from datetime import date
 from time import process_time
 
 import pytest
+from factories.blocks import Measuring, day_date, measured_block, true_set_pct
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made.blocks import Measuring, day_date, measured_block, true_set_pct
 from made_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
 
 from fieldcam.errors import InputError

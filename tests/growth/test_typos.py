@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made.blocks import Measuring, measured_block
+from factories.blocks import Measuring, measured_block
 from made_records import made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropPlan

@@ -1,6 +1,6 @@
 """A sample evaluation for report tests."""
 
-from made.evaluation import caliper_block, caliper_fruit, named_cluster
+from factories.evaluation import caliper_block, caliper_fruit, named_cluster
 
 from fieldcam.growth.evaluation import Evaluation, score_results, summarize_times
 from fieldcam.types import BlockRecord, SizeSource

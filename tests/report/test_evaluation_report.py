@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from checked_pages import extract_page_text
 from evaluated_block import FOUND, evaluated
-from made.evaluation import caliper_block, day, named_cluster
+from factories.evaluation import caliper_block, day, named_cluster
 
 from fieldcam.cli.evaluation_text import format_evaluation
 from fieldcam.errors import MissingExtraError

@@ -8,8 +8,8 @@ import cv2
 import numpy as np
 import pytest
 from checked_pages import extract_page_text
-from made.blocks import Measuring, day_date, measured_block
-from made.readings import gray_image, made_fruitlet
+from factories.blocks import Measuring, day_date, measured_block
+from factories.results import gray_image, made_fruitlet
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from evaluated_block import FOUND
-from made.blocks import Measuring, measured_block
+from factories.blocks import Measuring, measured_block
 from mapped_trees import ROWS
 
 from fieldcam.growth.crop import CropPlan

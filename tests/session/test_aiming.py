@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from made.cues import tag
+from factories.cues import tag
 from walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import Preview

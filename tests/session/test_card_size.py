@@ -9,9 +9,9 @@ from typing import cast
 
 import pytest
 from called_commands import Capture, run
-from made.evidence import evidence, in_right, judged, make_tag
-from made.readings import CAMERA, make_analysis_result
-from recorded_pairs import ImmediateAnalyzer, Encoding
+from factories.evidence import evidence, in_right, judged, make_tag
+from factories.results import CAMERA, make_analysis_result
+from recorded_pairs import Encoding, ImmediateAnalyzer
 from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.cli.common import resolve_tag_size

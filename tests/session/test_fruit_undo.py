@@ -71,7 +71,7 @@ def test_undo_affects_only_matches_of_this_cluster(cluster: Cluster) -> None:
 
     told = [cluster.do(UndoMatch(11)) for _ in range(2)]
     assert told == ["Undone: the match on tag 11."] * 2
-    with pytest.raises(CommandRefusedError, match="No match to undo for tag 11. Undo"):
+    with pytest.raises(CommandRefusedError, match="No match to undo for tag 11"):
         cluster.do(UndoMatch(11))
     left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
     assert cluster.list_active() == [*before, *left]

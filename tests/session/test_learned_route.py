@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made.readings import encoded
+from factories.results import encoded
 from walks.live import WalkHarness, make_walk_result
 from walks.stored import StoredWalk, small_store
 

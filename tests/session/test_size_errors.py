@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from called_commands import Capture, run
 from checked_pages import extract_page_text
+from factories.clusters import made_view, ring
+from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from hypothesis import given
 from hypothesis import strategies as st
-from made.clusters import made_view, ring
-from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
 from walks.grown import DAYS, LATER_DAYS, grown_field
 from walks.stored import FIRST_DAY, StoredWalk, small_store
 

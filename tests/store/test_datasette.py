@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from called_commands import Capture, run
-from every_word import add_every_annotation
+from every_annotation import add_every_annotation
 from walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode

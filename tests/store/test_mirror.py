@@ -8,7 +8,7 @@ from uuid import uuid4
 import psycopg
 import pytest
 from called_commands import Capture, assert_one_line_error, run
-from every_word import add_every_annotation
+from every_annotation import add_every_annotation
 from postgres_server import postgres
 from walks.stored import StoredWalk, small_store, unpack_old_version
 

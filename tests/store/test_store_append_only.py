@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from walks.stored import StoredWalk, SteppingClock, small_store
+from walks.stored import SteppingClock, StoredWalk, small_store
 
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.annotations import Decision, Note, Undo

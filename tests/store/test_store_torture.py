@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 import pytest
 from torture import faults, kills, power_cuts
 from torture.inspection import Losses
-from torture.small_disks import run_on_small_disk, run_for_json, find_skip_reason
+from torture.small_disks import find_skip_reason, run_for_json, run_on_small_disk
 
 ROUNDS = f"{sys.executable} -m torture.store_rounds"
 

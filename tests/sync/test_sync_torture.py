@@ -2,7 +2,7 @@
 
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
-from torture.way_home import SyncMachine
+from torture.sync_faults import SyncMachine
 
 
 def test_sync_loses_nothing() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.request import Request, urlopen
 
 import pytest
-from loopback_ssh import serve_inbox, find_skip_reason
+from loopback_ssh import find_skip_reason, serve_inbox
 from prerequisites import skip_unless_required
 from synced_folders import Laptop, Office, content, images
 

@@ -17,9 +17,9 @@ from time import perf_counter
 from hypothesis import HealthCheck, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from torture import faults, kills, power_cuts, way_home
+from torture import faults, kills, power_cuts, sync_faults
 from torture.inspection import Losses
-from torture.small_disks import run_on_small_disk, find_skip_reason
+from torture.small_disks import find_skip_reason, run_on_small_disk
 
 HEAD = "| what happened | times | announced pictures | lost | rows without image | damaged |"
 SMALL_DISK = "24m"
@@ -110,8 +110,8 @@ def _run_sync(folder: Path, options: argparse.Namespace) -> Iterator[str]:
         # Data generation waits for earlier steps, which can be slow on a shared machine.
         suppress_health_check=list(HealthCheck),
     )
-    run_state_machine_as_test(way_home.SyncMachine, settings=steps)
-    happened = way_home.HAPPENED
+    run_state_machine_as_test(sync_faults.SyncMachine, settings=steps)
+    happened = sync_faults.HAPPENED
     each = ", ".join(f"{number} {what}" for what, number in sorted(happened.items()))
     yield f"| on the way home nothing was lost ({each}) | {happened.total()} | | 0 | | |"
 

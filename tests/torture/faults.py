@@ -8,7 +8,7 @@ from queue import Queue
 from tempfile import TemporaryDirectory
 from typing import TypeVar
 
-from made.readings import CAMERA
+from factories.results import CAMERA
 
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types.commands import Shoot

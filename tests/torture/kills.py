@@ -16,7 +16,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from made.readings import CAMERA
+from factories.results import CAMERA
 from processes import children
 from terminals import Terminal
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made.cues import good_cue, tag
-from made.states import AIM, ROUTE, shown_with, verdict
+from factories.cues import good_cue, tag
+from factories.states import AIM, ROUTE, shown_with, verdict
 from screens import LARGE, SMALL, AppDriver, check_golden, drive
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError

@@ -9,8 +9,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
-from made.tracks import tracked_by_id
+from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
+from factories.tracks import tracked_by_id
 from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.widgets import OptionList
 from walks.stored import FIRST_DAY, StoredWalk, small_store

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from made.states import AIM
+from factories.states import AIM
 from screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.appearance import (

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from made.states import AIM
+from factories.states import AIM
 from screens import SMALL, AppDriver, drive
 from textual.events import Key
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from made.tracks import tracked_by_id
+from factories.tracks import tracked_by_id
 from screens import LARGE, SMALL, AppDriver, drive
 from walks.stored import StoredWalk, small_store
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made.tracks import tracked_by_id
+from factories.tracks import tracked_by_id
 from screens import SMALL, AppDriver, drive
 from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 

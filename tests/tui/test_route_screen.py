@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made.states import AIM
+from factories.states import AIM
 from screens import LARGE, SMALL, AppDriver, drive
 
 from fieldcam.types import ClusterState, Stop, WalkRoute

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made.states import AIM, shown_with
+from factories.states import AIM, shown_with
 from textual.color import Color
 from textual.theme import Theme
 from walks.live import make_walk_result

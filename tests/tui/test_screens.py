@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made.states import AIM, ROUTE, shown_with, verdict
+from factories.states import AIM, ROUTE, shown_with, verdict
 from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.color import Color
 from textual.widgets import Input

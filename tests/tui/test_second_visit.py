@@ -6,8 +6,8 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made.clusters import CAMERA, Pose, later, made_view, ring
-from made.cues import good_cue
+from factories.clusters import CAMERA, Pose, later, made_view, ring
+from factories.cues import good_cue
 from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from made.states import AIM
+from factories.states import AIM
 from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from textual.geometry import Offset
 from textual.widgets import Input, OptionList

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from made.states import shown_with
-from made.tracks import tracked_by_id
+from factories.states import shown_with
+from factories.tracks import tracked_by_id
 from screens import LARGE, SMALL, AppDriver, check_golden, drive
 from walks.live import make_walk_result
 from walks.stored import FIRST_DAY, StoredWalk, small_store

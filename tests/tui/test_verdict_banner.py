@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made.states import AIM, shown_with, verdict
+from factories.states import AIM, shown_with, verdict
 from walks.live import make_walk_result
 
 from fieldcam.tui.text.walk import build_banner

@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from made.states import AIM
+from factories.states import AIM
 from screens import LARGE, SMALL, walk_text
 from walks.stored import StoredWalk, small_store
 

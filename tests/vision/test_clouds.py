@@ -2,7 +2,7 @@
 
 import numpy as np
 import pytest
-from drawn_fruit import CAMERA, Fruit, draw
+from synthetic_fruit import CAMERA, Fruit, draw
 
 from fieldcam.types import Calibration, DisparityWindow, Mask, Region
 from fieldcam.vision.clouds import (

@@ -5,7 +5,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from drawn_tags import draw_tag
+from synthetic_tags import draw_tag
 
 from fieldcam.calibration.boards import MARKER_FAMILIES
 from fieldcam.io.images import read_image

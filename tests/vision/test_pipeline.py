@@ -8,9 +8,9 @@ from functools import partial
 
 import numpy as np
 import pytest
-from drawn_fruit import CAMERA, SyntheticScene, Fruit, draw
-from made.evidence import make_tag
+from factories.evidence import make_tag
 from ramp_network import RampNetwork
+from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 
 from fieldcam.errors import CalibrationError, PairMismatchError
 from fieldcam.types import (

@@ -1,13 +1,13 @@
 """The ablation and benchmark tables report what was measured."""
 
 import pytest
-from drawn_fruit import CAMERA, Fruit, draw
+from synthetic_fruit import CAMERA, Fruit, draw
 
-from export.ablation import DEFAULT, LABELS, format_table, build_sizing_variants
-from export.bench.__main__ import format_report
-from export.bench.machine import MASKED_FEATURES, describe_machine, find_cpu_classes
-from export.bench.tables import CANDIDATES, PAPER
-from export.evaluate import Outcome
+from export.benchmarks.machine import MASKED_FEATURES, describe_machine, find_cpu_classes
+from export.benchmarks.runner import format_report
+from export.benchmarks.tables import CANDIDATES, PAPER
+from export.evaluate.ablation import DEFAULT, LABELS, build_sizing_variants, format_table
+from export.evaluate.sizes import Outcome
 from fieldcam.types import Region
 from fieldcam.vision.clouds import compute_cloud
 from fieldcam.vision.outline import build_observations

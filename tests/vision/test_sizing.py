@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from drawn_fruit import CAMERA, SyntheticScene, Fruit, draw
+from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 
 from fieldcam.types import DisparityWindow, Flag, Region
 from fieldcam.vision.clouds import compute_cloud

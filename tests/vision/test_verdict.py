@@ -4,7 +4,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from made.evidence import (
+from factories.evidence import (
     CAMERA,
     GAMMA_BIAS,
     UNREAD,

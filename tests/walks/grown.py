@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from made.clusters import made_view, ring
-from made.readings import encoded
+from factories.clusters import made_view, ring
+from factories.results import encoded
 
 from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision

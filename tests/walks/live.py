@@ -10,7 +10,7 @@ from threading import Lock
 from typing import Self, TypeVar
 
 import numpy as np
-from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
+from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import FlashStereoDevice, Preview

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-from made.readings import CAMERA, TAG, encoded, made_fruitlet, make_analysis_result
+from factories.results import CAMERA, TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.store.results import build_result_row

@@ -5,8 +5,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from made.clusters import Pose, Sphere, made_view, ring
-from made.readings import encoded
+from factories.clusters import Pose, Sphere, made_view, ring
+from factories.results import encoded
 
 from fieldcam.dataset.comparison import LastVisit, load_last_visit
 from fieldcam.session.view import VisitView

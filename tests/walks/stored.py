@@ -7,7 +7,7 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-from made.readings import TAG, encoded, made_fruitlet, make_analysis_result
+from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from sqlite_utils import Database
 
 from fieldcam.store.captures import Sidecar
@@ -60,7 +60,7 @@ def small_store(path: Path, clock: SteppingClock | None = None) -> Store:
 
 def unpack_old_version(folder: Path) -> Path:
     """Unpack the data that version 0.1.0 wrote (see store/test_upgrade.py), and return `folder`."""
-    archive = Path(__file__).parents[1] / "foreign_samples" / "written_by_0.1.0.tar.xz"
+    archive = Path(__file__).parents[1] / "samples" / "written_by_0.1.0.tar.xz"
     shutil.unpack_archive(archive, folder)
     return folder
 

@@ -4,8 +4,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import numpy as np
-from made.readings import encoded, made_fruitlet, make_analysis_result
-from measuring.size_coverage import walked
+from benchmarks.size_coverage import walked
+from factories.results import encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.growth.untagged import SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety

@@ -1,0 +1,81 @@
+"""Train, convert and evaluate the networks. Run `python -m export COMMAND --help` for options."""
+
+import argparse
+import sys
+from importlib import import_module
+
+COMMANDS = {
+    "render-orchard": (
+        "data.render_orchard",
+        "render stereo pairs of the simulated orchard with ground truth",
+    ),
+    "render-windows": ("data.render_windows", "render training windows of the simulated orchard"),
+    "draw-crops": ("data.draw_crops", "draw synthetic 2D training windows"),
+    "init-weights": (
+        "train.init_weights",
+        "build initial segmentation weights from pretrained features",
+    ),
+    "train-segmentation": ("train.segmentation", "train or fine-tune Mask R-CNN"),
+    "train-stereo": ("train.stereo", "train or fine-tune RAFT-Stereo"),
+    "convert-segmentation": (
+        "convert.segmentation",
+        "convert a train-segmentation checkpoint to ONNX",
+    ),
+    "convert-stereo": ("convert.stereo", "convert a train-stereo checkpoint to ONNX"),
+    "import-mask-rcnn": (
+        "convert.mask_rcnn",
+        "convert a torchvision or Detectron2 Mask R-CNN to ONNX",
+    ),
+    "import-raft-stereo": (
+        "convert.raft_stereo",
+        "convert a published RAFT-Stereo checkpoint to ONNX",
+    ),
+    "quantize": ("convert.quantize", "quantize the networks to int8"),
+    "evaluate-sizes": ("evaluate.sizes", "measure sizing accuracy on held-out rendered pairs"),
+    "evaluate-stages": ("evaluate.stages", "measure mask and disparity quality"),
+    "evaluate-verdict": (
+        "evaluate.verdict",
+        "measure how often the verdict is correct on simulated faults",
+    ),
+    "evaluate-ablation": ("evaluate.ablation", "measure the effect of each sizing correction"),
+    "evaluate-ood": (
+        "evaluate.out_of_distribution",
+        "test the verdict on out-of-distribution scenes",
+    ),
+    "capture-study": (
+        "evaluate.study_captures",
+        "render and analyze the captures of the simulated growth study",
+    ),
+    "evaluate-study": (
+        "evaluate.study",
+        "reproduce the paper's tables on the simulated growth study",
+    ),
+    "tune-sizing": ("evaluate.tune_sizing", "sweep the sizing thresholds"),
+    "tune-uncertainty": ("evaluate.tune_uncertainty", "fit the size uncertainty model"),
+    "tune-verdict": ("evaluate.tune_verdict", "check the verdict's thresholds on degraded pairs"),
+    "benchmark": ("benchmarks.runner", "measure speed and memory against the paper's method"),
+}
+"""The module and summary of each command. Modules load on demand, since many need PyTorch."""
+
+
+def main() -> int:
+    """Run the command named on the command line and return its exit status."""
+    parser = argparse.ArgumentParser(prog="python -m export", description=__doc__)
+    commands = parser.add_subparsers(dest="command", metavar="COMMAND", required=True)
+    for name, (_, summary) in COMMANDS.items():
+        commands.add_parser(name, help=summary, add_help=False)
+    name = parser.parse_args(sys.argv[1:2]).command
+    try:
+        module = import_module(f"export.{COMMANDS[name][0]}")
+    except ModuleNotFoundError as error:
+        parser.error(
+            f"{name} needs {error.name}. Install it with `pip install -e '.[export,simulator]'`."
+        )
+    # Each command parses the remaining arguments itself.
+    sys.argv[:2] = [f"{parser.prog} {name}"]
+    status: int | None = module.main()
+    return status or 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,125 @@
+"""Helpers shared by the commands that train or import custom weights.
+
+They cover error reporting, output files and the held-out split on which a fine-tuned network is
+measured.
+"""
+
+import argparse
+import json
+import sys
+import zlib
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from tempfile import gettempdir
+from typing import Any, TypeVar
+from warnings import catch_warnings, simplefilter
+
+from export.convert.manifest import encode_json
+from fieldcam._util.text import format_optional
+from fieldcam.cli.arguments import parse_positive_count
+from fieldcam.cli.console import format_table
+from fieldcam.errors import ExitCode, FieldcamError, InputError
+from fieldcam.io.atomic import to_storage_error, write_durably
+from fieldcam.vision.model_registry import get_sidecar_path
+
+WEIGHTS = Path(__file__).parent / "weights"
+"""The weights of the bundled networks, which are the default starting point."""
+FRESH = "fresh"
+"""The value of `--start` that means training from scratch."""
+VALIDATIONS_PER_STAGE = 6
+"""The number of validations in a stage that uses its full time budget."""
+Item = TypeVar("Item")
+
+
+def run_command(command: Callable[[], None]) -> int:
+    """Run a command, print any expected error as a message, and return the exit status."""
+    try:
+        with catch_warnings():
+            simplefilter("ignore")  # PyTorch emits many warnings meant for its own developers
+            command()
+    except FieldcamError as error:
+        return _report_error(error)
+    except OSError as error:  # from the temporary folder, where graphs are tested
+        return _report_error(to_storage_error(Path(error.filename or gettempdir()), error))
+    return ExitCode.OK
+
+
+def _report_error(error: FieldcamError) -> int:
+    sys.stderr.write(f"{error}\n")
+    return error.exit_code
+
+
+def install_network(built: Path, out: Path, metadata: Mapping[str, Any]) -> Path:
+    """Install a verified network and the sidecar that `fieldcam models add` reads.
+
+    `out` is the ONNX file to write, or the folder to write it to.
+    """
+    target = out if out.suffix == ".onnx" else out / built.name
+    write_durably(target, built.read_bytes())
+    write_durably(get_sidecar_path(target), encode_json(metadata))
+    return target
+
+
+def add_fold_arguments(group: argparse._ArgumentGroup, noun: str) -> None:
+    """Add the arguments that select the validation fold."""
+    group.add_argument(
+        "--folds",
+        type=parse_positive_count,
+        default=5,
+        metavar="N",
+        help=f"hold out one {noun} in N for validation (default: %(default)s)",
+    )
+    group.add_argument(
+        "--fold",
+        type=parse_positive_count,
+        default=1,
+        metavar="K",
+        help="which fold to hold out (default: %(default)s)",
+    )
+
+
+def split_fold(
+    items: Sequence[Item], name: Callable[[Item], str], folds: int, fold: int
+) -> tuple[tuple[Item, ...], tuple[Item, ...]]:
+    """Those to train on, and every so many-th that is held back, the same each time.
+
+    Raises:
+        InputError: there is no fold of this number, which counts from 1.
+    """
+    if fold > folds:
+        raise InputError(f"Fold {fold} does not exist; there are only {folds} folds.")
+    shuffled = sorted(
+        items, key=lambda each: (zlib.crc32(Path(name(each)).name.encode()), name(each))
+    )
+    held_out = shuffled[fold - 1 :: folds]
+    return tuple(each for each in shuffled if each not in held_out), tuple(held_out)
+
+
+def record_split(checkpoint: Path, train: Iterable[str], held_out: Iterable[str]) -> None:
+    """Notes beside a run's checkpoint the names that it learns from and is measured on.
+
+    Raises:
+        InputError: the run that is there began with others, and may know those now held back.
+    """
+    parts = {"train": train, "held_back": held_out}
+    names = {part: sorted(Path(name).name for name in each) for part, each in parts.items()}
+    path, encoded = checkpoint.with_name("fold.json"), json.dumps(names, indent=2).encode() + b"\n"
+    if not (checkpoint.exists() and path.exists()):
+        write_durably(path, encoded)
+    elif path.read_bytes() != encoded:
+        raise InputError(
+            f"{path.parent} contains a run with different images or a different validation split.",
+            "Choose another folder with --out.",
+        )
+
+
+def format_comparison(
+    noun: str, before: Mapping[str, float | None], after: Mapping[str, float | None]
+) -> str:
+    """Format a table of validation metrics before and after training."""
+    rows = [(f"on held-out {noun}", "before", "after")]
+    rows += [
+        (metric, format_optional(before.get(metric), ".2f"), format_optional(value, ".2f"))
+        for metric, value in after.items()
+    ]
+    return "\n".join(format_table(rows, "<>>")) + "\n"

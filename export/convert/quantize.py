@@ -1,0 +1,91 @@
+"""Quantize the networks to int8, for CPUs with fast 8-bit arithmetic.
+
+`python -m export quantize models_onnx --out models_onnx/int8` calibrates every network in a folder
+on the rendered tuning pairs and writes it with a separate manifest. The mask branch and its finest
+features stay in float32 because sizes depend on them, as do the small layers that output boxes and
+scores. Weights use 7 bits, so that CPUs without VNNI give the same results.
+"""
+
+import argparse
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import numpy.typing as npt
+
+from export.common import run_command
+from export.convert.manifest import update_manifest
+from export.convert.quantization import quantize
+from export.data.render_orchard import TUNING, iter_pair_folders
+from export.evaluate.ablation import analyze_pair
+from fieldcam.types import Matcher, Settings
+from fieldcam.vision import segmentation
+from fieldcam.vision import stereo as raft
+from fieldcam.vision.model_registry import Models, NetworkRole, Precision, find_models
+from fieldcam.vision.onnx_session import Arrays, Network, OnnxModel
+from fieldcam.vision.pipeline import Pipeline
+
+CALIBRATION_PAIRS = 12
+
+
+@dataclass(frozen=True, slots=True)
+class Recorder:
+    """A network wrapper that records its inputs."""
+
+    network: Network
+    inputs: list[Arrays] = field(default_factory=list)
+
+    def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
+        """Record the inputs and run the network."""
+        self.inputs.append(inputs)
+        return self.network.run(inputs)
+
+
+def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
+    """Size the rendered pairs and return the inputs that each network received."""
+    masks, stereo = models.segmentation, models.stereo
+    mask_recorder = Recorder(OnnxModel(masks.path, segmentation.SIGNATURE))
+    stereo_recorder = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))
+    segmenter = segmentation.Segmenter(mask_recorder, masks.score_threshold, masks.scale)
+    matcher = raft.RaftMatcher(
+        stereo_recorder, stereo.search_px, stereo.multiple, stereo.scale, stereo.offset_px
+    )
+    pipeline = Pipeline(segmenter, {Matcher.RAFT: matcher})
+    for folder in folders:
+        analyze_pair(pipeline, folder, Settings())
+    return {
+        NetworkRole.SEGMENTATION: mask_recorder.inputs,
+        NetworkRole.STEREO: stereo_recorder.inputs,
+    }
+
+
+def main(argv: list[str] | None = None) -> int:
+    """Quantize the networks and write the output folder."""
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("models", type=Path, help="folder of float32 networks")
+    parser.add_argument("--out", type=Path, required=True)
+    return run_command(lambda: _quantize_folder(parser.parse_args(argv)))
+
+
+def _quantize_folder(options: argparse.Namespace) -> None:
+    models = find_models(shipped=Precision.FLOAT32.folder, named=options.models)
+    sys.stderr.write(
+        f"Calibrating on {TUNING}. Rendering any missing pairs takes several minutes.\n"
+    )
+    folders = list(iter_pair_folders(TUNING))
+    inputs = record_inputs(models, folders[:: len(folders) // CALIBRATION_PAIRS])
+    options.out.mkdir(parents=True, exist_ok=True)
+    for model in models.files:
+        path = options.out / model.path.name
+        quantize(model.path, inputs[model.role], path)
+        metadata = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}
+        update_manifest(path, model.role, metadata)
+        sys.stderr.write(f"{path}: {path.stat().st_size / 1e6:.1f} MB\n")
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

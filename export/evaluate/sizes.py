@@ -1,0 +1,205 @@
+"""Measure the accuracy of `fieldcam size` on held-out rendered pairs.
+
+`python -m export evaluate-sizes [--folder DIR] [-- --method paper]` renders any missing pairs of
+the validation orchard, runs the command on each pair and prints the summary metrics. Arguments
+after `--` are passed to `fieldcam size`. These pairs were not used for training or tuning.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import io
+import json
+import sys
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+import numpy as np
+
+from export.data.render_orchard import VALIDATION, iter_pair_folders
+from export.data.rendered import Json, read_truth
+from fieldcam.cli.main import main as fieldcam
+from fieldcam.report.scoring import WELL_VISIBLE
+
+SAME_BOX_IOU = 0.3
+
+
+@dataclass(frozen=True, slots=True)
+class Metrics:
+    """Summary metrics for a set of pairs, which are always reported together."""
+
+    pairs: int
+    sizes: int
+    mae_mm: float
+    bias_mm: float
+    p95_mm: float
+    above_1_mm_share: float
+    within_1_sd_share: float
+    """Fraction within one stated standard deviation; 0.68 if these are well calibrated."""
+    within_95_share: float
+    """Fraction within 1.96 standard deviations."""
+    sized_share_well_visible: float
+    sized_share_living: float
+    foreign_share: float
+    target_right_share: float
+    retake_share: float
+    median_seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The report for one pair, together with its ground truth."""
+
+    name: str
+    truth: Json
+    report: Json
+    matches: tuple[int | None, ...]
+    """For each detection in the target cluster, the index of the matching true fruitlet."""
+
+    @classmethod
+    def from_report(cls, folder: Path, report: Json) -> Outcome:
+        """Match the output of `fieldcam size --json` to the ground truth in `folder`."""
+        truth = read_truth(folder)
+        return cls(folder.name, truth, report, _match_fruitlets(report, truth))
+
+    @property
+    def errors_mm(self) -> dict[int, float]:
+        """The signed diameter errors, keyed by true fruitlet index."""
+        return {
+            k: f["diameter_mm"] - self.truth["fruitlets"][k]["diameter_mm"]
+            for f, k in zip(self.target, self.matches, strict=True)
+            if f["diameter_mm"] is not None and k is not None
+        }
+
+    @property
+    def errors_in_sds(self) -> list[float]:
+        """The absolute errors in units of the stated standard deviation, where there is one."""
+        errors = self.errors_mm
+        return [
+            abs(errors[k]) / f["sd_mm"]
+            for f, k in zip(self.target, self.matches, strict=True)
+            if k in errors and f.get("sd_mm")
+        ]
+
+    @property
+    def target(self) -> list[Json]:
+        """The reported fruitlets in the target cluster."""
+        return [f for f in self.report["fruitlets"] if f["in_target"]]
+
+    @property
+    def false_positives(self) -> int:
+        """The number of target detections that match no fruitlet of the true cluster."""
+        return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.matches)
+
+    @property
+    def is_target_correct(self) -> bool:
+        """Whether the target cluster is non-empty and has no false positives."""
+        return bool(self.target) and self.false_positives == 0
+
+
+def measure(folders: Iterable[Path], extra: Sequence[str]) -> list[Outcome]:
+    """Run `fieldcam size` on each capture folder."""
+    return [_evaluate_pair(folder, extra) for folder in folders]
+
+
+def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
+    """Compute the metrics over all reported sizes, regardless of fruitlet visibility."""
+    errors = np.array([e for o in outcomes for e in o.errors_mm.values()])
+    in_sds = np.array([e for o in outcomes for e in o.errors_in_sds] or [np.nan])
+    living = [
+        (f["visible_fraction"] >= WELL_VISIBLE, k in o.errors_mm)
+        for o in outcomes
+        for k, f in enumerate(o.truth["fruitlets"])
+        if f["in_target"]
+    ]
+    well = [sized for visible, sized in living if visible]
+    detections = sum(len(o.target) for o in outcomes)
+    return Metrics(
+        pairs=len(outcomes),
+        sizes=len(errors),
+        mae_mm=round(float(np.abs(errors).mean()), 4),
+        bias_mm=round(float(errors.mean()), 4),
+        p95_mm=round(float(np.quantile(np.abs(errors), 0.95)), 4),
+        above_1_mm_share=round(float((np.abs(errors) > 1).mean()), 4),
+        within_1_sd_share=round(float((in_sds < 1).mean()), 4),
+        within_95_share=round(float((in_sds < 1.96).mean()), 4),
+        sized_share_well_visible=round(sum(well) / max(len(well), 1), 4),
+        sized_share_living=round(sum(s for _, s in living) / max(len(living), 1), 4),
+        foreign_share=round(sum(o.false_positives for o in outcomes) / max(detections, 1), 4),
+        target_right_share=round(sum(o.is_target_correct for o in outcomes) / len(outcomes), 4),
+        retake_share=round(
+            sum(o.report["verdict"]["status"] == "retake" for o in outcomes) / len(outcomes), 4
+        ),
+        median_seconds=round(
+            float(np.median([o.report["timing_ms"]["total"] for o in outcomes])) / 1000, 3
+        ),
+    )
+
+
+def _evaluate_pair(folder: Path, extra: Sequence[str]) -> Outcome:
+    truth = read_truth(folder)
+    argv = ["size", str(folder / "left.png"), str(folder / "right.png"), "--json"]
+    argv += ["--calibration", str(folder / "calibration.yml"), "--tag", str(truth["tag"]), *extra]
+    printed = io.StringIO()
+    with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(io.StringIO()):
+        status = fieldcam(argv)
+    if status != 0:
+        raise SystemExit(f"fieldcam size failed with exit status {status} on {folder}")
+    return Outcome.from_report(folder, json.loads(printed.getvalue()))
+
+
+def _match_fruitlets(report: Json, truth: Json) -> tuple[int | None, ...]:
+    """Match detections to true fruitlets one to one, greedily by box IoU."""
+    target = [f for f in report["fruitlets"] if f["in_target"]]
+    overlaps = sorted(
+        (
+            (_box_iou(f["box_px"], t["box_px"]), i, k)
+            for i, f in enumerate(target)
+            for k, t in enumerate(truth["fruitlets"])
+            if t["visible_px"]
+        ),
+        reverse=True,
+    )
+    found: dict[int, int] = {}
+    for iou, i, k in overlaps:
+        if iou >= SAME_BOX_IOU and i not in found and k not in found.values():
+            found[i] = k
+    return tuple(found.get(i) for i in range(len(target)))
+
+
+def _box_iou(a: Sequence[float], b: Sequence[float]) -> float:
+    width = min(a[2], b[2]) - max(a[0], b[0])
+    height = min(a[3], b[3]) - max(a[1], b[1])
+    if width <= 0 or height <= 0:
+        return 0.0
+    areas = [(c[2] - c[0]) * (c[3] - c[1]) for c in (a, b)]
+    return float(width * height / (sum(areas) - width * height))
+
+
+def main() -> None:
+    """Evaluate the pairs and print the metrics as JSON."""
+    own_args, _, passed_on = " ".join(sys.argv[1:]).partition(" -- ")
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--folder", type=Path, default=VALIDATION)
+    parser.add_argument("--each", action="store_true", help="also print a line for each pair")
+    arguments = parser.parse_args(own_args.split())
+    outcomes = measure(iter_pair_folders(arguments.folder), passed_on.split())
+    if arguments.each:
+        for o in outcomes:
+            status = o.report["verdict"]["status"]
+            codes = [r["code"] for r in o.report["verdict"]["reasons"]]
+            rounded = [round(e, 2) for e in o.errors_mm.values()]
+            sys.stderr.write(
+                f"{o.name} {status} {codes} false_positives={o.false_positives} {rounded}\n"
+            )
+    counted = Counter(r["code"] for o in outcomes for r in o.report["verdict"]["reasons"])
+    sys.stdout.write(
+        json.dumps(asdict(compute_metrics(outcomes)) | {"reasons": counted}, indent=1) + "\n"
+    )
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,140 @@
+"""Fits the standard deviation of sizes to true errors, on pairs that are for tuning only.
+
+`python -m export tune-uncertainty [--folder DIR ...]` sizes every target fruitlet of the
+pairs, whatever its doubts, fits `fieldcam.vision.sizing.Uncertainty` by maximum
+likelihood, and prints it with how often intervals hold the truth and what each limit on
+the standard deviation would give out.
+"""
+
+import argparse
+import json
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+
+import numpy as np
+import numpy.typing as npt
+from scipy.optimize import minimize
+
+from export.data.render_orchard import TUNING, iter_pair_folders
+from export.evaluate.ablation import ObservedPipeline, analyze_pair
+from fieldcam.types import Settings
+from fieldcam.vision.model_registry import Uncertainty, find_models
+from fieldcam.vision.sizing import SizingParameters, size_fruitlet
+
+Floats = npt.NDArray[np.float64]
+LIMITS_MM = (0.2, 0.3, 0.4, 0.5, 0.6, 0.8, 1.2)
+OUTLIER_SD = 3.0
+"""Errors are clipped to this many standard deviations, which limits the effect of outliers."""
+OUTLINE_ONLY = Uncertainty(1.0, 0.0, 0.0, 0.0)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Errors:
+    """True size errors and the predictors of their uncertainty, each of shape (N,)."""
+
+    error_mm: Floats
+    diameter_mm: Floats
+    outline_sd_mm: Floats
+    width_sd: Floats
+    """Relative to the width, or 0 if the network does not predict it."""
+    estimated_visible: Floats
+    """The estimated visible fraction; `visible` holds the true one."""
+    visible: Floats
+
+    def predict_sds(self, uncertainty: Uncertainty) -> Floats:
+        """Return the (N,) predicted standard deviations in millimeters."""
+        given = zip(self.diameter_mm, self.outline_sd_mm, self.width_sd, strict=True)
+        return np.array([uncertainty.sd_mm(float(d), float(o), float(w)) for d, o, w in given])
+
+
+def disable_limits(parameters: SizingParameters) -> SizingParameters:
+    """Return parameters that size every fruitlet and report only the outline's sd."""
+    return replace(
+        parameters, uncertainty=OUTLINE_ONLY, max_sd_mm=np.inf, max_sd_fraction=np.inf,
+        min_coverage=0.0, min_visible_fraction=0.0,
+    )  # fmt: skip
+
+
+def collect_errors(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Errors:
+    """Collect the errors of all target fruitlets in the pairs."""
+    rows: list[tuple[float, ...]] = []
+    parameters = disable_limits(pipeline.parameters.sizing)
+    for number, folder in enumerate(folders, 1):
+        sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
+        rows += _measure_pair(pipeline, folder, parameters)
+    return Errors(*np.array(rows).T)
+
+
+def _measure_pair(
+    pipeline: ObservedPipeline, folder: Path, parameters: SizingParameters
+) -> Iterator[tuple[float, ...]]:
+    outcome = analyze_pair(pipeline, folder, Settings())
+    observed = pipeline.observed
+    sizes = [size_fruitlet(each, parameters) for each in observed]
+    for detection, match in zip(outcome.target, outcome.matches, strict=True):
+        size, instance = sizes[detection["id"]], observed[detection["id"]].instance
+        if match is None or size.diameter_mm is None or size.sd_mm is None:
+            continue
+        truth = outcome.truth["fruitlets"][match]
+        yield (
+            size.diameter_mm - truth["diameter_mm"], size.diameter_mm, size.sd_mm,
+            instance.width_sd or 0.0, size.visible_fraction, truth["visible_fraction"],
+        )  # fmt: skip
+
+
+def fit_uncertainty(errors: Errors) -> Uncertainty:
+    """Fit the uncertainty parameters by maximum likelihood, clipping outliers."""
+
+    def negative_log_likelihood(logs: Floats) -> float:
+        sds = errors.predict_sds(Uncertainty(*np.exp(logs)))
+        abs_error = np.minimum(np.abs(errors.error_mm) / sds, OUTLIER_SD)
+        return float(np.mean(np.log(sds) + abs_error**2 / 2))
+
+    start = np.log([2.0, 0.5, 0.08, 0.003])
+    fit = minimize(negative_log_likelihood, start, method="Nelder-Mead", options={"maxiter": 2000})
+    return Uncertainty(*(round(float(v), 4) for v in np.exp(fit.x)))
+
+
+def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
+    """Yield the lines of the report on the fit."""
+    sds, abs_error = errors.predict_sds(fit), np.abs(errors.error_mm)
+    yield json.dumps(asdict(fit))
+    yield (
+        f"{len(abs_error)} sizes, median |error| / sd {np.median(abs_error / sds):.2f}"
+        " (expected 0.67)"
+    )
+    yield (
+        f"within 1 sd {np.mean(abs_error < sds):.1%} (68%), 1.96 sd"
+        f" {np.mean(abs_error < 1.96 * sds):.1%}"
+    )
+    gap = np.abs(errors.estimated_visible - errors.visible)
+    yield f"visible fraction MAE {gap.mean():.3f}, 95% within {np.quantile(gap, 0.95):.3f}"
+    yield (
+        "| max sd, mm | sizes | MAE | bias | 95th percentile | above 1 mm | within 1 sd | 1.96 sd |"
+    )
+    yield "| ---: |" + " ---: |" * 7
+    for limit in LIMITS_MM:
+        kept = sds <= limit
+        if kept.any():
+            mm, sd = abs_error[kept], sds[kept]
+            yield (
+                f"| {limit} | {kept.sum()} | {mm.mean():.3f} | {errors.error_mm[kept].mean():+.3f} "
+                f"| {np.quantile(mm, 0.95):.2f} | {np.mean(mm > 1):.1%} "
+                f"| {np.mean(mm < sd):.1%} | {np.mean(mm < 1.96 * sd):.1%} |"
+            )
+
+
+def main() -> None:
+    """Fit the model and print the report."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING])
+    arguments = parser.parse_args()
+    folders = [folder for each in arguments.folder for folder in iter_pair_folders(each)]
+    errors = collect_errors(ObservedPipeline.from_models(find_models()), folders)
+    sys.stdout.write("\n".join(format_report(errors, fit_uncertainty(errors))) + "\n")
+
+
+if __name__ == "__main__":
+    main()

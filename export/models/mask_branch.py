@@ -1,0 +1,219 @@
+"""The mask branch of Mask R-CNN: expanded boxes, soft targets, head and losses.
+
+Boxes use pixel-edge coordinates: pixel i spans i to i + 1, so its center is at i + 0.5 (`roi_align`
+with aligned=True).
+
+Mask edges must be accurate to a fraction of a cell, so each cell's target is the fraction of a
+Gaussian window that the fruitlet covers rather than a binary label. Across a straight edge, this
+target is the normal CDF of the distance. Its logit is nearly linear, and the zero crossing of the
+interpolated logits lies on the true edge.
+"""
+
+from dataclasses import dataclass
+from itertools import pairwise
+
+import torch
+from torch import Tensor, nn
+from torch.nn import functional as F
+from torchvision.models.resnet import BasicBlock
+from torchvision.ops import roi_align
+
+from export.models.backbone import CENTER_PX, STRIDES
+from export.models.certainty_head import CertaintyHead, compute_minor_axes
+
+EDGE_SIGMA_CELLS = 0.6
+EDGE_WEIGHT = 4.0
+"""The extra weight of a cell on the edge, relative to one far from it."""
+
+WIDTH_WEIGHT = 0.15
+WIDTH_ERROR_SCALE = 0.04
+"""The relative width error at which the width loss starts to flatten."""
+
+BLUR_RADIUS = 2
+POSITION_CHANNELS = 3
+LOGIT_GAIN = 4.0
+"""Without this gain, normalized features need thousands of steps to give confident logits."""
+MIN_CONTRAST = 0.05
+"""Three gray levels, which keeps the noise in a flat box from being amplified."""
+
+
+def expand_boxes(boxes: Tensor, factor: float) -> Tensor:
+    """Scale (N, 4) boxes by `factor` about their centers."""
+    low, high = boxes[:, :2], boxes[:, 2:]
+    margin = (high - low) * (0.5 * (factor - 1.0))
+    return torch.cat([low - margin, high + margin], dim=1)
+
+
+def as_rois(boxes: list[Tensor]) -> Tensor:
+    """Return (N, 5) rows of image index and box, as `roi_align` expects."""
+    rows = [F.pad(b, (1, 0), value=float(i)) for i, b in enumerate(boxes)]
+    return torch.cat(rows)
+
+
+def _gaussian_kernel(sigma: float) -> Tensor:
+    offsets = torch.arange(-BLUR_RADIUS, BLUR_RADIUS + 1, dtype=torch.float32)
+    weights = torch.exp(-0.5 * (offsets / sigma) ** 2)
+    return weights / weights.sum()
+
+
+def blur_cells(values: Tensor, sigma: float) -> Tensor:
+    """Apply a Gaussian blur to (N, C, M, M) values, replicating the border."""
+    kernel = _gaussian_kernel(sigma).to(values)
+    count = values.shape[1]
+    padded = F.pad(values, (BLUR_RADIUS,) * 4, mode="replicate")
+    across = F.conv2d(padded, kernel.view(1, 1, 1, -1).expand(count, 1, 1, -1), groups=count)
+    return F.conv2d(across, kernel.view(1, 1, -1, 1).expand(count, 1, -1, 1), groups=count)
+
+
+def make_soft_targets(masks: Tensor, windows: Tensor, cells: int) -> Tensor:
+    """Return the (N, C, cells, cells) fruitlet coverage of each cell's Gaussian window.
+
+    Args:
+        masks: (N, C, H, W) floats from 0 to 1 in image pixels, one stack per window.
+        windows: (N, 4) expanded boxes.
+        cells: The side length of the output.
+    """
+    if not len(windows):
+        return masks.new_zeros((0, masks.shape[1], cells, cells))
+    rois = F.pad(windows, (1, 0))
+    rois[:, 0] = torch.arange(len(windows), dtype=rois.dtype)
+    # A negative ratio samples every pixel under a cell, which gives an area average.
+    averaged = roi_align(masks, rois, (cells, cells), 1.0, sampling_ratio=-1, aligned=True)
+    return blur_cells(averaged, EDGE_SIGMA_CELLS)
+
+
+def compute_inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
+    """Return (N, 1, cells, cells) weights: 1 where a cell's center is in the (H, W) image."""
+    steps = (torch.arange(cells, device=windows.device) + 0.5) / cells
+    x = windows[:, 0:1] + (windows[:, 2:3] - windows[:, 0:1]) * steps
+    y = windows[:, 1:2] + (windows[:, 3:4] - windows[:, 1:2]) * steps
+    across = (x >= 0) & (x <= size[1])
+    down = (y >= 0) & (y <= size[0])
+    return (down[:, None, :, None] & across[:, None, None, :]).float()
+
+
+def compute_mask_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
+    """Return the edge-weighted cross-entropy against soft targets, or 0 if N is 0.
+
+    `inside` is the (N, 1 or C, M, M) weight of each cell.
+    """
+    if not len(logits):
+        return logits.sum() * 0.0
+    weight = inside * (1.0 + EDGE_WEIGHT * 4.0 * targets * (1.0 - targets))
+    each = F.binary_cross_entropy_with_logits(logits, targets, reduction="none")
+    return (each * weight).sum() / weight.sum().clamp(min=1.0)
+
+
+def compute_width_loss(logits: Tensor, targets: Tensor, inside: Tensor) -> Tensor:
+    """Return a loss on the masks' minor axes, from which the diameters are computed.
+
+    Cross-entropy barely penalizes an edge that is off by a fifth of a cell all around, and it is
+    dominated by the occluded parts. This loss is steepest for nearly correct masks. The arguments
+    are as for `compute_mask_loss`.
+    """
+    found, true = (
+        compute_minor_axes((each * inside).flatten(0, 1)) for each in (logits.sigmoid(), targets)
+    )
+    return WIDTH_WEIGHT * torch.log1p((found / true - 1).abs() / WIDTH_ERROR_SCALE).mean()
+
+
+def make_position_channels(cells: int, growth: float) -> Tensor:
+    """Return (1, 3, cells, cells) x, y and x^2 + y^2, in half box sizes from the center.
+
+    When fruitlets touch, these channels let a convolution identify the one in the box.
+    """
+    line = ((torch.arange(cells) + 0.5) / cells * 2 - 1) * growth
+    y, x = torch.meshgrid(line, line, indexing="ij")
+    return torch.stack([x, y, x**2 + y**2])[None]
+
+
+@dataclass(frozen=True, slots=True)
+class MaskShape:
+    """The dimensions of the mask branch."""
+
+    cells: int = 56
+    growth: float = 1.4
+    widths: tuple[int, int, int, int] = (16, 32, 48, 64)
+    """Channels at full, half, quarter and eighth resolution."""
+
+
+def _conv_bn_relu(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> nn.Sequential:
+    return nn.Sequential(
+        nn.Conv2d(inputs, outputs, side, stride, side // 2, bias=False),
+        nn.BatchNorm2d(outputs),
+        nn.ReLU(inplace=True),
+    )
+
+
+class _Up(nn.Module):
+    """A decoder block that upsamples coarse features and adds the skip connection."""
+
+    def __init__(self, coarse_width: int, width: int) -> None:
+        super().__init__()
+        self.spread = nn.ConvTranspose2d(coarse_width, width, 2, 2)
+        self.joined = _conv_bn_relu(width, width)
+
+    def forward(self, coarse: Tensor, fine: Tensor) -> Tensor:
+        joined: Tensor = self.joined(self.spread(coarse) + fine)
+        return joined
+
+
+class MaskBranch(nn.Module):
+    """A head that predicts two masks per box: visible (channel 0) and amodal (channel 1).
+
+    It is a U-Net (Ronneberger et al. 2015) on the box's own pixels, joined at quarter resolution by
+    the finest pyramid level. Each cell's receptive field covers the whole box, so a faint or
+    occluded outline is completed from the rest of it. Pixels are sampled in proportion to the box,
+    so edges look the same on small and large fruitlets.
+    """
+
+    places: Tensor
+
+    def __init__(self, feature_width: int, shape: MaskShape) -> None:
+        super().__init__()
+        self.shape = shape
+        full, half, quarter, eighth = shape.widths
+        self.at_full = _conv_bn_relu(3 + POSITION_CHANNELS, full)
+        self.to_half = nn.Sequential(_conv_bn_relu(full, half, 2), _conv_bn_relu(half, half))
+        self.to_quarter = _conv_bn_relu(half, quarter, 2)
+        self.meaning = _conv_bn_relu(feature_width, quarter, side=1)
+        self.at_quarter = BasicBlock(quarter, quarter)
+        self.to_eighth = nn.Sequential(
+            _conv_bn_relu(quarter, eighth, 2),
+            BasicBlock(eighth, eighth),
+            BasicBlock(eighth, eighth),
+        )
+        self.up = nn.ModuleList(_Up(*both) for both in pairwise(reversed(shape.widths)))
+        self.out = nn.Conv2d(full, 2, 1)
+        self.certainty = CertaintyHead(full)
+        self.register_buffer(
+            "places", make_position_channels(shape.cells, shape.growth), persistent=False
+        )
+
+    def forward(
+        self, pixels: Tensor, features: Tensor, windows: list[Tensor]
+    ) -> tuple[Tensor, Tensor]:
+        """Return (N, 2, cells, cells) logits and (N, 2) certainty for all windows.
+
+        `pixels` is (B, 3, H, W), normalized, and `features` is (B, width, H/4, W/4).
+        """
+        rois, cells = as_rois(windows), self.shape.cells
+        shifted = torch.cat([rois[:, :1], rois[:, 1:] - CENTER_PX], dim=1)
+        meaning = roi_align(features, shifted, cells // 4, 1.0 / STRIDES[0], 1, aligned=False)
+        crops = _normalize_crops(roi_align(pixels, rois, cells, 1.0, 2, aligned=True))
+        full = self.at_full(
+            torch.cat([crops, self.places.expand(crops.shape[0], -1, -1, -1)], dim=1)
+        )
+        half = self.to_half(full)
+        quarter = self.at_quarter(self.to_quarter(half) + self.meaning(meaning))
+        decoded = self.to_eighth(quarter)
+        for up, finer in zip(self.up, (quarter, half, full), strict=True):
+            decoded = up(decoded, finer)
+        logits: Tensor = LOGIT_GAIN * self.out(decoded)
+        return logits, self.certainty(decoded, logits)
+
+
+def _normalize_crops(pixels: Tensor) -> Tensor:
+    """Normalize (N, 3, M, M) crops to remove color cast and equalize sun and shade."""
+    centered = pixels - pixels.mean(dim=(2, 3), keepdim=True)
+    return centered / (centered.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)

@@ -1,0 +1,30 @@
+"""An instant analyzer, for measuring everything except the analysis."""
+
+import sys
+from pathlib import Path
+
+from walks.live import make_walk_result
+
+from fieldcam._util.processes import PYTHON
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture
+from fieldcam.worker.main import serve
+from fieldcam.worker.protocol import Tags
+
+QUICK = (*PYTHON, "-m", "benchmarks.quick")
+
+
+class Quick:
+    """An analyzer that finds five fruitlets in every capture."""
+
+    def warm_up(self) -> None:
+        pass
+
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+        return make_walk_result(expectation.tag_id or 0)
+
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
+        return ()
+
+
+if __name__ == "__main__":
+    serve(lambda setup: Quick(), int(sys.argv[1]))

@@ -1,0 +1,551 @@
+"""The rig driver on emulated cameras: captures, previews and fault handling."""
+
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from queue import SimpleQueue
+
+import numpy as np
+import pytest
+from emulated_camera.camera import Camera
+from emulated_camera.descriptors import Identity, Speed
+from emulated_camera.faults import ALWAYS, Fault
+from emulated_camera.features import LINES, STROBE_LINE
+from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
+from emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
+
+from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
+from fieldcam.camera.rig import cameras as eyes
+from fieldcam.camera.rig.device import camera_log
+from fieldcam.camera.rig.monitors import IdleTimer
+from fieldcam.camera.usb3vision import bootstrap
+from fieldcam.camera.usb3vision.bootstrap import ClockSample
+from fieldcam.camera.usb3vision.control import ATTEMPTS
+from fieldcam.camera.usb3vision.transport import TransferError
+from fieldcam.errors import (
+    CameraBusyError,
+    CameraPermissionError,
+    CameraPowerError,
+    CameraRefusedError,
+    CameraSettingsError,
+    CameraUnpluggedError,
+    CameraUnresponsiveError,
+    CaptureTimeoutError,
+    DeviceError,
+    FlashError,
+    IncompleteFrameError,
+    UnsupportedCameraError,
+    UsbMemoryError,
+)
+from fieldcam.types import PixelFormat, RawPair
+
+BRIEF_S = 0.15
+
+
+@pytest.fixture(autouse=True)
+def own_cache(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path_factory.getbasetemp() / "cache"))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path_factory.getbasetemp() / "no-config"))
+
+
+@pytest.fixture
+def bench(tmp_path: Path) -> Bench:
+    """A rig of two cameras."""
+    return Bench(tmp_path)
+
+
+def assert_pair(pair: RawPair) -> None:
+    """Assert that both images are lit, from one exposure, and in left-right order."""
+    assert pair.left.shape == pair.right.shape == (HEIGHT, WIDTH)
+    # A fault may write what looks like a leader into the first row.
+    assert np.array_equal(pair.left[1:, DISPARITY:], pair.right[1:, :-DISPARITY])
+    assert pair.left.mean() > 50
+
+
+@pytest.mark.parametrize("shape", Shape)
+def test_every_layout_gives_pairs_and_previews(tmp_path: Path, shape: Shape) -> None:
+    bench = Bench(tmp_path, shape)
+    with bench.opened() as head:
+        for ordinal in (1, 2, 3):
+            pair = head.capture(DEADLINE_S)
+            assert_pair(pair)
+            assert (pair.trigger_ordinal, pair.taken_at.tzinfo is None) == (ordinal, False)
+            assert (pair.left_serial, pair.right_serial) == head.serials
+            seen = head.preview(DEADLINE_S)
+            assert seen is not None and seen.left.shape == (HEIGHT // 2, WIDTH // 2, 3)
+        assert bench.emulated.head.flashes == 3
+        assert_pair(head.capture(DEADLINE_S))
+    assert bench.backend.open_handles == 0
+
+
+def test_preview_exposure_adapts_to_ambient_light(bench: Bench) -> None:
+    with bench.opened(QUICK + "preview_us = 100\n") as head:
+        means = []
+        for _ in range(4):
+            seen = head.preview(DEADLINE_S)
+            assert seen is not None
+            means.append(seen.left.mean())
+    assert means[0] < 5 and 50 < means[-1] < 140
+
+
+DAMAGED = (
+    Fault.SHORT_FRAME,
+    Fault.LONG_FRAME,
+    Fault.NO_TRAILER,
+    Fault.DISCARDED,
+    Fault.OVERRUN,
+    Fault.STALL,
+)
+OUTCOMES: list[tuple[Fault, type[DeviceError]]] = [
+    *((fault, IncompleteFrameError) for fault in DAMAGED),
+    (Fault.BABBLE, IncompleteFrameError),
+    (Fault.LINK_ERROR, IncompleteFrameError),
+    (Fault.NO_LEADER, CaptureTimeoutError),
+    (Fault.BLOCK_GAP, CaptureTimeoutError),
+    (Fault.SILENT, CaptureTimeoutError),
+    (Fault.UNPLUG_MID_FRAME, CameraUnpluggedError),
+    (Fault.DARK, FlashError),
+    (Fault.BROWN_OUT, CameraPowerError),
+    (Fault.NO_MEMORY, UsbMemoryError),
+]
+
+
+@pytest.mark.parametrize(("fault", "leaf"), OUTCOMES, ids=lambda value: str(value))
+def test_corrupt_pair_is_reported_and_the_next_is_intact(
+    bench: Bench, fault: Fault, leaf: type[DeviceError]
+) -> None:
+    with bench.opened() as head:
+        head.capture(DEADLINE_S)
+        bench.arm(fault)
+        with pytest.raises(leaf) as caught:
+            head.capture(BRIEF_S)
+        assert caught.value.message.endswith(".") and caught.value.hint
+        gone = isinstance(caught.value, CameraUnpluggedError)
+        if not gone:
+            assert_pair(head.capture(DEADLINE_S))
+    if gone:
+        bench.emulated.plug()
+        with bench.finder.open() as head:
+            assert_pair(head.capture(DEADLINE_S))
+    assert bench.backend.open_handles == 0
+
+
+HARMLESS = (
+    Fault.NO_ACK,
+    Fault.STALE_ACK,
+    Fault.PENDING_ACK,
+    Fault.BUSY,
+    Fault.MAGIC_IN_PAYLOAD,
+)
+
+
+@pytest.mark.parametrize("fault", HARMLESS)
+def test_recovered_fault_needs_no_retake_or_second_flash(bench: Bench, fault: Fault) -> None:
+    with bench.opened() as head:
+        head.capture(DEADLINE_S)
+        for skip in range(4):
+            bench.arm(fault, skip=skip)
+            assert_pair(head.capture(DEADLINE_S))
+        assert bench.emulated.head.flashes == 5
+
+
+def test_follower_that_misses_a_trigger_is_named_and_resyncs(bench: Bench) -> None:
+    with bench.opened() as head:
+        head.capture(DEADLINE_S)
+        bench.cameras[1].faults.arm(Fault.SILENT)
+        with pytest.raises(CaptureTimeoutError, match="The right camera sent no image"):
+            head.capture(BRIEF_S)
+        for _ in range(3):
+            assert_pair(head.capture(DEADLINE_S))
+
+
+def test_late_frame_is_not_used_for_the_next_capture(bench: Bench) -> None:
+    with bench.opened() as head:
+        head.capture(DEADLINE_S)
+        with pytest.raises(CaptureTimeoutError):
+            head.capture(0.005)
+        for _ in range(3):
+            before = bench.emulated.head.ordinal
+            pair = head.capture(DEADLINE_S)
+            assert_pair(pair)
+            assert bench.emulated.head.ordinal == before + 1
+
+
+def refused(registers: Registers) -> ClockSample:
+    raise CameraRefusedError("It has no such register.")
+
+
+@pytest.mark.parametrize("latched", [True, False], ids=["by the feature", "not at all"])
+def test_cameras_without_a_timestamp_latch_work(
+    bench: Bench, latched: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(eyes, "latch_clock", refused)
+    if not latched:
+        monkeypatch.setattr(eyes, "has_feature", lambda features, name: name != "TimestampLatch")
+    with bench.opened() as head:
+        assert_pair(head.capture(DEADLINE_S))
+        for camera in bench.cameras:
+            assert bool(camera.settings.integer("TimestampLatchValue")) is latched
+        bench.cameras[1].faults.arm(Fault.SILENT)
+        with pytest.raises(CaptureTimeoutError):
+            head.capture(BRIEF_S)
+        for _ in range(3):
+            assert_pair(head.capture(DEADLINE_S))
+
+
+def test_settings_file_corrects_swapped_cameras(bench: Bench) -> None:
+    for camera in bench.cameras:
+        camera.faults.arm(Fault.SWAPPED_EYES, ALWAYS)
+    with bench.opened() as head:
+        pair = head.capture(DEADLINE_S)
+        assert np.array_equal(pair.right[:, DISPARITY:], pair.left[:, :-DISPARITY])
+    swapped = f'left = "{RIGHT_SERIAL}"\nright = "{LEFT_SERIAL}"\n'
+    # The flash stays with the camera that it is wired to.
+    with bench.opened(QUICK + swapped) as head:
+        assert head.serials == (RIGHT_SERIAL, LEFT_SERIAL)
+        assert_pair(head.capture(DEADLINE_S))
+
+
+def test_earlier_settings_do_not_persist(bench: Bench) -> None:
+    with bench.opened() as head:
+        before = [camera.settings.snapshot() for camera in bench.cameras]
+    odd = 'pixel_format = "Mono8"\nwhite_balance_red = 3\nthroughput_bytes_per_s = 5000000\n'
+    with bench.opened(QUICK + odd) as head:
+        assert head.capture(DEADLINE_S).pixel_format is PixelFormat.MONO8
+    with bench.opened() as head:
+        assert [camera.settings.snapshot() for camera in bench.cameras] == before
+        assert head.capture(DEADLINE_S).pixel_format is PixelFormat.BAYER_RG8
+
+
+def test_disconnect_on_trigger_is_reported_as_low_power(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual = NodeMap.command
+
+    def command(features: NodeMap, name: str) -> CommandFeature:
+        if name == eyes.FIRE:
+            raise CameraUnpluggedError("The camera is gone.")
+        return usual(features, name)
+
+    # The other camera is slow to time out.
+    monkeypatch.setattr(eyes, "SLICE_S", 0.1)
+    with bench.opened() as head:
+        monkeypatch.setattr(NodeMap, "command", command)
+        with pytest.raises(CameraPowerError):
+            head.capture(DEADLINE_S)
+
+
+def test_missing_io_line_is_reported(tmp_path: Path) -> None:
+    with Bench(tmp_path).opened(QUICK + 'charged_line = "Line99"\n') as head:
+        assert any("Line99" in note for note in head.notes)
+
+
+def test_replugged_rig_is_found_by_serial_and_reconfigured(bench: Bench) -> None:
+    with bench.opened(QUICK + "exposure_us = 250\ngain_db = 2\n") as head:
+        assert "as the left camera" in head.notes[0]
+        head.capture(DEADLINE_S)
+        before = bench.cameras[0].settings.snapshot()
+        bench.emulated.unplug()
+        with pytest.raises(CameraUnpluggedError):
+            head.capture(DEADLINE_S)
+    with pytest.raises(CameraUnpluggedError, match="No camera is plugged in"):
+        bench.finder.open()
+    # Use the reverse order, so that the ports change.
+    for camera in reversed(bench.cameras):
+        bench.bus.plug(camera)
+    with bench.finder.open() as head:
+        assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
+        assert head.notes == ()
+        assert_pair(head.capture(DEADLINE_S))
+        assert bench.cameras[0].settings.snapshot() == before
+
+
+def test_missing_camera_is_named(bench: Bench) -> None:
+    with bench.opened():
+        pass
+    bench.bus.unplug(bench.cameras[1])
+    with pytest.raises(CameraUnpluggedError, match=f"right camera {RIGHT_SERIAL}"):
+        bench.finder.open()
+
+
+def test_unresponsive_camera_is_released_quickly_and_recovers(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(bootstrap, "_MIN_RESPONSE_S", 0.01)
+    finder = bench.finder
+    with bench.opened() as head:
+        head.capture(DEADLINE_S)
+        for camera in bench.cameras:
+            camera.faults.arm(Fault.NO_ACK, ALWAYS)
+        with pytest.raises(CameraUnresponsiveError):
+            head.check_connected()
+        for camera in bench.cameras:
+            camera.commands = 0
+    # Each command takes a second: the attempts that detect the fault, and one to stop the camera.
+    assert 0 < max(each.commands for each in bench.cameras) <= ATTEMPTS + 1
+    for camera in bench.cameras:
+        camera.faults.disarm(Fault.NO_ACK)
+    with finder.open() as head:
+        assert_pair(head.capture(DEADLINE_S))
+
+
+def test_stream_left_running_by_a_crash_is_stopped(bench: Bench) -> None:
+    crashed = bench.finder.open()
+    crashed.capture(DEADLINE_S)
+    # Simulate a process that exited and lost its handles without stopping anything.
+    with bench.finder.open() as head:
+        assert_pair(head.capture(DEADLINE_S))
+    crashed.close()
+
+
+@pytest.mark.parametrize(
+    ("fault", "leaf"), [(Fault.IN_USE, CameraBusyError), (Fault.KERNEL_DRIVER, None)]
+)
+def test_camera_in_use_is_reported(
+    bench: Bench, fault: Fault, leaf: type[DeviceError] | None
+) -> None:
+    bench.arm(fault)
+    if leaf is not None:
+        with pytest.raises(leaf):
+            bench.finder.open()
+    with bench.finder.open() as head:
+        assert_pair(head.capture(DEADLINE_S))
+    assert bench.backend.open_handles == 0
+
+
+def test_permission_error_shows_the_udev_rule(bench: Bench) -> None:
+    bench.emulated.unplug()
+    for camera in bench.cameras:
+        bench.bus.plug(camera, permitted=False)
+    with pytest.raises(CameraPermissionError) as caught:
+        bench.finder.open()
+    assert "ef0500" in caught.value.hint
+
+
+def test_usb_2_port_works_with_a_warning(bench: Bench) -> None:
+    bench.emulated.plug(Speed.HIGH)
+    with bench.opened() as head:
+        assert sum("USB 2" in note for note in head.notes) == 2
+        assert_pair(head.capture(DEADLINE_S))
+
+
+def test_missing_features_are_reported_and_capture_works(bench: Bench) -> None:
+    wrong = 'pixel_format = "BayerRG12p"\nexposure_us = 5\nwhite_balance_red = 40\n'
+    with bench.opened(QUICK + wrong) as head:
+        told = " ".join(head.notes)
+        for word in ("PixelFormat", "ExposureTime", "BalanceRatio", LEFT_SERIAL, RIGHT_SERIAL):
+            assert word in told
+        head.capture(DEADLINE_S)
+
+
+def test_unsupported_trigger_is_an_error(bench: Bench) -> None:
+    bench.write(QUICK + 'trigger = "Line9"\n')
+    with pytest.raises(DeviceError, match="TriggerSource"):
+        bench.finder.open()
+    assert bench.backend.open_handles == 0
+
+
+def test_layout_that_does_not_match_the_images_is_reported(tmp_path: Path) -> None:
+    bench = Bench(tmp_path, Shape.ALTERNATING)
+    for layout, doubts in ((f'layout = "{Shape.SIDE_BY_SIDE}"\n', 1), ("", 0)):
+        with bench.opened(QUICK + layout) as head:
+            assert sum("alternating left and right views" in n for n in head.notes) == doubts
+
+
+def test_camera_cropped_by_another_program_uses_its_full_size(tmp_path: Path) -> None:
+    bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
+    with bench.opened() as head:
+        bench.cameras[0].settings.register("Width").integer = HEIGHT
+    with bench.opened() as head:
+        assert_pair(head.capture(DEADLINE_S))
+
+
+def test_two_device_layout_on_a_single_device_is_reported(tmp_path: Path) -> None:
+    bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
+    bench.write('layout = "two-devices"\n')
+    with pytest.raises(CameraUnpluggedError, match="Only one of the rig's two cameras") as caught:
+        bench.finder.open()
+    assert "side by side" in caught.value.hint and "`layout`" in caught.value.hint
+
+
+def test_timeout_from_a_wrong_layout_names_the_setting(tmp_path: Path) -> None:
+    with (
+        Bench(tmp_path).opened(QUICK + 'layout = "alternating"\n') as head,
+        pytest.raises(CaptureTimeoutError, match="1 of 2 images") as caught,
+    ):
+        head.capture(0.5)
+    assert "`layout`" in caught.value.hint
+
+
+def test_single_camera_is_not_a_rig(bench: Bench) -> None:
+    bench.bus.unplug(bench.cameras[1])
+    with pytest.raises(UnsupportedCameraError, match="one eye"):
+        bench.finder.open()
+    assert bench.backend.open_handles == 0
+
+
+def test_timer_controls_the_flash_duration(bench: Bench) -> None:
+    timed = 'strobe_source = "Timer0Active"\nflash_us = 150\n'
+    with bench.opened(QUICK + timed) as head:
+        half = head.capture(DEADLINE_S).left.mean()
+    with bench.opened() as head:
+        assert 0.4 < half / head.capture(DEADLINE_S).left.mean() < 0.65
+
+
+def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
+    with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as head:
+        taken: list[RawPair] = []
+        pressed = threading.Event()
+        head.watch_shutter(pressed.set)
+        assert head.preview(DEADLINE_S) is None
+        for _ in range(2):
+            pressed.clear()
+            time.sleep(0.35)  # A second press within this time would be debounced.
+            bench.cameras[0].press_shutter()
+            assert pressed.wait(DEADLINE_S)
+            taken.append(head.capture(DEADLINE_S))
+        for pair in taken:
+            assert_pair(pair)
+        with pytest.raises(CaptureTimeoutError):
+            head.capture(BRIEF_S)
+
+
+def test_shutter_button_is_detected_between_captures(bench: Bench) -> None:
+    pressed = threading.Semaphore(0)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
+        head.watch_shutter(lambda: pressed.release())
+        head.capture(DEADLINE_S)
+        assert not pressed.acquire(timeout=0.2)
+        bench.cameras[0].press_shutter()
+        assert pressed.acquire(timeout=DEADLINE_S)
+        bench.emulated.unplug()
+    assert not [t for t in threading.enumerate() if t.name == "shutter"]
+
+
+def wait_until(true: Callable[[], bool]) -> None:
+    ends_s = time.monotonic() + 60
+    while not true():
+        assert time.monotonic() < ends_s
+        time.sleep(0.01)
+
+
+def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
+    with bench.opened(QUICK + "rest_after_s = 1\n") as head:
+        head.capture(DEADLINE_S)
+        wait_until(lambda: bench.backend.open_handles == 0)
+        assert not bench.cameras[0].shutter.running
+        assert_pair(head.capture(DEADLINE_S))
+        assert bench.backend.open_handles == 2
+
+
+def test_camera_added_while_idle_is_not_adopted(bench: Bench) -> None:
+    with bench.opened(QUICK + "rest_after_s = 1\n") as head:
+        head.capture(DEADLINE_S)
+        wait_until(lambda: bench.backend.open_handles == 0)
+        # Its serial number would make it the left camera.
+        other = Camera(Identity("AAA-00"), SMALL, bench.emulated.head)
+        bench.bus.plug(other)
+        assert_pair(head.capture(DEADLINE_S))
+        assert not other.shutter.running
+
+
+def test_corrected_layout_applies_on_the_next_open(bench: Bench) -> None:
+    with bench.opened() as head:
+        assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
+    with bench.opened(QUICK + 'layout = "side-by-side"\n') as head:
+        assert head.serials == (LEFT_SERIAL, LEFT_SERIAL)
+    with bench.opened() as head:
+        assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
+        assert_pair(head.capture(DEADLINE_S))
+
+
+def test_flash_is_off_during_preview(bench: Bench) -> None:
+    with bench.opened() as head:
+        head.preview(DEADLINE_S)
+        strobe = LINES[STROBE_LINE]
+        assert bench.cameras[0].settings.chosen("LineSource", strobe) == "Off"
+        head.capture(DEADLINE_S)
+        assert bench.cameras[0].settings.chosen("LineSource", strobe) == "ExposureActive"
+
+
+def test_invalid_settings_are_rejected_before_opening(bench: Bench) -> None:
+    bench.write("exposure = 3\n")
+    with pytest.raises(CameraSettingsError, match="exposure_us"):
+        bench.finder.open()
+
+
+def test_leader_with_an_invalid_image_is_rejected(bench: Bench) -> None:
+    bench.write('leader = "EMU-OTHER"\n')
+    with pytest.raises(CameraSettingsError, match="not one of this rig's cameras"):
+        bench.finder.open()
+    assert bench.backend.open_handles == 0
+
+
+def test_persistent_link_faults_raise(bench: Bench) -> None:
+    with bench.opened() as head:
+        bench.arm(Fault.LINK_ERROR, ALWAYS)
+        for _ in range(3):
+            with pytest.raises((IncompleteFrameError, TransferError, CaptureTimeoutError)):
+                head.capture(BRIEF_S)
+        bench.cameras[0].faults.disarm(Fault.LINK_ERROR)
+        assert_pair(head.capture(DEADLINE_S))
+
+
+def test_setup_and_errors_go_to_the_camera_log(bench: Bench) -> None:
+    with camera_log(bench.folder / "logs"), bench.opened() as head:
+        bench.arm(Fault.DISCARDED)
+        with pytest.raises(IncompleteFrameError):
+            head.capture(DEADLINE_S)
+    with bench.opened() as head:
+        head.capture(DEADLINE_S)
+    told = (bench.folder / "logs" / "camera.log").read_text()
+    for words in (
+        "'ExposureTime': 300.0",
+        "DeviceTemperature 38.5",
+        "FrameIncomplete",
+        "1 corrupted",
+    ):
+        assert words in told
+    assert told.count("was set up") == 2
+
+
+def test_shutter_button_survives_a_device_error(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    errors, pressed = [DeviceError("One transfer failed.")], threading.Event()
+
+    def went_down() -> bool:
+        if errors:
+            raise errors.pop()
+        return True
+
+    monkeypatch.setattr("fieldcam.camera.rig.monitors.detect_by_event", lambda *_: went_down)
+    monkeypatch.setattr("fieldcam.camera.rig.monitors.RETRY_S", 0.0)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
+        head.watch_shutter(pressed.set)
+        assert pressed.wait(30)
+
+
+def test_internal_error_in_the_button_thread_is_raised(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.camera.rig.monitors.detect_by_event", lambda *_: lambda: 1 / 0)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
+        head.watch_shutter(lambda: None)
+        for thread in threading.enumerate():
+            if thread.name == "shutter":
+                thread.join(30)
+        with pytest.raises(ZeroDivisionError):
+            head.check_connected()
+
+
+def test_error_in_the_idle_thread_is_propagated() -> None:
+    errors: SimpleQueue[Exception] = SimpleQueue()
+
+    def fail() -> None:
+        raise ZeroDivisionError
+
+    rest = IdleTimer(0.0, fail, errors.put)
+    assert isinstance(errors.get(timeout=30), ZeroDivisionError)
+    rest.close()

@@ -1,0 +1,119 @@
+"""Captures analyzed with other settings keep the fruitlet names of the first result."""
+
+import json
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from called_commands import Capture, run
+from factories.clusters import made_view, ring
+from walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
+
+from fieldcam.dataset import reanalysis
+from fieldcam.dataset.evaluation import iter_named_clusters
+from fieldcam.errors import ExitCode, StorageError
+from fieldcam.growth.evaluation import NamedCluster
+from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.read_only import ReadOnlyStore, open_read_only
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
+
+SMALLER_MM = 0.3
+Reread = Callable[[SavedCapture], AnalysisResult]
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[ReadOnlyStore]:
+    with closing(open_read_only(grown_field(tmp_path / "field"))) as opened:
+        yield opened
+
+
+def make_modified_result(before: AnalysisResult) -> AnalysisResult:
+    """Return the same fruitlets, reordered and slightly smaller, plus a new one."""
+    found = [
+        replace(f, id=len(before.fruitlets) - 1 - f.id, diameter_mm=f.diameter_mm - SMALLER_MM)
+        for f in before.fruitlets
+        if f.diameter_mm is not None
+    ]
+    new = replace(made_view("", ring()).result.fruitlets[5], id=9)
+    return replace(before, fruitlets=(*sorted(found, key=lambda f: f.id), new))
+
+
+@pytest.fixture(autouse=True)
+def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Replace the analysis with one that returns a modified copy of the stored result."""
+
+    class Reader:
+        def __init__(self, *_: object) -> None:
+            pass
+
+        def analyse(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+            with closing(open_read_only(saved.record.parent)) as opened:
+                (key,) = (
+                    row["id"]
+                    for row in opened.database.query(
+                        "SELECT id FROM result WHERE capture = ?", [saved.key]
+                    )
+                )
+                return make_modified_result(reanalyze_capture(opened, key))
+
+    monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Reader)
+
+
+def reanalyze_capture(store: ReadOnlyStore, key: str) -> AnalysisResult:
+    from fieldcam.store.results import fetch_result
+
+    return fetch_result(store.database, key)
+
+
+def reanalyze_block(store: ReadOnlyStore) -> list[NamedCluster]:
+    (block,) = list_blocks(store.database)
+    clusters = iter_named_clusters(store.database, block.id)
+    return list(reanalysis.reanalyze_clusters(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
+
+
+def test_names_carry_over_by_mask(store: ReadOnlyStore) -> None:
+    for cluster, sizes in zip(reanalyze_block(store), START, strict=True):
+        first = cluster.visits[0]
+        (view,) = first.views
+        named = {
+            cluster.names[place]: fruitlet.diameter_mm
+            for fruitlet in view.result.fruitlets
+            for place in cluster.names
+            if (place.reading, place.fruitlet) == (view.id, fruitlet.id)
+        }
+        expected = {str(n): mm - SMALLER_MM for n, mm in enumerate(START[sizes], start=1)}
+        assert named == pytest.approx(expected)
+
+
+def test_new_fruitlet_has_no_name(store: ReadOnlyStore) -> None:
+    for cluster in reanalyze_block(store):
+        assert 9 not in {place.fruitlet for place in cluster.names}
+
+
+def test_captures_with_corrupt_files_are_skipped(
+    store: ReadOnlyStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Blind:
+        def __init__(self, *_: object) -> None:
+            pass
+
+        def analyse(self, *_: object) -> AnalysisResult:
+            raise StorageError("Its file is gone.")
+
+    monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Blind)
+    assert [view for c in reanalyze_block(store) for v in c.visits for view in v.views] == []
+
+
+def test_json_has_second_pipeline(capsys: Capture, tmp_path: Path) -> None:
+    field = grown_field(tmp_path / "walked")
+    table = caliper_table(tmp_path / "calipers.csv")
+    command = ("evaluate", "--data", field, "--block", "North", "--calipers", table)
+    code, out, _ = run(capsys, *command, "--sgbm", "--json")
+    assert code == ExitCode.OK
+    first, second = json.loads(out)["readings"]
+    assert (first["name"], second["name"]) == ("stored results", "reanalyzed with SGBM")
+    assert second["sizes"]["all"]["bias_mm"] == pytest.approx(-OFF_MM - SMALLER_MM)
+    assert [run["method"] for run in second["end_to_end"]] == ["geometry"]
+    assert sum(len(sizes) for sizes in GROWN.values()) * 2 == second["sizes"]["all"]["measured"]

@@ -1,0 +1,448 @@
+"""Recorded pairs are stored intact, once and under the right tag, on any number of runs."""
+
+import hashlib
+import os
+import random
+import signal
+import time
+from collections import Counter
+from collections.abc import Callable
+from datetime import date
+from pathlib import Path
+from typing import cast
+
+import numpy as np
+import pytest
+from factories.results import make_analysis_result
+from recorded_pairs import (
+    HEIGHT,
+    WIDTH,
+    Encoding,
+    FakeAnalyst,
+    ImmediateAnalyzer,
+    write_calibration,
+    write_image,
+    write_pairs,
+)
+from walks.stored import raw_pair, small_store
+
+from fieldcam.dataset.importer import ImportOptions, ImportOutcome, StorageOutcome, import_pairs
+from fieldcam.errors import (
+    AnalysisError,
+    AnalysisTimeoutError,
+    CalibrationError,
+    StorageError,
+    WorkerStoppedError,
+)
+from fieldcam.io.capture_folders import read_capture_folder
+from fieldcam.io.images import read_image
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.blocks import list_blocks, list_visits
+from fieldcam.store.queries.history import list_cluster_captures
+from fieldcam.store.queries.walks import (
+    find_saved_capture,
+    list_pending_captures,
+    load_resume_state,
+)
+from fieldcam.store.recovery.integrity import full_check, rehash
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.orchard import Block
+from fieldcam.store.store import Store, open_store
+from fieldcam.types import (
+    Action,
+    AnalysisResult,
+    Calibration,
+    DataKind,
+    Expectation,
+    SavedCapture,
+    Settings,
+    Status,
+    StereoPair,
+)
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer
+
+THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
+
+
+def run(
+    store: Store, folder: Path, analyst: FakeAnalyst | Encoding, block: str = "North"
+) -> list[ImportOutcome]:
+    found = read_capture_folder(folder).captures
+    return list(import_pairs(store, Block(block), ImmediateAnalyzer(analyst), found))
+
+
+def count_outcomes(outcomes: list[ImportOutcome]) -> Counter[str]:
+    return Counter(str(outcome.storage) for outcome in outcomes)
+
+
+def entries(store: Store) -> int:
+    return int(fetch_rows(store.database, "SELECT count(*) AS n FROM entry")[0]["n"])
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Path:
+    return write_pairs(tmp_path / "season", THREE)
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Store:
+    return small_store(tmp_path / "data")
+
+
+def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: Path) -> None:
+    analyst = FakeAnalyst()
+    outcomes = run(store, folder, analyst)
+    assert count_outcomes(outcomes) == {"added": 3}
+    assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
+    (block,) = list_blocks(store.database)
+    assert (block.name, block.clusters, block.visits) == ("North", 2, 2)
+    first, second = list_cluster_captures(store.database, block.id, 17)
+    assert [first.day, second.day] == [date(2026, 5, 21), date(2026, 5, 25)]
+    assert (first.tag_expected, first.view, first.action) == (17, 1, Action.ACCEPT)
+    assert analyst.asked[2][1] == Expectation(17, 3)
+    assert [visit.accepted for visit in list_visits(store.database, block.id)] == [2, 1]
+    names = {row["name"] for row in fetch_rows(store.database, "SELECT name FROM operator")}
+    assert names == {"import"}
+
+
+def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path) -> None:
+    day_own = write_calibration(folder / "2026-05-25" / "calibration.yml", 61.0)
+    outcomes = run(store, folder, FakeAnalyst())
+    for waiting, outcome in zip(captures(store), outcomes, strict=True):
+        saved = find_saved_capture(store.database, waiting)
+        assert saved is not None and saved.calibration is not None
+        assert saved.left.read_bytes() == outcome.file.left.read_bytes()
+        assert saved.right.read_bytes() == outcome.file.right.read_bytes()
+        assert saved.calibration.read_bytes() == cast(Path, outcome.file.calibration).read_bytes()
+    sql = "SELECT calibration FROM capture JOIN entry USING (id) ORDER BY logical_time"
+    newest = fetch_rows(store.database, sql)[-1]["calibration"]
+    assert store.objects.path(newest).read_bytes() == day_own.read_bytes()
+    full_check(store.database)
+    assert rehash(store.database, store.objects) == ()
+    assert run_startup_check(store).messages == ()
+
+
+def captures(store: Store) -> list[str]:
+    sql = "SELECT id FROM capture JOIN entry USING (id) ORDER BY logical_time"
+    return [row["id"] for row in fetch_rows(store.database, sql)]
+
+
+def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
+    run(store, folder, FakeAnalyst())
+    before, analyst = entries(store), FakeAnalyst()
+    outcomes = run(store, folder, analyst)
+    assert count_outcomes(outcomes) == {"known": 3}
+    assert (entries(store), analyst.asked) == (before, [])
+
+
+def test_unanalyzed_pair_is_analyzed_on_next_run(store: Store, folder: Path) -> None:
+    failing = FakeAnalyst(error=AnalysisError("The analysis crashed in the middle."))
+    outcomes = run(store, folder, failing)
+    assert count_outcomes(outcomes) == {"added": 3}
+    assert all("not analyzed" in outcome.problem for outcome in outcomes)
+    before = entries(store)
+    run(store, folder, failing)
+    assert entries(store) == before
+    assert {outcome.status for outcome in run(store, folder, FakeAnalyst())} == {Status.ACCEPT}
+    assert list_pending_captures(store.database) == ()
+
+
+def test_stopped_worker_ends_run(store: Store, folder: Path) -> None:
+    with pytest.raises(WorkerStoppedError):
+        run(store, folder, FakeAnalyst(error=WorkerStoppedError("The analysis has stopped.")))
+    assert len(captures(store)) == 1
+
+
+def test_retake_verdict_is_stored_but_not_accepted(store: Store, folder: Path) -> None:
+    run(store, folder, FakeAnalyst(status=Status.RETAKE))
+    assert fetch_rows(store.database, "SELECT * FROM decision") == []
+    assert len(fetch_rows(store.database, "SELECT id FROM result")) == 3
+
+
+def test_imported_visit_is_closed_and_walked_one_resumes(store: Store, folder: Path) -> None:
+    run(store, folder, FakeAnalyst())
+    assert load_resume_state(store.database) is None
+    block = store.ensure_block(Block("South"))
+    walked = store.ensure_visit(block, date(2026, 5, 21))
+    store.save(raw_pair(), visit=walked, tag_expected=3)
+    south = write_pairs(folder.parent / "south", ["2026-05-21/4_1"], ".jpg")
+    run(store, south, FakeAnalyst(), "South")
+    found = load_resume_state(store.database)
+    assert found is not None and found.visit == walked
+
+
+def test_same_images_under_another_name_are_skipped(store: Store, folder: Path) -> None:
+    run(store, folder, FakeAnalyst())
+    outcomes = run(store, folder, FakeAnalyst(), "South")
+    assert count_outcomes(outcomes) == {"skipped": 3}
+    assert outcomes[0].problem == (
+        "17_1_left.png and 17_1_right.png are already stored as tag 17 on 2026-05-21 in"
+        " block North."
+    )
+    for capture in captures(store):
+        store.append(Decision(capture, Action.DISCARD))
+    assert count_outcomes(run(store, folder, FakeAnalyst(), "South")) == {"added": 3}
+
+
+def test_authors_folder_layout_keeps_timestamps(store: Store, tmp_path: Path) -> None:
+    tree = tmp_path / "tree"
+    for side, seed in (("LEFT", 1), ("RIGHT", 2)):
+        write_image(tree / "17_2023-05-20-03-10-00" / "COLOR" / f"0_{side}.png", seed)
+    write_calibration(tree / "2023_05_19.yml")
+    assert count_outcomes(run(store, tree, FakeAnalyst())) == {"added": 1}
+    (row,) = fetch_rows(store.database, "SELECT taken_at, day FROM capture JOIN visit"
+                  " ON visit.id = capture.visit")  # fmt: skip
+    assert row["taken_at"].startswith("2023-05-20T03:10:00")
+    assert row["day"] == "2023-05-19"
+
+
+Spoil = Callable[[Path], object]
+SPOILT: dict[str, tuple[Spoil, str]] = {
+    "empty": (lambda day: (day / "17_1_left.png").write_bytes(b""), "is empty"),
+    "no image": (lambda day: (day / "17_1_left.png").write_text("hello"), "is not a PNG"),
+    "truncated": (
+        lambda day: (day / "17_1_left.png").write_bytes((day / "18_1_left.png").read_bytes()[:99]),
+        "is truncated",
+    ),
+    "sizes differ": (lambda day: write_image(day / "17_1_left.png", 7, (48, 62, 3)), "62 x 48"),
+    "another camera's": (
+        lambda day: [write_image(day / f"17_1_{s}.png", 7, (50, 64, 3)) for s in ("left", "right")],
+        "but the calibration is for 64 x 48",
+    ),
+    "gone": (lambda day: (day / "17_1_right.png").unlink(), ""),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize(("spoil", "words"), SPOILT.values(), ids=SPOILT)
+def test_bad_pairs_are_skipped_and_the_rest_is_not(
+    store: Store, folder: Path, spoil: Spoil, words: str
+) -> None:
+    found = read_capture_folder(folder).captures
+    spoil(folder / "2026-05-21")
+    bad, *good = import_pairs(store, Block("North"), ImmediateAnalyzer(FakeAnalyst()), found)
+    assert bad.storage is StorageOutcome.SKIPPED and words in bad.problem
+    assert count_outcomes(good) == {"added": 2}
+    assert len(captures(store)) == 2
+
+
+def test_no_block_is_created_if_all_pairs_are_skipped(store: Store, folder: Path) -> None:
+    (folder / "calibration.yml").write_text("nonsense")
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 3}
+    assert list_blocks(store.database) == ()
+    good = write_pairs(folder.parent / "good", THREE, ".jpg")
+    run(store, good, FakeAnalyst())
+    assert count_outcomes(run(store, good, FakeAnalyst(), "South")) == {"skipped": 3}
+    assert [block.name for block in list_blocks(store.database)] == ["North"]
+
+
+def test_invalid_calibration_affects_only_its_day(store: Store, folder: Path) -> None:
+    (folder / "2026-05-21" / "calibration.yml").write_text("nonsense")
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 2, "added": 1}
+
+
+class RecordingPipeline:
+    """A pipeline that records its inputs."""
+
+    def __init__(self) -> None:
+        self.seen: list[tuple[StereoPair, Calibration]] = []
+
+    def analyse(
+        self, pair: StereoPair, calibration: Calibration, expectation: Expectation, _: Settings
+    ) -> AnalysisResult:
+        self.seen.append((pair, calibration))
+        return make_analysis_result(expectation=expectation)
+
+
+@pytest.mark.parametrize("suffix", [".png", ".jpg", ".ppm", ".pgm"])
+def test_analysis_gets_stored_images_and_calibration(
+    store: Store, tmp_path: Path, suffix: str
+) -> None:
+    folder = write_pairs(tmp_path / "season", THREE[:1], suffix)
+    pipeline = RecordingPipeline()
+    analyst = CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())
+    (outcome,) = run(store, folder, Encoding(analyst))
+    ((pair, calibration),) = pipeline.seen
+    np.testing.assert_array_equal(pair.left, read_image(outcome.file.left))
+    np.testing.assert_array_equal(pair.right, read_image(outcome.file.right))
+    assert calibration.width_px == WIDTH
+    assert calibration.baseline_mm == pytest.approx(60.0)
+
+
+def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path) -> None:
+    folder = write_pairs(tmp_path / "season", THREE[:1])
+    matrix, rotation = [80.0, 0, 32, 0, 80, 24, 0, 0, 1], [1.0, 0, 0, 0, 1, 0, 0, 0, 1]
+    lines = [f"M{n}: {matrix}\nD{n}: [0.0, 0, 0, 0, 0]" for n in (1, 2)]
+    lines += [f"R: {rotation}", "T: [-0.06, 0, 0]"]
+    (folder / "calibration.yml").write_text("\n".join(lines))
+    pipeline = RecordingPipeline()
+    run(store, folder, Encoding(CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())))
+    ((pair, calibration),) = pipeline.seen
+    assert pair.size_px == (WIDTH, HEIGHT)
+    assert calibration.baseline_mm == pytest.approx(60.0)
+
+
+def test_missing_calibration_gives_one_line_error(store: Store) -> None:
+    saved = store.save(raw_pair())
+    analyst = CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), None, Settings())
+    with pytest.raises(CalibrationError, match="has no stored calibration"):
+        analyst.analyze(saved, Expectation())
+
+
+def test_orphaned_files_from_crash_are_imported(store: Store, tmp_path: Path) -> None:
+    folder = write_pairs(tmp_path / "season", THREE[:1], ".ppm")
+    (file,) = read_capture_folder(folder).captures
+    for path in (file.left, file.right):
+        store.objects.save(path.read_bytes(), ".ppm")
+    assert len(run_startup_check(store).cleanup.captures) == 1
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"added": 1}
+    assert list_pending_captures(store.database) == ()
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 1}
+
+
+def import_in_subprocess(data: Path, folder: Path) -> int:
+    """Import in a subprocess that exits with 0 on success, and return its process ID."""
+    child = os.fork()
+    if child == 0:
+        status = 1
+        try:
+            with small_store(data) as store:
+                run(store, folder, FakeAnalyst())
+            status = 0
+        finally:
+            os._exit(status)
+    return child
+
+
+def test_killed_import_is_resumed(tmp_path: Path) -> None:
+    stems = [f"2026-05-{day}/{tag}_1" for day in (21, 25) for tag in range(12)]
+    folder, data = write_pairs(tmp_path / "season", stems, ".ppm"), tmp_path / "data"
+    chance = random.Random(1)
+    for _ in range(12):
+        child = import_in_subprocess(data, folder)
+        time.sleep(chance.uniform(0.01, 0.25))
+        os.kill(child, signal.SIGKILL)
+        os.waitpid(child, 0)
+        with small_store(data) as store:
+            run_startup_check(store)
+    with small_store(data) as store:
+        run(store, folder, FakeAnalyst())
+        counted = fetch_rows(
+            store.database,
+            "SELECT count(*) AS pairs, count(DISTINCT left_file) AS files FROM current_capture"
+            " WHERE action = 'accept' AND result IS NOT NULL",
+        )
+        assert counted == [{"pairs": 24, "files": 24}]
+        assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 24}
+        full_check(store.database)
+        assert rehash(store.database, store.objects) == ()
+
+
+def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
+    stems = [f"2026-05-21/{tag}_1" for tag in range(12)]
+    folder, data = write_pairs(tmp_path / "season", stems), tmp_path / "data"
+    small_store(data).close()
+    children = [import_in_subprocess(data, folder) for _ in range(3)]
+    assert [os.waitpid(child, 0)[1] for child in children] == [0, 0, 0]
+    with small_store(data) as store:
+        assert len(captures(store)) == 12
+        assert list_blocks(store.database)[0].clusters == 12
+
+
+def test_a_simulated_folder_takes_no_recorded_pairs(tmp_path: Path, folder: Path) -> None:
+    with open_store(tmp_path / "demo", DataKind.SIMULATED) as demo:
+        with pytest.raises(StorageError, match="simulated captures only"):
+            run(demo, folder, FakeAnalyst())
+        assert captures(demo) == [] and list(demo.objects.iter_paths()) == []
+
+
+SUMS = {
+    "SHA256SUMS": ("sha256", "{sum}  {name}"),
+    "md5sums.txt": ("md5", "{sum} *./{name}"),
+    "manifest-sha512.txt": ("sha512", "SHA512 ({name}) = {sum}"),
+    "walk.sha1": ("sha1", "{sum}  {name}\r"),
+}
+
+
+@pytest.mark.parametrize("name", SUMS)
+@pytest.mark.parametrize("place", ["", "2026-05-21", ".."])
+def test_file_with_wrong_checksum_is_skipped(
+    store: Store, folder: Path, name: str, place: str
+) -> None:
+    algorithm, line = SUMS[name]
+    beside = (folder / place).resolve()
+    files = [path for path in sorted(folder.rglob("*.png")) if path.is_relative_to(beside)]
+    lines = [
+        line.format(
+            sum=hashlib.new(algorithm, path.read_bytes()).hexdigest(),
+            name=path.relative_to(beside),
+        )
+        for path in files
+    ]
+    (beside / name).write_text("\n".join(lines), newline="")
+    write_image(folder / f"{THREE[0]}_left.png", 77)
+    (folder / f"{THREE[1]}_left.png").unlink()
+    (folder / f"{THREE[1]}_right.png").unlink()
+    found = read_capture_folder(folder)
+    assert [problem.text for problem in found.problems] == [
+        f"18_1_{eye}.png is listed in {name} but is missing." for eye in ("left", "right")
+    ]
+    outcomes = list(
+        import_pairs(
+            store,
+            Block("North"),
+            ImmediateAnalyzer(FakeAnalyst()),
+            found.captures,
+            ImportOptions(found.checksums),
+        )
+    )
+    assert count_outcomes(outcomes) == {"added": 1, "skipped": 1}
+    assert outcomes[0].problem.startswith(
+        f"17_1_left.png is corrupted: it does not match its checksum in {name}"
+    )
+
+
+def test_good_original_repairs_corrupt_copy(store: Store, folder: Path) -> None:
+    run(store, folder, FakeAnalyst())
+    copy = find_saved_capture(store.database, captures(store)[0])
+    assert copy is not None
+    whole = copy.left.read_bytes()
+    copy.left.write_bytes(whole[:100] + bytes(len(whole) - 100))
+    outcomes = run(store, folder, FakeAnalyst())
+    assert [(each.storage, each.repaired) for each in outcomes] == [
+        (StorageOutcome.KNOWN, 1),
+        (StorageOutcome.KNOWN, 0),
+        (StorageOutcome.KNOWN, 0),
+    ]
+    assert copy.left.read_bytes() == whole
+    assert rehash(store.database, store.objects) == ()
+
+
+class BusyAnalyst(FakeAnalyst):
+    """An analysis that times out on its first attempts."""
+
+    def __init__(self, failures: int) -> None:
+        super().__init__()
+        self.failures = failures
+
+    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+        if self.failures:
+            self.failures -= 1
+            raise AnalysisTimeoutError("The analysis did not answer in time.")
+        return super().analyse(saved, expectation)
+
+
+def test_timed_out_analysis_is_retried(store: Store, folder: Path) -> None:
+    outcomes = run(store, folder, BusyAnalyst(2))
+    assert [outcome.file.tag_id for outcome in outcomes] == [17, 17, 18]
+    assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
+    assert fetch_rows(store.database, "SELECT * FROM analysis_failure") == []
+
+
+def test_unanalyzed_pairs_are_reported(store: Store, folder: Path) -> None:
+    outcomes = run(store, folder, BusyAnalyst(100))
+    assert [outcome.analysis_failed for outcome in outcomes] == [True] * 3
+    assert len(fetch_rows(store.database, "SELECT * FROM analysis_failure")) == 3
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 3}

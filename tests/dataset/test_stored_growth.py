@@ -1,0 +1,207 @@
+"""`fieldcam growth` on a stored block, and its HTML report."""
+
+import json
+from pathlib import Path
+
+import pytest
+from called_commands import Capture, assert_one_line_error, run
+from checked_pages import extract_page_text
+from factories.blocks import Measuring, measured_block
+from factories.clusters import CAMERA
+from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
+from walks.stored import StoredWalk, raw_pair, small_store
+
+from fieldcam.calibration.formats.document import CALIBRATION_NAMES
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.dataset.history import load_block_days, load_cluster_days
+from fieldcam.errors import ExitCode, InputError
+from fieldcam.io.calipers.tables import format_wide_table
+from fieldcam.simulator.plan import BlockPlan as PlannedBlock
+from fieldcam.store.calibrations import get_next_calibration_path
+from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.orchard import Block
+from fieldcam.types import Action, SizeSource
+
+
+@pytest.fixture
+def field(tmp_path: Path) -> Path:
+    """A data folder that includes the calibration needed to display its images."""
+    folder = grown_field(tmp_path / "field")
+    in_use = get_next_calibration_path(folder, DAYS[0]) / CALIBRATION_NAMES[0]
+    in_use.parent.mkdir(parents=True)
+    in_use.write_bytes(format_rectified_calibration(CAMERA))
+    return folder
+
+
+@pytest.mark.parametrize(
+    ("options", "persist"),
+    [([], 5), (["--block", "North"], 5), (["--associate", "size-order"], 8)],
+    ids=["newest", "named", "by size order"],
+)
+def test_a_stored_block_is_forecast(
+    capsys: Capture, field: Path, options: list[str], persist: int
+) -> None:
+    code, out, _ = run(capsys, "growth", "--data", field, "--json", *options)
+    found = json.loads(out)
+    assert code == ExitCode.OK
+    assert (found["block"], found["from"], found["to"]) == ("North", *map(str, DAYS))
+    assert (found["initial"], found["persist"]) == (8, persist)
+    assert found["notes"] == []
+
+
+SECOND_VIEWS = {
+    "larger": (12.4, 9.3, 9.9, 9.2),
+    "smaller": (11.6, 8.7, 9.1, 8.5),
+    "mixed": (12.4, 8.7, 9.9, 8.5),
+    "unsized": (12.4, None, 9.9, None),
+    "more": (12.4, 9.3, 9.9, 9.2, 7.7, 8.1),
+    "fewer": (12.4, 9.3, 9.9),
+}
+
+
+@pytest.mark.parametrize("name", SECOND_VIEWS)
+def test_block_and_cluster_have_the_sizes_behind_the_forecast(
+    capsys: Capture, field: Path, name: str
+) -> None:
+    """With two captures in one visit, screens and growth both use each fruitlet's larger size."""
+    with small_store(field) as store:
+        walk = StoredWalk(store)
+        photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])
+        (block,) = load_block_days(store.database, walk.block)[1:]
+        of_clusters = [load_cluster_days(store.database, walk.block, tag)[1] for tag in (11, 12)]
+    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    day = str(DAYS[1])
+    sizes = sorted(
+        each["sizes_mm"][day] for each in json.loads(out)["fruitlets"] if day in each["sizes_mm"]
+    )
+    assert list(block.sizes_mm) == pytest.approx(sizes, abs=0.005)
+    shown = sorted(size for each in of_clusters for size in each.sizes_mm)
+    assert shown == list(block.sizes_mm)
+    assert [len(each.counted) for each in of_clusters] == [2, 1]
+    assert of_clusters[0].fruitlets == len(of_clusters[0].sizes_mm)
+
+
+def test_default_is_newest_block_with_two_visits(capsys: Capture, field: Path) -> None:
+    with small_store(field) as store:
+        store.ensure_visit(store.ensure_block(Block("South, upper", "Home", "Gala", 2026)), DAYS[1])
+        store.ensure_block(Block("East", "Home", "Gala", 2026))
+    _, out, err = run(capsys, "growth", "--data", field, "--json")
+    assert json.loads(out)["block"] == "North"
+    assert 'Using "North", one of 3 blocks.' in err
+    assert "2 of 2 clusters" in err
+    refused = run(capsys, "growth", "--data", field, "--block", "West")
+    assert 'Blocks: "East", "North", "South, upper".' in refused[2]
+
+
+def test_qualified_name_selects_among_same_named_blocks(capsys: Capture, field: Path) -> None:
+    with small_store(field) as store:
+        known = store.ensure_block(Block("North"))
+        store.append(Block("North", "Home", "Fuji", 2025), Block("North", "Home", "Fuji", 2024))
+        (facts,) = (block for block in list_blocks(store.database) if block.id == known)
+        full = f"North, {facts.variety}, {facts.season}"
+        with pytest.raises(InputError, match="3 blocks are named"):
+            store.ensure_block(Block("North"))
+        assert store.ensure_block(Block(full)) == known
+    _, out, err = run(capsys, "growth", "--data", field, "--json")
+    assert f'Using "{full}"' in err
+    assert json.loads(out)["block"] == full
+    assert run(capsys, "growth", "--data", field, "--json", "--block", full)[1] == out
+    refused = run(capsys, "growth", "--data", field, "--block", "North, Fuji")
+    assert_one_line_error(*refused, ExitCode.BAD_INPUT)
+    assert 'say "North, Fuji, 2025" or "North, Fuji, 2024".' in refused[2]
+
+
+def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
+    with small_store(field) as store:
+        walk = StoredWalk(store)
+        visit = walk.visit(LATER_DAYS)
+        discarded = [walk.take(visit, tag).key for tag in (21, 21, 22, 22)][-1]
+        store.append(Decision(discarded, Action.DISCARD))
+        store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
+    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
+    assert told["unanalyzed_captures"].startswith("Photos of 3 clusters are not read (2")
+
+
+def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
+    with small_store(field) as store:
+        walk = StoredWalk(store)
+        visit = walk.visit(LATER_DAYS)
+        for tag in (12, 21, 21, 22):
+            walk.read(walk.take(visit, tag).key, tag)
+        turned_down = walk.take(visit, 23).key
+        walk.read(turned_down, 23)
+        store.append(Decision(turned_down, Action.DISCARD))
+    _, out, _ = run(capsys, "growth", "--data", field, "--json")
+    told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
+    assert told["undecided_captures"].startswith(
+        "Photos of 2 clusters are read, but not accepted (2 on"
+    )
+
+
+def test_report_shows_each_cluster_with_its_photo(
+    capsys: Capture, field: Path, tmp_path: Path
+) -> None:
+    page = tmp_path / "north.html"
+    code, _, err = run(capsys, "growth", "--data", field, "--report", page)
+    assert code == ExitCode.OK and str(page) in err
+    text = page.read_text()
+    assert text.count("data:image/jpeg;base64,") == 2
+    assert "Fruit set of North" in extract_page_text(text)
+    assert "The cluster at tag 12" in text
+
+
+def test_report_works_without_image_files(capsys: Capture, field: Path, tmp_path: Path) -> None:
+    for file in (field / "objects").rglob("*.pgm"):
+        file.unlink()
+    page = tmp_path / "north.html"
+    code, _, _ = run(capsys, "growth", "--data", field, "--report", page)
+    assert code == ExitCode.OK
+    assert "data:image" not in page.read_text()
+
+
+def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None:
+    table = tmp_path / "gala.csv"
+    record = measured_block(
+        PlannedBlock.plan(61, 20), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 61
+    )
+    table.write_text(format_wide_table(record))
+    page = tmp_path / "gala.html"
+    plan = ("--bloom-clusters", 100, "--target", 1, "--sprayed", "2026-05-11")
+    code, _, _ = run(capsys, "growth", "--calipers", table, *plan, "--report", page)
+    assert code == ExitCode.OK
+    text = extract_page_text(page.read_text())
+    assert "Fruit set of gala" in text and "NO RECOMMENDATION" in text and "spray 11 May" in text
+
+
+@pytest.mark.parametrize(
+    ("options", "says"),
+    [
+        (["--block", "South"], 'Blocks: "North".'),
+        (["--target", "50"], "--target requires --calipers"),
+        (["--report", "page.pdf"], "must end in .html"),
+        (["--report", "nowhere/page.html"], "nowhere"),
+        (["--associate", "magic"], "magic"),
+    ],
+    ids=lambda value: " ".join(value) if isinstance(value, list) else "",
+)
+def test_impossible_forecast_gives_one_line_error(
+    capsys: Capture, field: Path, options: list[str], says: str
+) -> None:
+    done = run(capsys, "growth", "--data", field, *options)
+    assert_one_line_error(*done, ExitCode.BAD_INPUT)
+    assert says in done[2]
+
+
+def test_block_without_visits_is_reported(capsys: Capture, tmp_path: Path) -> None:
+    folder = tmp_path / "new"
+    with small_store(folder) as store:
+        StoredWalk(store)
+    assert_one_line_error(*run(capsys, "growth", "--data", folder), ExitCode.BAD_INPUT)
+
+
+def test_date_without_visit_is_reported_after_tracking(capsys: Capture, field: Path) -> None:
+    code, out, err = run(capsys, "growth", "--data", field, "--from", "2026-05-20")
+    assert (code, out) == (ExitCode.BAD_INPUT, "")
+    assert err.splitlines()[-1].startswith("fieldcam: Block North was not measured on 2026-05-20.")

@@ -1,0 +1,383 @@
+"""Loading custom labeled images, and training a first model on them."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from pycocotools import mask as coco_mask
+
+from export.common import record_split
+from export.data.segmentation import crops as windows
+from export.data.segmentation.coco import CocoSample
+from export.data.segmentation.labels import has_masks, load_labeled_images, split_images
+from export.models.checkpoints import get_inherited_metadata
+from export.models.mask_branch import MaskShape
+from export.models.mask_rcnn import Detections, FruitletMaskRCNN, NetworkShape
+from export.train import segmentation_finetune, stereo
+from export.train.segmentation import main
+from export.train.segmentation_metrics import CocoScores, score_windows
+from export.train.segmentation_state import load_weights, save_weights
+from fieldcam.errors import InputError
+from fieldcam.vision.model_registry import NetworkRole, describe_model
+
+pytestmark = pytest.mark.export
+
+SIDE = 96
+SQUARE = [10.0, 20.0, 40.0, 20.0, 40.0, 50.0, 10.0, 50.0]
+SHAPE = NetworkShape(
+    widths=(8, 8, 8, 8),
+    pyramid=8,
+    box_hidden=16,
+    proposals=20,
+    mask=MaskShape(cells=16, widths=(8, 8, 8, 8)),
+)
+
+
+def write_test_image(path: Path) -> Path:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    noise = np.random.default_rng(len(path.name)).integers(0, 255, (SIDE, SIDE, 3))
+    cv2.imwrite(str(path), noise.astype(np.uint8))
+    return path
+
+
+def label(**changed: object) -> dict[str, Any]:
+    label = {"image_id": 1, "category_id": 1, "bbox": [10, 20, 30, 30], "segmentation": [SQUARE]}
+    return label | changed
+
+
+def coco(folder: Path, *labels: dict[str, Any], names: tuple[str, ...] = ("apple",)) -> Path:
+    """Write a COCO dataset with two images and a third that is missing."""
+    files = ["a.png", "b.png", "gone.png"]
+    for name in files[:2]:
+        write_test_image(folder / "images" / name)
+    document = {
+        "images": [{"id": n, "file_name": name} for n, name in enumerate(files, 1)],
+        "categories": [{"id": n, "name": name} for n, name in enumerate(names, 1)],
+        "annotations": [{"id": n, **each} for n, each in enumerate(labels, 1)],
+    }
+    (folder / "labels.json").write_text(json.dumps(document))
+    return folder
+
+
+def read(folder: Path) -> CocoSample:
+    first = load_labeled_images(folder)[0]
+    assert isinstance(first, CocoSample)
+    return first
+
+
+def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
+    counts = {"size": [SIDE, SIDE], "counts": [SIDE * 50, SIDE * 2, SIDE * (SIDE - 52)]}
+    found = read(
+        coco(
+            tmp_path,
+            label(),
+            label(segmentation=counts),
+            label(segmentation=None, bbox=[60, 60, 20, 50]),
+            label(iscrowd=1, bbox=[0, 0, 5, 5]),
+        )
+    )
+    window = found.read()
+    assert window is not None
+    assert (window.labels[20:50, 10:40] == 1).all() and (window.labels == 1).sum() == 900
+    assert (window.labels[:, 50:52] == 2).all()
+    assert window.boxes.tolist() == [[60, 60, 80, SIDE]]
+    assert window.unknown.tolist() == [[0, 0, 5, 5]] and not window.whole.any()
+
+
+@pytest.mark.parametrize(
+    ("bad", "told"),
+    [
+        (label(segmentation=[[1, 2, 3, 4]]), "fewer than three points"),
+        (label(segmentation=[[1, 2, 3, 4, 5, "x"]]), "or are damaged"),
+        (label(segmentation={"size": [9, 9], "counts": [81]}), "or are damaged"),
+        (label(segmentation=None, bbox=[200, 10, 5, 5]), "outside"),
+        (label(segmentation=[[200, 0, 210, 0, 210, 9]], bbox=[200, 0, 10, 9]), "outside"),
+        (label(segmentation=None, bbox=[]), "enclose nothing"),
+        (label(segmentation={"size": [SIDE, SIDE], "counts": "12"}), "or are damaged"),
+        (label(segmentation={"size": [SIDE, SIDE], "counts": "1ooo1"}), "or are damaged"),
+        (label(image_id=9), "of no picture"),
+        (label(), "1 photos are missing"),
+    ],
+)
+def test_invalid_labels_are_reported_and_skipped(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, bad: dict[str, Any], told: str
+) -> None:
+    found = read(coco(tmp_path, label(), bad))
+    assert len(found.masks) >= 1
+    told_of = {"outside": "lie outside", "enclose nothing": "enclose nothing"}.get(told, told)
+    assert told_of in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("labels", "names", "fruit", "told"),
+    [
+        ((), ("apple",), (), "no labels"),
+        ((label(), label(category_id=2)), ("apple", "leaf"), (), "It has: apple, leaf"),
+        ((label(),), ("apple", "leaf"), ("leaf",), "no label of class leaf"),
+    ],
+)
+def test_classes_without_a_label_or_a_choice_are_refused(
+    tmp_path: Path,
+    labels: tuple[dict[str, Any], ...],
+    names: tuple[str, ...],
+    fruit: tuple[str, ...],
+    told: str,
+) -> None:
+    with pytest.raises(InputError, match=told):
+        load_labeled_images(coco(tmp_path, *labels, names=names), fruit)
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "told"),
+    [
+        ("a.json", "[1, 2]", "is no COCO file"),
+        ("a.json", '{"images": 3}', "is no COCO file"),
+        ("a.json", '{"images": [', "is damaged"),
+        ("a.png", "", "is damaged"),
+        ("missing", None, "There is no"),
+        (".", None, "no pictures with labels"),
+    ],
+)
+def test_invalid_label_file_is_reported(
+    tmp_path: Path, name: str, content: str | None, told: str
+) -> None:
+    if content is not None:
+        (tmp_path / name).write_text(content)
+    with pytest.raises(InputError, match=told):
+        load_labeled_images(tmp_path / name)
+
+
+def test_extra_empty_class_is_ignored(tmp_path: Path) -> None:
+    assert len(read(coco(tmp_path, label(), names=("apple", "leaf"))).masks) == 1
+
+
+def yolo(folder: Path, count: int = 4) -> Path:
+    for number in range(count):
+        path = write_test_image(folder / "images" / "train" / f"IMG_{number}.png")
+        labels = folder / "labels" / "train" / f"{path.stem}.txt"
+        labels.parent.mkdir(parents=True, exist_ok=True)
+        labels.write_text("0 0.5 0.5 0.25 0.25\n")
+    return folder
+
+
+def test_yolo_boxes_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+    yolo(tmp_path)
+    (tmp_path / "notes.json").write_text('{"categories": []}')  # Label Studio adds this file.
+    (tmp_path / "labels" / "train" / "IMG_1.txt").write_text("0 1.5 0.5 0.25 0.25\n")
+    (tmp_path / "labels" / "train" / "IMG_2.txt").unlink()
+    assert len(load_labeled_images(tmp_path)) == 2
+    told = capsys.readouterr().err
+    assert "IMG_1.png is left out" in told and "outside the picture" in told
+    assert "IMG_2.png is left out" in told
+    (tmp_path / "labels" / "train" / "IMG_3.txt").write_text("1 0.5 0.5 0.2 0.2\n")
+    with pytest.raises(InputError, match="--fruitlet 0"):
+        load_labeled_images(tmp_path)
+    assert [len(each.boxes) for each in load_labeled_images(tmp_path, ("1",))] == [0, 1]
+
+
+def test_each_image_is_held_out_in_one_fold(tmp_path: Path) -> None:
+    pictures = load_labeled_images(yolo(tmp_path, 7))
+    held_back = [split_images(pictures, 3, fold)[1] for fold in (1, 2, 3)]
+    assert sorted(each.path for fold in held_back for each in fold) == [p.path for p in pictures]
+    assert all(set(split_images(pictures, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
+    with pytest.raises(InputError, match="too few"):
+        split_images(pictures[:1], 5, 1)
+
+
+@pytest.mark.parametrize(("cut", "whole"), [(0.0, True), (0.5, False)])
+def test_round_mask_counts_as_the_whole_fruitlet(cut: float, whole: bool) -> None:
+    rows, columns = np.mgrid[:60, :60] - 30
+    seen = ((np.hypot(rows, columns) < 20) & (columns >= 40 * cut - 20)).astype(np.uint8) * 255
+    assert windows.infer_amodal_mask(seen).any() == whole
+
+
+class PerfectDetector:
+    """A detector that finds one square at its exact position."""
+
+    def detect(self, _image: torch.Tensor) -> Detections:
+        box = torch.tensor([[10.0, 20.0, 40.0, 50.0]])
+        logits = torch.full((1, 2, 8, 8), 5.0)
+        one = torch.ones(1)
+        return Detections(box, one * 0.9, box, logits, one, one)
+
+
+def test_scores_are_split_by_size(tmp_path: Path) -> None:
+    small = label(segmentation=None, bbox=[60, 60, 10, 10])
+    picture = read(coco(tmp_path, label(), small)).read()
+    scores = score_windows(PerfectDetector(), [picture, None])  # type: ignore[arg-type]
+    assert scores.boxes["all"] == pytest.approx(0.5, abs=0.01)
+    assert scores.boxes["small"] == pytest.approx(0.5, abs=0.01)
+    assert scores.boxes["medium"] is None
+    assert (scores.masks["all"], scores.precision, scores.recall) == (1.0, 1.0, 0.5)
+    assert scores.mask_iou == pytest.approx(1.0, abs=0.01)
+
+
+@pytest.mark.parametrize("masked", [True, False])
+def test_first_training_produces_an_installable_network(
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    masked: bool,
+) -> None:
+    monkeypatch.setattr(segmentation_finetune, "COOLING_STEPS", 1)
+    monkeypatch.setattr(
+        segmentation_finetune, "draw_parity_images", lambda: [torch.rand(3, 96, 96) * 255]
+    )
+    torch.manual_seed(2)
+    start, out = tmp_path / "start.safetensors", tmp_path / "out"
+    save_weights(FruitletMaskRCNN(SHAPE), {}, start)
+    labels = yolo(tmp_path / "labels")
+    if masked:
+        labels = coco(tmp_path / "labels", label(), label(image_id=2))
+    small = ["--minutes", "0.0001", "--folds", "2", "--batch", "1", "--crop", "64"]
+    done = main([str(labels), "--out", str(out), "--start", str(start), *small])
+    printed = capsys.readouterr()
+    assert done == 0 and "fieldcam models add segmentation" in printed.out
+    assert ("boxes, then masks" in printed.err) == masked
+    model = describe_model(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
+    assert model.metadata["recipe"]["stages"] == (["boxes", "masks"] if masked else ["boxes"])
+    assert model.metadata["held_back"]["precision"] >= 0
+    again = [str(labels), "--out", str(out), "--start", str(start), *small]
+    assert main([*again, "--fold", "2"]) == 2
+    assert "with others held back" in capsys.readouterr().err
+    learnt = (out / "model.safetensors").read_bytes()
+    assert main(again) == 0 and "has ended" in capsys.readouterr().err
+    assert (out / "model.safetensors").read_bytes() == learnt
+
+
+def test_run_without_images_is_rejected(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+    assert main(["--out", str(tmp_path / "out")]) == 2
+    assert "nothing to learn from" in capsys.readouterr().err and not (tmp_path / "out").exists()
+
+
+def test_fresh_network_cannot_train_on_boxes_alone(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    labels = yolo(tmp_path)
+    assert main([str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]) == 2
+    assert "Boxes alone teach no outlines" in capsys.readouterr().err
+    assert not (tmp_path / "out").exists() and has_masks(load_labeled_images(labels)[0]) is False
+
+
+@pytest.mark.parametrize(
+    ("labels", "name"),
+    [("{}-labels.json", "{}/1.png"), ("annotations/instances_{}.json", "1.png")],
+)
+def test_images_with_the_same_name_keep_their_labels(
+    tmp_path: Path, labels: str, name: str
+) -> None:
+    (tmp_path / "annotations").mkdir()
+    for part in ("train", "val"):
+        write_test_image(tmp_path / "images" / part / "1.png")
+        document = {"images": [{"id": 1, "file_name": name.format(part)}], "annotations": [label()]}
+        (tmp_path / labels.format(part)).write_text(json.dumps(document))
+    assert [each.path.parent.name for each in load_labeled_images(tmp_path)] == ["train", "val"]
+
+
+def test_ambiguous_file_name_is_not_guessed(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    write_test_image(tmp_path / "overlays" / "b.png")
+    assert len(load_labeled_images(coco(tmp_path, label()))) == 1
+    assert "fits several files" in capsys.readouterr().err
+
+
+def test_compressed_rle_is_read(tmp_path: Path) -> None:
+    (runs,) = coco_mask.frPyObjects([SQUARE], SIDE, SIDE)
+    as_text = runs | {"counts": runs["counts"].decode()}
+    assert read(coco(tmp_path, label(segmentation=as_text))).masks == (runs,)
+
+
+def test_resized_or_corrupt_images_are_skipped(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    path = coco(tmp_path, *(label(image_id=n) for n in (1, 2, 3))) / "labels.json"
+    document = json.loads(path.read_text())
+    document["images"][0] |= {"width": SIDE, "height": SIDE}
+    document["images"][1] |= {"width": 2 * SIDE, "height": 2 * SIDE}
+    path.write_text(json.dumps(document))
+    (tmp_path / "gone.png").write_bytes(b"no picture")
+    assert [each.path.name for each in load_labeled_images(tmp_path)] == ["a.png"]
+    told = capsys.readouterr().err
+    assert "resized or turned" in told and "outside" not in told
+
+
+def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> None:
+    (coco(tmp_path, label()) / "labels.json").rename(tmp_path / "old.json")
+    with pytest.raises(
+        InputError, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"
+    ):
+        load_labeled_images(coco(tmp_path, label(), label(image_id=2)))
+
+
+def test_run_resumes_only_with_the_same_fold(tmp_path: Path) -> None:
+    checkpoint = tmp_path / "last.pt"
+    record_split(checkpoint, ["b"], ["a"])
+    record_split(checkpoint, ["a"], ["b"])  # Nothing has been trained yet.
+    checkpoint.touch()
+    record_split(checkpoint, ["moved/a"], ["moved/b"])
+    with pytest.raises(InputError, match="other pictures"):
+        record_split(checkpoint, ["a", "c"], ["b"])
+
+
+@pytest.mark.parametrize("said", ["--batch=0", "--crop=0", "--threads=0", "--rate=-1", "--seed=-1"])
+def test_invalid_numbers_are_rejected(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, said: str
+) -> None:
+    for command in (main, stereo.main):
+        assert command(["--out", str(tmp_path), "--rate", "5e-4", said]) == 2
+        assert said.partition("=")[0] in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "Put it to use")])
+def test_a_network_that_became_worse_is_not_recommended(precision: float, said: str) -> None:
+    before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
+    assert said in segmentation_finetune.format_advice(before, after)
+
+
+@pytest.mark.parametrize(
+    ("iou", "recall", "said"), [(0.9, 0, "no fruit"), (0.9, 0.6, "finds"), (0.8, 0.7, "outlines")]
+)
+def test_average_precision_alone_does_not_recommend(iou: float, recall: float, said: str) -> None:
+    before = CocoScores({"all": 0.7}, {}, 0.9, 0.9, 0.7)
+    assert said in segmentation_finetune.format_advice(
+        before, CocoScores({"all": 0.8}, {}, iou, 0.9, recall)
+    )
+
+
+def test_fine_tuned_shipped_network_keeps_its_calibration(tmp_path: Path) -> None:
+    path, shipped = (
+        tmp_path / "lab.safetensors",
+        load_weights(segmentation_finetune.BUNDLED_WEIGHTS)[1],
+    )
+    for start in (shipped, None):
+        save_weights(FruitletMaskRCNN(SHAPE), {"recipe": {"started_from": start}}, path)
+        assert ("uncertainty" in get_inherited_metadata("segmentation", load_weights(path)[1])) == (
+            start is shipped
+        )
+
+
+def test_leaves_do_not_replace_an_empty_fruit_class(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="It has: leaf"):
+        load_labeled_images(coco(tmp_path, label(), names=("leaf", "fruitlet")))
+
+
+def test_exported_file_loads_images_except_those_missing_fruit(tmp_path: Path) -> None:
+    document = json.loads((coco(tmp_path, label()) / "labels.json").read_text())
+    document["images"][1]["attributes"] = {"without_mask": 1}
+    path = tmp_path / "annotations" / "instances.json"
+    path.parent.mkdir()
+    path.write_text(json.dumps(document))
+    assert [each.path.name for each in load_labeled_images(path)] == ["a.png"]
+
+
+@pytest.mark.parametrize("fruit", [("apple",), ("0", "7")])
+def test_yolo_classes_must_be_existing_numbers(tmp_path: Path, fruit: tuple[str, ...]) -> None:
+    (yolo(tmp_path) / "labels/train/IMG_0.txt").write_text("0 0.5 0.5 0.2 0.2", "utf-8-sig")
+    assert all(each.boxes for each in load_labeled_images(tmp_path, ("0",)))
+    with pytest.raises(InputError, match=r"of classes 0\."):
+        load_labeled_images(tmp_path, fruit)

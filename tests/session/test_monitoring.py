@@ -1,0 +1,212 @@
+"""A monitor sees what another process's app writes, and explains when it sees nothing."""
+
+import os
+import sqlite3
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from queue import Queue
+
+import numpy as np
+import pytest
+from factories.cues import good_cue
+from walks.stored import StoredWalk, small_store
+
+from fieldcam.errors import StorageError
+from fieldcam.session.aiming import PreviewFile, get_preview_folder
+from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped, WalkMonitor
+from fieldcam.store.connection import APPLICATION_ID
+from fieldcam.store.folder import DATABASE_NAME
+from fieldcam.store.read_only import open_read_only
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import Cue, WalkState
+
+PATIENCE_S = 60.0
+
+
+class RecordingMonitor:
+    """A monitor that polls frequently, with the updates that it published."""
+
+    def __init__(self, folder: Path) -> None:
+        self._told: Queue[MonitorUpdate] = Queue()
+        self.follower = WalkMonitor(folder, self._told.put, poll_s=0.005, retry_s=0.005)
+
+    def until(self, right: Callable[[MonitorUpdate], bool]) -> MonitorUpdate:
+        """Return the next update that satisfies the predicate."""
+        while not right(sight := self._told.get(timeout=PATIENCE_S)):
+            pass
+        return sight
+
+    def walk(self, right: Callable[[WalkState], bool]) -> WalkState:
+        found = self.until(lambda sight: isinstance(sight, WalkState) and right(sight))
+        assert isinstance(found, WalkState)
+        return found
+
+    def preview(self) -> Previewed:
+        found = self.until(lambda sight: isinstance(sight, Previewed))
+        assert isinstance(found, Previewed)
+        return found
+
+    def unseen(self, part: str) -> None:
+        self.until(lambda sight: isinstance(sight, NoWalk) and part in sight.message)
+
+
+@contextmanager
+def start_monitor(folder: Path) -> Iterator[RecordingMonitor]:
+    found = RecordingMonitor(folder)
+    with closing(found.follower):
+        yield found
+
+
+def test_each_step_of_a_walk_is_seen(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
+        seen.unseen("No walk has been started yet.")
+        made = StoredWalk(store)
+        visit = made.visit()
+        seen.walk(lambda state: state.tag_id == 11 and state.shown is None)
+        capture = made.take(visit, 11).key
+        state = seen.walk(lambda state: state.shown is not None)
+        assert state.waiting == 1 and not state.simulated and state.block == "North"
+        made.read(capture, 11)
+        state = seen.walk(lambda state: state.shown is not None and state.shown.living == 5)
+        assert state.shown is not None and state.shown.left.is_file() and state.waiting == 0
+        made.accept(visit, 11, fruitlets=4)
+        assert seen.walk(lambda state: state.tag_id == 12).next_tag == 21
+
+
+def test_active_visit_is_monitored(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        made.accept(made.visit(), 11)
+        with start_monitor(tmp_path) as seen:
+            first = seen.walk(lambda state: True).day
+            made.take(made.visit(4), 12)
+            later = seen.walk(lambda state: state.tag_id == 12 and state.shown is not None)
+    assert (later.day - first).days == 4
+
+
+def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
+    file = PreviewFile(get_preview_folder(tmp_path))
+    picture = np.arange(12, dtype=np.uint8).reshape(3, 4)
+    with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
+        StoredWalk(store).visit()
+        for cue in (good_cue(12), Cue(12, (12, 12)), Cue(12, problem="It is busy.")):
+            file.write_image(picture)
+            file.write_cue(cue)
+            preview = seen.preview()
+            np.testing.assert_array_equal(preview.image, picture)
+            assert preview.cue == cue
+        file.remove()
+        seen.until(lambda sight: isinstance(sight, PreviewStopped))
+        file.write_image(picture)
+        seen_again = file.write_cue(good_cue(12))
+        assert seen.preview().cue.ready
+        os.utime(seen_again, (1e9, 1e9))
+        seen.until(lambda sight: isinstance(sight, PreviewStopped))
+
+
+@pytest.mark.parametrize("content", [b"", b"[]", b"{}", b'{"place_mm": 3}'])
+def test_unreadable_preview_is_skipped(content: bytes, tmp_path: Path) -> None:
+    file = PreviewFile(tmp_path)
+    file.write_image(np.zeros((3, 4), np.uint8))
+    file.write_cue(good_cue(12)).write_bytes(content)
+    assert file.load() is None and file.get_mtime_s() is not None
+
+
+def test_a_folder_that_comes_later_is_found(tmp_path: Path) -> None:
+    folder = tmp_path / "data"
+    with start_monitor(folder) as seen:
+        seen.unseen(f"There is no data folder at {folder}.")
+        with small_store(folder) as store:
+            StoredWalk(store).visit()
+            seen.walk(lambda state: True)
+
+
+def test_monitor_recovers_when_database_returns(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        made.take(made.visit(), 11)
+    file = tmp_path / DATABASE_NAME
+    copy = file.read_bytes()
+    with start_monitor(tmp_path) as seen:
+        seen.walk(lambda state: True)
+        file.unlink()
+        seen.unseen("but no database")
+        file.write_bytes(copy)
+        seen.walk(lambda state: True)
+
+
+def test_a_database_that_is_locked_is_waited_for(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        StoredWalk(store).visit()
+    with closing(sqlite3.connect(tmp_path / DATABASE_NAME, isolation_level=None)) as other:
+        other.execute("PRAGMA locking_mode=EXCLUSIVE")
+        other.execute("BEGIN EXCLUSIVE")
+        with start_monitor(tmp_path) as seen:
+            seen.unseen("locked")
+            other.close()
+            seen.walk(lambda state: True)
+
+
+def test_monitor_never_blocks_writer(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
+        made = StoredWalk(store)
+        visit = made.visit()
+        store.database.execute("PRAGMA busy_timeout=0")
+        for _ in range(20):
+            made.accept(visit, 11)
+        assert store.database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()[0] == 0
+        seen.walk(lambda state: state.tag_id == 12)
+
+
+def user_version(version: int) -> Callable[[Path], object]:
+    def change(folder: Path) -> None:
+        with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
+            database.execute(f"PRAGMA application_id={APPLICATION_ID}")
+            database.execute(f"PRAGMA user_version={version}")
+
+    return change
+
+
+UNREADABLE: dict[str, tuple[Callable[[Path], object], str]] = {
+    "newer": (user_version(99), "newer fieldcam"),
+    "older": (user_version(1), "development version"),
+    "damaged": (lambda folder: (folder / DATABASE_NAME).write_bytes(b"x" * 5000), "damaged"),
+    "missing": (lambda folder: (folder / DATABASE_NAME).unlink(), "no database"),
+}
+
+
+@pytest.mark.parametrize(("spoil", "sentence"), UNREADABLE.values(), ids=UNREADABLE)
+def test_unreadable_database_is_reported(
+    spoil: Callable[[Path], object], sentence: str, tmp_path: Path
+) -> None:
+    small_store(tmp_path).close()
+    spoil(tmp_path)
+    with pytest.raises(StorageError, match=sentence):
+        open_read_only(tmp_path)
+    with start_monitor(tmp_path) as seen:
+        seen.unseen(sentence)
+
+
+def test_monitoring_writes_nothing(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        made.take(made.visit(), 11)
+    before = read_mtimes(tmp_path)
+    with start_monitor(tmp_path) as seen:
+        seen.walk(lambda state: state.shown is not None)
+    assert read_mtimes(tmp_path) == before
+    assert not (tmp_path / f"{DATABASE_NAME}-wal").read_bytes()
+
+
+def read_mtimes(folder: Path) -> dict[Path, int]:
+    """Return each file's modification time, except for SQLite's shared-memory index."""
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    return {path: path.stat().st_mtime_ns for path in files if f"{DATABASE_NAME}-" not in path.name}
+
+
+def test_end_is_reported(tmp_path: Path) -> None:
+    seen = RecordingMonitor(tmp_path)
+    seen.follower.close()
+    seen.unseen("Monitoring has stopped. Reload")

@@ -1,0 +1,318 @@
+"""Data from two laptops reaches the office via a USB drive, once, and is confirmed."""
+
+from pathlib import Path
+from shutil import copytree
+
+import pytest
+from recorded_pairs import FakeAnalyst, ImmediateAnalyzer
+from synced_folders import Laptop, Office, content, give_each_folder_its_disk, images
+from walks.stored import raw_pair
+
+from fieldcam.cli.main import main
+from fieldcam.errors import ExitCode
+from fieldcam.session.results import ResultRecorder
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import find_database
+from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.queries.measurements import list_cluster_visits
+from fieldcam.store.queries.walks import list_pending_captures
+from fieldcam.store.recovery.repair import recover
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.rows.orchard import DeviceName
+from fieldcam.store.store import open_store
+from fieldcam.sync.office import list_device_statuses
+from fieldcam.sync.pull import UNNAMED
+from fieldcam.sync.remotes import identify_disk
+from fieldcam.types import DataKind, Expectation
+
+
+@pytest.fixture(autouse=True)
+def disks(monkeypatch: pytest.MonkeyPatch) -> None:
+    give_each_folder_its_disk(monkeypatch)
+
+
+@pytest.fixture
+def inbox(tmp_path: Path) -> Path:
+    return tmp_path / "inbox"
+
+
+def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox: Path) -> None:
+    one, two, office = Laptop(tmp_path / "one"), Laptop(tmp_path / "two"), Office(tmp_path / "home")
+    one.walk(11, 12)
+    two.walk(11)
+    assert one.send(inbox)[-1] == (2, 2)
+    assert two.send(inbox)[-1] == (1, 1)
+    office.admit(one, two)
+    found = office.ingest(inbox)
+    assert not found.refused and not found.corrupt
+    assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
+    assert images(office.path) == images(one.path) | images(two.path)
+    assert one.get_sync_status().confirmed == 0
+    assert one.send(inbox) == [(0, 0), (0, 0)]
+    standing = one.get_sync_status()
+    assert (standing.pictures, standing.confirmed, standing.waiting) == (2, 2, 0)
+
+
+def test_copy_on_same_disk_does_not_count_as_safe(
+    tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """The exception is when another program copies the folder to an office on another machine."""
+    monkeypatch.undo()
+    laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "office")
+    laptop.walk(11, 12)
+    laptop.send(inbox)
+    assert (laptop.get_sync_status().waiting, laptop.get_sync_status().targets[0].sent) == (2, 2)
+    office.admit(laptop)
+    office.ingest(inbox)
+    laptop.send(inbox)
+    assert (laptop.get_sync_status().confirmed, laptop.get_sync_status().waiting) == (2, 2)
+    office.path.rename(tmp_path / "far")
+    assert laptop.get_sync_status().waiting == 2
+    monkeypatch.setattr("fieldcam.sync.remotes.gethostname", lambda: "another")
+    assert laptop.get_sync_status().waiting == 0
+    inbox.rename(tmp_path / "away")
+    assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
+    said = capsys.readouterr().out
+    assert "2 confirmed by an office, 0 only on this disk" in said
+    assert "on the same disk as the data folder, so it is not a backup" in said
+
+
+def test_partitions_and_volumes_of_one_drive_are_one_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.undo()
+    assert identify_disk(tmp_path) == identify_disk(tmp_path.parent)
+    assert identify_disk(Path("/proc")) != identify_disk(tmp_path)
+    # The device numbers of these paths do not belong to a block device either.
+    one, other, third = map(Path, ("/proc/sys", "/proc/tty", "/proc/bus"))
+    mounts = tmp_path / "mounts"
+    mounts.write_text(
+        f"/dev/sdz2 {one} btrfs subvol=/home\n/dev/sdz2 {other} btrfs subvol=/\n"
+        f"/dev/sdy1 {third} btrfs subvol=/\n"
+    )
+    monkeypatch.setattr("fieldcam.sync.remotes.MOUNTS", mounts)
+    assert identify_disk(one) == identify_disk(other) != identify_disk(third)
+
+
+def test_rows_are_not_ingested_twice(tmp_path: Path, inbox: Path) -> None:
+    laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
+    laptop.walk(11)
+    laptop.send(inbox)
+    office.admit(laptop)
+    assert office.ingest(inbox).new == len(content(laptop.path))
+    assert not office.ingest(inbox).new
+    laptop.walk(12)
+    laptop.send(inbox)
+    before = content(office.path)
+    office.ingest(inbox)
+    new = content(office.path).keys() - before.keys()
+    assert new == content(laptop.path).keys() - before.keys()
+
+
+def test_rows_in_many_files_all_arrive(
+    tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.sync.logs.MAX_ROWS", 4)
+    monkeypatch.setattr("fieldcam.sync.push.PREFETCH_LOGS", 2)
+    laptop, spare = Laptop(tmp_path / "one"), Laptop(tmp_path / "spare")
+    laptop.walk(11, 12, 21, 22)
+    assert laptop.send(inbox)[-1] == (4, 4)
+    assert len(list(inbox.glob("log/*/*"))) == -(-len(content(laptop.path)) // 4)
+    spare.pull(inbox)
+    assert content(spare.path).items() >= content(laptop.path).items()
+
+
+def test_a_device_waits_until_the_office_knows_it(tmp_path: Path, inbox: Path) -> None:
+    laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
+    laptop.walk(11)
+    laptop.send(inbox)
+    assert set(office.ingest(inbox).refused.values()) == {UNNAMED}
+    laptop.send(inbox)
+    assert laptop.get_sync_status().confirmed == 0
+    (left_out,) = laptop.get_sync_status().targets[0].refused
+    assert left_out == f"device {laptop.device[:8]}: {UNNAMED}"
+    office.admit(laptop)
+    assert not office.ingest(inbox).refused
+
+
+def test_spare_laptop_pulls_everything(tmp_path: Path, inbox: Path) -> None:
+    laptop, spare = Laptop(tmp_path / "one"), Laptop(tmp_path / "spare")
+    laptop.walk(11, 12)
+    laptop.send(inbox)
+    spare.pull(inbox)
+    assert content(spare.path).items() >= content(laptop.path).items()
+    assert images(spare.path) == images(laptop.path)
+    spare.walk(11, days_later=3)
+    assert spare.send(inbox)[-1] == (1, 1)
+    laptop.pull(inbox)
+    assert content(spare.path) == content(laptop.path)
+
+
+def test_laptops_with_cloned_disk_lose_no_row(tmp_path: Path, inbox: Path) -> None:
+    one = Laptop(tmp_path / "one")
+    one.walk(11)
+    copytree(one.path, tmp_path / "two")
+    two, office = Laptop(tmp_path / "two"), Office(tmp_path / "home")
+    assert one.device == two.device
+    for tag in (12, 21):
+        one.walk(tag)
+        two.walk(tag, 22)
+        one.send(inbox)
+        two.send(inbox)
+    office.admit(one)
+    office.ingest(inbox)
+    assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
+    spare = Laptop(tmp_path / "spare")
+    assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
+    assert spare.get_sync_status().confirmed == spare.get_sync_status().pictures
+    two.walk(12)
+    two.send(inbox)
+    assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
+    assert spare.get_sync_status().confirmed == spare.get_sync_status().pictures - 1
+    spare.send(tmp_path / "stick")
+    found = office.ingest(tmp_path / "stick")
+    assert {log.device for log in found.refused} == {spare.device}
+    with office.opened() as store:
+        standings = list_device_statuses(store.database, office.path)
+    assert [each.name for each in standings] == ["", "one", "one, machine 2"]
+    assert not any(each.gaps for each in standings)
+
+
+def test_rows_after_lost_rows_are_sent(tmp_path: Path, inbox: Path) -> None:
+    """An older database was restored, or the current one lost its write-ahead log."""
+    laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
+    laptop.walk(11)
+    older = find_database(laptop.path).read_bytes()
+    laptop.walk(12)
+    laptop.send(inbox)
+    whole, device = content(laptop.path), laptop.device
+    find_database(laptop.path).write_bytes(older)
+    with laptop.opened() as store:
+        assert store.identity.device != device
+        assert any("sync --pull" in said for said in run_startup_check(store).messages)
+    laptop.walk(21)
+    assert laptop.send(inbox)[-1].done == 2, "with the one that was made again of its files"
+    office.admit(laptop)
+    with office.opened() as store:
+        store.append(DeviceName(device, "before"))
+    office.ingest(inbox)
+    laptop.pull(inbox)
+    for folder in (laptop.path, office.path):
+        assert content(folder).keys() >= whole.keys()
+    assert content(office.path).keys() >= content(laptop.path).keys()
+    assert laptop.device != device
+
+
+def test_original_result_wins_over_recovered_one(tmp_path: Path, inbox: Path) -> None:
+    """In either order of arrival, the fruitlet annotations belong to the walk's own result."""
+
+    def counting(folder: Laptop) -> list[dict[str, str]]:
+        with folder.opened() as store:
+            return fetch_rows(store.database, "SELECT id, result FROM current_capture ORDER BY id")
+
+    laptop, spare, office = (Laptop(tmp_path / name) for name in ("one", "spare", "home"))
+    laptop.walk(11, 12)
+    laptop.send(inbox)
+    before = counting(laptop)
+    find_database(laptop.path).unlink()
+    recover(laptop.path)
+    with laptop.opened() as store:
+        for picture in list_pending_captures(store.database):
+            expected = Expectation(tag_id=picture.tag_expected)
+            ResultRecorder(store, None).analyze(
+                ImmediateAnalyzer(FakeAnalyst()), picture.saved, expected
+            )
+    assert all(row["result"] for row in counting(laptop)) and counting(laptop) != before
+    laptop.send(tmp_path / "late")
+    spare.pull(tmp_path / "late")
+    for each, places in ((laptop, [inbox]), (spare, [inbox]), (office, [inbox, tmp_path / "late"])):
+        for place in places:
+            each.pull(place)
+        assert counting(each) == before
+
+
+def test_rows_of_clone_do_not_count_as_local_captures(tmp_path: Path, inbox: Path) -> None:
+    """Rows from cloned laptops have the same sequence numbers."""
+    one = Laptop(tmp_path / "one")
+    one.walk(11)
+    copytree(one.path, tmp_path / "two")
+    two, office = Laptop(tmp_path / "two"), Office(tmp_path / "home")
+    one.walk(12)
+    two.walk(21)
+    two.send(inbox)
+    assert main(["--data", str(one.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
+    (place,) = one.get_sync_status().targets
+    assert (place.sent, place.waiting, one.get_sync_status().waiting) == (1, 2, 2)
+    one.send(inbox)
+    office.admit(one)
+    office.ingest(inbox)
+    assert content(office.path).keys() >= content(one.path).keys()
+    one.send(inbox)
+    assert one.get_sync_status().confirmed == 3
+
+
+def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> None:
+    """A device that relays the rows of others may not have all of them."""
+    laptop, between = Laptop(tmp_path / "one"), Laptop(tmp_path / "between")
+    for tag in (11, 12, 21):
+        laptop.walk(tag)
+        laptop.send(inbox)
+    _, lost, _ = sorted(inbox.glob("log/*/*"), key=lambda log: int(log.name.split("-")[0]))
+    lost.unlink()
+    between.pull(inbox)
+    stick = tmp_path / "stick"
+    between.send(stick)
+    laptop.pull(stick)
+    assert laptop.send(stick)[-1] == (1, 1)
+    spare = Laptop(tmp_path / "spare")
+    spare.pull(stick)
+    assert content(spare.path).items() >= content(laptop.path).items()
+
+
+def test_block_walked_by_two_crews_is_merged(tmp_path: Path, inbox: Path) -> None:
+    """Both captures count, even for the same tag in the same minute."""
+    one, two, office = Laptop(tmp_path / "one"), Laptop(tmp_path / "two"), Office(tmp_path / "home")
+    office.admit(one, two)
+    for laptop in (one, two):
+        laptop.walk(11)
+        laptop.send(inbox)
+    office.ingest(inbox)
+    two.pull(inbox)
+    for place in (office, two):
+        with place.opened() as store:
+            (block,) = list_blocks(store.database)
+            (visit,) = list_cluster_visits(store.database, block.id)
+            assert (visit.tag_id, len(visit.captures)) == (11, 2)
+
+
+def test_spare_laptop_resumes_block_of_several_crews(tmp_path: Path, inbox: Path) -> None:
+    """Each crew created the block, and the one that counts here may have the higher ID."""
+    for number in range(6):
+        laptop = Laptop(tmp_path / str(number))
+        laptop.walk(11)
+        laptop.send(inbox)
+    spare = Laptop(tmp_path / "spare")
+    spare.pull(inbox)
+    spare.walk(11, days_later=3)
+    with spare.opened() as store:
+        (block,) = list_blocks(store.database)
+        days = {visit.day for visit in list_cluster_visits(store.database, block.id)}
+        assert len(days) == 2
+
+
+def test_demo_data_syncs_but_never_mixes_with_real_data(
+    tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    real, demo = tmp_path / "data", tmp_path / "data-demo"
+    monkeypatch.setenv("FIELDCAM_DATA", str(real))
+    with open_store(demo, DataKind.SIMULATED) as store:
+        store.save(raw_pair(simulated=True))
+    assert main(["sync", str(inbox)]) == ExitCode.STORAGE
+    assert f"The demo's is {demo}: name it with --data" in capsys.readouterr().err
+    assert main(["--data", str(demo), "sync", str(inbox)]) == ExitCode.OK
+    assert main(["sync", str(inbox), "--pull"]) == ExitCode.BAD_INPUT
+    assert f"`fieldcam --data {demo} sync {inbox} --pull`" in capsys.readouterr().err
+    assert not real.exists()
+    other = tmp_path / "other"
+    assert main(["--data", str(other), "sync", str(inbox), "--pull"]) == ExitCode.OK
+    assert images(other) == images(demo)

@@ -1,0 +1,255 @@
+"""The app's appearance on terminals with different capabilities."""
+
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from types import ModuleType, SimpleNamespace
+
+import cv2
+import numpy as np
+import pytest
+from factories.states import AIM, shown_with, verdict
+from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from textual.widget import Widget
+from walks.live import make_walk_result
+from walks.stored import StoredWalk, small_store
+
+from fieldcam.errors import MissingExtraError
+from fieldcam.session.view import WalkView
+from fieldcam.tui import appearance
+from fieldcam.tui.appearance import (
+    CONSOLE,
+    Appearance,
+    ImageStyle,
+    choose_appearance,
+    detect_image_style,
+)
+from fieldcam.tui.widgets.capture_view import HALF_BLOCK, CaptureView
+from fieldcam.types import ImageU8, PixelFormat, Status
+from fieldcam.types.state import WalkState
+
+WIDE = (160, 45)
+COLOURLESS = Appearance(ImageStyle.NONE, color=False)
+ON_CONSOLE = Appearance(ImageStyle.CELLS, CONSOLE.name)
+CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘←↑→↓±µ°\n")
+"""The glyphs of Debian's console fonts that a screen might use."""
+
+
+@pytest.mark.parametrize(
+    ("environ", "expected"),
+    [
+        ({"TERM": "xterm-256color"}, Appearance(ImageStyle.SIXEL)),
+        ({"TERM": "xterm-256color", "FIELDCAM_IMAGES": "blocks"}, Appearance(ImageStyle.BLOCKS)),
+        ({"TERM": "xterm-256color", "FIELDCAM_IMAGES": "none"}, Appearance(ImageStyle.NONE)),
+        ({"TERM": "xterm-256color", "FIELDCAM_IMAGES": "odd"}, Appearance(ImageStyle.SIXEL)),
+        ({"TERM": "linux"}, ON_CONSOLE),
+        ({"TERM": "linux", "FIELDCAM_IMAGES": "sixel"}, ON_CONSOLE),
+        ({"TERM": "linux", "FIELDCAM_IMAGES": "none"}, Appearance(ImageStyle.NONE, CONSOLE.name)),
+        ({"TERM": "xterm", "NO_COLOR": ""}, Appearance(ImageStyle.SIXEL)),
+        ({"TERM": "linux", "NO_COLOR": "1"}, COLOURLESS),
+        ({"TERM": "dumb"}, COLOURLESS),
+        ({"TERM": "vt100", "FIELDCAM_IMAGES": "kitty"}, COLOURLESS),
+    ],
+)
+def test_appearance_depends_on_terminal(
+    environ: dict[str, str], expected: Appearance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loaded: list[str] = []
+    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
+    monkeypatch.setattr(appearance, "import_module", loaded.append)
+    assert choose_appearance(environ, lambda: ImageStyle.SIXEL) == expected
+    assert loaded == ["textual_image.widget"] * (expected.image_style is ImageStyle.SIXEL)
+
+
+def test_requested_image_style_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(appearance, "find_spec", lambda name: None)
+    with pytest.raises(MissingExtraError, match="pictures"):
+        choose_appearance({"TERM": "xterm", "FIELDCAM_IMAGES": "sixel"})
+
+
+def test_only_real_terminal_is_queried(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
+    # Querying would raise ImportError or write to the terminal.
+    monkeypatch.setitem(sys.modules, "textual_image", None)
+    monkeypatch.setattr("sys.stdin.isatty", lambda: False)
+    assert detect_image_style() is ImageStyle.BLOCKS
+
+
+def test_terminal_reports_its_capabilities(monkeypatch: pytest.MonkeyPatch) -> None:
+    library, renderable = ModuleType("textual_image"), ModuleType("textual_image.renderable")
+    vars(renderable).update(TGPImage="tgp", SixelImage="sixel", Image="tgp")
+    vars(library).update(renderable=renderable)
+    monkeypatch.setitem(sys.modules, "textual_image", library)
+    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
+    for stream in ("stdin", "stdout"):
+        monkeypatch.setattr(f"sys.{stream}.isatty", lambda: True)
+    found = {}
+    for known in ("tgp", "sixel", "halfcell"):
+        vars(renderable).update(Image=known)
+        found[known] = detect_image_style()
+    expected = (ImageStyle.KITTY, ImageStyle.SIXEL, ImageStyle.BLOCKS)
+    assert tuple(found.values()) == expected
+
+
+def test_no_color_mode_uses_only_text(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("NO_COLOR", "1")
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        check_golden("walk-colourless-80x24", driven.text)
+        strips = driven.app.screen._compositor.render_strips()
+        styles = [segment.style for strip in strips for segment in strip]
+        assert not any(s.color and s.color.is_default is False for s in styles if s is not None)
+        await driven.press("a")
+        assert driven.text.startswith(" SIMULATED  Aim") and "▀" not in driven.text
+
+    drive(SMALL, script, COLOURLESS)
+
+
+@pytest.fixture
+def console_walk(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        yield StoredWalk(store)
+
+
+def test_console_uses_only_available_glyphs(console_walk: StoredWalk, tmp_path: Path) -> None:
+    visit = console_walk.visit()
+    for tag_id in (11, 12):
+        console_walk.accept(visit, tag_id)
+    stored = WalkView(console_walk.store, visit).build_state()
+    shown = shown_with(tmp_path, make_walk_result(12))
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(replace(stored, tag_id=12, shown=shown))
+        texts = {"walk": driven.text}
+        for key in (
+            "v",
+            "t",
+            "b",
+            "i",
+            "o",
+            "l",
+            "escape",
+            "a",
+            "question_mark",
+            "escape",
+            "ctrl+p",
+        ):
+            await driven.press(key)
+            texts[key] = driven.text
+        for name, text in texts.items():
+            assert set(text) <= CONSOLE_GLYPHS, (name, set(text) - CONSOLE_GLYPHS)
+        assert driven.app.theme == CONSOLE.name
+
+    drive(SMALL, script, ON_CONSOLE)
+
+
+def test_wide_window_shows_days_next_to_sizes(console_walk: StoredWalk) -> None:
+    console_walk.accept(console_walk.visit(), 11, 3)
+    state = WalkView(console_walk.store, console_walk.visit(2)).build_state()
+    days = "21 May  3: 10.00 mm"
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        assert days in driven.text
+        await driven.pilot.resize_terminal(120, 40)
+        await driven.settle()
+        assert days not in driven.text
+        await driven.tell(replace(state, tag_id=12))
+        await driven.pilot.resize_terminal(*WIDE)
+        await driven.settle()
+        assert days not in driven.text
+        await driven.tell(replace(state, tag_id=11))
+        assert days in driven.text
+        await driven.tell(replace(state, tag_id=None))
+        assert days not in driven.text
+
+    drive(WIDE, script)
+
+
+def spoiled(state: WalkState, spoil: Callable[[Path], object]) -> WalkState:
+    assert state.shown is not None
+    spoil(state.shown.left)
+    return state
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
+def test_missing_image_shows_placeholder(tmp_path: Path, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
+        state = verdict(tmp_path, Status.ACCEPT)
+        await driven.tell(spoiled(state, Path.unlink))
+        assert HALF_BLOCK not in driven.text
+        assert "This photo's file is" in driven.text and "missing." in driven.text
+        assert "backup" in driven.text
+        assert " 9.00 mm" in driven.text
+        await driven.tell(AIM)
+        assert "missing" not in driven.text
+        state = verdict(tmp_path, Status.ACCEPT)
+        await driven.tell(spoiled(state, lambda left: left.write_bytes(b"P5\n9 9\n255\n")))
+        assert "damaged." in driven.text and HALF_BLOCK not in driven.text
+
+    drive(size, script)
+
+
+@pytest.mark.parametrize("suffix", [".png", ".jpg"])
+def test_imported_capture_is_displayed(tmp_path: Path, suffix: str) -> None:
+    state = verdict(tmp_path, Status.ACCEPT)
+    assert state.shown is not None
+    left = tmp_path / f"left{suffix}"
+    cv2.imwrite(str(left), np.full((480, 640, 3), (20, 20, 200), np.uint8))
+    state = replace(
+        state,
+        shown=replace(
+            state.shown,
+            left=left,
+            record=replace(state.shown.record, pixel_format=PixelFormat.RGB8),
+        ),
+    )
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        assert HALF_BLOCK in driven.text
+        red = {
+            segment.style.color.triplet[0]
+            for segment in driven.app.screen.query_one(CaptureView).render_line(3)
+            if segment.style and segment.style.color and segment.style.color.triplet
+        }
+        assert max(red) > 190
+        cut = left.with_stem("cut")
+        cut.write_bytes(left.read_bytes()[:100])
+        assert state.shown is not None
+        await driven.tell(replace(state, shown=replace(state.shown, left=cut)))
+        assert "damaged." in driven.text
+
+    drive(SMALL, script)
+
+
+class FakeImageWidget(Widget):
+    """A stand-in for the library's image widget."""
+
+    image: ImageU8 | None = None
+
+
+def test_pixel_graphics_are_delegated_to_library(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    library, pillow = ModuleType("textual_image.widget"), ModuleType("PIL")
+    vars(library).update(SixelImage=FakeImageWidget, TGPImage=FakeImageWidget)
+    vars(pillow).update(Image=SimpleNamespace(fromarray=lambda array: array, Image=object))
+    for module in (ModuleType("textual_image"), library, pillow):
+        monkeypatch.setitem(sys.modules, module.__name__, module)
+    monkeypatch.delitem(sys.modules, "fieldcam.tui.widgets.pixel_view", raising=False)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        image = driven.app.screen.query_one(FakeImageWidget).image
+        cells = driven.app.screen.query_one(CaptureView).size
+        assert image is not None and image.any()
+        assert image.shape == (cells.height * 16, cells.width * 8, 3)
+        await driven.tell(AIM)
+        assert driven.app.screen.query_one(FakeImageWidget).image is None
+        await driven.tell(spoiled(verdict(tmp_path, Status.ACCEPT), Path.unlink))
+        assert "missing." in driven.text
+
+    drive(SMALL, script, Appearance(ImageStyle.SIXEL))

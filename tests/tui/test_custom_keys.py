@@ -1,0 +1,134 @@
+"""Keys can be remapped in a file. Invalid lines are reported and keep the default key."""
+
+from pathlib import Path
+
+import pytest
+from factories.states import AIM, verdict
+from screens import SMALL, AppDriver, drive
+
+from fieldcam.tui.app import BINDING_GROUPS
+from fieldcam.tui.keys import CustomKeys, read_keys
+from fieldcam.tui.text.notices import format_refusal
+from fieldcam.types import ReasonCode, Status
+from fieldcam.types.commands import Accept, Retake, Shoot
+from fieldcam.types.events import Alternative, Refused
+
+
+def read(folder: Path, text: str) -> CustomKeys:
+    path = folder / "keys.toml"
+    path.write_text(text)
+    return read_keys(path, BINDING_GROUPS)
+
+
+def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
+    assert read_keys(tmp_path / "keys.toml", BINDING_GROUPS) == CustomKeys()
+    found = read(
+        tmp_path,
+        'accept = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
+    )
+    assert found.problems == (
+        "keys.toml: next_tree keeps its default key because PgDn is used for Capture.",
+    )
+    assert found.keymap == {"accept": "f5", "help": "f1", "note": "r", "retake": "n"}
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ('acept = "f5"', "There is no command 'acept'. Did you mean accept?"),
+        ('xyzzy = "f5"', "There is no command 'xyzzy'. There are aim, accept, retake, "),
+        ('accept = "r"', "accept keeps its default key because R is used for Retake."),
+        (
+            'accept = "f5"\nretake = "f5"',
+            "retake keeps its default key because F5 is used for Accept.",
+        ),
+        ('note = "q"', "note keeps its default key because Q is used for Quit."),
+        ('retake = "esc"', "retake keeps its default key because Esc is used for Back."),
+        ('capture = "escape"', "capture keeps its default key because Esc is used for Back."),
+        ('note = "ctrl+q"', "note keeps its default key because Ctrl+Q is used for Quit."),
+        ('skip = "space"', "skip keeps its default key because Space is used for Capture."),
+        (
+            'capture = "f5"\nskip = "space"',
+            "skip keeps its default key because Space is used for Capture.",
+        ),
+        ('accept = "retrun"', "accept keeps its default key because there is no key 'retrun'."),
+        ('accept = "camera"', "there is no key 'camera'"),
+        ('accept = "full stop"', "there is no key 'full stop'"),
+        ('accept = ""', "there is no key ''"),
+        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Accept."),
+        ("accept = 5", 'accept needs a key in quotes, such as accept = "f5".'),
+        ("accept = []", "accept needs a key in quotes"),
+        ('quit = "f10"', "There is no command 'quit'."),
+        (
+            'note = "ctrl+p"',
+            "note keeps its default key because Ctrl+P is used for Search for commands.",
+        ),
+        ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to end."),
+        ("\n\naccept = ", 'keys.toml: Line 3 must look like accept = "f5".'),
+        ("[keys]", "Line 1 must look like"),
+        ('accept.key = "f5"', "Line 1 must look like"),
+        ("accept = true", 'accept needs a key in quotes, such as accept = "f5".'),
+    ],
+)
+def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str, why: str) -> None:
+    found = read(tmp_path, text)
+    (told,) = found.problems
+    assert why in told and "\n" not in told
+    assert why.split()[0] not in found.keymap
+
+
+def test_invalid_line_does_not_affect_others(tmp_path: Path) -> None:
+    found = read(tmp_path, '\ufeffaccept = "f5"\r\naccept = "f6"\nretake\nnote = "f7" # ours\n')
+    assert found.keymap == {"accept": "f5", "note": "f7"}
+    assert found.problems == (
+        "keys.toml: accept already has a key, so line 2 is ignored.",
+        'keys.toml: Line 3 must look like accept = "f5".',
+    )
+
+
+@pytest.mark.parametrize(
+    "content", [b"\x89PNG\xff\xfe", b"\x00\x01\n" * 100, b"Dear reader,\n" * 9]
+)
+def test_unrelated_file_gives_few_errors(tmp_path: Path, content: bytes) -> None:
+    (tmp_path / "keys.toml").write_bytes(content)
+    found = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
+    assert not found.keymap and 0 < len(found.problems) <= 6
+    assert "codec" not in "".join(found.problems)
+
+
+def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
+    """Retake's default key stays reserved unless Retake is validly remapped."""
+    found = read(tmp_path, 'accept = "r"\nretake = "q"\n')
+    assert len(found.problems) == 2 and not found.keymap
+
+
+def test_help_footer_and_buttons_name_the_keys_of_the_file(tmp_path: Path) -> None:
+    found = read(tmp_path, 'accept = "f5"\nretake = "j"\nnote = "f6"\ncapture = "f7"\n')
+    assert found.problems == ()
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(AIM)
+        assert "f6 Note" in driven.text and "n Note" not in driven.text
+        assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
+        await driven.press("r", "enter", "j", "f5", "f7")
+        await driven.press("question_mark")
+        assert "J      Retake" in driven.text and "F5     Accept the picture" in driven.text
+
+    assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [Retake(), Accept(), Shoot()]
+
+
+def test_messages_name_custom_keys(tmp_path: Path) -> None:
+    found = read(tmp_path, 'two_days = "f2"\nfallen = "f3"\nundo = "f4"\n')
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
+        assert "Press F2 to compare the days." in driven.text
+        await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
+        assert "Decide first: F3 fallen, H hidden, or R retake." in driven.text
+        await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))
+        assert "F4 on Walk takes that back." in driven.text
+
+    drive(SMALL, script, own_keymap=found.keymap)
+    assert format_refusal("Decide first.", Alternative.ANSWER_OR_RETAKE).startswith(
+        "Decide first: F fallen"
+    )
