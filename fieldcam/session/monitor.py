@@ -79,7 +79,7 @@ class WalkMonitor:
 
     def _poll(self, store: ReadOnlyStore) -> None:
         """Poll until the database file is replaced, raising if it becomes unreadable."""
-        file, seen = store.get_file_id(), -1
+        file, seen = store.get_loaded_file_id(), -1
         view: VisitView | None = None
         while not self._closed.is_set() and store.get_file_id() == file:
             if (changes := store.get_data_version()) != seen:

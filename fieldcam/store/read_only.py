@@ -14,13 +14,13 @@ from typing import TypeVar
 from sqlite_utils import Database
 
 from fieldcam.errors import CorruptDatabaseError, DatabaseVersionError, StorageError
-from fieldcam.store.connection import connect_read_only, fetch_rows, get_wal_path
+from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DataFolder, DiskSpace, find_database, open_existing_folder
 from fieldcam.store.objects import Objects
 from fieldcam.store.recovery.integrity import check_rows
 from fieldcam.store.results import CorruptResult, find_corrupt_results
 from fieldcam.store.schema import check_version, get_schema_version, is_schema_current
-from fieldcam.store.temp_copy import TempCopy
+from fieldcam.store.temp_copy import TempCopy, compute_fingerprint
 
 BUSY_TIMEOUT_S = 1.0
 """Short, so that a screen can report the wait instead of freezing."""
@@ -51,11 +51,11 @@ class ReadOnlyStore:
         OSError if the file is missing.
         """
         file = find_database(self.folder.path)
-        if self._copy is None:
-            return file.stat().st_ino
-        log = get_wal_path(file)
-        files = (file, log) if log.exists() else (file,)
-        return hash(tuple((each.stat().st_ino, each.stat().st_mtime_ns) for each in files))
+        return file.stat().st_ino if self._copy is None else compute_fingerprint(file)
+
+    def get_loaded_file_id(self) -> int:
+        """Return `get_file_id` as it was when the temporary copy was made, if there is one."""
+        return self.get_file_id() if self._copy is None else self._copy.source_fingerprint
 
     def close(self) -> None:
         """Close the database and delete any temporary copy."""

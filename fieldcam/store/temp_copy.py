@@ -27,6 +27,13 @@ def lacks_index(file: Path) -> bool:
     return file.is_file() and get_wal_path(file).exists() and not get_wal_index_path(file).exists()
 
 
+def compute_fingerprint(file: Path) -> int:
+    """Return a number that changes when a database or its WAL is replaced or modified."""
+    log = get_wal_path(file)
+    stats = [each.stat() for each in ((file, log) if log.exists() else (file,))]
+    return hash(tuple((each.st_ino, each.st_mtime_ns, each.st_size) for each in stats))
+
+
 @contextmanager
 def open_pristine(file: Path) -> Iterator[Database]:
     """Open a database with the current schema without changing or creating any of its files.
@@ -50,6 +57,8 @@ class TempCopy:
         copy = Path(self._folder.name) / file.name
         try:
             with translate_disk_errors(copy):
+                # Taken first, so that a write during the copy marks the copy as outdated.
+                self.source_fingerprint = compute_fingerprint(file)
                 shutil.copyfile(file, copy)
                 log = get_wal_path(file)
                 if log.exists():
