@@ -127,6 +127,7 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
     from fieldcam.session.setup import parse_girth_mm
 
     _reject_capture_options(arguments)
+    _warn_about_implausible_options(arguments)
     calipers = fieldcam.read_calipers(
         arguments.calipers, block=arguments.block, blank=arguments.blank, dates=arguments.dates
     )
@@ -142,7 +143,6 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
     )
     if arguments.per_cm2 is not None and arguments.target is not None:
         narrate("--per-cm2 was ignored, because --target takes precedence.")
-    _warn_about_implausible_options(arguments)
     return forecast
 
 
