@@ -8,25 +8,24 @@ from fieldcam.errors import InputError
 
 
 class UserFolder(Enum):
-    """An XDG folder: its environment variable and its default under the home directory."""
+    """A base folder. The value is the name of its `PlatformDirs` property."""
 
-    CACHE = "XDG_CACHE_HOME", ".cache"
-    CONFIG = "XDG_CONFIG_HOME", ".config"
-    DATA = "XDG_DATA_HOME", ".local/share"
-    STATE = "XDG_STATE_HOME", ".local/state"
+    CACHE = "user_cache_path"
+    CONFIG = "user_config_path"
+    DATA = "user_data_path"
+    STATE = "user_state_path"
 
 
 def get_user_folder(which: UserFolder) -> Path | None:
-    """Return an XDG folder, or None if there is no home directory, as for a service user."""
-    variable, default = which.value
-    named = Path(os.environ.get(variable, ""))
-    if named.is_absolute():
-        return named
+    """Return a base folder, or None if there is no home directory, as for a service user."""
+    # Imported here so that `--help` and shell completion don't wait for it.
+    from platformdirs import PlatformDirs
+
     try:
-        home = Path.home()
+        folder: Path = getattr(PlatformDirs(), which.value)
     except RuntimeError:
         return None
-    return home / default if home.is_absolute() else None
+    return folder
 
 
 def get_temp_folder() -> Path:

@@ -1,5 +1,6 @@
 """Locations of the user's files, including for a service user with no home directory."""
 
+import pwd
 from pathlib import Path
 
 import pytest
@@ -20,12 +21,12 @@ NO_FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_H
 def homeless(monkeypatch: pytest.MonkeyPatch) -> None:
     """Simulate `env -u HOME` for a user who is not in /etc/passwd."""
 
-    def unknown() -> Path:
-        raise RuntimeError("Could not determine home directory.")
+    def unknown(uid: int) -> pwd.struct_passwd:
+        raise KeyError(uid)
 
-    for name in (*NO_FOLDERS, "FIELDCAM_DATA"):
+    for name in (*NO_FOLDERS, "HOME", "FIELDCAM_DATA"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(Path, "home", unknown)
+    monkeypatch.setattr(pwd, "getpwuid", unknown)
 
 
 @pytest.mark.usefixtures("homeless")
