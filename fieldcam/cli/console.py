@@ -3,7 +3,7 @@
 import json
 import os
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from shutil import get_terminal_size
 from time import monotonic
@@ -13,8 +13,7 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import OutputError
 
 _NO_BREAK = "\N{NO-BREAK SPACE}"
-JUSTIFIERS = {"<": str.ljust, ">": str.rjust}
-BAR_WIDTH = 30
+_UNLIMITED_WIDTH = 100_000
 PROGRESS_LINES = 10
 """The number of progress lines printed when stderr is not a terminal."""
 MIN_ETA_S = 10.0
@@ -98,27 +97,29 @@ def _sanitize_lines(text: str) -> str:
 
 def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
     """Format a table. `alignment` has a < or > for each column."""
-    widths = [max(len(row[i]) for row in rows) for i in range(len(alignment))]
-    return [
-        "  ".join(
-            JUSTIFIERS[side](cell, width)
-            for cell, side, width in zip(row, alignment, widths, strict=True)
-        ).rstrip()
-        for row in rows
-    ]
+    # rich is imported on demand, because most commands print no table.
+    from rich.console import Console
+    from rich.table import Table
+    from rich.text import Text
+
+    table = Table.grid(padding=(0, 2))
+    for side in alignment:
+        table.add_column(justify="left" if side == "<" else "right")
+    for row in rows:
+        table.add_row(*(Text(sanitize(cell)) for cell in row))
+    # Never wrap: scripts read one row per line.
+    lines = Console(width=_UNLIMITED_WIDTH).render_lines(table, pad=False)
+    return ["".join(segment.text for segment in line).rstrip() for line in lines]
 
 
 def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
     """Yield items while showing progress on stderr. `noun` names one, such as "cluster"."""
-    bar = _ProgressBar(noun)
-    try:
+    with _open_progress(noun) as update:
         if total:
-            bar.show(0, total)
+            update(0, total)
         for done, item in enumerate(items, 1):
-            bar.show(done, total)
+            update(done, total)
             yield item
-    finally:
-        bar.close()
 
 
 def show_analysis_progress(items: Iterable[Item], total: int) -> Iterator[Item]:
@@ -129,35 +130,54 @@ def show_analysis_progress(items: Iterable[Item], total: int) -> Iterator[Item]:
 
 def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:
     """Show a sequence of (done, total) updates, and return the last total."""
-    bar, total = _ProgressBar(noun), 0
-    try:
+    total = 0
+    with _open_progress(noun) as update:
         for done, total in steps:
             if total:
-                bar.show(done, total)
-        return total
-    finally:
-        bar.close()
+                update(done, total)
+    return total
 
 
-class _ProgressBar:
-    """A progress bar, or occasional lines if stderr is not a terminal."""
+@contextmanager
+def _open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
+    """Yield a function that updates a bar, or prints a few lines if stderr is not a terminal."""
+    started_s, printed = monotonic(), 0
 
-    def __init__(self, noun: str) -> None:
-        self._noun, self._bar, self._tenths = noun, sys.stderr.isatty(), 0
-        self._begun_s = monotonic()
+    def describe(done: int, total: int) -> str:
+        left = format_time_left((monotonic() - started_s) / done * (total - done)) if done else ""
+        return f"{done} of {format_count(total, noun)}{left}"
 
-    def show(self, done: int, total: int) -> None:
-        taken_s = monotonic() - self._begun_s
-        left = format_time_left(taken_s / done * (total - done)) if done else ""
-        if self._bar:
-            _draw(_render_bar(done, total, self._noun) + left)
-        elif (tenths := done * PROGRESS_LINES // total) > self._tenths:
-            self._tenths = tenths
-            narrate(f"{done} of {format_count(total, self._noun)}{left}")
+    def print_line(done: int, total: int) -> None:
+        nonlocal printed
+        if (due := done * PROGRESS_LINES // total) > printed:
+            printed = due
+            narrate(describe(done, total))
 
-    def close(self) -> None:
-        if self._bar:
-            _draw("")
+    if not sys.stderr.isatty():
+        yield print_line
+        return
+
+    from rich.console import Console
+    from rich.progress import BarColumn, Progress
+
+    # Without redirection and a refresh thread, stdout stays free for the result.
+    with Progress(
+        BarColumn(),
+        "{task.description}",
+        console=Console(stderr=True),
+        auto_refresh=False,
+        transient=True,
+        redirect_stdout=False,
+        redirect_stderr=False,
+    ) as progress:
+        task = progress.add_task("", visible=False)
+
+        def draw_bar(done: int, total: int) -> None:
+            text = describe(done, total)
+            progress.update(task, completed=done, total=total, description=text, visible=True)
+            progress.refresh()
+
+        yield draw_bar
 
 
 def format_time_left(seconds: float) -> str:
@@ -168,14 +188,3 @@ def format_time_left(seconds: float) -> str:
     if minutes < 2:
         return f", {seconds:.0f} s left"
     return f", {minutes} min left" if minutes < 120 else f", {minutes / 60:.0f} h left"
-
-
-def _render_bar(done: int, total: int, noun: str) -> str:
-    full = BAR_WIDTH * done // max(total, 1)
-    return f"[{'#' * full}{'.' * (BAR_WIDTH - full)}] {done} of {format_count(total, noun)}"
-
-
-def _draw(text: str) -> None:
-    """Overwrite the current line."""
-    sys.stderr.write(f"\r{text}\x1b[K")
-    sys.stderr.flush()
