@@ -60,7 +60,7 @@ METHOD = (
     " of possible matches that were found.",
     "Known association tracks fruitlets by name and takes dropped fruit from the caliper"
     " table. End to end uses only the photos.",
-    "AAPD is the absolute difference between the camera's and the calipers' abscission"
+    "AAPD is the absolute difference between the camera's and the calipers' drop"
     " rates, in percentage points.",
     f"The 95% limits of agreement require at least {MIN_PAIRS_FOR_LIMITS} sizes.",
 )
@@ -157,7 +157,7 @@ def _size_row(visit: str, score: SizingScore) -> list[str]:
 
 
 def _forecast_section(found: Sequence[Evaluation]) -> Html:
-    head = ["Association", "Persist", "Abscise", "AAPD", "Precision", "Recall"]
+    head = ["Association", "Set", "Drop", "AAPD", "Precision", "Recall"]
     rows = [row for each in found for row in _forecast_rows(each)]
     return section(
         "Forecast and association",

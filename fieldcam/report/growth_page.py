@@ -243,7 +243,7 @@ def _cluster_section(report: GrowthReport, thumbnails: Mapping[int, bytes]) -> H
         head, columns = ["", *head], f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."
     rest = element("p", more, "paper") if len(rows) > PRINTED_CLUSTERS else ""
-    listed = Html(f'<div class="first-on-paper">{table(head, rows, columns)}</div>')
+    listed = element("div", table(head, rows, columns), "first-on-paper")
     return section("Clusters", element("p", about, "quiet"), rest, listed)
 
 
@@ -294,7 +294,7 @@ def _format_flags(
 
 
 def _lines(lines: Iterable[str]) -> Html:
-    return element("span", Html("".join(element("span", line) for line in lines)), "lines")
+    return element("span", Html("").join(element("span", line) for line in lines), "lines")
 
 
 def _format_size(known: Measured | None) -> str:

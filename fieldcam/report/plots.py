@@ -20,7 +20,7 @@ from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan, compute_crop_forecast
 from fieldcam.growth.forecast import Forecast, FruitletState
 from fieldcam.growth.visits import group_visits
-from fieldcam.report.page import Html, escape
+from fieldcam.report.page import Html
 from fieldcam.types import Floats
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ def _to_inline_svg(svg: str, size_in: tuple[float, float], alt_text: str) -> Htm
     body = re.sub(r'<g id="[^"]*"', "<g", body).replace(INK, "currentColor")
     width, height = (round(INCH_PX * side, 2) for side in size_in)
     return Html(
-        f'<svg role="img" aria-label="{escape(alt_text)}" viewBox="0 0 {width} {height}"'
+        f'<svg role="img" aria-label="{Html.escape(alt_text)}" viewBox="0 0 {width} {height}"'
         f' style="width: {MAX_SCALE * width:.0f}pt; min-width: {MIN_SCALE * width:.0f}pt" xmlns:xlink="http://www.w3.org/1999/xlink">\n{body}'
     )
 
