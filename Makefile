@@ -32,6 +32,7 @@ test: lint
 lint: $(VENV)/.test-ready
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	$(BIN)/codespell
 	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
 

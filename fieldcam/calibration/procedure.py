@@ -196,8 +196,9 @@ def _raise_no_views(board: Board, unseen: tuple[FailedDetection, ...]) -> None:
 
 
 def _format_board_hint(board: Board, unseen: tuple[FailedDetection, ...]) -> str:
+    kind = "ChArUco board" if board.kind is BoardKind.CHARUCO else "checkerboard"
     wanted = (
-        f"Expected a {board.kind} board of {board.columns} x {board.rows} squares (not"
+        f"Expected a {kind} of {board.columns} x {board.rows} squares (not"
         " corners). Specify another with --board and --squares."
     )
     families = {each.markers for each in unseen if each.markers}

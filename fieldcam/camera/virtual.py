@@ -76,10 +76,12 @@ class CaptureSource(Protocol):
     """A source of captures for a virtual camera."""
 
     @property
-    def serials(self) -> tuple[str, str]: ...
+    def serials(self) -> tuple[str, str]:
+        """The serial numbers of the left and right cameras."""
 
     @property
-    def calibration(self) -> Calibration | None: ...
+    def calibration(self) -> Calibration | None:
+        """The calibration, if the source has one."""
 
     @property
     def tag_ids(self) -> tuple[int, ...]:

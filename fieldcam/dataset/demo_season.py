@@ -58,6 +58,7 @@ class SeasonClock:
     at: datetime = FIRST_DAY + timedelta(days=season.SPRAY_DAYS[0])
 
     def __call__(self) -> Moment:
+        """Return the next timestamp."""
         since = self.at - FIRST_DAY + timedelta(days=-season.SPRAY_DAYS[0])
         return Moment(self.at, 0, "season", since // timedelta(microseconds=1) * 1000)
 

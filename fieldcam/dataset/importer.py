@@ -100,9 +100,9 @@ class PairWriter:
         return visit
 
     def _describe_known(self, pair: KnownPair) -> StoredPair:
-        if pair.analysed or pair.discarded:
+        if pair.analyzed or pair.discarded:
             return StoredPair(
-                StorageOutcome.KNOWN, analyzed=pair.capture if pair.analysed else None
+                StorageOutcome.KNOWN, analyzed=pair.capture if pair.analyzed else None
             )
         return StoredPair(
             StorageOutcome.KNOWN, find_saved_capture(self.store.database, pair.capture)

@@ -116,7 +116,8 @@ class PreviewDetector(Protocol):
 
     def find_tags(
         self, image: Path, shrunk: int, calibration: Path | None
-    ) -> Future[tuple[TagPose, ...]]: ...
+    ) -> Future[tuple[TagPose, ...]]:
+        """Start detecting the tags in a preview image."""
 
 
 class Aiming:

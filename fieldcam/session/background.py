@@ -24,7 +24,6 @@ from fieldcam.store.connection import connect_read_only
 from fieldcam.store.folder import DataFolder, find_database
 from fieldcam.store.objects import Objects, get_objects
 from fieldcam.store.recovery.integrity import FileProblem, rehash_old
-from fieldcam.store.recovery.startup import RESTORE_HINT
 from fieldcam.sync.push import push_folder
 from fieldcam.sync.remotes import open_remote
 from fieldcam.sync.state import list_remotes
@@ -235,4 +234,7 @@ def verify_old_files(
 
 
 def _format_problem(problem: FileProblem) -> str:
-    return f"An old image file ({problem.belongs_to}) is {problem.fault}. {RESTORE_HINT}"
+    return (
+        f"An old image file ({problem.belongs_to}) is {problem.fault}."
+        " Restore it from a copy of this data folder. The measured sizes are kept."
+    )

@@ -39,21 +39,26 @@ class CaptureAnalyzer(Protocol):
         *,
         urgent: bool = False,
         again: bool = False,
-    ) -> Future[EncodedResult]: ...
+    ) -> Future[EncodedResult]:
+        """Queue a saved capture and return a future for its result."""
 
 
 class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
     """The worker interface that a walk needs, implemented by `Supervisor`."""
 
     @property
-    def status(self) -> AnalysisStatus: ...
+    def status(self) -> AnalysisStatus:
+        """The current state of the worker."""
 
     @property
-    def is_responsive(self) -> bool: ...
+    def is_responsive(self) -> bool:
+        """Whether the worker is answering within its deadline."""
 
-    def restart(self) -> None: ...
+    def restart(self) -> None:
+        """Restart the worker."""
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Stop the worker."""
 
 
 def _never_accept(saved: SavedCapture, result: EncodedResult) -> bool:

@@ -46,7 +46,8 @@ BELL_INTERVAL_S = 0.3
 class Sound(Protocol):
     """A player of tunes that never blocks."""
 
-    def run(self, tune: Tune) -> None: ...
+    def run(self, tune: Tune) -> None:
+        """Play a tune."""
 
 
 class Silence:

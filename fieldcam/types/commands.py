@@ -235,4 +235,5 @@ class Walk(Protocol):
         """Whether all threads are alive and the worker responds or is shown as stopped."""
         ...
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """End the walk and release its resources."""

@@ -103,7 +103,7 @@ class CameraState(StrEnum):
 class Stage(StrEnum):
     """The analysis progress of a saved capture."""
 
-    ANALYZING = "analysing"
+    ANALYZING = "analyzing"
     ANALYZED = "read"
     FAILED = "failed"
     """The analysis failed. The capture is kept."""

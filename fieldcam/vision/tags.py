@@ -312,7 +312,8 @@ class TagReader(Protocol):
         image: ImageU8,
         calibration: Calibration | None = None,
         tag_size_mm: float = TAG_SIZE_MM,
-    ) -> tuple[TagPose, ...]: ...
+    ) -> tuple[TagPose, ...]:
+        """Detect the tags in an image."""
 
 
 def find_in_right(

@@ -4,12 +4,12 @@ import asyncio
 import json
 import logging
 import shlex
+import socket
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from importlib.resources import files
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
-from socket import socket as Socket
 from urllib.parse import parse_qs
 
 import textual_serve
@@ -131,44 +131,44 @@ class PhoneServer:
     async def _serve_screen(self, request: web.Request) -> web.StreamResponse:
         if len(self._open) >= MAX_SCREENS:
             return web.Response(status=503, text="Too many browsers are connected.")
-        socket = web.WebSocketResponse(heartbeat=HEARTBEAT_S, max_msg_size=MAX_MESSAGE_BYTES)
-        await socket.prepare(request)
+        websocket = web.WebSocketResponse(heartbeat=HEARTBEAT_S, max_msg_size=MAX_MESSAGE_BYTES)
+        await websocket.prepare(request)
 
         async def close() -> None:
-            await socket.close()
+            await websocket.close()
 
         screen = BrowserApp(
             self._command,
-            write_bytes=socket.send_bytes,
-            write_str=socket.send_str,
+            write_bytes=websocket.send_bytes,
+            write_str=websocket.send_str,
             close=close,
             download_manager=DownloadManager(),
         )
-        self._open[socket] = screen
+        self._open[websocket] = screen
         try:
             await screen.start(
                 _parse_cells(request.query.get("width")), _parse_cells(request.query.get("height"))
             )
-            async for message in socket:
+            async for message in websocket:
                 await _forward(message, screen)
         finally:
             # Stop the app even if this handler is canceled because the browser left.
-            await asyncio.shield(self._end(socket))
-        return socket
+            await asyncio.shield(self._end(websocket))
+        return websocket
 
-    async def _end(self, socket: web.WebSocketResponse) -> None:
-        screen = self._open.get(socket)
+    async def _end(self, websocket: web.WebSocketResponse) -> None:
+        screen = self._open.get(websocket)
         if screen is not None:
             await screen.stop()
-            self._open.pop(socket, None)
+            self._open.pop(websocket, None)
 
     async def _close_all(self, app: web.Application) -> None:
-        for socket in tuple(self._open):
-            await self._end(socket)
-            await socket.close(code=WSCloseCode.GOING_AWAY)
+        for websocket in tuple(self._open):
+            await self._end(websocket)
+            await websocket.close(code=WSCloseCode.GOING_AWAY)
 
 
-def run_server(server: PhoneServer, listener: Socket) -> None:
+def run_server(server: PhoneServer, listener: socket.socket) -> None:
     """Serve until SIGINT or SIGTERM, and return once all apps have exited."""
     application = server.build_application()
     web.run_app(

@@ -196,11 +196,14 @@ class FrameDecoder:
 class Backend(Protocol):
     """The operations that a worker process performs."""
 
-    def warm_up(self) -> None: ...
+    def warm_up(self) -> None:
+        """Run the networks once, so that the first capture is fast."""
 
-    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult: ...
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+        """Analyze a saved capture."""
 
-    def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> Tags: ...
+    def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> Tags:
+        """Detect the tags in a preview image."""
 
 
 class Service:

@@ -20,14 +20,14 @@ UNITS = re.compile(r"(?:([0-9]{1,9}(?:\.[0-9]{1,9})?) ?)?([a-z]{1,20})", re.ASCI
 
 MM_PER_UNIT = {
     "m": 1000.0,
-    "metre": 1000.0,
-    "metres": 1000.0,
+    "metre": 1000.0,  # codespell:ignore
+    "metres": 1000.0,  # codespell:ignore
     "meter": 1000.0,
     "meters": 1000.0,
     "cm": 10.0,
     "mm": 1.0,
-    "millimetre": 1.0,
-    "millimetres": 1.0,
+    "millimetre": 1.0,  # codespell:ignore
+    "millimetres": 1.0,  # codespell:ignore
     "millimeter": 1.0,
     "millimeters": 1.0,
 }

@@ -178,13 +178,15 @@ class Scope(Protocol):
 
     def __contains__(self, name: object) -> bool: ...
 
-    def declares(self, name: str) -> bool: ...
+    def declares(self, name: str) -> bool:
+        """Return whether the file declares a node with this name."""
 
     def node(self, name: str, wanted_by: str) -> Feature:
         """Return a node, raising FeatureFileError if `wanted_by` refers to a missing one."""
         ...
 
-    def numeric(self, name: str, wanted_by: str) -> Numeric: ...
+    def numeric(self, name: str, wanted_by: str) -> Numeric:
+        """Return the numeric node that the node `wanted_by` refers to."""
 
     def anonymous(self, element: Element, owner: str) -> Numeric:
         """Return a node that is declared inline in another."""
@@ -430,13 +432,16 @@ class Numeric(Feature, ABC):
     """A feature that can supply a number to a formula or another feature."""
 
     @abstractmethod
-    def number(self) -> Number: ...
+    def number(self) -> Number:
+        """Return the current value."""
 
     @abstractmethod
-    def assign(self, value: Number) -> None: ...
+    def assign(self, value: Number) -> None:
+        """Set the value."""
 
     @abstractmethod
-    def bounds(self) -> tuple[Number, Number]: ...
+    def bounds(self) -> tuple[Number, Number]:
+        """Return the minimum and maximum value."""
 
     def step(self) -> Number | None:
         """Return the increment, or None if there is none."""

@@ -22,7 +22,8 @@ class Registers(Protocol):
         """Read exactly `length` bytes."""
         ...
 
-    def write(self, address: int, data: bytes) -> None: ...
+    def write(self, address: int, data: bytes) -> None:
+        """Write bytes to a register address."""
 
 
 class NotConnectedError(CameraUnpluggedError):

@@ -390,7 +390,7 @@ def _make_power_error() -> CameraPowerError:
 class _QuietHandler(RotatingFileHandler):
     """A handler that does not print errors, such as a full disk, over the UI."""
 
-    def handleError(self, record: logging.LogRecord) -> None:
+    def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
         """Ignore the error, since a lost log line is harmless."""
 
 

@@ -163,7 +163,7 @@ def _format_pairs(taken: Sequence[GrabbedPair]) -> Iterator[str]:
     height_px, width_px = first.left.shape[:2]
     sides = f"left {first.left_serial}, right {first.right_serial}"
     yield f"{sides}: {width_px} x {height_px} pixels each, {first.pixel_format}"
-    rows = [["left file", "took ms", "saved ms", "mean left", "right", "clipped left", "right"]]
+    rows = [["left file", "took ms", "saved ms", "mean L", "R", "clipped L", "R"]]
     rows += [_format_row(grabbed) for grabbed in taken]
     yield from format_table(rows, "<>>>>>>")
 

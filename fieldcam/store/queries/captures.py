@@ -54,7 +54,7 @@ class KnownPair:
     tag_expected: int | None
     """None if the capture was recovered from orphaned files after a crash."""
     discarded: bool
-    analysed: bool
+    analyzed: bool
 
     @property
     def is_active(self) -> bool:
@@ -73,7 +73,7 @@ def find_known_pairs(database: Database, left: str, right: str) -> tuple[KnownPa
         KnownPair,
         "SELECT capture.id AS capture, visit.block, coalesce(block.name, '') AS block_name,"
         " visit.day, capture.tag_expected, capture.action IS 'discard' AS discarded,"
-        " capture.result IS NOT NULL AS analysed FROM current_capture AS capture"
+        " capture.result IS NOT NULL AS analyzed FROM current_capture AS capture"
         " LEFT JOIN current_visit AS visit ON visit.id = capture.visit"
         " LEFT JOIN block ON block.id = visit.block"
         " WHERE capture.left_file = ? AND capture.right_file = ? ORDER BY capture.logical_time",

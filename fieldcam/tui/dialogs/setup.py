@@ -208,7 +208,9 @@ class SetupDialogs:
     def ask_density(self) -> None:
         """Ask for the target per cm2 TCSA, which applies if there is no target per tree."""
         usual = "" if self.state.block is None else format_typical_load(self.state.block.variety)
-        asked = f"Apples per cm\N{SUPERSCRIPT TWO} of trunk cross-section (TCSA)?{usual}"
+        asked = "Apples per cm\N{SUPERSCRIPT TWO} of trunk cross-section (TCSA)?"
+        if usual:
+            asked += f"\n{usual.strip()}"
         name = Setting.TARGET_FRUIT_PER_CM2
         known = self.state.get_setting(name)
         self._ask_number(asked, name, known, lambda text: check_load(answers.parse_positive(text)))

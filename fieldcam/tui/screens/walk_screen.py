@@ -59,9 +59,8 @@ class WalkScreen(CapturePage):
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
     about = (
-        "Walk: one cluster. Space takes the photo, and you can move on once it is"
-        " saved.\nCONFIRM asks whether missing fruitlets fell or are hidden. Two days"
-        " helps."
+        "Walk: one cluster. Space takes the photo. Move on once it is saved.\n"
+        "CONFIRM asks whether missing fruitlets fell or are hidden. Two days helps."
     )
     DATA_ACTIONS = frozenset(
         {

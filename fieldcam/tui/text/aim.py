@@ -131,7 +131,7 @@ def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
 
 
 def _build_tag_line(cue: Cue) -> CueLine:
-    due = "" if cue.expected_tag is None else f", want {cue.expected_tag}"
+    due = "" if cue.expected_tag is None else f", expected {cue.expected_tag}"
     if cue.problem:
         return CueLine("tag", f"not read{due}", None)
     seen = " ".join(str(tag_id) for tag_id in cue.visible_tags) or "none"

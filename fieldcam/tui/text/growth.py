@@ -19,7 +19,7 @@ from fieldcam.tui.text.glyphs import BLOCK
 
 MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
-CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "no size")
+CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "without")
 MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
 MATCHES_HINT = "Uncertain matches. Enter shows both days, to correct the match."
 CLUSTERS_HINT = "without: the forecast without that tag. Enter shows its photos."
