@@ -27,7 +27,7 @@ class FakePipeline:
     )
     asked: list[PipelineCall] = field(default_factory=list)
 
-    def analyse(
+    def analyze(
         self,
         pair: StereoPair,
         calibration: Calibration,

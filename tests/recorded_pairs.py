@@ -78,7 +78,7 @@ class Encoding:
     def __init__(self, direct: CaptureAnalyzer) -> None:
         self._direct = direct
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         return encoded(self._direct.analyze(saved, expectation))
 
 
@@ -93,14 +93,14 @@ class FakeAnalyst:
     status: Status = Status.ACCEPT
     error: FieldcamError | None = None
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         self.asked.append((saved, expectation))
         if self.error is not None:
             raise self.error
         assert expectation.tag_id is not None
         fruitlets = [made_fruitlet(n, (100.0, 100.0), 9.0) for n in range(3)]
         tag = replace(TAG, id=expectation.tag_id)
-        blurred = Reason(ReasonCode.BLURRED, "The picture is blurred.")
+        blurred = Reason(ReasonCode.BLURRED, "The image is blurred.")
         fewer = Reason(ReasonCode.FEWER_THAN_BEFORE, QUESTION)
         reasons = {Status.RETAKE: (blurred,), Status.CONFIRM: (fewer,)}.get(self.status, ())
         reading = make_analysis_result(fruitlets, Verdict(self.status, reasons), tag, expectation)
@@ -110,7 +110,7 @@ class FakeAnalyst:
 class Analyst(Protocol):
     """A synchronous analyzer."""
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult: ...
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult: ...
 
 
 @dataclass(frozen=True)
@@ -129,7 +129,7 @@ class ImmediateAnalyzer:
     ) -> Future[EncodedResult]:
         future: Future[EncodedResult] = Future()
         try:
-            future.set_result(self.analyst.analyse(saved, expectation))
+            future.set_result(self.analyst.analyze(saved, expectation))
         except FieldcamError as error:
             future.set_exception(error)
         return future

@@ -29,8 +29,8 @@ def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
 
 def give_disks(patch: MonkeyPatch, disk_of: Callable[[Path], str]) -> None:
     """Patch every lookup of the disk that a folder is on."""
-    for module in ("places", "standing"):
-        patch.setattr(f"fieldcam.sync.{module}.disk_of", disk_of)
+    for module in ("remotes", "status"):
+        patch.setattr(f"fieldcam.sync.{module}.identify_disk", disk_of)
 
 
 class Laptop:

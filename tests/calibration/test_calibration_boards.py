@@ -116,8 +116,8 @@ def test_checkerboard_detection_tries_several_flags(
     """OpenCV finds some boards only with this flag, others only without."""
     find = cv2.findChessboardCornersSB
 
-    def found(grey: ImageU8, grid: tuple[int, int], flags: int) -> object:
-        return (False, None) if flags == blind_to else find(grey, grid, flags=flags)
+    def found(gray: ImageU8, grid: tuple[int, int], flags: int) -> object:
+        return (False, None) if flags == blind_to else find(gray, grid, flags=flags)
 
     monkeypatch.setattr(cv2, "findChessboardCornersSB", found)
     assert len(find_corners(CHECKERBOARD, pictures[CHECKERBOARD][0]).ids) == 40

@@ -108,7 +108,7 @@ def test_the_real_cameras_files_are_read(
         (changed(units="furlongs"), "units"),
         (changed(width=0), "image size"),
         (changed(height=-1080), "image size"),
-        (changed(P=PROJECTION[:11]), "12 are needed"),
+        (changed(P=PROJECTION[:11]), "instead of 12"),
         (changed(P="eleven"), "finite"),
         (
             {k: v for k, v in LAYOUT_A.items() if k != "P"},
@@ -131,7 +131,7 @@ def test_impossible_rectified_camera_is_rejected(
     [
         (b"", "is empty"),
         (b"\n \n", "is empty"),
-        (b"\x89PNG\r\n\x1a\n\xff\xfe", "is a picture"),
+        (b"\x89PNG\r\n\x1a\n\xff\xfe", "is an image"),
         (b"P: [1, 2", "is not valid YAML"),
         (b"{a: " * 2000, "is nested too deeply"),
         (b"just words", "is not a calibration file"),
@@ -150,7 +150,7 @@ def test_non_calibration_file_is_rejected(tmp_path: Path, content: bytes, words:
 
 def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
     for load in (load_rectified, load_stereo_rig):
-        with pytest.raises(CalibrationError, match="There is no calibration file"):
+        with pytest.raises(CalibrationError, match="does not exist"):
             load(tmp_path / "absent.yml")
     with pytest.raises(CalibrationError, match="is a folder"):
         load_rectified(tmp_path)
@@ -228,7 +228,7 @@ def test_missing_rectification_is_computed(tmp_path: Path, names: str, version: 
         ({"camera_model": "mei"}, "describes an unknown lens model (camera_model: mei)"),
         ({"T": np.array([0.06, 0.0, 0.0])}, "swapped"),
         ({"T": np.array([0.0, -0.06, 0.0])}, "which is not supported"),
-        ({"T": np.array([-0.06, 0.0])}, "3 are needed"),
+        ({"T": np.array([-0.06, 0.0])}, "instead of 3"),
         ({"R1": np.eye(3) * 2}, "not a rotation"),
         ({"M1": np.zeros((3, 3))}, "focal length"),
         ({"D2": np.zeros(3)}, "distortion coefficients"),
@@ -260,7 +260,7 @@ def test_folder_with_left_and_right_files_is_read(tmp_path: Path) -> None:
 def test_swapped_left_and_right_files_are_rejected(tmp_path: Path) -> None:
     write(tmp_path / "left.yml", LAYOUT_A)
     write(tmp_path / "right.yml", with_projection(p3=0.0))
-    with pytest.raises(CalibrationError, match="eyes swapped"):
+    with pytest.raises(CalibrationError, match="cameras swapped"):
         load_stereo_rig(tmp_path)
 
 

@@ -215,7 +215,7 @@ def test_binning_and_roi_are_applied(tmp_path: Path) -> None:
     path.write_text(text.replace("x_offset: 0, y_offset: 0, height: 0, width: 0", cut))
     assert_right_camera(load_rectified(path), Calibration(1200, 800, 1716.03, 632.9, 468.7, 60.18))
     path.write_text(text.replace("x_offset: 0", "x_offset: 2000"))
-    with pytest.raises(CalibrationError, match=r"cuts .* out of a picture of 1440 x 1080"):
+    with pytest.raises(CalibrationError, match=r"does not fit an image of 1440 x 1080"):
         load_rectified(path)
     path.write_text(text.replace("binning_x: 1", "binning_x: 2"))
     with pytest.raises(CalibrationError, match="two focal lengths"):
@@ -239,9 +239,7 @@ def test_already_binned_image_error_names_the_binning(tmp_path: Path) -> None:
     path.write_text(text.replace("1080", "540").replace("1440", "720"))
     (tmp_path / "left.yml").write_text(path.read_text().replace("-103.2706854", "0.0"))
     for load, file in ((load_rectified, path), (load_camera, path), (load_stereo_rig, tmp_path)):
-        with pytest.raises(
-            CalibrationError, match="has an unsupported binning of 2 x 2"
-        ) as refused:
+        with pytest.raises(CalibrationError, match="specifies 2 x 2 binning") as refused:
             load(file, (720, 540))
         assert "remove binning_x" in refused.value.hint
     assert_right_camera(

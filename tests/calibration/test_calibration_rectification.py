@@ -87,7 +87,7 @@ def test_the_rectified_size_is_the_raw_one(tmp_path: Path) -> None:
     assert pair.left[SIZE[1] // 2, SIZE[0] // 2].tolist() == [99, 99, 99]
 
 
-COLOUR = (200, 120, 40)
+COLOR = (200, 120, 40)
 PATTERNS = {
     PixelFormat.BAYER_RG8: ((0, 1), (1, 2)),
     PixelFormat.BAYER_GB8: ((1, 2), (0, 1)),
@@ -99,14 +99,14 @@ PATTERNS = {
 @pytest.mark.parametrize("pixel_format", list(PATTERNS))
 def test_bayer_patterns_keep_their_colors(pixel_format: PixelFormat) -> None:
     channels = np.tile(np.array(PATTERNS[pixel_format]), (10, 10))
-    raw = np.array(COLOUR, np.uint8)[channels]
-    assert (demosaic(raw, pixel_format)[4:-4, 4:-4] == COLOUR).all()
+    raw = np.array(COLOR, np.uint8)[channels]
+    assert (demosaic(raw, pixel_format)[4:-4, 4:-4] == COLOR).all()
 
 
 def test_every_pixel_format_converts_to_three_channels() -> None:
-    grey = np.full((20, 20), 70, np.uint8)
-    raw = RawPair(grey, grey, PixelFormat.MONO8, datetime.now(UTC), 0, 0, "L", "R", 1)
+    gray = np.full((20, 20), 70, np.uint8)
+    raw = RawPair(gray, gray, PixelFormat.MONO8, datetime.now(UTC), 0, 0, "L", "R", 1)
     assert (demosaic_pair(raw).left == np.full((20, 20, 3), 70)).all()
-    coloured = np.zeros((20, 20, 3), np.uint8)
-    raw = replace(raw, left=coloured, right=coloured, pixel_format=PixelFormat.RGB8)
-    assert demosaic_pair(raw).right is coloured
+    colored = np.zeros((20, 20, 3), np.uint8)
+    raw = replace(raw, left=colored, right=colored, pixel_format=PixelFormat.RGB8)
+    assert demosaic_pair(raw).right is colored

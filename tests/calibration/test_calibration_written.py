@@ -123,7 +123,7 @@ def test_folder_is_written_atomically(tmp_path: Path, monkeypatch: pytest.Monkey
         real_fsync(descriptor)
 
     monkeypatch.setattr(os, "fsync", fails_at_the_second)
-    with pytest.raises(StorageError, match="No room"):
+    with pytest.raises(StorageError, match="not enough disk space"):
         write_folder_durably(target, files)
     monkeypatch.undo()
     assert list(target.parent.iterdir()) == []

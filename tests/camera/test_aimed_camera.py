@@ -236,7 +236,7 @@ def test_simulated_day_passes_on_the_fault() -> None:
     class Asked:
         row = type("Row", (), {"tag_ids": (8, 9), "calibration": None})
 
-        def picture(self, visit: SimulatedVisit) -> RawPair:
+        def request_capture(self, visit: SimulatedVisit) -> RawPair:
             asked.append(visit)
             return raw_pair(1)
 

@@ -112,7 +112,7 @@ def test_a_triggered_pair_arrives_whole(capabilities: int, tmp_path: Path) -> No
         pytest.skip(reason)
     script = f"""
 (host,) = cameras()
-host.learn()
+host.load_addresses()
 host.put("ExposureAuto", 0)
 host.put("TriggerMode", 1)
 host.put("LineMode", 1, 1)
@@ -141,7 +141,7 @@ def test_unplugging_in_mid_frame_and_plugging_in_again(served_bus: PluggedBus) -
     script = """
 (host,) = cameras()
 host.stream()
-host.learn()
+host.load_addresses()
 host.put("AcquisitionStart", 1)
 print(error_of(host.block))
 host.close()
@@ -151,7 +151,7 @@ input()
 await_devices(1)
 (again,) = cameras()
 print(again.serial, again.device.address - host.device.address)
-again.learn()
+again.load_addresses()
 again.stream()
 again.put("AcquisitionStart", 1)
 print(again.block().status)
@@ -241,7 +241,7 @@ def test_faults_become_pyusb_errors(served_bus: PluggedBus, fault: Fault, expect
     head.cameras[0].faults.arm(fault)
     script = """
 (host,) = cameras()
-host.learn()
+host.load_addresses()
 host.stream()
 host.put("AcquisitionStart", 1)
 print(error_of(host.block))
@@ -285,7 +285,7 @@ for cycle in range({CYCLES}):
     try:
         (host,) = cameras()
         print("open")
-        host.learn()
+        host.load_addresses()
         host.stream()
         host.put("AcquisitionStart", 1)
         while True:
@@ -346,7 +346,7 @@ def run(host):
 
 hosts = cameras()
 for host in hosts:
-    host.learn()
+    host.load_addresses()
     host.put("AcquisitionFrameRate", 30.0)
     host.put("ExposureAuto", 0)
     host.stream()

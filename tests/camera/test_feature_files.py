@@ -158,7 +158,7 @@ def test_a_feature_file_is_read(data: bytes) -> None:
             b"<!DOCTYPE a [<!ENTITY % b 'c'>%b;]>" + SMALL,
             "DOCTYPE contains declarations, which are not allowed",
         ),
-        (b"<!DOCTYPE a SYSTEM 'file:///etc/passwd' [<!ATTLIST a b CDATA 'c'>]>" + SMALL, "type"),
+        (b"<!DOCTYPE a SYSTEM 'file:///etc/passwd' [<!ATTLIST a b CDATA 'c'>]>" + SMALL, "DOCTYPE"),
         (HEAD.encode() + b"<Group>" * 50, "is nested too deeply"),
         (feature_file('<Integer Name="a"/>' * 101_000), "too many elements"),
         (SMALL + b" " * FEATURES.max_bytes, "16 MiB"),
@@ -166,8 +166,8 @@ def test_a_feature_file_is_read(data: bytes) -> None:
         (zipped(b"", "folder.xml/"), "archive is empty"),
         (EMPTY_ZIP, "archive is empty"),
         (zipped(SMALL + b" " * FEATURES.max_bytes), "16 MiB"),
-        (zipped(method=zipfile.ZIP_BZIP2), "unusual"),
-        (zipped()[:60], "damaged"),
+        (zipped(method=zipfile.ZIP_BZIP2), "unsupported compression"),
+        (zipped()[:60], "corrupted"),
     ],
 )
 def test_invalid_feature_file_is_rejected(data: bytes, words: str) -> None:
@@ -436,12 +436,12 @@ def test_listing_marks_features_that_need_the_camera(
     printed = capsys.readouterr()
     gain, width = printed.out.splitlines()[1:]
     assert gain.split() == ["Gain", "float", "RW", "=", "1.5"]
-    assert "16 to (ask the camera) in steps of 4 px" in width
+    assert "16 to (needs the camera) in steps of 4 px" in width
     assert "Test Made" in printed.err
 
 
 @pytest.mark.parametrize(
-    ("content", "words"), [(None, "There is no feature file"), (b"x", "not valid XML")]
+    ("content", "words"), [(None, "camera.xml does not exist"), (b"x", "not valid XML")]
 )
 def test_bad_file_gives_a_one_line_error(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], content: bytes | None, words: str

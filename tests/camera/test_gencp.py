@@ -162,7 +162,7 @@ def test_non_idempotent_write_is_sent_once(mishap: CommandFault) -> None:
     channel = opened(camera)
     with (
         channel.without_retries(),
-        pytest.raises(CameraUnresponsiveError, match="Valid keys are 1 attempt"),
+        pytest.raises(CameraUnresponsiveError, match="did not respond after 1 attempt"),
     ):
         channel.write(BASE, b"\x01\0\0\0")
     assert len(camera.requests) == 1
@@ -188,7 +188,7 @@ def test_an_unplugged_camera_is_reported_at_once() -> None:
 @pytest.mark.parametrize(
     ("act", "words"),
     [
-        (lambda channel: channel.read(0x10, 4), r"to give 4 bytes at 0x10: invalid address"),
+        (lambda channel: channel.read(0x10, 4), r"to read 4 bytes at 0x10: invalid address"),
         (lambda channel: channel.write(0x20, b"abc"), r"to write 3 bytes at 0x20: invalid address"),
     ],
 )
@@ -227,4 +227,4 @@ def test_refusal_of_an_aligned_read_is_raised() -> None:
 
 def test_vendor_status_is_shown_as_a_number() -> None:
     assert describe_status(0x8006) == "access denied (0x8006)"
-    assert describe_status(0xC123) == "a status of its own (0xC123)"
+    assert describe_status(0xC123) == "unknown status (0xC123)"

@@ -231,7 +231,7 @@ def test_enumeration_accepts_only_available_entries() -> None:
     mode = features.enumeration("Mode")
     mode.value = "On"
     assert (mode.value, mode.number(), mode.symbols) == ("On", 7, ("Off", "On"))
-    with pytest.raises(FeatureAccessError, match=r"Mode cannot be 'Auto': it takes Off, On\."):
+    with pytest.raises(FeatureAccessError, match=r"Mode cannot be 'Auto': it accepts Off, On\."):
         mode.value = "Auto"
     features.integer("HasAuto").value = 1
     mode.value = "Auto"
@@ -245,7 +245,7 @@ def test_enumeration_reports_an_unknown_register_value() -> None:
         register("R", 0x10, Length=1),
         registers=counting(),
     )
-    with pytest.raises(FeatureAccessError, match="holds 16"):
+    with pytest.raises(FeatureAccessError, match="has the value 16"):
         _ = features.enumeration("Mode").value
 
 
@@ -495,7 +495,7 @@ def test_non_integer_address_is_rejected() -> None:
     [
         ('<Integer Name="X"><pValue>X</pValue></Integer>', "depends on itself"),
         ('<Integer Name="X"><pValue>Y</pValue></Integer>', "refers to the missing node Y"),
-        ('<Integer Name="X"><pValue>Device</pValue></Integer>', "needs Device"),
+        ('<Integer Name="X"><pValue>Device</pValue></Integer>', "missing node Device"),
         ('<Integer Name="X"/>', "has no Value"),
         ('<Integer Name="X"><Value>many</Value></Integer>', "instead of a number"),
         (register("X", 0, Length=9), "9 bytes"),
@@ -533,7 +533,7 @@ def test_feature_of_another_type_counts_as_missing() -> None:
         assert absent not in features
         with pytest.raises(MissingFeatureError, match=f"no feature {absent}"):
             _ = features[absent]
-    with pytest.raises(MissingFeatureError, match="Width is no float, but Integer"):
+    with pytest.raises(MissingFeatureError, match="Width has type Integer, not float"):
         features.floating("Width")
     assert set(features) == {"Width", "WidthReg", "Limit"}
 

@@ -62,7 +62,7 @@ def place(point: GeoPoint) -> tuple[float, float]:
     ("begins", "goes_on", "trouble"),
     [
         (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "reports 0, 0"),
-        (WALK, lambda n: lie(FAR, n), "jumped by 4.1 km"),
+        (WALK, lambda n: lie(FAR, n), "jumped 4.1 km"),
         (WALK, lambda n: None, "has no fix"),
         (WALK, lambda n: WALK[-1], "repeats an old fix"),
         ([], lambda n: None, "has no fix"),
@@ -193,11 +193,14 @@ def _closed_port() -> int:
     ("source", "trouble"),
     [
         (lambda: partial(gpsd_fixes, "127.0.0.1", _closed_port()), "gpsd does not respond at 127."),
-        (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd(b"HTTP/1.1\r\n").port), "No gpsd"),
+        (
+            lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd(b"HTTP/1.1\r\n").port),
+            "gpsd does not respond",
+        ),
         (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd().port), "is silent"),
         (lambda: partial(nmea_fixes, EmulatedLine().path, deque(SPEEDS)), "is silent"),
         (lambda: find_receiver({GPS_VARIABLE: "/dev/no-line"}), "/dev/no-line does not exist."),
-        (lambda: find_receiver({GPS_VARIABLE: "/dev/null"}), "/dev/null is no serial line."),
+        (lambda: find_receiver({GPS_VARIABLE: "/dev/null"}), "/dev/null is not a serial port."),
         (lambda: find_receiver({GPS_VARIABLE: "gpsd://127.0.0.1:x"}), "has the invalid value"),
         (lambda: find_receiver({GPS_VARIABLE: "ttyUSB0"}), "has the invalid value 'ttyUSB0'."),
         (lambda: find_receiver({GPS_VARIABLE: "http://gpsd"}), "has the invalid value"),
@@ -280,7 +283,7 @@ def test_receiver_can_be_plugged_in_later(tmp_path: Path, monkeypatch: pytest.Mo
     with pytest.raises(GpsError, match="was unplugged"):
         next(source())
     second.touch()
-    with pytest.raises(GpsError, match="usb-GPS_B is no serial line"):
+    with pytest.raises(GpsError, match="usb-GPS_B is not a serial port"):
         next(source())
 
 

@@ -45,7 +45,7 @@ def captures(recording: Path) -> tuple[CaptureFile, ...]:
 class InProcessDecoder:
     """An in-process decoder."""
 
-    def picture(self, request: CaptureFile) -> RawPair:
+    def request_capture(self, request: CaptureFile) -> RawPair:
         return read_recorded(request)
 
 

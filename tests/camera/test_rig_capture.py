@@ -366,7 +366,7 @@ def test_two_device_layout_on_a_single_device_is_reported(tmp_path: Path) -> Non
     bench.write('layout = "two-devices"\n')
     with pytest.raises(CameraUnpluggedError, match="Only one of the rig's two cameras") as caught:
         bench.finder.open()
-    assert "side by side" in caught.value.hint and "`layout`" in caught.value.hint
+    assert "side-by-side" in caught.value.hint and "`layout`" in caught.value.hint
 
 
 def test_timeout_from_a_wrong_layout_names_the_setting(tmp_path: Path) -> None:
@@ -380,7 +380,7 @@ def test_timeout_from_a_wrong_layout_names_the_setting(tmp_path: Path) -> None:
 
 def test_single_camera_is_not_a_rig(bench: Bench) -> None:
     bench.bus.unplug(bench.cameras[1])
-    with pytest.raises(UnsupportedCameraError, match="one eye"):
+    with pytest.raises(UnsupportedCameraError, match="Only one camera"):
         bench.finder.open()
     assert bench.backend.open_handles == 0
 
@@ -503,7 +503,7 @@ def test_setup_and_errors_go_to_the_camera_log(bench: Bench) -> None:
     for words in (
         "'ExposureTime': 300.0",
         "DeviceTemperature 38.5",
-        "FrameIncomplete",
+        "IncompleteFrameError",
         "1 corrupted",
     ):
         assert words in told

@@ -113,9 +113,7 @@ def test_each_missing_feature_is_reported_once_with_its_line() -> None:
         wanted = [Adjustment("LineMode", "Output", at), Adjustment("LineMode", True, at)]
         return adjust(features, wanted).warnings
 
-    assert lacks("Line0") == [
-        "Line0: LineMode cannot be set: it can only be read, or is locked now."
-    ]
+    assert lacks("Line0") == ["Line0: LineMode cannot be set: it is read-only or currently locked."]
     assert lacks("Line9") == ["LineSelector cannot be 'Line9': it accepts Line0, Line1."]
 
 
@@ -182,7 +180,7 @@ def test_flash_is_disabled_with_an_available_line_source() -> None:
 
 
 def test_disabling_the_flash_changes_no_other_line() -> None:
-    for line, words in (("Line7", "takes Line0, Line1"), ("", "fires its flash on its own")):
+    for line, words in (("Line7", "accepts Line0, Line1"), ("", "fires its flash on its own")):
         features, registers = line_features("ExposureActive", "Off")
         before = bytes(registers.memory)
         with pytest.raises(FeatureAccessError, match=words):
@@ -207,7 +205,9 @@ class Refusing(MemoryRegisters):
 
 def test_a_refused_write_names_its_feature() -> None:
     features = node_map(*MAP, registers=Refusing())
-    assert adjust(features, [Adjustment("Gain", 3)]).warnings == ["The camera refused to"]
+    assert adjust(features, [Adjustment("Gain", 3)]).warnings == [
+        "The camera refused to set Gain: access denied."
+    ]
     with pytest.raises(CameraRefusedError, match="refused to set TriggerMode: access denied"):
         features.enumeration("TriggerMode").value = "On"
 
@@ -279,22 +279,27 @@ def test_gray_and_color_previews_are_subsampled() -> None:
 @pytest.mark.parametrize(
     ("carrying", "size_px", "sources", "words"),
     [
-        (StereoLayout.SIDE_BY_SIDE, (1440, 1080), 1, "side by side, but look like one eye's"),
+        (
+            StereoLayout.SIDE_BY_SIDE,
+            (1440, 1080),
+            1,
+            "side-by-side pair but look like a single view",
+        ),
         (
             StereoLayout.STACKED,
             (2880, 1080),
             1,
-            "above the other, but look like both eyes' side by",
+            "stacked pair but look like a side-by-side",
         ),
         (
             StereoLayout.TWO_DEVICES,
             (1440, 2160),
             1,
-            "one eye's, but look like both eyes' one above",
+            "single view but look like a stacked",
         ),
-        (StereoLayout.TWO_DEVICES, (2880, 1080), 1, "one eye's, but look like both eyes' side by"),
-        (StereoLayout.ALTERNATING, (1440, 1080), 1, "in turn but look like a single view"),
-        (StereoLayout.SIDE_BY_SIDE, (2880, 1080), 2, "side, but look like the left and the right"),
+        (StereoLayout.TWO_DEVICES, (2880, 1080), 1, "single view but look like a side-by-side"),
+        (StereoLayout.ALTERNATING, (1440, 1080), 1, "right views but look like a single view"),
+        (StereoLayout.SIDE_BY_SIDE, (2880, 1080), 2, "side pair but look like alternating left"),
     ],
 )
 def test_layout_that_does_not_match_the_image_gives_a_warning(

@@ -43,14 +43,14 @@ def test_all_settings_are_parsed() -> None:
         ("left = \x00", "is not valid TOML"),
         ("exposure = 3", "has the unknown key exposure. Valid keys are left, right"),
         ("exposure_us = 0", "sets exposure_us to 0, but it must be a number from 1 to 1e\\+06 µs"),
-        ("exposure_us = true", "gives exposure_us as True"),
-        ("exposure_us = nan", "gives exposure_us as nan"),
-        ('gain_db = "high"', "gives gain_db as 'high'"),
+        ("exposure_us = true", "sets exposure_us to True"),
+        ("exposure_us = nan", "sets exposure_us to nan"),
+        ('gain_db = "high"', "sets gain_db to 'high'"),
         ("throughput_bytes_per_s = 1.5", "a whole number from"),
         ('layout = "beside"', '"two-devices" or "side-by-side"'),
         ("leader = 7", "a serial number in quotes"),
         ('left = ""', "a serial number in quotes"),
-        ("[left]\nserial = 3", "gives left as {'serial': 3}"),
+        ("[left]\nserial = 3", "sets left to {'serial': 3}"),
         ('right = "B"', "names the right camera but not the left"),
         ('left = "A"\nright = "A"', "names A as both the left and the right"),
         ('shutter_line = "Line1"', "uses Line1 as both strobe_line and shutter_line"),
@@ -96,7 +96,9 @@ def test_data_folder_file_overrides_the_user_file(
 
 def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
     (tmp_path / "camera.toml").mkdir()
-    with pytest.raises(CameraSettingsError, match=r"camera\.toml is a folder, not a file of"):
+    with pytest.raises(
+        CameraSettingsError, match=r"camera\.toml is a folder, not a camera settings"
+    ):
         load_settings(tmp_path)
 
 

@@ -83,9 +83,9 @@ def test_pairs_arrive_and_errors_are_named(
     with head_process(served_bus, tmp_path) as shoot:
         assert [shoot(), shoot()] == ["pair True True"] * 2
         head.cameras[0].faults.arm(Fault.DARK)
-        assert [shoot(), shoot()] == ["FlashMissing", "pair True True"]
+        assert [shoot(), shoot()] == ["FlashError", "pair True True"]
         head.unplug()
-        assert [shoot(), shoot()] == ["CameraUnplugged"] * 2
+        assert [shoot(), shoot()] == ["CameraUnpluggedError"] * 2
         head.plug()
         assert shoot() == "pair True True"
 
@@ -99,7 +99,7 @@ def test_rig_is_found_again_without_a_hotplug_event(
         assert shoot() == "pair True True"
         monkeypatch.setattr(Listeners, "announce", lambda *message: None)
         head.unplug()
-        assert [shoot(), shoot()] == ["CameraUnplugged"] * 2
+        assert [shoot(), shoot()] == ["CameraUnpluggedError"] * 2
         head.plug()
         assert shoot() == "pair True True"
 

@@ -37,7 +37,7 @@ def camera() -> ScriptedControl:
     """Return a camera with a plausible register layout."""
     scripted = ScriptedControl()
     scripted.put(0, struct.pack("<HH", 3, 1))
-    names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "right")
+    names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "left eye")
     scripted.put(4, b"".join(text(name) for name in names))
     scripted.put(0x1C4, struct.pack("<QIQQ", 0, 250, MANIFEST, SBRM))
     scripted.put(0x1F0, struct.pack("<QI", 123_456_789_000, 0))
@@ -156,7 +156,7 @@ def test_broken_newest_description_falls_back_to_an_older_one(tmp_path: Path) ->
         opened(scripted), sort_newest_first(manifest(scripted, *entries)), tmp_path
     )
     assert described.document.model == "Old"  # It is also wrongly marked as zipped.
-    assert described.note.startswith("Using an older description: The feature file is no proper")
+    assert described.note.startswith("Using an older description: The feature file is not valid")
 
 
 def test_feature_file_replaces_an_unreadable_description(tmp_path: Path) -> None:
@@ -168,13 +168,13 @@ def test_feature_file_replaces_an_unreadable_description(tmp_path: Path) -> None
     assert "`feature_file` in camera.toml" in refused.value.hint
     given = tmp_path / "maker.xml"
     with pytest.raises(
-        UnsupportedCameraError, match="is also unreadable: There is no feature file"
+        UnsupportedCameraError, match=r"is also unreadable: The feature file .* does not exist"
     ):
         load_description(opened(scripted), entries, tmp_path, given)
     given.write_bytes(GOOD)
     described = load_description(opened(scripted), entries, tmp_path, given)
     assert described.document.model == "Old"
-    assert described.note.startswith("maker.xml is used: The feature file is not valid XML")
+    assert described.note.startswith("Using maker.xml: The feature file is not valid XML")
 
 
 def test_self_describing_camera_does_not_need_the_feature_file(tmp_path: Path) -> None:
@@ -230,7 +230,7 @@ def test_impossible_length_is_rejected_before_any_request(tmp_path: Path, length
     scripted = camera()
     content = entry()
     impossible = content[:16] + struct.pack("<Q", length) + content[24:]
-    with pytest.raises(UnsupportedCameraError, match=f"Invalid register range: {length} bytes"):
+    with pytest.raises(UnsupportedCameraError, match=f"description size of {length} bytes"):
         fetch_description(opened(scripted), parse_manifest_entry(impossible), tmp_path)
     assert not scripted.requests
 

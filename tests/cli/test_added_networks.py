@@ -90,4 +90,4 @@ def test_truncated_network_is_reported(capsys: Capture, tmp_path: Path) -> None:
     whole = find_models().stereo.path.read_bytes()
     (tmp_path / "mine.onnx").write_bytes(whole[: len(whole) // 2])
     said = get_rejection(capsys, tmp_path / "data", "stereo", tmp_path / "mine.onnx")
-    assert "only a part of one" in said
+    assert "is truncated" in said

@@ -36,7 +36,7 @@ BAD_PAIRS: dict[str, Spoil] = {
     "missing image": lambda left, right, calibration: left.unlink(),
     "empty image": lambda left, right, calibration: left.write_bytes(b""),
     "truncated image": lambda left, right, calibration: cut_in_half(right),
-    "no image": lambda left, right, calibration: left.write_text("not a image is"),
+    "no image": lambda left, right, calibration: left.write_text("not an image"),
     "16 bits": lambda left, right, calibration: write_blank_image(left, (HEIGHT, WIDTH), np.uint16),
     "sizes differ": lambda left, right, calibration: write_blank_image(
         right, (HEIGHT, WIDTH - 2, 3)
@@ -51,7 +51,7 @@ BAD_PAIRS: dict[str, Spoil] = {
     "no baseline": lambda left, right, calibration: describe_camera(calibration, 0.0),
     "NaN baseline": lambda left, right, calibration: describe_camera(calibration, ".nan"),
     "swapped eyes": lambda left, right, calibration: describe_camera(calibration, 45.6),
-    "millimetres": lambda left, right, calibration: describe_camera(calibration, -45600.0),
+    "millimeters": lambda left, right, calibration: describe_camera(calibration, -45600.0),
 }
 
 

@@ -31,7 +31,7 @@ K: [{c.focal_px}, 0.0, {c.cx_px}, 0.0, {c.focal_px}, {c.cy_px}, 0.0, 0.0, 1.0]
 R: [1.0, 0.0, 0.0, 0.0, 1.0, 0.0, 0.0, 0.0, 1.0]
 P: [{c.focal_px}, 0.0, {c.cx_px}, {shift}, 0.0, {c.focal_px}, {c.cy_px}, 0.0, 0.0, 0.0, 1.0, 0.0]
 """
-GREY = 110
+GRAY = 110
 CARD_MM = 38.0
 """The side length of the part of the tag card that is kept, including its white border."""
 MIN_OF_60 = 30
@@ -119,11 +119,11 @@ def leaves() -> ImageU8:
     [
         (flat(0), {"no_tag", "too_dark"}),
         (flat(255), {"no_tag", "overexposed"}),
-        (flat(GREY), {"no_tag"}),
+        (flat(GRAY), {"no_tag"}),
         (noise(), {"no_tag"}),
         (leaves(), {"no_tag"}),
     ],
-    ids=["black", "white", "grey", "noise", "leaves"],
+    ids=["black", "white", "gray", "noise", "leaves"],
 )
 def test_empty_image_has_no_sizes(size: Size, left: ImageU8, expected: set[str]) -> None:
     right = np.roll(left, -90, axis=1)
@@ -161,7 +161,7 @@ def find_tag_boxes(scene: SimulatedCapture) -> tuple[Region, Region]:
 def without_tag(scene: SimulatedCapture) -> StereoPair:
     eyes = [scene.pair.left.copy(), scene.pair.right.copy()]
     for eye, box in zip(eyes, find_tag_boxes(scene), strict=True):
-        eye[box.slices] = GREY
+        eye[box.slices] = GRAY
     left, right = eyes
     return StereoPair(left, right)
 
@@ -169,7 +169,7 @@ def without_tag(scene: SimulatedCapture) -> StereoPair:
 def only_tag(scene: SimulatedCapture) -> StereoPair:
     eyes: list[ImageU8] = []
     for eye, box in zip((scene.pair.left, scene.pair.right), find_tag_boxes(scene), strict=True):
-        bare = np.full_like(eye, GREY)
+        bare = np.full_like(eye, GRAY)
         bare[box.slices] = eye[box.slices]
         eyes.append(bare)
     left, right = eyes
@@ -253,11 +253,7 @@ def test_sixty_fruitlets_are_detected(size: Size, scene: SimulatedCapture) -> No
 def get_rejection(capsys: pytest.CaptureFixture[str], *argv: object) -> str:
     code = main([str(each) for each in argv])
     out, err = capsys.readouterr()
-    lines = [
-        line
-        for line in err.splitlines()
-        if line.startswith("the office has a newer fieldcam; update fieldcam on this machine")
-    ]
+    lines = [line for line in err.splitlines() if line.startswith("fieldcam: ")]
     assert code == ExitCode.BAD_INPUT
     assert out == "" and len(lines) == 1 and lines[0].endswith((".", "?"))
     assert "Traceback" not in err
@@ -277,7 +273,7 @@ SPOILED: dict[str, Callable[[Path], object]] = {
     "missing": Path.unlink,
     "empty": lambda path: path.write_bytes(b""),
     "truncated": truncate,
-    "text": lambda path: path.write_text("not a image is"),
+    "text": lambda path: path.write_text("not an image"),
     "16 bits": lambda path: cv2.imwrite(str(path), np.zeros((48, 64), np.uint16)),
     "folder": make_folder,
 }
@@ -310,7 +306,7 @@ def test_a_network_with_one_changed_byte_is_refused(
     content = bytearray(path.read_bytes())
     content[len(content) // 2] ^= 1
     path.write_bytes(content)
-    write_png(tmp_path / "image.png", flat(GREY))
+    write_png(tmp_path / "image.png", flat(GRAY))
     assert "SHA-256" in get_rejection(capsys, "segment", tmp_path / "image.png")
 
 

@@ -85,7 +85,7 @@ def test_monitoring_needs_terminal(capsys: Capture, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr("fieldcam.tui.monitor_app.run_monitor", followed.append)
     assert main(["monitor"]) == ExitCode.BAD_INPUT
     out, err = capsys.readouterr()
-    assert (out, followed) == ("", []) and "needs a terminal" in err
+    assert (out, followed) == ("", []) and "needs an interactive terminal" in err
     monkeypatch.setenv("TEXTUAL_DRIVER", "textual.drivers.web_driver:WebDriver")
     assert main(["monitor"]) == ExitCode.OK
     assert len(followed) == 1
@@ -94,7 +94,7 @@ def test_monitoring_needs_terminal(capsys: Capture, monkeypatch: pytest.MonkeyPa
 @pytest.mark.parametrize(
     ("names", "sentence"),
     [
-        (None, "There is no folder"),
+        (None, "season does not exist"),
         ([], "contains no captures"),
         (["1_left", "1_right"], "terminal"),
     ],
@@ -190,10 +190,10 @@ def hide_behind_a_file(data: Path) -> None:
 @pytest.mark.parametrize(
     ("harm", "sentence"),
     [
-        (damage, "is damaged"),
+        (damage, "is corrupted"),
         (age, "was written by a newer fieldcam"),
         (make_simulated, "holds simulated captures"),
-        (hide_behind_a_file, "Cannot write to"),
+        (hide_behind_a_file, "in-use.lock: a folder is in the way"),
     ],
 )
 def test_unopenable_folder_gives_one_line_error(
@@ -266,7 +266,7 @@ def test_last_years_block_gets_no_route_and_no_cards(capsys: Capture, tmp_path: 
         store.ensure_visit(store.ensure_block(Block("North")), date.today() - timedelta(days=400))
     for command in (["route", "import", str(table)], ["tags-print", str(tmp_path / "tags.pdf")]):
         assert main(["--data", str(data), *command, "--block", "North"]) == ExitCode.BAD_INPUT
-        assert "a block covers one season" in capsys.readouterr().err
+        assert "A block covers one season" in capsys.readouterr().err
     assert not (tmp_path / "tags.pdf").exists()
 
 
@@ -298,7 +298,7 @@ def test_file_as_data_folder_is_rejected_immediately(
 ) -> None:
     shown = choose(monkeypatch, StartChoice.SET_UP)
     file = tmp_path / "data"
-    file.write_text("Valid keys are ours")
+    file.write_text("not a fieldcam file")
     assert main(["--data", str(file / inside), *command]) == ExitCode.STORAGE
     out, err = capsys.readouterr()
     assert out == "" and not shown and not opened

@@ -87,7 +87,7 @@ def test_folder_becomes_active_calibration(
     assert f"Baseline {rig.rectified.baseline_mm:.2f} mm" in said.out
     known = check_calibration(data)
     assert known.health is Health.GOOD and known.text.startswith("0001-")
-    in_use.write_text("M1, so their sizes are unknown")
+    in_use.write_text("M1: nothing")
     assert check_calibration(data).health is Health.BAD
     assert check_calibration(tmp_path).health is Health.WARNING
     rows = said.out.split("\n\n")[0].splitlines()
@@ -139,15 +139,18 @@ def test_pairs_are_found_in_each_layout(tmp_path: Path) -> None:
     [
         (
             ["1_left.png", "2_left.png"],
-            "holds 2 images from the left camera and none from the right one.",
+            "contains 2 images from the left camera and none from the right.",
         ),
-        (["1RIGHT.png"], "holds 1 image from the right camera and none from the left one."),
+        (["1RIGHT.png"], "contains 1 image from the right camera and none from the left."),
         (
             ["left/1.png", "left/2.png"],
-            "holds 2 images from the left camera and none from the right",
+            "contains 2 images from the left camera and none from the right",
         ),
-        (["1_left.png", "2_right.png"], "holds images of both eyes, but no two of the same name."),
-        (["board.png", "notes.txt"], "holds no pairs."),
+        (
+            ["1_left.png", "2_right.png"],
+            "contains left and right images, but none with matching names.",
+        ),
+        (["board.png", "notes.txt"], "contains no pairs."),
     ],
 )
 def test_a_folder_without_pairs_says_what_is_missing(
@@ -218,7 +221,7 @@ def cut(folder: Path) -> None:
         (thin_out, OPTIONS, "in 3 of the pairs"),
         (cut, OPTIONS, "is truncated"),
         (bool, [*OPTIONS[:-1], "0.5"], "--square-mm"),
-        (thin_out, ["--board", "checkerboard"], "checkerboard board of 9 x 6 squares"),
+        (thin_out, ["--board", "checkerboard"], "checkerboard of 9 x 6 squares"),
     ],
 )
 def test_unusable_pairs_write_no_files(
@@ -323,8 +326,8 @@ def test_camera_captures_until_disconnected(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
     """The guide asks for more views, but the ones already taken are kept and usable."""
-    grey = np.full_like(pairs[0][0], 90)
-    shown = [pairs[0], pairs[0], (grey, grey), (pairs[1][0], grey), *pairs[1:]]
+    gray = np.full_like(pairs[0][0], 90)
+    shown = [pairs[0], pairs[0], (gray, gray), (pairs[1][0], gray), *pairs[1:]]
     camera = BoardCamera(shown)
     monkeypatch.setattr(discovery, "open_camera", lambda data: camera)
     taken, out = tmp_path / "taken", tmp_path / "out"
@@ -334,9 +337,9 @@ def test_camera_captures_until_disconnected(
     said = capsys.readouterr().err.splitlines()
     assert said[1].startswith("View 1 kept. Hold the board in the ")
     assert said[2].startswith("This view adds nothing new. Hold the board ")
-    assert said[3] == "The camera delivered no photo within 5 s."
-    assert said[4].startswith("Neither eye sees the board. Hold the board ")
-    assert said[5].startswith("Only the left eye sees the board. ")
+    assert said[3] == "The camera gave no pair within 5 s."
+    assert said[4].startswith("Neither camera sees the board. Hold the board ")
+    assert said[5].startswith("Only the left camera sees the board. ")
     assert said[-1] == "fieldcam: The camera is unplugged. Check its cable."
     found = read_pair_folder(taken)
     assert len(found.pairs) == VIEWS and not found.problems

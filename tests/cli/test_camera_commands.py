@@ -140,7 +140,7 @@ def test_non_finite_value_is_omitted(
     ("choice", "code", "words"),
     [
         ((), ExitCode.BAD_INPUT, f"{LEFT_SERIAL}, {RIGHT_SERIAL}"),
-        (("--serial", "X-9"), ExitCode.DEVICE, "Camera X-9"),
+        (("--serial", "X-9"), ExitCode.DEVICE, "Camera X-9 is not attached"),
         (("--serial", LEFT_SERIAL, "--xml", "a.xml"), ExitCode.BAD_INPUT, "not allowed with"),
     ],
 )
@@ -167,7 +167,7 @@ def test_invalid_feature_file_is_blamed_on_camera(
     monkeypatch.setattr(emulated_camera.camera, "description", lambda *_: xml)
     make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
     code, out, err = run(capsys, "features")
-    assert (code, out) == (ExitCode.DEVICE, "") and "maker" in err
+    assert (code, out) == (ExitCode.DEVICE, "") and "Ask the manufacturer" in err
 
 
 @pytest.mark.parametrize(

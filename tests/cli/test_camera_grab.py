@@ -173,7 +173,7 @@ def test_pairs_saved_before_unplugging_are_reported(
 def test_failed_capture_writes_no_files(capsys: Capture, tmp_path: Path, plug: Plug) -> None:
     plug(CaptureTimeoutError("The camera sent no image within 5 s."))
     code, out, err = run(capsys, tmp_path / "out")
-    assert (code, out) == (ExitCode.DEVICE, "") and "no picture" in err
+    assert (code, out) == (ExitCode.DEVICE, "") and "no image" in err
     assert list(tmp_path.iterdir()) == []
 
 
@@ -188,7 +188,7 @@ NEAR, FAR = WIDE[:, 80:560], WIDE[:, 160:]
     [
         (NEAR, FAR, None, ""),
         (FAR, NEAR, "swapped_eyes", "image, so the cameras are swapped"),
-        (WIDE[:, :320], WIDE[:, 320:], "mispaired", "check `layout`"),
+        (WIDE[:, :320], WIDE[:, 320:], "mispaired", "Check `layout`"),
         (np.full_like(NEAR, 90), np.full_like(NEAR, 90), None, ""),
     ],
     ids=["in order", "swapped", "halves of one eye's picture", "nothing to be seen"],

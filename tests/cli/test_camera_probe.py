@@ -220,7 +220,7 @@ def test_a_bundle_that_cannot_be_written_is_refused_before_the_work(
 
 def test_unknown_serial_number_is_reported(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
     code, out, err = run(capsys, "--serial", "X-9")
-    assert (code, out) == (ExitCode.DEVICE, "") and "Camera X-9" in err
+    assert (code, out) == (ExitCode.DEVICE, "") and "Camera X-9 is not attached" in err
 
 
 def test_missing_libusb_gives_one_line_error(

@@ -13,7 +13,7 @@ from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.io.images import write_png
 
-GREY = np.full((64, 64), 110, np.uint8)
+GRAY = np.full((64, 64), 110, np.uint8)
 
 
 @pytest.mark.parametrize("name", ["picture.jpg", "missing/picture.png", "folder.png"])
@@ -30,21 +30,21 @@ def test_an_overlay_that_cannot_be_written_is_refused_before_the_work(
 @pytest.mark.parametrize("redirection", [">&-", "2>&-", ">/dev/full"])
 def test_unwritable_stdout_is_not_internal_error(tmp_path: Path, redirection: str) -> None:
     image = tmp_path / "image.png"
-    write_png(image, GREY)
+    write_png(image, GRAY)
     command = f"{shlex.quote(sys.executable)} -m fieldcam tags {shlex.quote(str(image))}"
     done = subprocess.run(
         ["sh", "-c", f"{command} --json {redirection}"], capture_output=True, check=False
     )
     full = redirection == ">/dev/full"
     assert done.returncode == (ExitCode.STORAGE if full else ExitCode.OK)
-    assert (b"could not be written" in done.stderr) == full
+    assert (b"Cannot write the result" in done.stderr) == full
 
 
 def test_commands_write_nothing_to_user_directory(tmp_path: Path) -> None:
     home = tmp_path / "home"
     home.mkdir()
     image = tmp_path / "image.png"
-    write_png(image, GREY)
+    write_png(image, GRAY)
     environment = {k: v for k, v in os.environ.items() if not k.startswith(("XDG_", "CI", "ORT_"))}
     subprocess.run(
         [sys.executable, "-m", "fieldcam", "segment", str(image)],

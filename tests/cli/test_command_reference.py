@@ -23,6 +23,6 @@ def test_page_lists_every_command_and_exit_status() -> None:
 
 def test_options_with_their_values_and_choices() -> None:
     page = build_reference()
-    assert "| `--calibration FILE` | of this camera; see --rectify |" in page
+    assert "| `--calibration FILE` | the camera's calibration; see --rectify |" in page
     assert "| `--stereo raft/sgbm` |" in page
     assert "%(" not in page

@@ -103,9 +103,9 @@ def test_unusable_capture_is_reported(capsys: Capture, tmp_path: Path) -> None:
         store.objects.path(get_row(store.database, "capture", gone)["left_file"]).unlink()
     out = tmp_path / "labels"
     code, _, err = run(capsys, "export", "coco", out, "--data", tmp_path / "field")
-    told = [line for line in err.splitlines() if line.startswith("Left out: ")]
+    told = [line for line in err.splitlines() if line.startswith("Skipped ")]
     assert code == ExitCode.OK and len(told) == 2
-    assert "tag 12" in told[0] and "photo has no calibration" in told[0] and "tag 21" in told[1]
+    assert "tag 12" in told[0] and "has no stored calibration" in told[0] and "tag 21" in told[1]
     document = json.loads((out / "annotations" / "instances_default.json").read_text())
     assert len(document["images"]) == len(list((out / "images" / "default").iterdir())) == 1
 
@@ -114,9 +114,9 @@ def test_unusable_capture_is_reported(capsys: Capture, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "told"),
     [
-        ("full", "full already"),
-        ("file", "already exists, and calibrations are never overwritten"),
-        ("no/where", "no folder"),
+        ("full", "full already exists"),
+        ("file", "file already exists"),
+        ("no/where", "/no does not exist"),
     ],
 )
 def test_existing_folder_is_not_overwritten(

@@ -33,7 +33,7 @@ def test_the_table_gives_the_forecast_of_the_block(
         stored["reference"]["corrected_mm_per_day"], abs=0.01
     )
     assert table["measured_by"] == stored["measured_by"] == "camera"
-    assert "by camera" in table["notes"][0]
+    assert "contains camera sizes" in table["notes"][0]
     sizes = [row["diam.2026-05-21"] for row in csv.DictReader(out.read_text().splitlines())]
     assert {len(mm.partition(".")[2]) for mm in sizes} == {2}
 
@@ -74,17 +74,14 @@ def test_existing_file_is_not_overwritten(capsys: Capture, field: Path, tmp_path
     out.write_text("precious")
     done = run(capsys, "export", "wide", out, "--data", field)
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
-    assert (
-        "already exists, and calibrations are never overwritten" in done[2]
-        and out.read_text() == "precious"
-    )
+    assert "north.csv already exists" in done[2] and out.read_text() == "precious"
 
 
 @pytest.mark.parametrize(
     ("argv", "named"),
     [
         (["export", "wide", "north.txt"], "north.txt must end in .csv"),
-        (["export", "wide", "no/where.csv"], "There is no folder"),
+        (["export", "wide", "no/where.csv"], "the folder no does not exist"),
         (["export", "wide", "out.csv", "--block", "South"], 'There is no block "South"'),
         (["export", "tall", "out.csv"], "invalid choice"),
     ],

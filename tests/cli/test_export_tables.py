@@ -90,7 +90,7 @@ def test_red_green_ratio_excludes_saturated_pixels() -> None:
 @pytest.mark.parametrize(
     "pixels",
     [np.full((40, 3), 80), np.full((19, 3), (60, 120, 30)), np.full((40, 3), (255, 255, 30))],
-    ids=["grey", "few", "saturated"],
+    ids=["gray", "few", "saturated"],
 )
 def test_ratio_is_unknown_without_color(pixels: np.ndarray) -> None:
     assert compute_red_green_ratio(pixels.astype(np.uint8)) is None

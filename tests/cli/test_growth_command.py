@@ -167,4 +167,4 @@ def test_implausible_dates_give_warning(capsys: Capture, calipers: Path) -> None
 
 def test_interpretation_of_empty_cells_is_reported(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers)
-    assert "Read as fallen" in out.partition("Assumed:")[2]
+    assert "Read as fallen" in out.partition("Assumptions")[2]

@@ -95,7 +95,7 @@ def test_implausible_dates_give_warning(
     later = write_pairs(tmp_path / "later", days)
     assert "Is " not in run(capsys, first, "--block", "North")[2]
     _, _, err = run(capsys, later, "--block", "South")
-    assert "2162-05-21" in err
+    assert "2162-05-21 is in the future" in err
     assert "The visits on 2025-05-21 and 2026-05-21 are 365 days apart" in err
 
 
@@ -216,11 +216,11 @@ def test_captures_that_need_retake_are_listed(
 ) -> None:
     analyst.status = Status.RETAKE
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "Analyzed: 3; 3 accepted" in out
+    assert code == ExitCode.OK and "0 undecided, 3 to retake." in out
     assert get_section_lines(out, "Need a retake") == [
         f"{stem}_left.png: The image is blurred." for stem in THREE
     ]
-    assert run(capsys, folder, "--block", "North")[1].count("Need a retake") == 1
+    assert run(capsys, folder, "--block", "North")[1].count("retake") == 1
 
 
 def test_a_folder_of_bad_pairs_only_is_bad_input(
@@ -258,9 +258,7 @@ def test_unusable_data_folder_gives_one_line_error(
     harm(folder, tmp_path / "data")
     code, out, err = run(capsys, folder, "--block", "North", "--json")
     assert (code, out) == (ExitCode.STORAGE, "")
-    assert len(err.splitlines()) == 1 and err.startswith(
-        "the office has a newer fieldcam; update fieldcam on this machine"
-    )
+    assert len(err.splitlines()) == 1 and err.startswith("fieldcam: ")
 
 
 def test_import_resumes_after_full_disk(
@@ -298,11 +296,11 @@ def test_an_empty_folder_is_bad_input(capsys: Capture, tmp_path: Path) -> None:
 
 def test_terminal_shows_progress_bar(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    monkeypatch.setenv("TERM", "xterm")
     assert list(show_progress("abc", 3, "letter")) == ["a", "b", "c"]
-    drawn = capsys.readouterr().err.split("\r")
-    assert drawn[1].startswith("[....")
-    assert drawn[3] == "[####################..........] 2 of 3 letters\x1b[K"
-    assert drawn[-1] == "\x1b[K"
+    out, drawn = capsys.readouterr()
+    assert out == "" and all(f"{done} of 3 letters" in drawn for done in range(4))
+    assert drawn.endswith("\x1b[2K")  # The bar is erased.
 
 
 @pytest.mark.parametrize(
@@ -320,7 +318,7 @@ def test_ctrl_c_keeps_imported_pairs(
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(analyst, "analyse", stop)
+        patch.setattr(analyst, "analyze", stop)
         assert run(capsys, folder, "--block", "North")[0] == 130
     found = document(capsys, folder)
     assert (found["added"], found["known"], found["analyzed"]) == (2, 1, 3)

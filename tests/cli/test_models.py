@@ -92,10 +92,10 @@ def test_file_with_wrong_checksum_is_rejected(shipped: Path, damage: str) -> Non
         (("segmentation",), "a string", "no valid entry"),
         (("stereo", "file"), "../elsewhere.onnx", "lacks the name"),
         (("stereo", "sha256"), None, "lacks the name"),
-        (("stereo", "search_px"), None, "no search_px"),
-        (("stereo", "multiple"), True, "no multiple"),
+        (("stereo", "search_px"), None, "no valid search_px"),
+        (("stereo", "multiple"), True, "no valid multiple"),
         (("stereo", "scale"), 0, "above zero"),
-        (("segmentation", "score_threshold"), float("nan"), "no score_threshold"),
+        (("segmentation", "score_threshold"), float("nan"), "no valid score_threshold"),
         (("segmentation", "score_threshold"), 40, "below 1"),
     ],
 )
@@ -178,7 +178,7 @@ def test_full_disk_while_testing_network_is_reported(
 
     monkeypatch.setattr("fieldcam.cli.common.copyfile", full)
     model = find_models(shipped=shipped).stereo
-    with pytest.raises(StorageFullError, match="No room"):
+    with pytest.raises(StorageFullError, match="not enough disk space"):
         check_network(model, model.path)
 
 

@@ -48,7 +48,7 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
         def __init__(self, *_: object) -> None:
             pass
 
-        def analyse(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+        def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
             with closing(open_read_only(saved.record.parent)) as opened:
                 (key,) = (
                     row["id"]
@@ -99,7 +99,7 @@ def test_captures_with_corrupt_files_are_skipped(
         def __init__(self, *_: object) -> None:
             pass
 
-        def analyse(self, *_: object) -> AnalysisResult:
+        def analyze(self, *_: object) -> AnalysisResult:
             raise StorageError("Its file is gone.")
 
     monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Blind)

@@ -38,19 +38,19 @@ def test_forecast_changes_only_after_activation(capsys: Capture, field: Path) ->
     before = smallest_mm(capsys, field)
     code, out, _ = run(capsys, "reprocess", "--data", field, "--workers", 2)
     assert code == ExitCode.OK
-    assert out.startswith("4 photos: 4 analyzed now, 0 earlier, 0 not read.\n")
+    assert out.startswith("4 photos: 4 analyzed now, 0 earlier, 0 failed.\n")
     assert "results are stored but inactive, so growth and the screens are unchanged. Run" in out
     (sized,) = [line.split()[2:] for line in out.splitlines() if "fruitlets sized" in line]
     assert sized == ["16", "12"]
     assert smallest_mm(capsys, field) == before
 
     code, out, _ = run(capsys, "reprocess", "--data", field, "--use")
-    assert out.startswith("4 photos: 0 analyzed now, 4 earlier, 0 not read.\n")
+    assert out.startswith("4 photos: 0 analyzed now, 4 earlier, 0 failed.\n")
     assert "The new results are now active for growth and all screens." in out
     assert smallest_mm(capsys, field) == pytest.approx(before - SMALLER_MM)
 
     _, out, _ = run(capsys, "reprocess", "--data", field)
-    assert out.startswith("4 photos: 0 analyzed now, 4 earlier, 0 not read.\n")
+    assert out.startswith("4 photos: 0 analyzed now, 4 earlier, 0 failed.\n")
     assert (
         "These results are already" in out and "new results are stored but inactive, so" not in out
     )

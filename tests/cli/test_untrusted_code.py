@@ -21,7 +21,7 @@ def prepare():
 
 if __name__ == "__main__":
     process = CaptureProcess(prepare)
-    print(process.about)
+    print(process.metadata)
     process.close()
 """
 COMMANDS = {
@@ -59,6 +59,6 @@ def test_subprocesses_use_safe_path() -> None:
     bare = [
         path
         for path in package.rglob("*.py")
-        if "sys.executable" in path.read_text() and path.name != "safe_path.py"
+        if "sys.executable" in path.read_text() and path.name != "processes.py"
     ]
     assert bare == []

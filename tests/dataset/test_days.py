@@ -136,7 +136,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     store.undo(store.append(Note("Not this.", capture))[0])
     words = list_annotations(store.database, walk.block, 11)
     assert [word.text for word in words] == [
-        "accepted, fewer as fallen",
+        "accepted, missing fruitlets fallen",
         "2 fallen",
         "fruitlet E king",
         "tag set to 11",

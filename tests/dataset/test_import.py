@@ -249,7 +249,7 @@ class RecordingPipeline:
     def __init__(self) -> None:
         self.seen: list[tuple[StereoPair, Calibration]] = []
 
-    def analyse(
+    def analyze(
         self, pair: StereoPair, calibration: Calibration, expectation: Expectation, _: Settings
     ) -> AnalysisResult:
         self.seen.append((pair, calibration))
@@ -287,7 +287,7 @@ def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path)
 def test_missing_calibration_gives_one_line_error(store: Store) -> None:
     saved = store.save(raw_pair())
     analyst = CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), None, Settings())
-    with pytest.raises(CalibrationError, match="has no stored calibration"):
+    with pytest.raises(CalibrationError, match="photo has no calibration"):
         analyst.analyze(saved, Expectation())
 
 
@@ -427,11 +427,11 @@ class BusyAnalyst(FakeAnalyst):
         super().__init__()
         self.failures = failures
 
-    def analyse(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         if self.failures:
             self.failures -= 1
             raise AnalysisTimeoutError("The analysis did not answer in time.")
-        return super().analyse(saved, expectation)
+        return super().analyze(saved, expectation)
 
 
 def test_timed_out_analysis_is_retried(store: Store, folder: Path) -> None:

@@ -143,7 +143,7 @@ def test_failed_capture_blocks_no_others_and_is_retried(store: Store) -> None:
     outcomes = reprocess_all(store, read)
     assert len(outcomes) == 4
     assert [(each.capture.id, each.problem) for each in outcomes if each.problem] == [
-        (unlucky.id, "The capture crashed every: a library fell over.")
+        (unlucky.id, "It ended: a library fell over.")
     ]
     assert fetch_rows(store.database, "SELECT id FROM analysis_failure") == []
     assert [each.capture.id for each in reprocess_all(store)] == [unlucky.id]
@@ -215,7 +215,7 @@ def test_block_with_mixed_configurations_gives_warning(store: Store) -> None:
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block.id), {}))
     found = build_block_report(store.database, block.id, known)
     (text,) = (each.text for each in found.warnings if each.code == "read_otherwise")
-    assert "(1 photo)" in text
+    assert "used for 1 photo," in text
     activate_results(store, pictures)
     assert count_analyzed_differently(store.database, block.id) == 0
 

@@ -109,7 +109,7 @@ def test_qualified_name_selects_among_same_named_blocks(capsys: Capture, field: 
     assert run(capsys, "growth", "--data", field, "--json", "--block", full)[1] == out
     refused = run(capsys, "growth", "--data", field, "--block", "North, Fuji")
     assert_one_line_error(*refused, ExitCode.BAD_INPUT)
-    assert 'say "North, Fuji, 2025" or "North, Fuji, 2024".' in refused[2]
+    assert 'Specify "North, Fuji, 2025" or "North, Fuji, 2024".' in refused[2]
 
 
 def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
@@ -121,7 +121,7 @@ def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["unanalyzed_captures"].startswith("Photos of 3 clusters are not read (2")
+    assert told["unanalyzed_captures"].startswith("Photos of 3 clusters are not analyzed (2")
 
 
 def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
@@ -136,7 +136,7 @@ def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert told["undecided_captures"].startswith(
-        "Photos of 2 clusters are read, but not accepted (2 on"
+        "Photos of 2 clusters are analyzed but not accepted (2 on"
     )
 
 

@@ -66,7 +66,7 @@ def test_accepted_cluster_is_tracked_in_advance(
 ) -> None:
     """The work that the other process would do runs in this process."""
     theirs, orders = Pipe(duplex=False)
-    monkeypatch.setattr(Precomputer, "_start", lambda ahead: setattr(ahead, "_orders", orders))
+    monkeypatch.setattr(Precomputer, "_start", lambda ahead: setattr(ahead, "_requests", orders))
     with small_store(grown_field(tmp_path)) as store:
         made = StoredWalk(store)
         after = VisitView(store, made.visit(LATER_DAYS)).build_state()

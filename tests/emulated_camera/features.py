@@ -301,7 +301,7 @@ def _acquisition() -> tuple[Feature, ...]:
 
 
 def _analog() -> tuple[Feature, ...]:
-    of, colours = "AnalogControl", {"Red": 0, "Blue": 1}
+    of, colors = "AnalogControl", {"Red": 0, "Blue": 1}
     automatic = {"Off": 0, "Continuous": 2}
     return (
         Choice(name="GainSelector", category=of, entries={"All": 0}),
@@ -310,7 +310,7 @@ def _analog() -> tuple[Feature, ...]:
         ),
         Choice(name="GainAuto", category=of, entries=automatic, selector="GainSelector"),
         Scaled(name="BlackLevel", category=of, per_unit=16, maximum=31.0),
-        Choice(name="BalanceRatioSelector", category=of, entries=colours),
+        Choice(name="BalanceRatioSelector", category=of, entries=colors),
         Scaled(
             name="BalanceRatio",
             category=of,

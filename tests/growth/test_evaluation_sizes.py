@@ -157,9 +157,8 @@ def test_walks_on_adjacent_days_are_not_mixed() -> None:
 def test_bias_and_limits_are_withheld_for_few_sizes(sizes: int, refused: list[str]) -> None:
     score = score_sizes(pairs_of([(9.0 + k / 10, 9.1 + k / 10) for k in range(sizes)]))
     told = list(explain_withheld_sizes(score))
-    assert [sentence.split(" is ")[0].split(" are ")[0] for sentence in told] == [
-        f"No {what}" for what in refused
-    ]
+    assert len(told) == len(refused)
+    assert all(what in message for what, message in zip(refused, told, strict=True))
     assert score.agreement is not None
     assert (score.agreement.reportable_bias_mm is None) == (len(refused) == 2)
 

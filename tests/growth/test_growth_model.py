@@ -285,7 +285,7 @@ def test_outlier_sizes_are_ignored_only_for_the_camera(source: SizeSource) -> No
 
 REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
     "no visits": ([], "Block Gala has no visits, but a growth forecast needs two."),
-    "one visit": ([made_fruitlet(1, "a", {0: 8.0})], "Block Gala has only the visit of 2026-05-10"),
+    "one visit": ([made_fruitlet(1, "a", {0: 8.0})], "Block Gala has only one visit (2026-05-10)"),
     "all fallen": (
         [made_fruitlet(1, name, {0: 8.0, 4: FALLEN}) for name in "ab"],
         "No fruitlet of block Gala has sizes on both 2026-05-10 and 2026-05-14: all 2 have",
@@ -329,7 +329,7 @@ def test_hint_mentions_unanalyzed_captures_first() -> None:
     ("start", "end", "message"),
     [
         (on(4), on(0), "The visit on 2026-05-10 is not later than the visit on 2026-05-14."),
-        (on(0), on(0), "The visit on 2026-05-10 is not later than the visit on"),
+        (on(0), on(0), "The visit on 2026-05-10 is not later than"),
         (on(0), on(9), "Block Gala was not measured on 2026-05-19."),
         (None, on(0), "Block Gala has no visit before 2026-05-10."),
     ],
@@ -407,8 +407,8 @@ def test_influence_scales_to_thousands_of_clusters(planned: BlockRecord) -> None
 
 
 def with_match_confidence(fruitlet: FruitletRecord, day: int, confidence: float) -> FruitletRecord:
-    doubted = replace(fruitlet.sightings[on(day)], confidence=confidence)
-    return replace(fruitlet, sightings={**fruitlet.sightings, on(day): doubted})
+    flagged = replace(fruitlet.sightings[on(day)], confidence=confidence)
+    return replace(fruitlet, sightings={**fruitlet.sightings, on(day): flagged})
 
 
 @pytest.mark.parametrize("source", list(SizeSource))

@@ -120,7 +120,7 @@ def test_each_implausible_growth_is_listed_with_its_value() -> None:
         " 1 fruitlet "
     )
     assert "excluded" in first and "fruitlet 95.0" in first
-    assert "falling" in second and "fruitlet 6.0" in second
+    assert "dropping" in second and "fruitlet 6.0" in second
 
 
 def test_warns_about_a_visit_with_half_the_clusters() -> None:
@@ -133,7 +133,7 @@ def test_warns_about_a_visit_with_half_the_clusters() -> None:
     found = compute_forecast(made_block(half), on(4), on(8))
     texts = {warning.code: warning.text for warning in find_warnings(found)}
     assert "25 on 2026-05-18" in texts["clusters_missed"]
-    assert ": 50 of 100 fruitlets;" in texts["many_not_seen"]
+    assert ": 50 of 100 fruitlets." in texts["many_not_seen"]
 
 
 @pytest.mark.parametrize("source", SizeSource)
@@ -152,7 +152,7 @@ def test_unanalyzed_captures_are_not_missing_measurements() -> None:
     block = replace(made_block(many_clusters()), unanalyzed={on(8): 1, on(12): 6})
     found = compute_forecast(block, on(4), on(8))
     text = {each.code: each.text for each in find_warnings(found)}["unanalyzed_captures"]
-    assert "Photos of 7 clusters are not read (1 on 2026-05-18" in text
+    assert "Photos of 7 clusters are not analyzed (1 on 2026-05-18" in text
     with pytest.raises(InputError) as refused:
         select_interval(replace(block, visits=block.visits[:1]))
     assert "6 on 2026-05-22" in str(refused.value.hint)

@@ -17,7 +17,7 @@ from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import GeoPoint, Position, SizeSource, SprayRecord, TreeLocation
 
 GATE = GeoPoint(42.2531, -72.3601)
-METRES = st.floats(-3_000, 3_000)
+METERS = st.floats(-3_000, 3_000)
 
 
 def found(trees: int, clusters: int = 36) -> Forecast:
@@ -73,7 +73,7 @@ def test_withheld_block_advice_is_withheld_for_trees_too() -> None:
     assert {trees[0].recommendation.code for trees in cases} == {RecommendationCode.NONE}
 
 
-@given(METRES, METRES, st.floats(-80, 80), st.floats(-180, 180))
+@given(METERS, METERS, st.floats(-80, 80), st.floats(-180, 180))
 def test_offset_and_move_are_inverses(
     east_m: float, north_m: float, latitude_deg: float, longitude_deg: float
 ) -> None:

@@ -233,7 +233,7 @@ def test_invalid_workbooks_are_rejected(tmp_path: Path, content: bytes, message:
     path.write_bytes(content)
     with pytest.raises(InputError, match=message):
         read_calipers(path)
-    with pytest.raises(InputError, match="There is no table"):
+    with pytest.raises(InputError, match="does not exist"):
         read_calipers(tmp_path / "none.xlsx")
     with pytest.raises(InputError, match="is a pipe or a device"):
         read_calipers(Path("/dev/zero"))
@@ -302,7 +302,7 @@ BAD = {
     ): "gala.csv: column diameter_inches appears to be",
     LONG.replace(
         "diameter_mm", "Diameter [\u00b5m]"
-    ): "gala.csv: column diameter_\u00b5m appears to be in micrometres",
+    ): "gala.csv: column diameter_\u00b5m appears to be in micrometers",
     WIDE.replace("diam.2026-05-10", "diam.2026-05-10 (in)"): "gala.csv: column diam.2026-05-10_in",
     LONG.replace("2026-05-14,17,1", "2026-05-14,17,"): "gala.csv, line 5, column diameter_mm: this",
     LONG.replace(
@@ -534,7 +534,7 @@ def test_sheet_names_are_parsed_as_dates_together(tmp_path: Path) -> None:
     summary: dict[str, list[tuple[object, ...]]] = {"Means": [HEADING, (17, 9.0, 9.0)]}
     found = read_calipers(workbook(tmp_path / "gala.xlsx", renamed | summary))
     assert sizes(found.record) == EXPECTED
-    assert found.notes[0].endswith("have no column of dates, were left out: Means.")
+    assert found.notes[0].endswith("or a date column: Means.")
 
 
 def test_swapped_days_and_months_are_rejected(tmp_path: Path) -> None:
@@ -544,7 +544,7 @@ def test_swapped_days_and_months_are_rejected(tmp_path: Path) -> None:
         ("17/06/2022", 17, 1, 8.5),
         (date(2022, 1, 8), 17, 1, 11.0),
     ]
-    with pytest.raises(InputError, match=r"2022-01-08 may be 2022-08-01, since '17/06/2022'"):
+    with pytest.raises(InputError, match=r"2022-01-08 may really be 2022-08-01. '17/06/2022'"):
         read_calipers(workbook(tmp_path / "gala.xlsx", {"Data": rows}))
 
 
@@ -721,15 +721,13 @@ def test_match_warnings_round_trip(tmp_path: Path) -> None:
     first, *others = record.fruitlets
     day = record.visits[-1]
     sightings = {record.visits[0]: Sighting(Presence.SIZED, 8.0)}
-    doubted = replace(
+    flagged = replace(
         first, sightings=sightings | {day: Sighting(Presence.SIZED, 19.0, confidence=0.5349)}
     )
-    table = format_wide_table(replace(record, fruitlets=(doubted, *others)))
+    table = format_wide_table(replace(record, fruitlets=(flagged, *others)))
     head, row, *_ = table.splitlines()
     assert head.endswith(f",sure.{day},measured_by,doubt")
-    assert row.endswith(
-        f',0.53,camera,"53 % sure on {day}, 2.8 mm/day to {day}, which no fruitlet grows"'
-    )
+    assert row.endswith(f',0.53,camera,"53% sure on {day}, implausible 2.8 mm/day up to {day}"')
     again = read(tmp_path, table).record.fruitlets[0]
     assert again.sightings[day].confidence == 0.53
     with pytest.raises(InputError, match="'sure' is not a confidence from 0 to 1"):

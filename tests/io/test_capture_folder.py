@@ -175,9 +175,9 @@ def test_pair_problem_is_derived_from_its_location(
 
 
 def test_non_capture_folder_is_rejected(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match="There is no folder"):
+    with pytest.raises(InputError, match="does not exist"):
         read_capture_folder(tmp_path / "absent")
     with pytest.raises(InputError, match="contains no captures"):
         read_capture_folder(fill(tmp_path, "readme.txt"))
-    with pytest.raises(InputError, match="There is no folder"):
+    with pytest.raises(InputError, match="does not exist"):
         read_capture_folder(tmp_path / "readme.txt")

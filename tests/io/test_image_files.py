@@ -18,8 +18,8 @@ from fieldcam.io.images import check_matches_calibration, read_image, read_pair,
 from fieldcam.types import Calibration
 
 RGB = np.random.default_rng(1).integers(0, 256, (24, 32, 3), dtype=np.uint8)
-GREY = RGB[..., 1].copy()
-GREY_AS_RGB = np.repeat(GREY[..., None], 3, axis=2)
+GRAY = RGB[..., 1].copy()
+GRAY_AS_RGB = np.repeat(GRAY[..., None], 3, axis=2)
 
 
 def encode(suffix: str, image: npt.NDArray[np.uint8] | npt.NDArray[np.uint16]) -> bytes:
@@ -40,10 +40,10 @@ ALPHA = np.full((24, 32, 1), 3, np.uint8)
     ("suffix", "image", "expected"),
     [
         (".png", RGB, RGB),
-        (".png", GREY, GREY_AS_RGB),
+        (".png", GRAY, GRAY_AS_RGB),
         (".png", np.concatenate((RGB, ALPHA), axis=2), RGB),
         (".ppm", RGB, RGB),
-        (".pgm", GREY, GREY_AS_RGB),
+        (".pgm", GRAY, GRAY_AS_RGB),
     ],
 )
 def test_lossless_images_are_read_as_rgb(
@@ -70,8 +70,8 @@ def test_a_jpeg_with_trailing_bytes_is_read(tmp_path: Path) -> None:
 
 
 def test_a_pnm_header_may_hold_comments(tmp_path: Path) -> None:
-    content = b"P5\n# made by hand\n32 # wide\n24\n255\n" + GREY.tobytes()
-    assert np.array_equal(read_image(saved(tmp_path, content)), GREY_AS_RGB)
+    content = b"P5\n# made by hand\n32 # wide\n24\n255\n" + GRAY.tobytes()
+    assert np.array_equal(read_image(saved(tmp_path, content)), GRAY_AS_RGB)
 
 
 def test_exif_orientation_is_not_applied(tmp_path: Path) -> None:
@@ -89,20 +89,20 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
     [
         (b"", "is empty"),
         (b"hello, world", "is not a PNG, JPEG, PGM or PPM image"),
-        (b"P5", "is damaged"),
+        (b"P5", "is corrupted"),
         (b"P2\n2 2\n255\n1 2 3 4\n", "is not a PNG"),
-        (b"P5\n4 4\n15\n" + bytes(16), "up to 15"),
+        (b"P5\n4 4\n15\n" + bytes(16), "maximum gray level of 15"),
         (b"P5\n0 4\n255\n", "0 x 4 pixels"),
         (PNG[:20], "is truncated"),
         (PNG[: len(PNG) // 2], "is truncated"),
         (PNG[:-1], "is truncated"),
         (PNG[:-12], "is truncated"),
-        (PNG[:60] + b"\0\0\0\0" + PNG[64:], "is damaged"),
+        (PNG[:60] + b"\0\0\0\0" + PNG[64:], "is corrupted"),
         (JPEG[: len(JPEG) // 2], "is truncated"),
         (JPEG[:-2], "is truncated"),
         (JPEG[: len(JPEG) // 2] + bytes(len(JPEG) - len(JPEG) // 2), "is truncated"),
         (JPEG[:3], "is truncated"),
-        (b"\xff\xd8\xff\xd9", "is damaged"),
+        (b"\xff\xd8\xff\xd9", "is corrupted"),
         (PPM[:-1], "is truncated"),
         (encode(".png", np.full((4, 4), 999, np.uint16)), "16 bits"),
         (encode(".png", np.full((4, 4, 3), 999, np.uint16)), "16 bits"),
@@ -160,7 +160,7 @@ def test_thumbnail_end_marker_does_not_end_the_image(tmp_path: Path) -> None:
 
 
 def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(ImageReadError, match="There is no image"):
+    with pytest.raises(ImageReadError, match="does not exist"):
         read_image(tmp_path / "absent.png")
     with pytest.raises(ImageReadError, match="is a folder"):
         read_image(tmp_path)
@@ -183,11 +183,11 @@ def test_an_image_must_fit_its_calibration() -> None:
 
 
 def test_written_images_round_trip(tmp_path: Path) -> None:
-    write_png(tmp_path / "colour.png", RGB)
-    write_png(tmp_path / "grey.png", GREY)
-    assert np.array_equal(read_image(tmp_path / "colour.png"), RGB)
-    assert np.array_equal(read_image(tmp_path / "grey.png"), GREY_AS_RGB)
-    with pytest.raises(InputError, match="Cannot write the preview"):
+    write_png(tmp_path / "color.png", RGB)
+    write_png(tmp_path / "gray.png", GRAY)
+    assert np.array_equal(read_image(tmp_path / "color.png"), RGB)
+    assert np.array_equal(read_image(tmp_path / "gray.png"), GRAY_AS_RGB)
+    with pytest.raises(InputError, match=r"Cannot write .*does not exist"):
         write_png(tmp_path / "absent" / "image.png", RGB)
 
 
@@ -202,7 +202,7 @@ MUTATIONS: dict[str, Mutation] = {
 
 @settings(suppress_health_check=list(HealthCheck))
 @given(
-    content=st.sampled_from([PNG, JPEG, PPM, encode(".pgm", GREY)]),
+    content=st.sampled_from([PNG, JPEG, PPM, encode(".pgm", GRAY)]),
     mutation=st.sampled_from(sorted(MUTATIONS)),
     share=st.floats(0, 1, exclude_max=True),
     value=st.integers(0, 255),

@@ -59,10 +59,10 @@ def test_trees_renumbered_in_each_row_are_not_merged(tmp_path: Path) -> None:
 
 
 BAD = {
-    b"row,tree,tag\n1,1,17\n2,1,18\n3,2,19\n": "route.csv, line 3: the row column differs"
-    " or tree 1 could be a different tree in each row.",
-    b"tree,tag\n1,17\n2,18\n1,19\n2,20\n": "route.csv, line 4: tree 1 appears again"
-    " a different one if the numbering restarts in each row.",
+    b"row,tree,tag\n1,1,17\n2,1,18\n3,2,19\n": "route.csv, line 3: the row column differs on every"
+    " line. It could be a line number, or tree 1 could be a different tree in each row.",
+    b"tree,tag\n1,17\n2,18\n1,19\n2,20\n": "route.csv, line 4: tree 1 appears again after"
+    " tree 2. It could be the same tree, or a different one if the numbering restarts in each row.",
     b"": "route.csv is empty. It needs the columns tree and tag",
     b"tree,tag\n": "route.csv contains no tags. It needs",
     b"a,b,c\n1,2,3\n": "route.csv has no route header. It begins with 'a b c'.",
@@ -73,7 +73,7 @@ BAD = {
     b"tree,tag\n1,587\n": "route.csv, line 2: tag 587 does not exist. The highest ID is 586.",
     b"tree,tag\n1,-3\n": "route.csv, line 2: '-3' is not a tag number.",
     b"tree,tag\n1,1.5\n": "route.csv, line 2: '1.5' is not a tag number.",
-    b"tree,tag\n\xff\xfe,1\n": "route.csv is not UTF-8. Save it as CSV (UTF-8) text.",
+    b"tree,tag\n\xff\xfe,1\n": "route.csv is not UTF-8 text. Save it as CSV (UTF-8).",
 }
 
 

@@ -271,7 +271,7 @@ def workbook_of(rows: str) -> bytes:
 
 MAIN = "http://schemas.openxmlformats.org/spreadsheetml/2006/main"
 NOTHING_THERE = "has more than 100,000 empty rows and cells"
-TOO_MUCH = "holds more than 500,000 rows, cells and values"
+TOO_MUCH = "has more than 500,000 rows, cells and values"
 IN_CELLS = "its XML is nested"
 HOSTILE = {
     "empty rows": (workbook_of("<row/>" * 3_000_000), NOTHING_THERE),

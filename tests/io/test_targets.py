@@ -49,14 +49,14 @@ def test_failed_write_keeps_the_old_file(
     full = number in (errno.ENOSPC, errno.EDQUOT)
     assert (
         raised.value.exit_code == (ExitCode.BAD_INPUT if error is InputError else ExitCode.STORAGE)
-        and ("No room" in str(raised.value)) is full
+        and ("not enough disk space" in str(raised.value)) is full
     )
     left = {each.name: each.read_bytes() for each in tmp_path.iterdir()}
     assert left == ({} if before is None else {"out.csv": before})
 
 
 def test_missing_folder_is_not_created(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match="no folder"):
+    with pytest.raises(InputError, match="does not exist"):
         write_target(tmp_path / "missing/out.csv", b"new")
     assert list(tmp_path.iterdir()) == []
 

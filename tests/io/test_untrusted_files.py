@@ -43,9 +43,9 @@ def test_non_regular_file_is_rejected_immediately(tmp_path: Path) -> None:
         Path("/dev/zero"): "pipe or a device",
         pipe: "pipe or a device",
         tmp_path: "is a folder, not a calibration file",
-        tmp_path / "none": "There is no calibration file",
-        tmp_path / "a\0b": "cannot be read",
-        tmp_path / ("n" * 300): "cannot be read",
+        tmp_path / "none": "does not exist",
+        tmp_path / "a\0b": "Cannot read",
+        tmp_path / ("n" * 300): "Cannot read",
     }
     for path, sentence in cases.items():
         with pytest.raises(CalibrationError, match=sentence):

@@ -117,7 +117,7 @@ def test_names_are_escaped_and_simulated_data_is_marked() -> None:
 @pytest.mark.parametrize("found", [[NOTHING], [NOBODY_NAMED, NOTHING]])
 def test_sparse_data_still_gives_a_page(found: list[Evaluation]) -> None:
     text = extract_page_text(render_evaluation_page(found))
-    assert "the camera and calipers" in text or "no pictures" in text
+    assert "the camera and calipers" in text or "no photos" in text
     for each in found:
         json.dumps(evaluation_report(each), allow_nan=False)
         assert evaluation_csv(each).startswith("block,")

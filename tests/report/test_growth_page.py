@@ -62,7 +62,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     assert "Somebody guessed." in text and "Simulated data" in text
     assert "The last spray was 6 days before 18 May 2026." in text
     assert "spray 12 May" in text and "target 1" in text
-    assert f"By size order, a cruder way {growth.by_size_order.set_pct:.0f}%" in text
+    assert f"Simpler method: size order {growth.by_size_order.set_pct:.0f}%" in text
 
 
 @pytest.mark.parametrize(
@@ -95,9 +95,9 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
     text = extract_page_text(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
-    assert f"2: 8.0 → 11.0 stays (doubtful: 53% sure on {day_date(0)}; 53% sure" in text
-    assert "24.0 left out (doubtful: implausible 4.0 mm/day up to" in text
-    assert "1: 8.0 → 10.0 stays" in text and "10.0 stays (" not in text
+    assert f"2: 8.0 → 11.0 will set (check: 53% sure on {day_date(0)}; 53% sure" in text
+    assert "24.0 excluded (check: implausible 4.0 mm/day up to" in text
+    assert "1: 8.0 → 10.0 will set" in text and "10.0 will set (" not in text
 
 
 def test_unsized_fruitlet_is_not_called_unseen() -> None:
@@ -117,8 +117,8 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
     shown = {"1": made_fruitlet(0, (300.0, 200.0)), "2": made_fruitlet(1, (340.0, 220.0))}
     picture = cv2.imdecode(np.frombuffer(render_thumbnail(left, shown), np.uint8), 1)
     assert picture is not None and picture.shape == (THUMBNAIL_PX, THUMBNAIL_PX, 3)
-    colourful = np.ptp(picture.astype(int), axis=2) > 60
-    assert colourful.any() and colourful.mean() < 0.2
+    colorful = np.ptp(picture.astype(int), axis=2) > 60
+    assert colorful.any() and colorful.mean() < 0.2
     empty = cv2.imdecode(np.frombuffer(render_thumbnail(left[..., 0], {}), np.uint8), 1)
     assert empty is not None and np.ptp(empty) < 10
 

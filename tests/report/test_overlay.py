@@ -28,9 +28,9 @@ def overlay(reading: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
     return draw_overlay(gray_image() if image is None else image, reading, NOTE)
 
 
-def close_to(picture: ImageU8, colour: tuple[int, int, int], tolerance: int = 30) -> int:
+def close_to(picture: ImageU8, color: tuple[int, int, int], tolerance: int = 30) -> int:
     """Count the pixels of approximately this color."""
-    difference = np.abs(picture.astype(int) - colour).max(axis=-1)
+    difference = np.abs(picture.astype(int) - color).max(axis=-1)
     return int((difference <= tolerance).sum())
 
 
@@ -69,8 +69,8 @@ def test_locations_to_confirm_are_circled(code: ReasonCode, drawn: bool) -> None
 def test_verdict_has_its_color(status: Status) -> None:
     reason = Reason(ReasonCode.TOO_DARK, "The image is too dark.")
     picture = overlay(make_analysis_result(CLUSTER, Verdict(status, (reason,))))
-    for each, colour in STATUS_COLORS.items():
-        found = close_to(picture[:60, :160], colour, 3)
+    for each, color in STATUS_COLORS.items():
+        found = close_to(picture[:60, :160], color, 3)
         assert (found > 800) == (each is status)
 
 

@@ -59,7 +59,7 @@ class RecordingPipeline:
     def __init__(self) -> None:
         self.sizes_mm: list[float] = []
 
-    def analyse(
+    def analyze(
         self,
         pair: StereoPair,
         calibration: Calibration,

@@ -153,8 +153,8 @@ def test_invalid_annotations_are_rejected(walk: WalkHarness) -> None:
         ("not been analyzed", NameFruit("no picture", 0, "fl1", 9.0)),
         ("Check it again", MatchFruit(MatchAnnotation(here, gone))),
         ("Check it again", MatchFruit(MatchAnnotation(gone, None, reading))),
-        ("not been analyzed", MatchFruit(MatchAnnotation(here, None, "not been analyzed"))),
-        ("two pictures", MatchFruit(MatchAnnotation(here, FruitletRef(reading, 1)))),
+        ("not been analyzed", MatchFruit(MatchAnnotation(here, None, "no picture"))),
+        ("two different photos", MatchFruit(MatchAnnotation(here, FruitletRef(reading, 1)))),
     ]
     for words, command in commands:
         refused, _ = walk.after(command, Refused)

@@ -96,6 +96,6 @@ def test_undo_covers_names_sizes_and_king_but_not_decisions(cluster: Cluster) ->
         "Undone: the mark on tag 11.",
         "Undone: the fruit's name and the caliper size on tag 11.",
     ]
-    with pytest.raises(CommandRefusedError, match="No size, name or king of tag 11 is left"):
+    with pytest.raises(CommandRefusedError, match="No size, name or king to undo for tag 11"):
         cluster.do(UndoFruit(11))
     assert cluster.list_active() == [*before, "fruitlet_name", "fruitlet_mark"]

@@ -1,5 +1,6 @@
 """Every capture is stored with the calibration of the camera that took it."""
 
+import re
 from collections.abc import Iterator
 from datetime import date
 from errno import EACCES
@@ -80,7 +81,7 @@ def test_unreadable_calibrations_block_nothing(
         first = calibrate(walk)
         monkeypatch.setattr(Path, "iterdir", unreadable)
         state = walk.start(LatestCalibration(walk.store))
-        assert "calibrations cannot be read: Permission denied." in state.uncalibrated
+        assert re.search(r"Cannot read \S+/calibrations: Permission denied\.", state.uncalibrated)
         walk.after(Shoot(), Saved)
         monkeypatch.undo()
         assert capture_and_get_calibration(walk) == first

@@ -142,7 +142,7 @@ def test_ten_captures_do_not_wait_for_the_analysis(
     began = monotonic()
     for _ in range(10):
         walk.after(Shoot(), Saved)
-    note(f"ten captures were saved in {monotonic() - began:.2f} s, none analysed")
+    note(f"ten captures were saved in {monotonic() - began:.2f} s, none analyzed")
     assert len(list_visit_captures(walk.store.database, walk.visit)) == 10
 
 
@@ -395,7 +395,7 @@ def test_fruitlet_can_be_removed_only_once(walk: WalkHarness) -> None:
     walk.shoot(make_walk_result(11, 3))
     walk.after(Strike(1), Done)
     refused, state = walk.after(Strike(1), Refused)
-    assert refused.message == "Already struck out."
+    assert refused.message == "Already excluded."
     assert state.shown is not None and state.shown.living == 2
 
 
@@ -425,7 +425,8 @@ def test_uncounted_cluster_also_has_limit(walk: WalkHarness) -> None:
     walk.shoot()
     for _ in range(MAX_FRUITLETS):
         walk.live.submit(AnswerQuestion(Answer.HIDDEN))
-    assert "fruitlets" in walk.after(AnswerQuestion(Answer.HIDDEN), Refused)[0].message
+    refused, _ = walk.after(AnswerQuestion(Answer.HIDDEN), Refused)
+    assert f"{MAX_FRUITLETS} fruitlets are already seen or marked" in refused.message
 
 
 def test_the_same_fruitlets_are_not_counted_twice(later: WalkHarness) -> None:
@@ -436,12 +437,12 @@ def test_the_same_fruitlets_are_not_counted_twice(later: WalkHarness) -> None:
     later.after(AnswerQuestion(Answer.HIDDEN), Done)
     later.shoot(fewer)
     done, _ = later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted, 2 hidden (1 of them marked before)."
+    assert done.message == "Tag 11 accepted, 2 hidden (1 already marked)."
     later.after(GoTo(11), Done)
     later.after(Retake(), Done)
     later.shoot(fewer)
     done, _ = later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted, 2 hidden (2 of them marked before)."
+    assert done.message == "Tag 11 accepted, 2 hidden (2 already marked)."
     assert get_expectation(later.store.database, later.made.visit(9), 11).fruitlets == 5
 
 
@@ -596,7 +597,7 @@ def test_a_correction_of_the_tag_can_be_undone(walk: WalkHarness) -> None:
     walk.analysis.outcomes.append(make_walk_result(12))
     walk.after(CorrectTag(12), VerdictReady)
     done, state = walk.after(UndoLast(), Done)
-    assert done.message == "Undone: the tag's correction on tag 11."
+    assert done.message == "Undone: the tag correction on tag 11."
     assert (state.tag_id, state.shown is not None) == (11, True)
 
 

@@ -44,7 +44,7 @@ def test_corruption_of_oldest_file_is_reported(tmp_path: Path, missing: bool) ->
             assert run_startup_check(store).problems == ()
     (event,) = collect_scan_events(tmp_path)
     assert isinstance(event, events.CorruptionFound)
-    assert f"tag 11 of {FIRST_DAY:%d %b %Y}" in event.message
+    assert f"tag 11 on {FIRST_DAY:%d %b %Y}" in event.message
     told = to_notice(event)
     assert told is not None and told.bad and not told.unsaved
 

@@ -151,7 +151,7 @@ def test_late_capture_does_not_move_walk_back(walk: WalkHarness, name: str) -> N
     walk.start()
     with exposing(walk):
         done, _ = walk.after(MOVES[name], Done)
-        assert "not taken" not in done.message
+        assert "was canceled" not in done.message
     state = wait_until_saved(walk)
     assert state.tag_id == 12
     assert [record.tag_expected for record in list_captures(walk)] == [11]

@@ -14,25 +14,25 @@ SENTENCES = {
         "Fewer fruitlets than on the last visit: F fallen, H hidden, or R retake."
     ),
     ("No fruitlet is missing.", Alternative.MARK_UNSEEN): (
-        "No fruitlet is missing: F and H are for those that no picture shows."
+        "No fruitlet is missing: F and H are for fruitlets that no photo shows."
     ),
     ("2 fruitlets missing.", Alternative.COMPARE_DAYS): (
-        "2 fruitlets missing: T compares the days, F or H there answers."
+        "2 fruitlets missing: T compares the days, then press F or H."
     ),
     ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
         "This photo's tag is not known yet: T sets it, R retakes."
     ),
     ("Found tag 12, expected 11.", Alternative.RETAKE_OR_SET_TAG): (
-        "Found tag 12, expected 11: R retakes, T says which it is."
+        "Found tag 12, expected 11: R retakes, T sets the tag."
     ),
     ("That fruitlet is already marked.", Alternative.UNDO_ANSWER): (
-        "That fruitlet is already: U on Walk takes the last answer back."
+        "That fruitlet is already marked: U on Walk undoes the last answer."
     ),
     ("This photo is already decided.", Alternative.UNDO_DECISION): (
-        "This photo is already decided: U on Walk takes that back."
+        "This photo is already decided: U on Walk undoes that."
     ),
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
-        "These tags are not assigned to trees: Set-up (E, Route) takes it from a CSV file."
+        "These tags are not assigned to trees: import a CSV file in Set-up (E, Route)."
     ),
     ("The note is empty.", None): "The note is empty.",
 }

@@ -132,7 +132,7 @@ def test_date_before_last_visit_needs_confirmation(told: DatedSetup, north: Walk
 def test_date_before_release_needs_confirmation(
     told: DatedSetup, north: WalkSetup, day: date
 ) -> None:
-    """This applies to the first walk and every start, because a dead clock battery resets the date."""
+    """This applies at every start, because a dead clock battery resets the date."""
     told.day = day
     for _ in range(2):
         setup = told.reload()
@@ -245,8 +245,8 @@ def test_a_route_is_one_change(told: DatedSetup, north: WalkSetup, tmp_path: Pat
 CHANGES: dict[str, Callable[[WalkSetup], object]] = {
     "the block details": lambda setup: setup.correct_block("Away", "Fuji", 2025),
     "the trees": lambda setup: setup.set_trees(4),
-    "the number": lambda setup: setup.set_setting(TARGET, 40),
-    "the number that was emptied": lambda setup: setup.set_setting(BLOOM, None),
+    "the setting": lambda setup: setup.set_setting(TARGET, 40),
+    "the setting that was emptied": lambda setup: setup.set_setting(BLOOM, None),
     "the spray": lambda setup: setup.add_spray(FIRST_DAY, "Brevis", ""),
     "the visit date": lambda setup: setup.correct_day(
         setup.get_state().visits[0].id, date(2026, 6, 1)
@@ -279,7 +279,7 @@ def test_undoing_stays_in_its_block(told: DatedSetup, north: WalkSetup) -> None:
 
 
 def test_block_names_are_unique(north: WalkSetup) -> None:
-    with pytest.raises(InputError, match="Block North already"):
+    with pytest.raises(InputError, match="Block North already exists"):
         north.create_block("North")
-    with pytest.raises(InputError, match="There is no block East"):
+    with pytest.raises(InputError, match="There is no block named East"):
         north.choose_block("East")

@@ -125,7 +125,7 @@ def test_growth_and_screens_take_the_same_view(capsys: Capture, tmp_path: Path) 
     page = tmp_path / "north.html"
     run(capsys, "growth", "--data", field, "--report", page)
     text = extract_page_text(page.read_text())
-    assert "9.00 ±0.10 → 11.60 ±0.05 stays" in text
+    assert "9.00 ±0.10 → 11.60 ±0.05 will set" in text
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--associate", "paper")
     sizes = [each["sizes_mm"].get(end) for each in json.loads(out)["fruitlets"]]
     assert 12.0 in sizes and 9.3 in sizes
@@ -135,7 +135,7 @@ def test_unknown_sds_are_omitted(capsys: Capture, tmp_path: Path) -> None:
     field, page = grown_field(tmp_path / "field"), tmp_path / "north.html"
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--report", page)
     assert all(each["sds_mm"] == {} for each in json.loads(out)["fruitlets"])
-    assert "9.0 → 12.0 stays" in extract_page_text(page.read_text())
+    assert "9.0 → 12.0 will set" in extract_page_text(page.read_text())
 
 
 VIEWS = st.lists(

@@ -25,13 +25,13 @@ def test_girths_and_diameters_with_their_unit(written: str, expected_mm: float) 
 @pytest.mark.parametrize(
     ("written", "why"),
     [
-        ("", "An empty value is not"),
+        ("", "An empty value is not a trunk size"),
         ("12.6", "needs a unit"),
         ("5 ft", "ft is not a valid unit. Use mm, cm or in."),
-        ("thick", "is not"),
-        ("cm", "is not"),
-        ("-12 cm", "is not"),
-        ("1,260,5 mm", "is not"),
+        ("thick", "is not a trunk size"),
+        ("cm", "is not a trunk size"),
+        ("-12 cm", "is not a trunk size"),
+        ("1,260,5 mm", "is not a trunk size"),
         ("12.6 m", "m is not a valid unit"),
         ("1 cm", "A girth of 1.0 cm is implausible"),
         ("900 cm", "A girth of 900.0 cm is implausible"),

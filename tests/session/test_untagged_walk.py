@@ -52,7 +52,7 @@ def without_tag(status: Status = Status.ACCEPT) -> AnalysisResult:
 
 def test_each_capture_is_a_new_cluster(free: WalkHarness) -> None:
     state = free.start()
-    assert state.route.without_tags and "Photograph any clusters" in build_banner(state).message
+    assert state.route.without_tags and "Pick any cluster" in build_banner(state).message
     first = free.shoot(without_tag())
     assert (build_banner(first).headline, format_progress(first).split("  ")[:2]) == (
         "ACCEPT",

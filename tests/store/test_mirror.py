@@ -126,13 +126,13 @@ def test_a_password_in_the_address_is_refused_and_not_repeated(
 
 
 def test_unreachable_server_is_reported(walk: StoredWalk) -> None:
-    said = r"PostgreSQL at 127\.0\.0\.1 cannot be reached: Connection refused\."
+    said = r"Cannot reach PostgreSQL at 127\.0\.0\.1: Connection refused\."
     with pytest.raises(RemoteUnreachableError, match=said):
         run_mirror(walk, "postgresql://me@127.0.0.1:9/orchard")
 
 
 def test_missing_database_is_reported(walk: StoredWalk, server: str) -> None:
-    with pytest.raises(RemoteError, match='refused: database "none" does not exist'):
+    with pytest.raises(RemoteError, match='refused the connection: database "none" does not exist'):
         run_mirror(walk, f"{server}/none")
 
 
@@ -165,7 +165,7 @@ def test_missing_write_permission_is_reported(walk: StoredWalk, address: str) ->
     with psycopg.connect(address) as connection:
         connection.execute("DROP ROLE IF EXISTS guest")
         connection.execute("CREATE ROLE guest LOGIN")
-    with pytest.raises(RemoteError, match="refused: permission denied"):
+    with pytest.raises(RemoteError, match="refused the request: permission denied"):
         run_mirror(walk, address.replace("office@", "guest@"))
 
 

@@ -131,7 +131,7 @@ def test_nothing_is_written_where_the_database_is_lost(
     store_two_visits(tmp_path)
     (tmp_path / DATABASE_NAME).unlink()
     before = contents(tmp_path)
-    with pytest.raises(MissingRowsError, match="but no database"):
+    with pytest.raises(MissingRowsError, match="contains 6 photos but no database"):
         opened(tmp_path)
     assert contents(tmp_path) == before
 
@@ -349,7 +349,7 @@ def test_missing_marker_is_reported_and_repaired(tmp_path: Path, kind: DataKind)
     marker.unlink()
     for opened in (lambda: open_store(tmp_path, kind), lambda: open_read_only(tmp_path)):
         with pytest.raises(
-            StorageError, match=f"pictures and a database, but no {MARKER_NAME}"
+            StorageError, match=f"photos and a database but no {MARKER_NAME}"
         ) as told:
             opened()
         assert "`fieldcam recover`" in told.value.hint
@@ -414,5 +414,5 @@ def test_sidecar_round_trip(name: str, shutter: Moment | None, tree: str | None)
 
 @pytest.mark.parametrize("content", [b"", b"{}", b"[]", b'{"schema": 2}', b'{"schema": 1}'])
 def test_invalid_sidecar_is_rejected(content: bytes) -> None:
-    with pytest.raises(ValueError, match=r"facts|Expecting"):
+    with pytest.raises(ValueError, match=r"sidecar|Expecting"):
         load_sidecar(content)

@@ -101,8 +101,8 @@ def test_a_capture_whose_files_are_gone_is_a_storage_error(tmp_path: Path) -> No
     st.integers(0, 2**32 - 1),
 )
 def test_raw_images_round_trip(size: tuple[int, int, bool], seed: int) -> None:
-    height, width, colour = size
-    shape = (height, width, 3) if colour else (height, width)
+    height, width, color = size
+    shape = (height, width, 3) if color else (height, width)
     image: ImageU8 = np.random.default_rng(seed).integers(0, 256, shape).astype(np.uint8)
     np.testing.assert_array_equal(decode_raw(encode_raw(image), "image"), image)
 

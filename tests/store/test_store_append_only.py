@@ -27,7 +27,7 @@ from walks.stored import small_store
 from fieldcam.store.rows.annotations import Note
 from fieldcam.store.rows.orchard import Block
 with small_store(Path({folder!r})) as store:
-    store.block(Block("shared"))
+    store.ensure_block(Block("shared"))
     for number in range(25):
         store.append(Note(str(number)), Note("second"))
 """

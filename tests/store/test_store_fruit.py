@@ -150,14 +150,14 @@ def test_fruit_is_compared_by_name_and_day(walk: StoredWalk) -> None:
 A, B = "one", "other"
 MATCHES = {
     "the last": ([(A, 0, B, 1), (A, 0, B, 2)], [(A, 0, B, 2)]),
-    "pull from one": ([(A, 0, B, 1), (A, 1, B, 2)], [(A, 0, B, 1), (A, 1, B, 2)]),
+    "different fruitlets": ([(A, 0, B, 1), (A, 1, B, 2)], [(A, 0, B, 1), (A, 1, B, 2)]),
     "one to one": ([(A, 0, B, 1), (A, 2, B, 1)], [(A, 2, B, 1)]),
     "from the other side": ([(A, 0, B, 1), (B, 1, A, 2)], [(B, 1, A, 2)]),
     "the same from the other side": ([(A, 0, B, 1), (B, 1, A, 0)], [(B, 1, A, 0)]),
-    "not exist": ([(A, 0, B, 1), (A, 0, B, None)], [(A, 0, B, None)]),
+    "not there": ([(A, 0, B, 1), (A, 0, B, None)], [(A, 0, B, None)]),
     "not there, from the other side": ([(A, 0, B, 1), (B, 1, A, None)], [(B, 1, A, None)]),
     "there again": ([(B, 1, A, None), (A, 0, B, 1)], [(A, 0, B, 1)]),
-    "two missing or corrupted there": (
+    "two not there": (
         [(A, 0, B, None), (A, 1, B, None)],
         [(A, 0, B, None), (A, 1, B, None)],
     ),

@@ -149,9 +149,7 @@ def test_a_missing_or_changed_image_is_reported(
         store.save(raw_pair(9))
 
 
-@pytest.mark.parametrize(
-    ("harm", "what"), [(delete, "missing"), (flip_a_byte, "Corrupted image files")]
-)
+@pytest.mark.parametrize(("harm", "what"), [(delete, "Missing"), (flip_a_byte, "Corrupted")])
 def test_captures_with_missing_files_are_named_by_tag_and_day(
     tmp_path: Path, harm: Callable[[Path], None], what: str
 ) -> None:
@@ -163,7 +161,7 @@ def test_captures_with_missing_files_are_named_by_tag_and_day(
             harm(saved.right)
         (sentence,) = run_startup_check(store).messages
     day = f"{FIRST_DAY:%d %b %Y}"
-    assert sentence.startswith(f"Image files that are {what}: 4, of tag 21 of {day}, tag 11 of")
+    assert sentence.startswith(f"{what} image files: 4 (tag 21 on {day}, tag 11 on")
     assert "Restore them" in sentence and saved.left.name[:8] not in sentence
 
 
@@ -175,7 +173,10 @@ def test_only_first_of_many_damaged_files_are_named(tmp_path: Path) -> None:
                 made.take(made.visit(days_later), tag_id).left.unlink()
         store.objects.path(store.save_calibration(b"a camera")).unlink()
         (sentence,) = run_startup_check(store).messages
-    assert "missing: 9, of a calibration, tag 22 of" in sentence and " and 4 more." in sentence
+    assert (
+        "Missing image files: 9 (a calibration, tag 22 on" in sentence
+        and " and 4 more)." in sentence
+    )
 
 
 def test_corrupt_page_gives_one_line_error(tmp_path: Path) -> None:
@@ -186,10 +187,10 @@ def test_corrupt_page_gives_one_line_error(tmp_path: Path) -> None:
     with path.open("r+b") as stream:
         stream.seek(path.stat().st_size - 3 * 4096)
         stream.write(b"\xff" * 4096)
-    with small_store(tmp_path) as store, pytest.raises(CorruptDatabaseError, match="is damaged"):
+    with small_store(tmp_path) as store, pytest.raises(CorruptDatabaseError, match="is corrupted"):
         run_startup_check(store)
     path.write_bytes(b"no database" * 1000)
-    with pytest.raises(CorruptDatabaseError, match="is damaged"):
+    with pytest.raises(CorruptDatabaseError, match="is corrupted"):
         small_store(tmp_path)
 
 

@@ -57,7 +57,7 @@ def test_a_writer_killed_a_thousand_times_loses_nothing(
 
 def test_a_full_disk_loses_nothing(small_disk: Path) -> None:
     result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} full {small_disk}")
-    assert (result["pictures"], result["rows"]) == ("StorageFull", "StorageFull")
+    assert (result["pictures"], result["rows"]) == ("StorageFullError", "StorageFullError")
     assert result["acknowledged"] > 0
     assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, False)
 
@@ -83,7 +83,7 @@ def test_read_only_disk_is_reported_and_readable(small_disk: Path) -> None:
 def test_walk_survives_disk_filling_up(small_disk: Path) -> None:
     program = f"{sys.executable} -m torture.full_disk {small_disk} 2 1"
     result = run_on_small_disk(small_disk, "24m", program)
-    assert result["said"]["StorageTrouble"] > 0
+    assert result["said"]["StorageFailed"] > 0
     assert result["did_not_go_on"] == 0
     assert Losses(**result["losses"]).none
 

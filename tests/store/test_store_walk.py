@@ -175,7 +175,7 @@ MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], in
     ("struck out", lambda r, v: FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, r, 0), 4),
     ("fallen", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 1), 4),
     ("king", lambda r, v: FruitletMark.on_fruitlet(MarkKind.KING, r, 1), 5),
-    ("instead of the target", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 6), 5),
+    ("not in the target", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 6), 5),
     ("added", lambda r, v: FruitletMark(MarkKind.ADDED_BY_HAND, result=r, x_px=1.0, y_px=1.0), 6),
     ("hidden behind a leaf", lambda r, v: FruitletMark.on_cluster(MarkKind.HIDDEN, v, 11, 2), 7),
     ("missing, so fallen", lambda r, v: FruitletMark.on_cluster(MarkKind.FALLEN, v, 11), 5),

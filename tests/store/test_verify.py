@@ -66,30 +66,30 @@ def run(folder: Path, *statements: str) -> None:
 LAST = "SELECT id FROM entry WHERE kind = '{}' ORDER BY logical_time DESC LIMIT 1"
 LAST_PICTURE = LAST.format("capture")
 FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
-    "an image is gone": (lambda f: file_of(f, ".pgm").unlink(), "missing: .*pgm, of tag 22"),
+    "an image is gone": (lambda f: file_of(f, ".pgm").unlink(), r"missing: .*pgm \(tag 22"),
     "an image is changed": (
         lambda f: corrupt_file(file_of(f, ".pgm")),
-        "changed: .*pgm, of tag 22",
+        r"changed: .*pgm \(tag 22",
     ),
     "a calibration is changed": (
         lambda f: corrupt_file(file_of(f, ".yml")),
-        "changed: .*yml, of a calibration",
+        r"changed: .*yml \(a calibration\)",
     ),
     "an image that no row names": (
         lambda f: Objects(f).save(b"a picture", ".pgm"),
-        "extra: .*pgm, of no picture",
+        r"extra: .*pgm \(no photo\)",
     ),
     "images where none belong": (
         lambda f: shutil.copytree(f / "objects", f / "objects/copy"),
-        "extra: .*pgm, of no picture",
+        r"extra: .*pgm \(no photo\)",
     ),
     "a file of somebody else": (
         lambda f: (f / "objects/notes.txt").write_text("mine"),
-        "extra: notes.txt, of no picture",
+        r"extra: notes.txt \(no photo\)",
     ),
     "facts are gone": (
         lambda f: file_of(f, SIDECAR_SUFFIX).unlink(),
-        r"missing: facts \(.json\), of tag 22",
+        r"missing: sidecar \(.json\) \(tag 22",
     ),
     "facts are changed": (lambda f: corrupt_file(file_of(f, SIDECAR_SUFFIX)), "changed: .*json"),
     "a size is another one": (
@@ -98,15 +98,15 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     ),
     "a picture is of another tag": (
         lambda f: run(f, f"UPDATE capture SET tag_expected = 7 WHERE id = ({LAST_PICTURE})"),
-        "The record for tag 7 of .* is corrupted",
+        "The record for tag 7 on .* is corrupted",
     ),
     "a decision is gone": (
         lambda f: run(f, f"DELETE FROM decision WHERE id = ({LAST.format('decision')})"),
-        "The table decision",
+        "The table decision is missing 1 row",
     ),
     "the database is gone": (
         lambda f: (f / DATABASE_NAME).unlink(),
-        "but no database",
+        "contains 4 photos but no database",
     ),
     "the database is torn": (
         lambda f: (f / DATABASE_NAME).write_bytes((f / DATABASE_NAME).read_bytes()[:100_000]),
@@ -124,7 +124,7 @@ def test_each_fault_is_named_and_left_as_it_is(
     assert main(["--data", str(folder), "verify"]) == ExitCode.STORAGE
     out, err = capsys.readouterr()
     assert re.search(said, out), out
-    assert "Verification of" in err
+    assert f"Verification of {folder} failed" in err
     assert contents(folder) == before
 
 

@@ -42,5 +42,5 @@ def test_invalid_key_is_rejected(tmp_path: Path, content: str, said: str) -> Non
 def test_a_folder_cannot_break_out_of_its_line(tmp_path: Path, name: str) -> None:
     key = tmp_path / "id.pub"
     key.write_text(KEY)
-    with pytest.raises(InputError, match="plainer"):
+    with pytest.raises(InputError, match="Choose one without quotes"):
         build_authorized_line(key, tmp_path / name)

@@ -51,7 +51,7 @@ def test_corrupt_file_in_backup_is_rewritten(
 def test_corrupt_local_image_fails_backup(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
     next(laptop.path.rglob("*.pgm")).write_bytes(b"x")
     assert back_up(laptop, tmp_path / "copy") == ExitCode.STORAGE
-    assert "1 file could not be copied. `fieldcam verify`" in capsys.readouterr().err
+    assert "1 file could not be copied. Run `fieldcam verify`" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("inside", [".", "objects"])

@@ -37,7 +37,7 @@ WHOLE: dict[str, tuple[Callable[[Lines], object], str]] = {
         "it references invalid file names",
     ),
     "a number twice": (edit_row(3, seq=2), "not match its file name"),
-    "a number ignored because": (lambda lines: lines.pop(3), "not match its file name"),
+    "a missing sequence number": (lambda lines: lines.pop(3), "not match its file name"),
     "something unknown": (edit_row(2, more=1), "contains invalid records"),
 }
 ROW: dict[str, Callable[[Lines], object]] = {
@@ -61,7 +61,7 @@ ROW: dict[str, Callable[[Lines], object]] = {
     "what a table forbids": edit_first_row_of("decision", action="delete"),
     "a reading that was changed": edit_first_row_of("result", target_count=99),
     "a reading of nothing": edit_first_row_of("result", document="{}", sha256=None),
-    "sizes for nothing": edit_first_row_of("result", sizes='[{"id": 0}]', sha256=None),
+    "incomplete sizes": edit_first_row_of("result", sizes='[{"id": 0}]', sha256=None),
 }
 
 
@@ -117,7 +117,7 @@ def test_invalid_row_blocks_only_dependent_rows(
         assert not found.refused
         (which,) = found.partial.values()
         number = int(which.removeprefix("row ").partition(":")[0])
-        assert "invalid" in which
+        assert ": invalid" in which
     came = content(office.path)
     bad = next(line["id"] for line in harmed[1:] if line["seq"] == number)
     assert bad not in came

@@ -52,7 +52,7 @@ def test_second_office_does_not_revoke_receipts_of_first(
 
 
 def test_folder_confirms_only_admitted_devices(tmp_path: Path, laptop: Laptop) -> None:
-    """This holds even if it has all captures, like a spare laptop, and it cannot confirm its own."""
+    """This holds even if it has all captures, like a spare laptop. It cannot confirm its own."""
     inbox, spare = tmp_path / "inbox", Office(tmp_path / "spare")
     spare.pull(inbox)
     spare.ingest(inbox)
@@ -166,7 +166,7 @@ def test_laptop_names_are_unique(tmp_path: Path, laptop: Laptop, capsys: Capture
 
     for nobody in ("", " "):
         assert name(nobody, "Crew 1") == ExitCode.BAD_INPUT
-        assert "No device ID was given. `fieldcam office status`" in capsys.readouterr().err
+        assert "No device ID was given. Run `fieldcam office status`" in capsys.readouterr().err
     assert name(laptop.device, "Crew 1") == name(laptop.device, "Crew 1") == ExitCode.OK
     assert name(other.device, "crew 1") == ExitCode.BAD_INPUT
     assert f"Device {laptop.device[:8]} is already named Crew 1" in capsys.readouterr().err
@@ -233,7 +233,7 @@ def test_never_synced_remote_is_reported(
     """For example, the root of a USB drive was given instead of the folder on it."""
     for place in (tmp_path, tmp_path / "inbox"):
         assert main(["--data", str(office.path), *command.split(), str(place)]) == ExitCode.OK
-        assert ("No laptop" in capsys.readouterr().err) == (place == tmp_path)
+        assert ("No laptop has synced there" in capsys.readouterr().err) == (place == tmp_path)
 
 
 def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:

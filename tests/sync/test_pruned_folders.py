@@ -83,7 +83,7 @@ def test_commands_report_where_pruned_images_are(home: SyncedLaptop, capsys: Cap
         assert not run_startup_check(store).messages
         saved = find_saved_capture(store.database, home.captures[0])
         assert saved is not None
-        with pytest.raises(ImageOffloadedError, match=r"kept at the office .* and in "):
+        with pytest.raises(ImageOffloadedError, match=r"stored at the office .* and in "):
             read_capture(saved)
     capsys.readouterr()
     assert home.run("verify") == ExitCode.OK
@@ -95,7 +95,7 @@ def test_commands_report_where_pruned_images_are(home: SyncedLaptop, capsys: Cap
     assert home.run("sync", str(home.copy.with_name("new"))) == ExitCode.OK
     said = capsys.readouterr().out
     assert "4 image files missing there: stored at the office" in said
-    assert "not whole" not in said
+    assert "missing or corrupted" not in said
 
 
 @pytest.mark.parametrize("harm", [Path.unlink, flip_last_bit, lambda f: f.write_bytes(b"x")])
@@ -109,8 +109,8 @@ def test_office_restores_images_that_backup_lost(
         capsys.readouterr()
         assert home.run("backup", str(home.copy)) == ExitCode.STORAGE
         said = capsys.readouterr()
-        assert "pictures that are here: 3 files, all verified" in said.out
-        assert re.search(r"tag 1[12] of 21 May 2026: 1 image, at the office \S+$", said.out, re.M)
+        assert "the local photos: 3 files, all verified" in said.out
+        assert re.search(r"tag 1[12] on 21 May 2026: 1 image, at the office \S+$", said.out, re.M)
         assert f"`fieldcam --data OFFICE sync {home.copy}`" in said.err
     assert main(["--data", str(home.office.path), "sync", str(home.copy)]) == ExitCode.OK
     assert home.run("backup", str(home.copy)) == ExitCode.OK

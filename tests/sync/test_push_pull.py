@@ -308,7 +308,7 @@ def test_demo_data_syncs_but_never_mixes_with_real_data(
     with open_store(demo, DataKind.SIMULATED) as store:
         store.save(raw_pair(simulated=True))
     assert main(["sync", str(inbox)]) == ExitCode.STORAGE
-    assert f"The demo's is {demo}: name it with --data" in capsys.readouterr().err
+    assert f"The demo data is in {demo}. Select it with --data" in capsys.readouterr().err
     assert main(["--data", str(demo), "sync", str(inbox)]) == ExitCode.OK
     assert main(["sync", str(inbox), "--pull"]) == ExitCode.BAD_INPUT
     assert f"`fieldcam --data {demo} sync {inbox} --pull`" in capsys.readouterr().err

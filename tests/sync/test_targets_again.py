@@ -112,7 +112,7 @@ def test_two_drives_at_one_path_are_two_remotes(
     sync(laptop, "--status")
     said = capsys.readouterr().out
     assert said.index("2 confirmed, 0 sent") < said.index("0 confirmed, 2 sent")
-    assert f"{mount} (another stick): last reached" in said
+    assert f"{mount} (another drive): last reached" in said
     assert sync(laptop, mount, "--forget") == ExitCode.OK
     assert not load_all_states(laptop.path)
 

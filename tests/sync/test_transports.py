@@ -137,13 +137,17 @@ def test_unknown_or_unreachable_host_is_reported(tmp_path: Path) -> None:
             (known, "", "key is unknown"),
             (known, f"{host} {other}", "key has changed. Either"),
             (known, f"{host} {key}", ""),
-            (let_in, let_in.read_text().replace("/inbox", "/gone"), "refused: .*does not exist"),
+            (
+                let_in,
+                let_in.read_text().replace("/inbox", "/gone"),
+                "refused the request: .*does not exist",
+            ),
             (let_in, "", "denied access to this laptop"),
         ):
             file.write_text(content)
             with pytest.raises(RemoteError, match=said) if said else nullcontext():
                 open_remote(name).list("log")
-    with pytest.raises(RemoteUnreachableError, match="Cannot reach the object store"):
+    with pytest.raises(RemoteUnreachableError, match="Cannot reach the remote"):
         open_remote("office:").list("log")
 
 

@@ -24,7 +24,7 @@ AT = datetime(2026, 5, 21, 21, 4)
 @pytest.mark.parametrize(
     ("unit", "result", "status", "said"),
     [
-        ("fieldcam-sync.service", "exit-code", "5", "Sending pictures to the office failed"),
+        ("fieldcam-sync.service", "exit-code", "5", "Syncing photos to the office failed"),
         ("fieldcam-sync.service", "exit-code", "5", ExitCode.REMOTE.meaning),
         ("fieldcam-verify.service", "exit-code", "4", ExitCode.STORAGE.meaning),
         ("fieldcam-verify.service", "exit-code", "203", "It exited with status 203"),

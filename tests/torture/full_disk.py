@@ -102,7 +102,7 @@ def _outcome(heard: Queue[LiveEvent]) -> LiveEvent:
     """Return the final event of a command, skipping the one that announces a capture."""
     while True:
         event = heard.get(timeout=PATIENCE_S)
-        under_way = isinstance(event, Done) and event.message.startswith("Taking")
+        under_way = isinstance(event, Done) and event.message.startswith("Photographing")
         if isinstance(event, OUTCOMES) and not under_way:
             return event
 

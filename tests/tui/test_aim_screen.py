@@ -178,7 +178,7 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
             await driven.settle()
             assert "Press the button on the remote." in driven.text
             await driven.press(learned)
-        assert "FIELDCAM_SHUTTER_KEYS=z keeps it" in driven.text
+        assert "Set FIELDCAM_SHUTTER_KEYS=z to keep it" in driven.text
         await driven.press("z", "f6", "space")
 
     assert drive(SMALL, script).walk.asked == [Shoot()] * 4

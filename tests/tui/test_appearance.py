@@ -30,7 +30,7 @@ from fieldcam.types import ImageU8, PixelFormat, Status
 from fieldcam.types.state import WalkState
 
 WIDE = (160, 45)
-COLOURLESS = Appearance(ImageStyle.NONE, color=False)
+COLORLESS = Appearance(ImageStyle.NONE, color=False)
 ON_CONSOLE = Appearance(ImageStyle.CELLS, CONSOLE.name)
 CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘←↑→↓±µ°\n")
 """The glyphs of Debian's console fonts that a screen might use."""
@@ -47,9 +47,9 @@ CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘�
         ({"TERM": "linux", "FIELDCAM_IMAGES": "sixel"}, ON_CONSOLE),
         ({"TERM": "linux", "FIELDCAM_IMAGES": "none"}, Appearance(ImageStyle.NONE, CONSOLE.name)),
         ({"TERM": "xterm", "NO_COLOR": ""}, Appearance(ImageStyle.SIXEL)),
-        ({"TERM": "linux", "NO_COLOR": "1"}, COLOURLESS),
-        ({"TERM": "dumb"}, COLOURLESS),
-        ({"TERM": "vt100", "FIELDCAM_IMAGES": "kitty"}, COLOURLESS),
+        ({"TERM": "linux", "NO_COLOR": "1"}, COLORLESS),
+        ({"TERM": "dumb"}, COLORLESS),
+        ({"TERM": "vt100", "FIELDCAM_IMAGES": "kitty"}, COLORLESS),
     ],
 )
 def test_appearance_depends_on_terminal(
@@ -64,7 +64,7 @@ def test_appearance_depends_on_terminal(
 
 def test_requested_image_style_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(appearance, "find_spec", lambda name: None)
-    with pytest.raises(MissingExtraError, match="pictures"):
+    with pytest.raises(MissingExtraError, match="`images` extra"):
         choose_appearance({"TERM": "xterm", "FIELDCAM_IMAGES": "sixel"})
 
 
@@ -97,14 +97,14 @@ def test_no_color_mode_uses_only_text(tmp_path: Path, monkeypatch: pytest.Monkey
 
     async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
-        check_golden("walk-colourless-80x24", driven.text)
+        check_golden("walk-colorless-80x24", driven.text)
         strips = driven.app.screen._compositor.render_strips()
         styles = [segment.style for strip in strips for segment in strip]
         assert not any(s.color and s.color.is_default is False for s in styles if s is not None)
         await driven.press("a")
         assert driven.text.startswith(" SIMULATED  Aim") and "▀" not in driven.text
 
-    drive(SMALL, script, COLOURLESS)
+    drive(SMALL, script, COLORLESS)
 
 
 @pytest.fixture
@@ -187,7 +187,7 @@ def test_missing_image_shows_placeholder(tmp_path: Path, size: tuple[int, int]) 
         assert "missing" not in driven.text
         state = verdict(tmp_path, Status.ACCEPT)
         await driven.tell(spoiled(state, lambda left: left.write_bytes(b"P5\n9 9\n255\n")))
-        assert "damaged." in driven.text and HALF_BLOCK not in driven.text
+        assert "corrupted." in driven.text and HALF_BLOCK not in driven.text
 
     drive(size, script)
 
@@ -220,7 +220,7 @@ def test_imported_capture_is_displayed(tmp_path: Path, suffix: str) -> None:
         cut.write_bytes(left.read_bytes()[:100])
         assert state.shown is not None
         await driven.tell(replace(state, shown=replace(state.shown, left=cut)))
-        assert "damaged." in driven.text
+        assert "corrupted." in driven.text
 
     drive(SMALL, script)
 

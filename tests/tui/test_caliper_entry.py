@@ -108,8 +108,8 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         )
         await driven.tell(at_tag.state)
         assert 'B  10.00 mm "fl3" 10.25' in driven.text and 'C  11.00 mm "fl4" ' in driven.text
-        assert "Camera minus caliper, 1 fruitlet: -0.25 mm; measure 19 more" in driven.text
-        assert "colors for photo 1: fruitlet C" in driven.text
+        assert "Camera minus caliper, 1 fruitlet: -0.25 mm; needs 19 more" in driven.text
+        assert "photo 1: fruitlet C" in driven.text
         await driven.press("down", "c")
         assert driven.app.screen.query(Input).last().value == "fl3"
 

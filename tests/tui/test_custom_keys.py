@@ -36,7 +36,7 @@ def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
     ("text", "why"),
     [
         ('acept = "f5"', "There is no command 'acept'. Did you mean accept?"),
-        ('xyzzy = "f5"', "There is no command 'xyzzy'. There are aim, accept, retake, "),
+        ('xyzzy = "f5"', "There is no command 'xyzzy'. The commands are aim, accept, retake, "),
         ('accept = "r"', "accept keeps its default key because R is used for Retake."),
         (
             'accept = "f5"\nretake = "f5"',
@@ -63,7 +63,7 @@ def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
             'note = "ctrl+p"',
             "note keeps its default key because Ctrl+P is used for Search for commands.",
         ),
-        ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to end."),
+        ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to quit."),
         ("\n\naccept = ", 'keys.toml: Line 3 must look like accept = "f5".'),
         ("[keys]", "Line 1 must look like"),
         ('accept.key = "f5"', "Line 1 must look like"),
@@ -112,7 +112,7 @@ def test_help_footer_and_buttons_name_the_keys_of_the_file(tmp_path: Path) -> No
         assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
         await driven.press("r", "enter", "j", "f5", "f7")
         await driven.press("question_mark")
-        assert "J      Retake" in driven.text and "F5     Accept the picture" in driven.text
+        assert "J      Retake" in driven.text and "F5     Accept the photo" in driven.text
 
     assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [Retake(), Accept(), Shoot()]
 
@@ -126,7 +126,7 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
         await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
         assert "Decide first: F3 fallen, H hidden, or R retake." in driven.text
         await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))
-        assert "F4 on Walk takes that back." in driven.text
+        assert "F4 on Walk undoes that." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)
     assert format_refusal("Decide first.", Alternative.ANSWER_OR_RETAKE).startswith(

@@ -20,7 +20,7 @@ def test_a_table_is_found_by_keys(
     (home / "tables").mkdir(parents=True)
     (home / "tables/north.csv").write_text("tree,tag\n1,5\n1,6\n")
     for name in ("tables/broken.csv", "tables/letter.pdf", ".hidden.csv"):
-        (home / name).write_text("too large for a table")
+        (home / name).write_text("no table")
     monkeypatch.setenv("HOME", str(home))
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
 

@@ -34,7 +34,7 @@ DAYS = (0, 4, 8)
 
 @dataclass
 class Grown:
-    """Four clusters of six fruitlets on three visits; the smaller half has nearly stopped growing."""
+    """Four clusters of six fruitlets on three visits; the smaller half barely grows."""
 
     made: StoredWalk
     state: WalkState
@@ -124,7 +124,7 @@ def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
             await driven.press("pagedown")
             pages.append(driven.text)
         assert "PgUp: back up" in pages[-1] and "PgDn" not in pages[-1]
-        assert "wrongly." in " ".join(pages[-1].split())
+        assert "mismatched." in " ".join(pages[-1].split())
         await driven.press(*["pageup"] * len(pages))
         assert "Visit by visit" in driven.text
 
@@ -234,7 +234,7 @@ def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatc
             await driven.pilot.press("b", "g")
             await asyncio.to_thread(reached.wait, 10)
             await driven.pilot.pause()
-            assert "Following clusters from day to day, 2 of 4." in driven.text
+            assert "Tracking fruitlets across visits, 2 of 4." in driven.text
             # Keys still respond in the meantime.
             await driven.pilot.press("question_mark")
             assert "Any key closes this page." in driven.text

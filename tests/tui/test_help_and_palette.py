@@ -19,13 +19,21 @@ from fieldcam.tui.screens.base import MIN_SIZE
 from fieldcam.types.commands import Accept, SkipCluster, UndoLast
 
 OPENED = {
-    "Walk": ("R      Retake", "Enter  Accept the picture", "Q      Quit"),
+    "Walk": ("R      Retake", "Enter  Accept the photo", "Q      Quit"),
     "Aim": ("G      Automatic", "K      Skip", "Esc    Back to the walk"),
     "Route": ("Esc    Back to the walk", "U      Undo the last decision"),
-    "Cluster": ("K      King", "C      Caliper size", "T      Two days"),
-    "Two days": ("1-9    The chosen (>) is this one", "F      Fallen", "H      Hidden"),
+    "Cluster": (
+        "K      Mark the selected one as king",
+        "C      Enter a caliper size",
+        "T      Two days",
+    ),
+    "Two days": (
+        "1-9    Match the selected (>) to it",
+        "F      Mark the selected as fallen",
+        "H      Mark the selected as hidden",
+    ),
     "Block": ("G      Growth",),
-    "Growth": ("R      Rates, and what-ifs  ", "PgDn   Later words"),
+    "Growth": ("R      Growth rates and what-ifs  ", "PgDn   Scroll down"),
     "Device": ("R      Restart the analysis",),
     "Log": ("Esc    Back",),
 }
@@ -52,7 +60,7 @@ def test_help_explains_the_screen_that_it_is_pressed_on(title: str) -> None:
         for told in OPENED[title]:
             assert told in driven.text
         assert "Any key closes this page." in driven.text
-        assert ("S      Second view" in driven.text) is (title == "Walk")
+        assert ("S      Add a second view" in driven.text) is (title == "Walk")
         assert len(lines) <= MIN_SIZE[1]
 
     drive(SMALL, script)

@@ -113,7 +113,7 @@ def test_browsing_captures_wraps_around(past: Past) -> None:
         await driven.press("v")
         seen = []
         for _ in range(4):
-            found = re.search(r"Picture (\d/\d)   \w+   ([\w ]+?)   \d", driven.text)
+            found = re.search(r"Photo (\d/\d)   \w+   ([\w ]+?)   \d", driven.text)
             assert found is not None
             seen.append(found.groups())
             await driven.press("left")
@@ -184,7 +184,7 @@ def test_what_was_marked_is_shown(past: Past) -> None:
         await driven.tell(past.state)
         assert "D  12.00 mm king" in driven.text
         assert "+   9.50 mm  by hand" in driven.text
-        assert "Ann, picture 3: added" in driven.text
+        assert "Ann, photo 3: added" in driven.text
 
     drive(SMALL, script)
 
@@ -206,18 +206,18 @@ def test_empty_cluster_and_empty_block(past: Past) -> None:
 
 
 def test_annotations_can_be_scrolled(past: Past) -> None:
-    past.made.store.append(*(Note(f"Note {n}.", past.pictures[2]) for n in range(20)))
+    past.made.store.append(*(Note(f"Note{n}.", past.pictures[2]) for n in range(20)))
 
     async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v")
-        assert "Note 19." in driven.text and "Note 2." not in driven.text
+        assert "Note19." in driven.text and "Note2." not in driven.text
         for _ in range(6):
             await driven.press("pagedown")
-        assert "Note 19." not in driven.text and "colors for photo 2: accepted" in driven.text
+        assert "Note19." not in driven.text and "photo 2: accepted" in driven.text
         for _ in range(6):
             await driven.press("pageup")
-        assert "Note 19." in driven.text
+        assert "Note19." in driven.text
 
     drive(SMALL, script)
 
@@ -247,7 +247,7 @@ def test_the_analysis_can_be_started_again(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(replace(past.state, analysis=off))
         await driven.press("i")
-        assert "! stopped, restarts 5, waiting 2; R starts it again" in driven.text
+        assert "! stopped, restarts 5, pending 2; R starts it again" in driven.text
         assert "last error: It hung." in driven.text
         await driven.press("r")
         await driven.tell(Refused("It runs."))
@@ -352,19 +352,19 @@ def test_growth_is_shown_with_available_precision(
 ) -> None:
     first, second = load_cluster_days(past.made.store.database, past.made.block, 11)
     fewer = list(format_days([first, second]))
-    assert fewer[1:4:2] == ["21 May  5: 11.00 mm", "23 May  4: 10.50 mm, ~-0.25 a day"]
+    assert fewer[1:4:2] == ["21 May  5: 11.00 mm", "23 May  4: 10.50 mm, ~-0.25/day"]
     alike = replace(first, day=second.day)
-    assert list(format_days([first, alike]))[3] == "23 May  5: 11.00 mm, +0.00 a day"
+    assert list(format_days([first, alike]))[3] == "23 May  5: 11.00 mm, +0.00/day"
     assert list(format_days([first, first]))[3] == "21 May  5: 11.00 mm"
     leaf = replace(second, day=first.day)
     back = replace(first, day=first.day + timedelta(days=1))
     assert "implausibly fast)" not in "".join(format_days([leaf, back]))
     monkeypatch.setattr("fieldcam.tui.text.history.MAX_MM_PER_DAY", 0.4)
     assert list(format_days([leaf, back]))[3] == (
-        "22 May  5: 11.00 mm, ~+0.50 a day (no fruit grows so)"
+        "22 May  5: 11.00 mm, ~+0.50/day (implausibly fast)"
     )
     unseen = replace(second, counted=(), sizes_mm=(), marks=())
-    assert list(format_days([first, unseen]))[3:] == ["23 May  no accepted picture"]
+    assert list(format_days([first, unseen]))[3:] == ["23 May  no accepted photo"]
 
 
 def test_durations_are_formatted_with_units() -> None:

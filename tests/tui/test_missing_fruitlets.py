@@ -69,7 +69,7 @@ def test_confirm_opens_two_days_for_undecided_capture(
         await driven.tell(asked.state())
         assert "2 missing." in driven.text
         await driven.press("2")
-        assert "not decided   2 missing to mark" in driven.text
+        assert "undecided   2 missing to mark" in driven.text
         assert "D 12.00" in chosen(driven) and "its spot looks empty" in chosen(driven)
         await driven.press("f", "down", "h")
         await driven.press("up", "up", "h")
@@ -134,7 +134,7 @@ def test_answer_is_shown_and_next_fruitlet_is_selected(asked: PendingConfirmatio
             FruitletMark.on_cluster(MarkKind.FALLEN, asked.visit, 11),
         )
         await driven.tell(asked.state())
-        assert "not decided   1 missing to mark" in driven.text
+        assert "undecided   1 missing to mark" in driven.text
         assert "fallen, marked by hand" in driven.text
         assert "E 13.00" in chosen(driven) and "missing" in chosen(driven)
         await driven.press("u")

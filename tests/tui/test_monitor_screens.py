@@ -152,7 +152,7 @@ def test_old_numbers_are_cleared_when_nothing_is_shown(tmp_path: Path) -> None:
     )
     assert "9.00 mm" in before and "good" in before
     assert "The disk is gone." in gone
-    assert "mm" not in gone and "good" not in gone and "Next tag" not in gone
+    assert "mm" not in gone and "good" not in gone and "next" not in gone
     assert "aim and press Space" in after
 
 

@@ -22,11 +22,11 @@ def test_the_list_of_the_file_is_used(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("content", "lines", "why"),
     [
-        (b"x\n" * 12, ("x",) * 10, "notes.txt: 2 lines ignored because there is room for 10"),
+        (b"x\n" * 12, ("x",) * 10, "notes.txt: 2 lines ignored because the limit is 10"),
         (b"Hail\n" + b"long " * MAX_CHARS, ("Hail",), "1 line ignored because"),
         (b"bell \x07 rings\nHail", ("Hail",), "1 line ignored because"),
         (b"\xef\xbb\xbfHail", ("Hail",), ""),
-        (b"\xff\xfe", USUAL, "cannot be read"),
+        (b"\xff\xfe", USUAL, "Cannot read"),
     ],
 )
 def test_invalid_line_does_not_affect_others(

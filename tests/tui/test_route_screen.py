@@ -42,7 +42,7 @@ def test_ten_trees_fit_on_screen(size: tuple[int, int], clusters: int, words: bo
             line = next(line for line in lines if line.split()[:1] == [str(tree + 1)])
             for stop in route.stops[tree * clusters : (tree + 1) * clusters]:
                 assert str(stop.tag_id) in line
-        said = {"reading", "decide", "RETAKE", "skipped"}
+        said = {"pending", "decide", "RETAKE", "skipped"}
         assert all(word in driven.text for word in said)
         assert ("500 to do" in driven.text) is words
         assert ("ok done" in driven.text) is not words

@@ -79,16 +79,16 @@ def test_one_key_leads_to_the_other_theme_and_back() -> None:
         assert other != theme.name and appearance.OPPOSITE_THEME[other] == theme.name
 
 
-def contrast(colour: str | None, ground: str | None) -> float:
+def contrast(color: str | None, ground: str | None) -> float:
     """Return the WCAG 2 contrast ratio, from 1 to 21."""
-    assert colour is not None and ground is not None
-    both = (luminance(Color.parse(colour)), luminance(Color.parse(ground)))
+    assert color is not None and ground is not None
+    both = (luminance(Color.parse(color)), luminance(Color.parse(ground)))
     return (max(both) + 0.05) / (min(both) + 0.05)
 
 
-def luminance(colour: Color) -> float:
+def luminance(color: Color) -> float:
     """Return the WCAG 2 relative luminance."""
-    shares = np.array(colour.rgb) / 255
+    shares = np.array(color.rgb) / 255
     linear = np.where(shares <= 0.04045, shares / 12.92, ((shares + 0.055) / 1.055) ** 2.4)
     return float(linear @ [0.2126, 0.7152, 0.0722])
 
@@ -157,8 +157,8 @@ def test_thumbnail_shows_target_and_outlines(tmp_path: Path) -> None:
     for fruitlet in reading.target:
         x, y = fruitlet.center_px
         row, column = (y - frame.y0) / frame.px_per_cell, (x + 9 - frame.x0) / frame.px_per_cell
-        colour = EXCLUDED if fruitlet.id == 1 else OUTLINE
-        assert tuple(small[int(row), int(column)]) == colour
+        color = EXCLUDED if fruitlet.id == 1 else OUTLINE
+        assert tuple(small[int(row), int(column)]) == color
     assert (small == 40).any()
 
 

@@ -131,10 +131,10 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
         "Saved. It will be analyzed after a restart. You can move on": replace(
             saved, analysis=AnalysisStatus(AnalysisState.RESTARTING)
         ),
-        "1 to read, analysis off": replace(
+        "1 pending, analysis off": replace(
             AIM, waiting=1, analysis=AnalysisStatus(AnalysisState.STOPPED)
         ),
-        "1 skipped  1 not read  next 21": replace(AIM, failed=1),
+        "1 skipped  1 failed  next 21": replace(AIM, failed=1),
         "Analysis failed: It hung. I then R tries again.": replace(
             AIM, shown=shown_with(tmp_path, failure="It hung.")
         ),
@@ -480,8 +480,8 @@ def test_not_saved_warning_stays_until_next_save() -> None:
 
 def test_camera_error_is_shown_and_sounded() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(CameraFailed(CameraUnpluggedError("Camera answers.", "Plug it in.")))
-        assert "Camera answers. Plug it in." in driven.text
+        await driven.tell(CameraFailed(CameraUnpluggedError("No camera answers.", "Plug it in.")))
+        assert "No camera answers. Plug it in." in driven.text
 
     assert drive(SMALL, script).sound.played == [Tune.BAD]
 

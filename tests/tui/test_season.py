@@ -64,7 +64,7 @@ def test_setup_undoes_only_operator_entries(folder: Path, tmp_path: Path) -> Non
         setup.resume()
         before = replace(setup.get_state(), free_bytes=0)
         setup.set_setting(Setting.TARGET_FRUIT_PER_TREE, 40)
-        assert setup.undo() == "Undone: the number."
+        assert setup.undo() == "Undone: the setting."
         with pytest.raises(InputError, match="nothing to undo"):
             setup.undo()
         assert replace(setup.get_state(), free_bytes=0) == before

@@ -133,7 +133,7 @@ def test_every_line_is_changed_and_undone(north: WalkSetup, tmp_path: Path) -> N
         for expected in (
             "Trees                       2",
             "120   1 counted individually",
-            " 40 fruit/cm² TCSA is implausibly high. Is that the number for a whole tree",
+            "Target apples per tree      40",
             "1, last 2026-05-19  Brevis  2.2 kg/ha",
             "planned, 3 tags",
             "The route has 3 tags in 2 trees.",
@@ -142,9 +142,7 @@ def test_every_line_is_changed_and_undone(north: WalkSetup, tmp_path: Path) -> N
         await driven.press(*"uuu")
         assert "learned by walking, 0 tags so far" in driven.text
         assert "Sprays                      none" in driven.text
-        assert (
-            " not known fruit/cm² TCSA is implausibly high. Is that the number for a whole tree"
-        ) in driven.text
+        assert ("Target apples per tree      unknown") in driven.text
 
     drive(SMALL, script, setup=north)
 
@@ -154,7 +152,7 @@ def test_per_tree_target_is_not_accepted_per_cm2(north: WalkSetup) -> None:
         await driven.press("e")
         await choose(driven, Subject.DENSITY)
         await driven.type("100")
-        assert "100 fruit" in driven.text
+        assert "100 fruit/cm² TCSA is implausibly high" in driven.text
 
     drive(SMALL, script, setup=north)
     assert north.get_state().get_setting(Setting.TARGET_FRUIT_PER_CM2) is None
@@ -178,7 +176,7 @@ def test_trunks_and_prices_are_taken_as_written(north: WalkSetup) -> None:
         await driven.type("1,200")
         assert "1,200 could mean 1200 or a decimal" in driven.text
         await driven.type("0,12")
-        assert "Price of an apple           0.12" in driven.text
+        assert "Price per apple             0.12" in driven.text
 
     drive(SMALL, script, setup=north)
 
@@ -254,13 +252,13 @@ def test_block_details_can_be_corrected(north: WalkSetup, store: Store) -> None:
             await driven.type(text)
         assert "season    Home, Fuji, 2025" in driven.text
         await driven.press("u")
-        assert "Undone: the block's facts." in driven.text
+        assert "Undone: the block details." in driven.text
         assert "season    Home, Gala, 2026" in driven.text
 
     drive(SMALL, script, setup=north)
     sql = "SELECT variety, reason, name FROM block_correction JOIN entry USING (id) JOIN operator"
     (row,) = fetch_rows(store.database, f"{sql} ON operator.id = entry.operator")
-    assert row == {"variety": "Fuji", "why": "misread", "name": "Ana"}
+    assert row == {"variety": "Fuji", "reason": "misread", "name": "Ana"}
 
 
 def test_mistaken_spray_can_be_removed(north: WalkSetup) -> None:
@@ -332,7 +330,8 @@ def test_a_bad_route_keeps_its_question_open(north: WalkSetup, tmp_path: Path) -
         await driven.press("e")
         await choose(driven, Subject.ROUTE)
         await driven.type(str(tmp_path / "nowhere.csv"))
-        assert "There is no table" in driven.text
+        assert "The table" in driven.text
+        assert "nowhere.csv does not exist." in str(driven.app.screen.query_one("#wrong").render())
         await driven.type(str(route))
         assert "route.csv, line 3: tag 5 is already in line 2." in driven.text
         assert driven.app.screen.query_one(Input).value == str(route)
@@ -387,7 +386,7 @@ def test_existing_trees_are_reported_while_prompt_is_open(north: WalkSetup) -> N
         await driven.press("end", "enter")
         for text in ("North", "", "", "2026"):
             await driven.type(text)
-        assert "Block North already" in driven.text and "Season" in driven.text
+        assert "Block North already exists" in driven.text and "Season" in driven.text
 
     drive(SMALL, script, setup=north)
 
@@ -492,7 +491,7 @@ def test_clock_set_back_needs_confirmation(
         for key in keys:
             await (driven.type(key) if "-" in key else driven.press(key))
         assert isinstance(driven.app.screen, WalkScreen)
-        assert ("according to the clock. Set-up" in driven.text) == (keys[-1] == "escape")
+        assert ("according to the clock. You can correct" in driven.text) == (keys[-1] == "escape")
 
     drive(SMALL, script, setup=setup)
     assert [visit.day for visit in visits(store, setup)] == sorted([FIRST_DAY, day])
@@ -534,9 +533,7 @@ def test_walk_past_its_date_needs_confirmation(
         )
         assert question in " ".join(driven.text.split())
         await driven.press("enter", "space", "n")
-        assert (
-            "You can correct visit dates in Set-up (The visit goes on. Set-up (E)." in driven.text
-        )
+        assert "Continuing the visit. You can correct visit dates in Set-up (E)." in driven.text
         driven.app.check_calendar()
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)
@@ -575,9 +572,9 @@ def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
         await driven.press("e")
         await choose(driven, Subject.TAGS)
         await driven.type("3")
-        assert "A tag's black square has sides of 5 to 200 mm." in driven.text
+        assert "The side of a tag's black square must be 5 to 200 mm." in driven.text
         await driven.type("30")
-        assert "Side of a tag's square, mm  30" in driven.text
+        assert "Tag size, mm                30" in driven.text
         await driven.press("escape")
         assert isinstance(driven.app.screen, WalkScreen)
         assert (driven.started, driven.walk.asked) == (2, ["close"])
@@ -595,7 +592,7 @@ def test_the_day_of_a_visit_is_corrected(north: WalkSetup, store: Store) -> None
         for text in ("2026-05-19", "a flat battery"):
             await driven.type(text)
         assert "Moved the visit from 21 May 2026 to 19 May 2026." in driven.text
-        assert "Days of its visits          1, last 2026-05-19, 1 corrected" in driven.text
+        assert "Visit dates                 1, last 2026-05-19, 1 corrected" in driven.text
         await choose(driven, Subject.VISITS)
         assert "2026-05-19  0 photos   was 2026-05-21 (Ana): a flat" in driven.text
 
@@ -611,7 +608,7 @@ def visits(store: Store, setup: WalkSetup) -> tuple[VisitSummary, ...]:
 
 def test_startup_check_findings_are_shown_first(north: WalkSetup) -> None:
     found = [
-        "Missing image files: 2 (of tag 11 of 21 May 2026",
+        "Missing image files: 2 (tag 11 on 21 May 2026).",
         "The disk is nearly full.",
     ]
 

@@ -70,7 +70,7 @@ class NoRenderer:
 class BlindCamera:
     """A camera that never returns an image."""
 
-    def make_first(self, tag_id: int, deadline_s: float) -> None:
+    def prefetch_first(self, tag_id: int, deadline_s: float) -> None:
         assert tag_id in ROW.tag_ids
 
 

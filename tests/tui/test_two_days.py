@@ -95,7 +95,7 @@ def test_one_key_matches_fruitlet(walked: Walked) -> None:
         await driven.press("left")
         assert "This cluster has no photos from other days." in driven.text
         await driven.press("n", "p")
-        assert "Tag 11" in driven.text and "on other days" not in driven.text
+        assert "Tag 11" in driven.text and "other days" not in driven.text
 
     one, other = walked.one, walked.other
     assert drive(SMALL, script).walk.asked == [
@@ -118,6 +118,8 @@ def test_manual_match_is_shown_without_tracking_twice(
         return tracked_by_id(rows, visits)
 
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", counting)
+    # The Walk screen's comparison with the last visit would be counted too.
+    monkeypatch.setattr("fieldcam.tui.screens.base.load_last_visit", lambda *_, **__: None)
     word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
     async def script(driven: AppDriver) -> None:
@@ -177,8 +179,8 @@ def test_side_effects_of_manual_match_are_reported(
         walked.made.store.append(ManualMatch.from_annotation(word))
         await driven.tell(Done("Matched by hand."), walked.state)
         assert (
-            "Matched by hand. Also changed: 2 (B) is matched with C now; 3 (C) has no match any"
-            " more; 5 (E) counts as not seen now; 6 (A) has no match any more."
+            "Matched by hand. Also changed: 2 (B) is now matched with C; 3 (C) no longer has a"
+            " match; 5 (E) now counts as not seen; 6 (A) no longer has a match."
         ) in " ".join(driven.text.split())
         assert "? Help" in driven.text.splitlines()[-1]
 
@@ -211,7 +213,7 @@ def test_changes_on_other_days_are_reported(tmp_path: Path) -> None:
     ]
     told = partial(format_side_effects, pair=(pair[0], pair[1]), edited=frozenset())
     assert told(before, before) == ""
-    assert told(before, after) == "Also changed: fruitlets of other days were matched anew."
+    assert told(before, after) == "Also changed: fruitlets on other days were rematched."
 
 
 def test_clicks_choose_on_the_left_and_match_on_the_right(walked: Walked) -> None:
@@ -249,13 +251,13 @@ def test_all_captures_of_all_days_can_be_compared(walked: Walked) -> None:
             await driven.press(key)
         headings.append(driven.text.splitlines()[1].strip())
         assert headings == [
-            "Tag 11   23 May and 25 May   pictures 1/3",
-            "Tag 11   23 May and 25 May   pictures 2/3",
-            "Tag 11   23 May and 23 May   pictures 3/3",
-            "Tag 11   23 May and 25 May   pictures 1/3",
-            "Tag 11   21 May and 23 May   pictures 1/3",
-            "Tag 11   23 May and 25 May   pictures 1/3",
-            "Tag 11   21 May and 23 May   pictures 1/3",
+            "Tag 11   23 May and 25 May   photos 1/3",
+            "Tag 11   23 May and 25 May   photos 2/3",
+            "Tag 11   23 May and 23 May   photos 3/3",
+            "Tag 11   23 May and 25 May   photos 1/3",
+            "Tag 11   21 May and 23 May   photos 1/3",
+            "Tag 11   23 May and 25 May   photos 1/3",
+            "Tag 11   21 May and 23 May   photos 1/3",
         ]
 
     drive(SMALL, script)
@@ -295,12 +297,12 @@ def test_pairs_of_days_and_views(tmp_path: Path) -> None:
     ("grown_mm", "sds_mm", "ends"),
     [
         (4.9, (None, None), "8.80      13.70   +2.45"),
-        (8.0, (None, None), "8.80      16.80   +4.00    ? no fruit grows so"),
+        (8.0, (None, None), "8.80      16.80   +4.00    ? grows too much"),
         (-0.6, (None, None), "8.80       8.20   -0.30"),
         (-0.6, (0.1, None), "8.80 ±0.10          8.20   -0.30"),
         (-0.6, (0.1, 0.2), "8.80 ±0.10    8.20 ±0.20   -0.30"),
-        (-0.6, (0.1, 0.1), "8.80 ±0.10    8.20 ±0.10   -0.30    ? no fruit shrinks so"),
-        (-1.6, (None, None), "8.80       7.20   -0.80    ? no fruit shrinks so"),
+        (-0.6, (0.1, 0.1), "8.80 ±0.10    8.20 ±0.10   -0.30    ? shrinks too much"),
+        (-1.6, (None, None), "8.80       7.20   -0.80    ? shrinks too much"),
     ],
 )
 def test_implausible_growth_is_marked(

@@ -93,8 +93,8 @@ def test_pixel_and_range_give_a_3d_point(x: float, y: float, range_mm: float) ->
 
 @pytest.mark.parametrize("pixel_format", list(BAYER_CELLS))
 def test_mosaic_keeps_each_color_at_its_filter_position(pixel_format: PixelFormat) -> None:
-    colours = to_bayer(np.full((4, 6, 3), (10, 20, 30), np.uint8), pixel_format)
-    assert (colours[:2, 2:4] == colours[2:, :2]).all()
+    colors = to_bayer(np.full((4, 6, 3), (10, 20, 30), np.uint8), pixel_format)
+    assert (colors[:2, 2:4] == colors[2:, :2]).all()
     named = pixel_format.value.removeprefix("bayer_").removesuffix("8")
     first = {"r": 10, "g": 20, "b": 30}
-    assert colours[0, :2].tolist() == [first[letter] for letter in named]
+    assert colors[0, :2].tolist() == [first[letter] for letter in named]

@@ -237,7 +237,7 @@ def test_invalid_result_is_rejected(document: object) -> None:
 
 @pytest.mark.parametrize("text", ["", "{", "\x00", "\udcff", '{"a":' + "[" * 100_000])
 def test_invalid_json_is_rejected(text: str) -> None:
-    with pytest.raises(InvalidResultError, match="no JSON"):
+    with pytest.raises(InvalidResultError, match="not valid JSON"):
         load_result(text)
 
 
@@ -291,7 +291,7 @@ def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: s
 def test_a_missing_entry_is_refused(name: str) -> None:
     document = document_of(make_sample_result())
     document["fruitlets"][0].pop({"cloud_mm": "cloud"}.get(name, name))
-    with pytest.raises(InvalidResultError, match="damaged"):
+    with pytest.raises(InvalidResultError, match="corrupted"):
         read_document(document)
 
 
@@ -299,7 +299,7 @@ def test_compressed_map_cannot_exhaust_memory() -> None:
     document = document_of(make_sample_result())
     bomb = serialization.encode_disparity(np.zeros((2000, 2000), np.float32))
     document["window"]["steps"] = bomb["steps"]
-    with pytest.raises(InvalidResultError, match="damaged"):
+    with pytest.raises(InvalidResultError, match="corrupted"):
         read_document(document)
 
 

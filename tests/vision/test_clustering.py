@@ -141,8 +141,8 @@ def test_last_remaining_fruitlet_keeps_its_tag() -> None:
     best = find_target_cluster(found, points, (0.0, 0.0, 0.0))
     assert best is not None
     assert found[best] == (0,)
-    doubted = add_singletons(find_clusters(points), range(1, len(points)))
-    assert all(0 not in group for group in doubted)
+    flagged = add_singletons(find_clusters(points), range(1, len(points)))
+    assert all(0 not in group for group in flagged)
 
 
 def test_halves_of_one_bud_are_rejoined_and_two_buds_are_not() -> None:

@@ -123,9 +123,9 @@ def test_features_of_another_scene_are_not_matched() -> None:
 
 
 def test_a_pair_is_measured_on_its_fruit() -> None:
-    grey = texture()
-    grey[100:136, 300:336] = 250
-    pair = StereoPair(np.dstack([grey] * 3), np.dstack([moved(grey, 90.0, 0.0)] * 3))
+    gray = texture()
+    gray[100:136, 300:336] = 250
+    pair = StereoPair(np.dstack([gray] * 3), np.dstack([moved(gray, 90.0, 0.0)] * 3))
     region = Region(200, 60, 520, 420)
     disparity: npt.NDArray[np.float32] = np.full((360, 320), 90.0, np.float32)
     disparity[:58] = np.nan
@@ -138,14 +138,14 @@ def test_a_pair_is_measured_on_its_fruit() -> None:
     assert quality.right_white_ratio == pytest.approx(1.0, abs=0.1)
 
 
-@pytest.mark.parametrize("grey", [0, 255])
-def test_a_black_or_white_frame_has_a_reason(grey: int) -> None:
-    image = np.full((1080, 1440, 3), grey, np.uint8)
+@pytest.mark.parametrize("gray", [0, 255])
+def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
+    image = np.full((1080, 1440, 3), gray, np.uint8)
     region = Region(0, 0, 1440, 1080)
     window = DisparityWindow(region, np.full((1080, 1440), np.nan, np.float32))
     quality = measure_quality(StereoPair(image, image), region, None, window, ())
     found = replace(evidence(**UNREAD, fruitlets=()), quality=quality)
-    expected = ReasonCode.TOO_DARK if grey == 0 else ReasonCode.OVEREXPOSED
+    expected = ReasonCode.TOO_DARK if gray == 0 else ReasonCode.OVEREXPOSED
     assert judged(found).reasons[0].code is expected
 
 
@@ -168,11 +168,11 @@ def test_simulated_leaf_occludes_the_tag_in_both_images(share: float) -> None:
 
 
 def test_dark_background_fruit_does_not_make_the_image_dark() -> None:
-    grey = texture() // 8
-    grey[100:136, 300:336] = 150
+    gray = texture() // 8
+    gray[100:136, 300:336] = 150
     region = Region(200, 60, 520, 420)
     window = DisparityWindow(region, np.full((360, 320), 90.0, np.float32))
     behind = (replace(make_fruitlet((x, 300.0)), in_target=False) for x in (300.0, 400.0))
     fruitlets = (make_fruitlet((318.0, 118.0)), *behind)
-    quality = measure_quality(StereoPair(grey, grey), region, make_tag(), window, fruitlets)
+    quality = measure_quality(StereoPair(gray, gray), region, make_tag(), window, fruitlets)
     assert quality.fruit_brightness == 150

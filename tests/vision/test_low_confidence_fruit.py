@@ -42,7 +42,7 @@ def test_many_weak_detections_require_confirmation(changes: dict[str, object]) -
     assert verdict.status is Status.CONFIRM
     reasons = [r for r in verdict.reasons if r.code is ReasonCode.UNCERTAIN_FRUIT]
     assert len(reasons) == 1
-    assert "beside the tag may be unmeasured fruit" in reasons[0].text
+    assert "near the tag may be unmeasured fruit" in reasons[0].text
 
 
 @pytest.mark.parametrize("flag", [Flag.HIDDEN, Flag.CUT_BY_BORDER, Flag.OUTLIER])

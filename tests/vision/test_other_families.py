@@ -12,7 +12,7 @@ from fieldcam.io.images import read_image
 from fieldcam.types import ImageU8
 from fieldcam.vision.tags import IGNORED_FAMILIES, detect_other_family
 
-GREY = np.full((400, 500), 120, np.uint8)
+GRAY = np.full((400, 500), 120, np.uint8)
 
 
 def shown(dictionary: int, side_px: int = 90) -> ImageU8:
@@ -20,7 +20,7 @@ def shown(dictionary: int, side_px: int = 90) -> ImageU8:
     marker = cv2.aruco.generateImageMarker(
         cv2.aruco.getPredefinedDictionary(dictionary), 7, side_px
     )
-    picture = GREY.copy()
+    picture = GRAY.copy()
     picture[100 : 140 + side_px, 100 : 140 + side_px] = 235
     picture[120 : 120 + side_px, 120 : 120 + side_px] = marker
     return picture
@@ -38,7 +38,7 @@ def test_an_apriltag_of_another_family_is_named() -> None:
 
 def test_supported_tag_and_empty_image_give_no_family() -> None:
     square = np.array([(150, 150), (250, 150), (250, 250), (150, 250)], float)
-    for picture in (draw_tag(square, (400, 400)), GREY, GREY[:2, :2], shown(0, 24)):
+    for picture in (draw_tag(square, (400, 400)), GRAY, GRAY[:2, :2], shown(0, 24)):
         assert detect_other_family(picture) == ""
 
 

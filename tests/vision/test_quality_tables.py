@@ -37,7 +37,7 @@ def test_ablation_rows_are_compared_on_commonly_sized_fruitlets() -> None:
         "fine": [outcome("a", {0: 0.1, 3: 0.5}), outcome("b", {0: 0.0})],
     }
     header, _, rough, fine = format_table(rows)
-    assert "MAE on the 2 that every row sizes" in header
+    assert "MAE on the 2 sized by all variants" in header
     assert cells(rough) == ["rough", "4", "0.250", "+0.150", "0.39", "0.250", "66.7%", "50.0%"]
     assert cells(fine) == ["fine", "3", "0.200", "+0.200", "0.46", "0.050", "33.3%", "37.5%"]
 
@@ -84,7 +84,7 @@ def test_the_benchmarks_table_adds_up_the_papers_networks() -> None:
     lines = list(format_report(result))
     assert any("SHORTENED" in line and "instead of 32" in line for line in lines)
     assert "fieldcam size on avx2 is 188 times faster than these two." in lines
-    assert "Left out, avx_vnni: this processor has no avx_vnni." in lines
+    assert "Skipped avx_vnni: this processor has no avx_vnni." in lines
     assert lines[-1] == "| 50 | 302 |"
     segmentation, stereo, _, both = (line for line in lines if "000" in line or "avx2 |" in line)
     assert CANDIDATES[PAPER[1]] in stereo
@@ -102,6 +102,6 @@ def test_the_machine_is_described() -> None:
 def test_machine_emulates_its_own_class_and_lists_the_rest() -> None:
     played, left_out = find_cpu_classes(frozenset({"avx2", "avx512f"}))
     assert [each.name for each in played] == ["avx512f"] and not played[0].environment
-    assert "no avx_vnni" in left_out["avx_vnni"] and "cannot hide" in left_out["avx2"]
+    assert "no avx_vnni" in left_out["avx_vnni"] and "cannot mask" in left_out["avx2"]
     assert [each.name for each in find_cpu_classes(frozenset())[0]] == [""]
     assert set(left_out) | {"avx512f"} == {"avx512_vnni", *MASKED_FEATURES}

@@ -40,8 +40,8 @@ def test_corners_use_integer_pixel_centers(side_px: int, turn_deg: int) -> None:
 
 
 def test_color_and_gray_images_give_the_same_tags() -> None:
-    grey = draw_tag(square(60, (80, 80)), (160, 160))
-    assert detect_tags(np.repeat(grey[..., None], 3, axis=2)) == detect_tags(grey)
+    gray = draw_tag(square(60, (80, 80)), (160, 160))
+    assert detect_tags(np.repeat(gray[..., None], 3, axis=2)) == detect_tags(gray)
 
 
 @pytest.mark.parametrize("light", [15, 30, 60])
@@ -89,11 +89,11 @@ def textures() -> list[ImageU8]:
     rng = np.random.default_rng(3)
     noise = rng.normal(0, 1, (480, 640)).astype(np.float32)
     smooth = [cv2.GaussianBlur(noise, (0, 0), sigma) for sigma in (0.5, 1, 2, 4, 8)]
-    grey = [cv2.normalize(image, np.empty(0), 0, 255, cv2.NORM_MINMAX) for image in smooth]
+    gray = [cv2.normalize(image, np.empty(0), 0, 255, cv2.NORM_MINMAX) for image in smooth]
     checks = np.kron(rng.integers(0, 2, (80, 106)), np.ones((6, 6))) * 255
     black_and_white = [np.where(image > 0, 255, 0) for image in smooth]
     flat = [np.zeros((480, 640)), np.full((480, 640), 255)]
-    return [np.asarray(image, np.uint8) for image in (*grey, *black_and_white, checks, *flat)]
+    return [np.asarray(image, np.uint8) for image in (*gray, *black_and_white, checks, *flat)]
 
 
 def test_nothing_is_found_in_textures() -> None:

@@ -38,11 +38,11 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
         "all dark", UNREAD | {"fruit_brightness": None, "white_level": 20.0, "fruitlets": ()},
         Status.RETAKE, {"too_dark", "no_tag"},
     ),
-    ("clipped fruit", {"clipped_share": 0.6}, Status.RETAKE, {"overexposed"}),
-    ("a glint", {"clipped_share": 0.1}, Status.ACCEPT, set()),
+    ("clipped fruit", {"clipped_fraction": 0.6}, Status.RETAKE, {"overexposed"}),
+    ("a glint", {"clipped_fraction": 0.1}, Status.ACCEPT, set()),
     (
         "white-out",
-        UNREAD | {"fruit_brightness": None, "clipped_share": 0.5, "fruitlets": ()},
+        UNREAD | {"fruit_brightness": None, "clipped_fraction": 0.5, "fruitlets": ()},
         Status.RETAKE, {"overexposed", "no_tag"},
     ),
     ("blurred tag", {"tag_blur_px": 3.0}, Status.RETAKE, {"blurred"}),
@@ -75,7 +75,7 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
     ("no fruit", {"fruitlets": (), "fruit_brightness": None}, Status.RETAKE, {"no_fruitlets"}),
     (
         "fruit without depth",
-        {"fruitlets": (make_fruitlet(in_target=False),), "depth_share": 0.1},
+        {"fruitlets": (make_fruitlet(in_target=False),), "depth_fraction": 0.1},
         Status.RETAKE, {"no_depth"},
     ),
     (
@@ -155,14 +155,14 @@ def test_out_of_range_tag_does_not_indicate_drift(z_mm: float) -> None:
 
 
 def test_overexposed_tag_does_not_indicate_drift() -> None:
-    found = evidence(right_tag=in_right(make_tag(), 0.0, 0.05), clipped_share=0.5)
+    found = evidence(right_tag=in_right(make_tag(), 0.0, 0.05), clipped_fraction=0.5)
     assert codes(found) == {"overexposed"}
 
 
 def test_row_offset_that_grows_with_disparity_means_mispairing() -> None:
     shifted = in_right(make_tag(), 4.0)
-    assert codes(evidence(right_tag=shifted, eyes=spots(-4.0))) == {"calibration_drift"}
-    assert codes(evidence(right_tag=shifted, eyes=spots(slope=-0.017))) == {"mispaired"}
+    assert codes(evidence(right_tag=shifted, matches=spots(-4.0))) == {"calibration_drift"}
+    assert codes(evidence(right_tag=shifted, matches=spots(slope=-0.017))) == {"mispaired"}
 
 
 @pytest.mark.parametrize(
@@ -181,8 +181,8 @@ def test_row_offset_that_grows_with_disparity_means_mispairing() -> None:
 def test_feature_matches_are_used_if_one_image_lacks_the_tag(
     eyes: PatchMatches, wanted: set[str]
 ) -> None:
-    assert codes(evidence(right_tag=None, eyes=eyes)) == wanted
-    assert codes(evidence(**UNREAD, eyes=eyes)) == wanted | {"no_tag"}
+    assert codes(evidence(right_tag=None, matches=eyes)) == wanted
+    assert codes(evidence(**UNREAD, matches=eyes)) == wanted | {"no_tag"}
 
 
 @pytest.mark.parametrize(
@@ -227,7 +227,7 @@ def test_a_tag_at_the_border_has_its_cluster_cut(
 
 def test_distant_fruitlet_without_depth_is_not_in_the_cluster() -> None:
     far_off = make_fruitlet((1300, 900), in_target=False)
-    assert codes(evidence(fruitlets=(far_off,), depth_share=0.0)) == {"no_fruitlets"}
+    assert codes(evidence(fruitlets=(far_off,), depth_fraction=0.0)) == {"no_fruitlets"}
 
 
 @pytest.mark.parametrize(("lost", "wanted"), [(1, set[str]()), (2, {"no_depth", "unsure_fruit"})])

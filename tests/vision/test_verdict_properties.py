@@ -24,7 +24,7 @@ def set_quality(**values: Any) -> Fault:  # noqa: ANN401
 def shift_rows(rows_px: float) -> Fault:
     def apply(e: Evidence) -> Evidence:
         right_tag = None if e.tag is None else in_right(e.tag, rows_px)
-        return set_quality(eyes=spots(-rows_px))(replace(e, right_tag=right_tag))
+        return set_quality(matches=spots(-rows_px))(replace(e, right_tag=right_tag))
 
     return apply
 
@@ -64,7 +64,7 @@ IMAGE_FAULTS: dict[str, Fault] = {
     "mispaired": shift_rows(15.0),
     "tag occluded on the right": lambda e: replace(e, right_tag=None),
     "dark": set_quality(fruit_brightness=30.0),
-    "overexposed": set_quality(clipped_share=0.6),
+    "overexposed": set_quality(clipped_fraction=0.6),
     "blurred": set_quality(tag_blur_px=4.0),
     "torn": lambda e: replace(e, torn=("left",)),
     "other camera": lambda e: replace(e, other_camera=True),

@@ -58,4 +58,4 @@ def threads(executor: Executor, read: Read = smaller) -> Pool:
 
 
 def explained(error: BaseException) -> FieldcamError:
-    return AnalysisError(f"The capture crashed every: {error}.")
+    return AnalysisError(f"It ended: {error}.")

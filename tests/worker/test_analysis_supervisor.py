@@ -131,7 +131,7 @@ def test_fieldcam_errors_keep_their_type_and_the_worker_alive(watch: Watch) -> N
     watched = watch()
     error = watched.error("refuse")
     assert type(error) is ImageReadError
-    assert (error.message, error.hint) == ("The left image is empty.", "Retake the photo.")
+    assert (error.message, error.hint) == ("The left image is empty.", "Take it again.")
     assert "ZeroDivisionError: of all things" in watched.error("stumble").message
     assert "MemoryError" in watched.error("gorge").message
     assert watched.supervisor.status.restarts == 0
@@ -320,8 +320,9 @@ from fieldcam.store.captures import SavedCapture
 from fieldcam.types import Calibration, Expectation
 
 camera = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
-supervisor = Supervisor(WorkerConfig(camera), child=(*PYTHON, "-m", "scripted_analysis",
-"Scripted")) gate = Path(sys.argv[2])
+command = (*PYTHON, "-m", "scripted_analysis", "Scripted")
+supervisor = Supervisor(WorkerConfig(camera), command=command)
+gate = Path(sys.argv[2])
 supervisor.submit(SavedCapture(sys.argv[1], gate, gate, gate), Expectation())
 sys.stdin.read()
 """

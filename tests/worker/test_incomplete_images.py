@@ -27,7 +27,7 @@ def night(channels: int = 3) -> ImageU8:
     return image if channels == 3 else image[..., 0]
 
 
-def dark(channels: int, by: int, read_as_colour: bool = False) -> ImageU8:
+def dark(channels: int, by: int, read_as_color: bool = False) -> ImageU8:
     """Return a lit scene with `by` gray levels subtracted; at 40, it is 60% black."""
     rng = np.random.default_rng(5)
     y, x = np.mgrid[0:HEIGHT, 0:WIDTH]
@@ -36,21 +36,21 @@ def dark(channels: int, by: int, read_as_colour: bool = False) -> ImageU8:
     picture = (light + leaves)[..., None] + rng.normal(0, 4, (HEIGHT, WIDTH, channels))
     image: ImageU8 = np.clip(picture + 20 - by, 0, 255).astype(np.uint8)
     if channels == 1:
-        return np.repeat(image, 3, axis=2) if read_as_colour else image[..., 0]
+        return np.repeat(image, 3, axis=2) if read_as_color else image[..., 0]
     return image
 
 
 NIGHTS = {
-    f"{channels} channels, {'colour, ' if colour else ''}-{by}": dark(channels, by, colour)
-    for channels, colour in ((1, False), (1, True), (3, False))
+    f"{channels} channels, {'color, ' if color else ''}-{by}": dark(channels, by, color)
+    for channels, color in ((1, False), (1, True), (3, False))
     for by in (0, 40)
 }
 
 
 def stored(image: ImageU8) -> ImageU8:
     """Return the pixel values as stored in the file, for corrupting in place."""
-    is_grey = image.ndim == 3 and bool((image == image[..., :1]).all())
-    return (image[..., 0] if is_grey else image).copy()
+    is_gray = image.ndim == 3 and bool((image == image[..., :1]).all())
+    return (image[..., 0] if is_gray else image).copy()
 
 
 def read_again(values: ImageU8, image: ImageU8) -> ImageU8:
@@ -175,7 +175,7 @@ def drawn() -> ImageU8:
 @pytest.mark.parametrize(
     "whole",
     [night(1), night(3), white_card(), upscaled(), drawn(), np.zeros((HEIGHT, WIDTH), np.uint8)],
-    ids=["grey", "colour", "white card", "upscaled", "drawn", "black"],
+    ids=["gray", "color", "white card", "upscaled", "drawn", "black"],
 )
 def test_complete_image_has_no_hole(whole: ImageU8) -> None:
     assert not has_hole(whole)

@@ -141,7 +141,7 @@ def test_worker_with_another_version_is_rejected(tmp_path: Path) -> None:
         stored(tmp_path, StereoPair(noise, noise), own_calibration=False)
     )
     kit = replace(WorkerBundle.from_config(WorkerConfig(None)), version="0.0.1")
-    with pytest.raises(RemoteError, match=r"and this machine 0\.0\.1"):
+    with pytest.raises(RemoteError, match=r"but this machine has 0\.0\.1"):
         analyze_remotely(kit, parcel, EXPECTED)
 
 
@@ -177,8 +177,8 @@ def test_all_pools_give_the_same_result(tmp_path: Path) -> None:
 def test_hung_analysis_kills_its_worker_but_not_the_cluster() -> None:
     """The worker's supervisor restarts it, and the capture is retried on another worker."""
     hang = (
-        "from time import sleep; from fieldcam.worker import parcels;"
-        "parcels.PAIR_S = 0.05; parcels._workplace = lambda kit: sleep(60);"
-        "parcels.read_there(None, None, None)"
+        "from time import sleep; from fieldcam.worker import batch;"
+        "batch.PAIR_TIMEOUT_S = 0.05; batch._get_workspace = lambda bundle: sleep(60);"
+        "batch.analyze_remotely(None, None, None)"
     )
     assert subprocess.run([sys.executable, "-c", hang]).returncode == TIMEOUT_EXIT_STATUS
