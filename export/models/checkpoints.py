@@ -64,7 +64,16 @@ def save_tensors(
     """
     notes = {"shape": json.dumps(shape), "about": json.dumps(metadata)}
     weights = {name: value.contiguous().clone() for name, value in model.state_dict().items()}
-    write_durably(path, save(weights, metadata=notes))
+    write_durably(path, _sort_metadata(save(weights, metadata=notes)))
+
+
+def _sort_metadata(content: bytes) -> bytes:
+    """Sort the metadata keys of a safetensors file, which the library writes in random order."""
+    size = int.from_bytes(content[:8], "little")
+    header = json.loads(content[8 : 8 + size])
+    header["__metadata__"] = dict(sorted(header["__metadata__"].items()))
+    encoded = json.dumps(header, separators=(",", ":"), ensure_ascii=False).encode()
+    return content[:8] + encoded.ljust(size) + content[8 + size :]
 
 
 def load_model(
