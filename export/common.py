@@ -81,13 +81,13 @@ def add_fold_arguments(group: argparse._ArgumentGroup, noun: str) -> None:
 def split_fold(
     items: Sequence[Item], name: Callable[[Item], str], folds: int, fold: int
 ) -> tuple[tuple[Item, ...], tuple[Item, ...]]:
-    """Those to train on, and every so many-th that is held back, the same each time.
+    """Split items deterministically into a training set and a held-out fold.
 
     Raises:
-        InputError: there is no fold of this number, which counts from 1.
+        InputError: If `fold`, which counts from 1, is greater than `folds`.
     """
     if fold > folds:
-        raise InputError(f"Fold {fold} does not exist; there are only {folds} folds.")
+        raise InputError(f"Fold {fold} does not exist; --fold must be at most {folds}.")
     shuffled = sorted(
         items, key=lambda each: (zlib.crc32(Path(name(each)).name.encode()), name(each))
     )
@@ -96,10 +96,11 @@ def split_fold(
 
 
 def record_split(checkpoint: Path, train: Iterable[str], held_out: Iterable[str]) -> None:
-    """Notes beside a run's checkpoint the names that it learns from and is measured on.
+    """Record the training and held-out file names next to a run's checkpoint.
 
     Raises:
-        InputError: the run that is there began with others, and may know those now held back.
+        InputError: If the existing run used a different split, so it may have trained on images
+            that are now held out.
     """
     parts = {"train": train, "held_back": held_out}
     names = {part: sorted(Path(name).name for name in each) for part, each in parts.items()}

@@ -42,10 +42,11 @@ DEFAULTS_NOTICE = (
 
 
 def load_network(path: Path, config: Path | None, from_coco: bool) -> GeneralizedRCNN:
-    """The network of a checkpoint, ready for inference.
+    """Load a checkpoint as a network in evaluation mode.
 
     Raises:
-        InputError: the checkpoint or its configuration cannot be read, or is of another network.
+        InputError: If the checkpoint or its configuration is unreadable or describes a different
+            network.
     """
     weights = read_weights(path)
     try:
@@ -71,10 +72,10 @@ def load_network(path: Path, config: Path | None, from_coco: bool) -> Generalize
 def find_fruitlet_classes(
     class_count: int, names: Sequence[str], fruitlets: Sequence[str]
 ) -> list[int]:
-    """Numbers of the classes that are fruitlets, of `kinds` without the background.
+    """Return the IDs of the fruitlet classes among `class_count` foreground classes.
 
     Raises:
-        InputError: the names do not say it.
+        InputError: If the names do not identify the fruitlet classes.
     """
     if not names and class_count == 1:
         return [1]
@@ -102,10 +103,10 @@ def compute_input_scale(network: GeneralizedRCNN) -> float:
 
 
 def export_verified(graph: StockGraph, path: Path) -> Agreement:
-    """Writes the ONNX file; how far it is from PyTorch on drawn fruitlets.
+    """Write the ONNX file and return its agreement with PyTorch on synthetic images.
 
     Raises:
-        InputError: too far.
+        InputError: If the outputs differ too much or the network detects nothing.
     """
     images = draw_parity_images()[::2]
     write_onnx(graph, path)

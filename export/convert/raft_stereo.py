@@ -20,6 +20,7 @@ from export.convert.stereo import build_manifest_entry, export_onnx
 from export.data.stereo.dataset import SEARCH_PX
 from export.models.checkpoints import WeightsError, read_weights
 from export.models.raft import RaftConfig, RaftStereo, infer_config
+from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count
 
 LIMIT_PX = 0.05
@@ -58,7 +59,7 @@ def describe_config(config: RaftConfig) -> str:
     fast = ", slow-fast updates" if config.slow_fast_gru else ""
     return (
         f"RAFT-Stereo at 1/{config.factor}, {backbone}, context with {config.context_norm}"
-        f" normalization, {config.n_gru_layers} GRUs{fast}"
+        f" normalization, {format_count(config.n_gru_layers, 'GRU')}{fast}"
     )
 
 
@@ -71,7 +72,7 @@ def _export(options: argparse.Namespace) -> None:
     network = load_published(options.checkpoint, options.slow_fast_gru)
     config = network.config
     iterations = options.iterations or (FAST_ITERATIONS if config.slow_fast_gru else ITERATIONS)
-    sys.stderr.write(f"{describe_config(config)}; {iterations} iterations.\n")
+    sys.stderr.write(f"{describe_config(config)}; {format_count(iterations, 'iteration')}.\n")
     with TemporaryDirectory() as folder:
         built = Path(folder) / "stereo.onnx"
         parity = export_onnx(network, iterations, built, limit_px=LIMIT_PX, sizes=SIZES)

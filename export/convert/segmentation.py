@@ -134,7 +134,7 @@ def draw_parity_images() -> list[Tensor]:
 def build_manifest_entry(graph: Graph, metadata: dict[str, Any]) -> dict[str, Any]:
     """Build the manifest entry that describes the graph."""
     return {
-        "input": {"name": "image", "layout": "CHW", "colour": "RGB", "range": [0, 255]},
+        "input": {"name": "image", "layout": "CHW", "color": "RGB", "range": [0, 255]},
         "box_origin": "pixel edge: pixel i covers i to i + 1",
         "mask_channels": ["visible", "whole"][: graph.channels],
         "score_threshold": SCORE_THRESHOLD,

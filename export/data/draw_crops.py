@@ -177,9 +177,9 @@ def _sample_curve(
 
 def _paint_twig(canvas: Canvas, scene: Scene, rng: np.random.Generator) -> None:
     thickness = float(rng.uniform(3, 14) if rng.random() < 0.8 else rng.uniform(15, 50))
-    colour = hsv_to_rgb(rng.uniform(10, 70), rng.uniform(0.05, 0.5), rng.uniform(0.15, 0.7))
+    color = hsv_to_rgb(rng.uniform(10, 70), rng.uniform(0.05, 0.5), rng.uniform(0.15, 0.7))
     twig = draw_twig(
-        _sample_curve(_sample_position(rng), _sample_position(rng), rng), thickness, colour, rng
+        _sample_curve(_sample_position(rng), _sample_position(rng), rng), thickness, color, rng
     )
     canvas.paint(twig)
 
@@ -232,13 +232,13 @@ def _paint_sepals(
     canvas: Canvas,
     spot: tuple[float, float],
     radius: float,
-    colour: Color,
+    color: Color,
     rng: np.random.Generator,
 ) -> None:
     """Paint sepals that stick out past the fruit's outline and are not labeled as fruit."""
     side = rng.uniform(0, 2 * np.pi)
     root = (spot[0] + radius * float(np.cos(side)), spot[1] + radius * float(np.sin(side)))
-    tone = colour * float(rng.uniform(0.4, 1.2))
+    tone = color * float(rng.uniform(0.4, 1.2))
     for _ in range(int(rng.integers(1, 4))):
         canvas.paint(draw_leaf(root, max(4.0, radius * rng.uniform(0.2, 0.5)), tone, rng))
 

@@ -20,7 +20,7 @@ def list_shards(folder: Path | None) -> list[Path]:
 
 
 def check_shards(root: Path) -> None:
-    """Names on stderr what is cut off in `train/` and `val/`; raises InputError without `train/`."""
+    """Report truncated shards on stderr, and raise InputError if `train/` is missing."""
     if not (root / "train").is_dir():
         raise InputError(
             f"Folder {root / 'train'} does not exist.",

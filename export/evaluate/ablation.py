@@ -57,6 +57,7 @@ class ObservedPipeline(Pipeline):
     observed: Sequence[Observation]
 
     def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
+        """Record the observations, then size them as usual."""
         self.observed = observed
         return super().compute_sizes(observed, method)
 

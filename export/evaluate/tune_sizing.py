@@ -1,9 +1,8 @@
-"""What the thresholds of sizing separate, on pairs that are for tuning only.
+"""Sweep the sizing thresholds on the tuning pairs.
 
-`python -m export tune-sizing [--folder DIR]` renders the tuning orchard where it
-is missing, runs the shipped networks once on each pair, and prints the figures
-for other values of one setting at a time. `edge_bias_px` stands in the networks'
-manifest, the rest in `fieldcam.vision.sizing`.
+`python -m export tune-sizing [--folder DIR]` renders any missing pairs of the tuning orchard, runs
+the bundled networks once on each pair, and prints the metrics while varying one setting at a time.
+`edge_bias_px` is set in the model manifest and the others in `SizingParameters`.
 """
 
 import argparse

@@ -1,9 +1,8 @@
-"""Fits the standard deviation of sizes to true errors, on pairs that are for tuning only.
+"""Fit the size uncertainty model to the true errors on the tuning pairs.
 
-`python -m export tune-uncertainty [--folder DIR ...]` sizes every target fruitlet of the
-pairs, whatever its doubts, fits `fieldcam.vision.sizing.Uncertainty` by maximum
-likelihood, and prints it with how often intervals hold the truth and what each limit on
-the standard deviation would give out.
+`python -m export tune-uncertainty [--folder DIR ...]` sizes every target fruitlet with the quality
+limits disabled and fits `Uncertainty` by maximum likelihood. It prints the parameters, the coverage
+of the intervals, and the accuracy obtained with each limit on the standard deviation.
 """
 
 import argparse

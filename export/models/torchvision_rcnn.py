@@ -11,6 +11,7 @@ from torchvision.models.detection.anchor_utils import AnchorGenerator
 from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
 from torchvision.models.detection.rpn import RPNHead
 
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 
 BACKBONES = {4: "resnet18", 12: "resnet34", 18: "resnet50", 69: "resnet101", 108: "resnet152"}
@@ -38,7 +39,7 @@ class Arguments(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_arguments(path: Path) -> Arguments:
-    """Of a YAML file; raises InputError."""
+    """Read the arguments from a YAML file, raising InputError if it is invalid."""
     try:
         return msgspec.yaml.decode(path.read_bytes(), type=Arguments)
     except OSError as error:
@@ -83,7 +84,8 @@ def build_torchvision(
 def _set_anchors(model: MaskRCNN, anchors: AnchorGenerator, anchor_count: int) -> None:
     if other := set(anchors.num_anchors_per_location()) - {anchor_count}:
         raise InputError(
-            f"The network has {anchor_count} anchors per location, not {min(other)}.",
+            f"The network has {format_count(anchor_count, 'anchor')} per location,"
+            f" not {min(other)}.",
             "Set its anchor_sizes and aspect_ratios in a file passed to --config.",
         )
     model.rpn.anchor_generator = anchors

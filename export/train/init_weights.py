@@ -60,7 +60,7 @@ def main() -> None:
         named, _, _ = load_tensors(arguments.masks)
         masks = {k.removeprefix("masks."): v for k, v in named.items() if k.startswith("masks.")}
     model = build_initial_model(adapt_normalization(features), masks)
-    save_weights(model, {"features": REPOSITORY, "licence": "Apache-2.0"}, arguments.out)
+    save_weights(model, {"features": REPOSITORY, "license": "Apache-2.0"}, arguments.out)
 
 
 if __name__ == "__main__":

@@ -123,7 +123,7 @@ def _add_finetuning_arguments(group: argparse._ArgumentGroup) -> None:
         default=40.0,
         help="maximum minutes at the peak learning rate (default: %(default)g)",
     )
-    add_fold_arguments(group, "picture")
+    add_fold_arguments(group, "image")
     group.add_argument(
         "--learn-features",
         action="store_true",

@@ -50,10 +50,10 @@ USE_ANYWAY = "To use it anyway"
 
 
 def train_on_labels(options: argparse.Namespace) -> None:
-    """Trains, proves the ONNX file, and prints what it is worth beside what it began with.
+    """Fine-tune the network, export it to ONNX, and print its metrics before and after.
 
     Raises:
-        InputError: the labels, or the weights to begin with, will not do.
+        InputError: If the labels or the initial weights are unusable.
     """
     config = build_finetuning_config(options)
     held_out = config.validation.photos
@@ -65,7 +65,7 @@ def train_on_labels(options: argparse.Namespace) -> None:
         sys.stderr.write("Stopped. Run the same command to resume.\n")
         return
     after = _score_images(run.average, held_out)
-    sys.stdout.write(format_comparison("pictures", before.by_label, after.by_label))
+    sys.stdout.write(format_comparison("images", before.by_label, after.by_label))
     target = _export_network(run, after)
     sys.stdout.write(f"{format_advice(before, after)}: fieldcam models add segmentation {target}\n")
 
@@ -100,8 +100,8 @@ def build_finetuning_config(options: argparse.Namespace) -> SegmentationConfig:
     stages = (Stage.BOXES, Stage.MASKS) if masked else (Stage.BOXES,)
     minutes = options.minutes / len(stages)
     sys.stderr.write(
-        f"{format_count(len(train), 'picture')} to learn from, {len(held_out)} held back;"
-        f" {'boxes, then masks' if masked else 'boxes alone: masks stay as they are'}.\n"
+        f"Training on {format_count(len(train), 'image')}, with {len(held_out)} held out."
+        f" Stages: {'boxes, then masks' if masked else 'boxes only (masks are unchanged)'}.\n"
     )
     return SegmentationConfig(
         sources=Sources(photos=train),

@@ -276,7 +276,7 @@ class SegmentationTrainer:
         freeze_batch_norms(self.model if self.config.keep_features else self.model.backbone)
         images, targets = as_floats(batch)
         with torch.autocast("cpu", torch.bfloat16, enabled=self.config.bfloat16):
-            losses = self.model.losses(images, targets, self.progress.stage)
+            losses = self.model.compute_losses(images, targets, self.progress.stage)
         total = torch.stack([loss.float() for loss in losses.values()]).sum()
         self.optimizer.zero_grad(set_to_none=True)
         total.backward()  # type: ignore[no-untyped-call]

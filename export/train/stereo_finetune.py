@@ -124,10 +124,10 @@ class CustomPairSource:
 
 
 def train_on_pairs(options: argparse.Namespace, config: StereoConfig, network: RaftStereo) -> None:
-    """Trains, proves the ONNX file, and prints what it is worth beside what it began with.
+    """Fine-tune the network, export it to ONNX, and print its metrics before and after.
 
     Raises:
-        InputError: the pairs will not do.
+        InputError: If the pairs are unusable or too few.
     """
     # Stop early when validation stalls, to preserve what a few pairs cannot teach.
     measure_every_s = 60 * config.minutes / VALIDATIONS_PER_STAGE
@@ -154,13 +154,13 @@ def load_custom_source(options: argparse.Namespace) -> CustomPairSource:
     train, held_out = split_fold(found, lambda pair: pair.name, options.folds, options.fold)
     if not train or not held_out:
         raise InputError(
-            f"{format_count(len(found), 'pair')} are too few: one of {options.folds} is held back.",
+            f"Too few stereo pairs to hold out one in {options.folds}: found {len(found)}.",
             "Add more pairs, or hold out a larger fraction with --folds 2.",
         )
     known = sum(pair.has_truth for pair in found)
     sys.stderr.write(
-        f"{format_count(len(train), 'pair')} to learn from, {len(held_out)} held back;"
-        f" true disparities: {known or 'none'}.\n"
+        f"Training on {format_count(len(train), 'pair')}, with {len(held_out)} held out."
+        f" Pairs with ground truth: {known or 'none'}.\n"
     )
     dataset = CustomBatches(train, options.seed, options.batch, options.crop)
     return CustomPairSource(train, held_out, dataset, options.iterations)

@@ -86,7 +86,8 @@ class PairSource(Protocol):
         """Yield batches endlessly, starting at batch number `first`."""
         ...
 
-    def validate(self, model: RaftStereo) -> Validation: ...
+    def validate(self, model: RaftStereo) -> Validation:
+        """Score the model on the validation pairs."""
 
     def to_metadata(self) -> dict[str, Any]:
         """Return plain values that describe the data for the manifest."""

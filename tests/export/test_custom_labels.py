@@ -92,15 +92,15 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
     ("bad", "told"),
     [
         (label(segmentation=[[1, 2, 3, 4]]), "fewer than three points"),
-        (label(segmentation=[[1, 2, 3, 4, 5, "x"]]), "or are damaged"),
-        (label(segmentation={"size": [9, 9], "counts": [81]}), "or are damaged"),
-        (label(segmentation=None, bbox=[200, 10, 5, 5]), "outside"),
-        (label(segmentation=[[200, 0, 210, 0, 210, 9]], bbox=[200, 0, 10, 9]), "outside"),
-        (label(segmentation=None, bbox=[]), "enclose nothing"),
-        (label(segmentation={"size": [SIDE, SIDE], "counts": "12"}), "or are damaged"),
-        (label(segmentation={"size": [SIDE, SIDE], "counts": "1ooo1"}), "or are damaged"),
-        (label(image_id=9), "of no picture"),
-        (label(), "1 photos are missing"),
+        (label(segmentation=[[1, 2, 3, 4, 5, "x"]]), "with malformed data"),
+        (label(segmentation={"size": [9, 9], "counts": [81]}), "with malformed data"),
+        (label(segmentation=None, bbox=[200, 10, 5, 5]), "outside the image"),
+        (label(segmentation=[[200, 0, 210, 0, 210, 9]], bbox=[200, 0, 10, 9]), "outside the image"),
+        (label(segmentation=None, bbox=[]), "with no area"),
+        (label(segmentation={"size": [SIDE, SIDE], "counts": "12"}), "with malformed data"),
+        (label(segmentation={"size": [SIDE, SIDE], "counts": "1ooo1"}), "with malformed data"),
+        (label(image_id=9), "the COCO file does not list"),
+        (label(), "Skipped 1 image with a missing file"),
     ],
 )
 def test_invalid_labels_are_reported_and_skipped(
@@ -108,16 +108,15 @@ def test_invalid_labels_are_reported_and_skipped(
 ) -> None:
     found = read(coco(tmp_path, label(), bad))
     assert len(found.masks) >= 1
-    told_of = {"outside": "lie outside", "enclose nothing": "enclose nothing"}.get(told, told)
-    assert told_of in capsys.readouterr().err
+    assert told in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
     ("labels", "names", "fruit", "told"),
     [
         ((), ("apple",), (), "no labels"),
-        ((label(), label(category_id=2)), ("apple", "leaf"), (), "It has: apple, leaf"),
-        ((label(),), ("apple", "leaf"), ("leaf",), "no label of class leaf"),
+        ((label(), label(category_id=2)), ("apple", "leaf"), (), "Its classes are: apple, leaf"),
+        ((label(),), ("apple", "leaf"), ("leaf",), "no labels of class leaf"),
     ],
 )
 def test_classes_without_a_label_or_a_choice_are_refused(
@@ -134,12 +133,12 @@ def test_classes_without_a_label_or_a_choice_are_refused(
 @pytest.mark.parametrize(
     ("name", "content", "told"),
     [
-        ("a.json", "[1, 2]", "is no COCO file"),
-        ("a.json", '{"images": 3}', "is no COCO file"),
-        ("a.json", '{"images": [', "is damaged"),
-        ("a.png", "", "is damaged"),
-        ("missing", None, "There is no"),
-        (".", None, "no pictures with labels"),
+        ("a.json", "[1, 2]", "is not a valid COCO file"),
+        ("a.json", '{"images": 3}', "is not a valid COCO file"),
+        ("a.json", '{"images": [', "is corrupted"),
+        ("a.png", "", "is corrupted"),
+        ("missing", None, "does not exist"),
+        (".", None, "no labeled images"),
     ],
 )
 def test_invalid_label_file_is_reported(
@@ -171,8 +170,8 @@ def test_yolo_boxes_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path)
     (tmp_path / "labels" / "train" / "IMG_2.txt").unlink()
     assert len(load_labeled_images(tmp_path)) == 2
     told = capsys.readouterr().err
-    assert "IMG_1.png is left out" in told and "outside the picture" in told
-    assert "IMG_2.png is left out" in told
+    assert "Skipped IMG_1.png" in told and "outside the image" in told
+    assert "Skipped IMG_2.png" in told
     (tmp_path / "labels" / "train" / "IMG_3.txt").write_text("1 0.5 0.5 0.2 0.2\n")
     with pytest.raises(InputError, match="--fruitlet 0"):
         load_labeled_images(tmp_path)
@@ -184,7 +183,7 @@ def test_each_image_is_held_out_in_one_fold(tmp_path: Path) -> None:
     held_back = [split_images(pictures, 3, fold)[1] for fold in (1, 2, 3)]
     assert sorted(each.path for fold in held_back for each in fold) == [p.path for p in pictures]
     assert all(set(split_images(pictures, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
-    with pytest.raises(InputError, match="too few"):
+    with pytest.raises(InputError, match="Too few labeled images"):
         split_images(pictures[:1], 5, 1)
 
 
@@ -243,15 +242,15 @@ def test_first_training_produces_an_installable_network(
     assert model.metadata["held_back"]["precision"] >= 0
     again = [str(labels), "--out", str(out), "--start", str(start), *small]
     assert main([*again, "--fold", "2"]) == 2
-    assert "with others held back" in capsys.readouterr().err
-    learnt = (out / "model.safetensors").read_bytes()
-    assert main(again) == 0 and "has ended" in capsys.readouterr().err
-    assert (out / "model.safetensors").read_bytes() == learnt
+    assert "a different validation split" in capsys.readouterr().err
+    pretrained = (out / "model.safetensors").read_bytes()
+    assert main(again) == 0 and "has already finished" in capsys.readouterr().err
+    assert (out / "model.safetensors").read_bytes() == pretrained
 
 
 def test_run_without_images_is_rejected(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     assert main(["--out", str(tmp_path / "out")]) == 2
-    assert "nothing to learn from" in capsys.readouterr().err and not (tmp_path / "out").exists()
+    assert "No training data" in capsys.readouterr().err and not (tmp_path / "out").exists()
 
 
 def test_fresh_network_cannot_train_on_boxes_alone(
@@ -259,7 +258,7 @@ def test_fresh_network_cannot_train_on_boxes_alone(
 ) -> None:
     labels = yolo(tmp_path)
     assert main([str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]) == 2
-    assert "Boxes alone teach no outlines" in capsys.readouterr().err
+    assert "Masks cannot be learned from boxes alone" in capsys.readouterr().err
     assert not (tmp_path / "out").exists() and has_masks(load_labeled_images(labels)[0]) is False
 
 
@@ -283,7 +282,7 @@ def test_ambiguous_file_name_is_not_guessed(
 ) -> None:
     write_test_image(tmp_path / "overlays" / "b.png")
     assert len(load_labeled_images(coco(tmp_path, label()))) == 1
-    assert "fits several files" in capsys.readouterr().err
+    assert "matches several files" in capsys.readouterr().err
 
 
 def test_compressed_rle_is_read(tmp_path: Path) -> None:
@@ -303,13 +302,13 @@ def test_resized_or_corrupt_images_are_skipped(
     (tmp_path / "gone.png").write_bytes(b"no picture")
     assert [each.path.name for each in load_labeled_images(tmp_path)] == ["a.png"]
     told = capsys.readouterr().err
-    assert "resized or turned" in told and "outside" not in told
+    assert "resized or rotated" in told and "outside" not in told
 
 
 def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> None:
     (coco(tmp_path, label()) / "labels.json").rename(tmp_path / "old.json")
     with pytest.raises(
-        InputError, match=r"a\.png is labelled in .*labels\.json and in .*old\.json"
+        InputError, match=r"a\.png is labeled in both .*labels\.json and .*old\.json"
     ):
         load_labeled_images(coco(tmp_path, label(), label(image_id=2)))
 
@@ -320,7 +319,7 @@ def test_run_resumes_only_with_the_same_fold(tmp_path: Path) -> None:
     record_split(checkpoint, ["a"], ["b"])  # Nothing has been trained yet.
     checkpoint.touch()
     record_split(checkpoint, ["moved/a"], ["moved/b"])
-    with pytest.raises(InputError, match="other pictures"):
+    with pytest.raises(InputError, match="different images"):
         record_split(checkpoint, ["a", "c"], ["b"])
 
 
@@ -333,14 +332,19 @@ def test_invalid_numbers_are_rejected(
         assert said.partition("=")[0] in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "Put it to use")])
+@pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "To use it, run")])
 def test_a_network_that_became_worse_is_not_recommended(precision: float, said: str) -> None:
     before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
     assert said in segmentation_finetune.format_advice(before, after)
 
 
 @pytest.mark.parametrize(
-    ("iou", "recall", "said"), [(0.9, 0, "no fruit"), (0.9, 0.6, "finds"), (0.8, 0.7, "outlines")]
+    ("iou", "recall", "said"),
+    [
+        (0.9, 0, "no fruit"),
+        (0.9, 0.6, "detects fruit less well"),
+        (0.8, 0.7, "masks are less accurate"),
+    ],
 )
 def test_average_precision_alone_does_not_recommend(iou: float, recall: float, said: str) -> None:
     before = CocoScores({"all": 0.7}, {}, 0.9, 0.9, 0.7)
@@ -362,7 +366,7 @@ def test_fine_tuned_shipped_network_keeps_its_calibration(tmp_path: Path) -> Non
 
 
 def test_leaves_do_not_replace_an_empty_fruit_class(tmp_path: Path) -> None:
-    with pytest.raises(InputError, match="It has: leaf"):
+    with pytest.raises(InputError, match="Its classes are: leaf"):
         load_labeled_images(coco(tmp_path, label(), names=("leaf", "fruitlet")))
 
 
@@ -379,5 +383,5 @@ def test_exported_file_loads_images_except_those_missing_fruit(tmp_path: Path) -
 def test_yolo_classes_must_be_existing_numbers(tmp_path: Path, fruit: tuple[str, ...]) -> None:
     (yolo(tmp_path) / "labels/train/IMG_0.txt").write_text("0 0.5 0.5 0.2 0.2", "utf-8-sig")
     assert all(each.boxes for each in load_labeled_images(tmp_path, ("0",)))
-    with pytest.raises(InputError, match=r"of classes 0\."):
+    with pytest.raises(InputError, match=r"have the classes 0\."):
         load_labeled_images(tmp_path, fruit)

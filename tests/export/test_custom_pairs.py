@@ -84,7 +84,7 @@ def test_infinite_disparities_are_unknown_ones(tmp_path: Path) -> None:
 )
 def test_non_disparity_file_is_rejected(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "d.png").write_bytes(content)
-    with pytest.raises(InputError, match="holds no disparities"):
+    with pytest.raises(InputError, match="is not a disparity map"):
         read_disparity(tmp_path / "d.png")
 
 
@@ -136,13 +136,13 @@ def test_unusable_pairs_are_reported_and_skipped(
     (tmp_path / "3_right.png").unlink()
     assert [Path(each.name).name for each in find_custom_pairs(tmp_path)] == ["0_left.png"]
     told = capsys.readouterr().err
-    assert told.count("Left out: ") == 3
-    assert "not of the size" in told and "is empty" in told and "no matching image" in told
+    assert told.count("Skipped") == 3
+    assert "not the same size" in told and "is empty" in told and "no matching image" in told
 
 
 @pytest.mark.parametrize("name", ["missing", "."])
 def test_a_folder_without_pairs_is_refused(tmp_path: Path, name: str) -> None:
-    with pytest.raises(InputError, match=r"no folder|no pairs"):
+    with pytest.raises(InputError, match=r"does not exist|no usable stereo pairs"):
         find_custom_pairs(tmp_path / name)
 
 
@@ -212,7 +212,7 @@ def test_first_training_produces_an_installable_network(
     done = main([str(tmp_path / "pairs"), "--out", str(out), "--start", str(start), *small])
     printed = capsys.readouterr()
     assert done == 0 and "fieldcam models add stereo" in printed.out
-    assert ("mean error" if truth else "grey levels") in printed.out
+    assert ("mean disparity error" if truth else "gray levels") in printed.out
     model = describe_model(NetworkRole.STEREO, out / "stereo.onnx", tmp_path)
     assert model.metadata["recipe"]["own_pairs"] == 1 and model.metadata["iterations"] == 4
 
@@ -228,15 +228,15 @@ def test_worse_network_is_not_offered_for_installation(
     small = ["--minutes", "0.001", "--folds", "2", "--batch", "1", "--crop", "64", "--threads", "1"]
     named = ["--out", str(tmp_path / "out"), "--start", str(tmp_path / "start")]
     assert main([str(tmp_path / "pairs"), *named, *small]) == 0
-    assert "no network was written" in capsys.readouterr().out
+    assert "no ONNX file was written" in capsys.readouterr().out
     assert not (tmp_path / "out" / "stereo.onnx").exists()
 
 
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        ([], "nothing to learn from"),
-        (["pairs"], "too few"),
+        ([], "No training data"),
+        (["pairs"], "Too few stereo pairs"),
         (["pairs", "--crop", "50"], "multiple"),
     ],
 )

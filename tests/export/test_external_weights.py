@@ -16,5 +16,5 @@ def test_checkpoint_may_contain_arguments_but_not_code(tmp_path: Path) -> None:
     torch.save({"model": weights, "args": Namespace(lr=0.02)}, path)
     assert read_weights(path).keys() == {"bias"}
     torch.save({"model": weights, "args": Namespace(hook=eval)}, path)
-    with pytest.raises(WeightsError, match="code in it is not run"):
+    with pytest.raises(WeightsError, match="loading them could run code"):
         read_weights(path)

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.export
 
 
 @pytest.fixture(scope="module")
-def learnt() -> dict[str, torch.Tensor]:
+def pretrained() -> dict[str, torch.Tensor]:
     """Random values with the names and shapes of a ResNet-18."""
     torch.manual_seed(4)
     model = FruitletMaskRCNN()
@@ -21,7 +21,7 @@ def learnt() -> dict[str, torch.Tensor]:
 
 
 def test_first_layer_input_matches_pretraining(
-    learnt: dict[str, torch.Tensor],
+    pretrained: dict[str, torch.Tensor],
 ) -> None:
     pixels = torch.rand(1, 3, 32, 32) * 255
     mean, scale = torch.tensor(features.MEAN), torch.tensor(features.SCALE)
@@ -30,16 +30,19 @@ def test_first_layer_input_matches_pretraining(
     expected, seen = (
         F.conv2d(image, weights["conv1.weight"], stride=2)
         - weights["bn1.running_mean"][:, None, None]
-        for image, weights in ((theirs, learnt), (ours, features.adapt_normalization(learnt)))
+        for image, weights in (
+            (theirs, pretrained),
+            (ours, features.adapt_normalization(pretrained)),
+        )
     )
     torch.testing.assert_close(seen, expected, atol=1e-4, rtol=1e-4)
 
 
 def test_network_combines_pretrained_features_and_other_masks(
-    learnt: dict[str, torch.Tensor],
+    pretrained: dict[str, torch.Tensor],
 ) -> None:
     other = FruitletMaskRCNN()
-    begun = features.build_initial_model(learnt, other.masks.state_dict()).state_dict()
+    begun = features.build_initial_model(pretrained, other.masks.state_dict()).state_dict()
     taken = begun["backbone.layer3.1.conv2.weight"], begun["masks.at_full.0.weight"]
-    assert torch.equal(taken[0], learnt["layer3.1.conv2.weight"])
+    assert torch.equal(taken[0], pretrained["layer3.1.conv2.weight"])
     assert torch.equal(taken[1], other.masks.state_dict()["at_full.0.weight"])

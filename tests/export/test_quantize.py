@@ -5,7 +5,6 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-pytest.importorskip("torch")
 from export.convert.quantization import MAX_STEPS, compute_second_moments, quantize, round_gptq
 from export.data.draw_crops import draw_window
 from fieldcam.vision.model_registry import Precision, find_models

@@ -1,21 +1,22 @@
 """Conversion of official RAFT-Stereo checkpoints for use in the app."""
 
 import json
+import re
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pytest
+import torch
 from made_weights import made_weights, make_test_image
 
+from export.convert import raft_stereo as conversion
+from export.models import checkpoints as errors
+from export.models import checkpoints as foreign
+from export.models import raft
 from fieldcam.errors import ExitCode
 from fieldcam.vision.model_registry import NetworkRole, add_model, find_models
-
-torch = pytest.importorskip("torch")
-raft = pytest.importorskip("export.models.raft")
-conversion = pytest.importorskip("export.convert.raft_stereo")
-foreign = pytest.importorskip("export.models.checkpoints")
-errors = pytest.importorskip("export.models.checkpoints")
 
 pytestmark = pytest.mark.export
 
@@ -26,7 +27,7 @@ OFFICIAL = {
 }
 GOLDEN = json.loads((Path(__file__).parents[1] / "golden" / "raft_stereo.json").read_text())
 """Every eighth pixel of the official code's output after three iterations."""
-NARROW = {
+NARROW: dict[str, Any] = {
     "hidden_dims": (8, 8, 8),
     "encoder_widths": (8, 8, 8),
     "feature_dim": 8,
@@ -47,7 +48,7 @@ def test_output_matches_the_official_code(kind: str) -> None:
     network = raft.RaftStereo(OFFICIAL[kind]).eval()
     shapes = {n: tuple(v.shape) for n, v in network.state_dict().items() if v.ndim}
     made = {name: torch.from_numpy(value) for name, value in made_weights(shapes).items()}
-    assert raft.found_config(made) == OFFICIAL[kind]
+    assert raft.infer_config(made) == OFFICIAL[kind]
     network.load_state_dict(made, strict=False)
     left = torch.from_numpy(make_test_image(64, 128))[None]
     with torch.no_grad():
@@ -59,9 +60,9 @@ def test_output_matches_the_official_code(kind: str) -> None:
 def test_widths_are_inferred_from_shapes(tmp_path: Path, kind: str) -> None:
     config = replace(OFFICIAL[kind], **NARROW)
     path = save(raft.RaftStereo(config), tmp_path / "public.pth")
-    assert conversion.load_public(path).config == config
+    assert conversion.load_published(path).config == config
     other = replace(config, slow_fast_gru=not config.slow_fast_gru)
-    assert conversion.load_public(path, other.slow_fast_gru).config == other
+    assert conversion.load_published(path, other.slow_fast_gru).config == other
 
 
 def test_converted_network_loads_in_the_app(
@@ -70,7 +71,7 @@ def test_converted_network_loads_in_the_app(
     path = save(raft.RaftStereo(replace(raft.REALTIME, **NARROW)), tmp_path / "public.pth")
     command = [str(path), str(tmp_path / "out"), "--iterations", "2"]
     assert conversion.main(command) == ExitCode.OK
-    assert "px from PyTorch (limit 0.05 px)" in capsys.readouterr().out
+    assert re.search(r"from PyTorch by at most \S+ px \(limit 0\.05 px\)", capsys.readouterr().out)
     data = tmp_path / "data"
     added = add_model(NetworkRole.STEREO, tmp_path / "out" / "stereo.onnx", data)
     assert find_models(data).stereo == added
@@ -84,7 +85,7 @@ def test_mismatched_graph_is_not_written(
     monkeypatch.setattr("export.convert.stereo.measure_parity_px", lambda *_: 0.06)
     command = [str(path), str(tmp_path / "out"), "--iterations", "1"]
     assert conversion.main(command) == ExitCode.BAD_INPUT
-    assert "differs by 0.06 px" in capsys.readouterr().err
+    assert "differs from the PyTorch network by 0.06 px" in capsys.readouterr().err
     assert not (tmp_path / "out").exists()
 
 
@@ -101,20 +102,22 @@ class Code:
 def test_pickled_code_and_partial_checkpoints_are_rejected(tmp_path: Path) -> None:
     path = tmp_path / "bad.pth"
     torch.save({"model": {"a": torch.zeros(9)}, "hook": Code(tmp_path / "ran")}, path)
-    with pytest.raises(errors.WeightsError, match="code in it is not run"):
+    with pytest.raises(errors.WeightsError, match="loading them could run code"):
         foreign.read_weights(path)
     assert not (tmp_path / "ran").exists()
     torch.save({"a": torch.zeros(900)}, path)
     path.write_bytes(path.read_bytes()[:2000])
     for content in (path.read_bytes(), b"", b"<html>Quota exceeded</html>"):
         path.write_bytes(content)
-        with pytest.raises(errors.WeightsError, match=r"bad\.pth (is no|holds something else)"):
+        with pytest.raises(
+            errors.WeightsError, match=r"bad\.pth (is not a PyTorch|contains objects other)"
+        ):
             foreign.read_weights(path)
 
 
 @pytest.mark.parametrize(
     ("saved", "sentence"),
-    [([1, 2], "no weights by name"), ({"fc.weight": [1.0]}, "no weights by name")],
+    [([1, 2], "no named weights"), ({"fc.weight": [1.0]}, "no named weights")],
 )
 def test_files_without_tensors_are_reported(tmp_path: Path, saved: object, sentence: str) -> None:
     torch.save(saved, tmp_path / "bad.pth")
@@ -124,8 +127,8 @@ def test_files_without_tensors_are_reported(tmp_path: Path, saved: object, sente
 
 def test_weights_of_another_network_are_reported(tmp_path: Path) -> None:
     path = save(torch.nn.Linear(2, 2), tmp_path / "other.pth")
-    with pytest.raises(errors.WeightsError, match="another network than RAFT-Stereo"):
-        conversion.load_public(path)
+    with pytest.raises(errors.WeightsError, match="does not contain RAFT-Stereo"):
+        conversion.load_published(path)
 
 
 @pytest.mark.parametrize("archive", [True, False])
@@ -135,5 +138,7 @@ def test_failed_download_is_reported(tmp_path: Path, archive: bool) -> None:
     whole = path.read_bytes()
     for content in (*(whole[:end] for end in (*range(4, 60), 20000)), b"<html>Quota</html>"):
         path.write_bytes(content)
-        with pytest.raises(errors.WeightsError, match="only a part of one"):
+        with pytest.raises(
+            errors.WeightsError, match="not a PyTorch checkpoint, or it is truncated"
+        ):
             foreign.read_weights(path)

@@ -44,12 +44,12 @@ def test_boxes_are_clipped_and_in_pixels(tmp_path: Path) -> None:
     [
         ("0 0.5 0.5 0.2", "line 1"),
         ("0 0.5 0.5 0.2 0.2\nx y z", "line 2"),
-        ("0 1.5 0.5 0.2 0.2", "outside the picture"),
-        ("0 0.5 0.5 -0.2 0.2", "outside the picture"),
-        ("0 nan 0.5 0.2 0.2", "outside the picture"),
+        ("0 1.5 0.5 0.2 0.2", "outside the image"),
+        ("0 0.5 0.5 -0.2 0.2", "outside the image"),
+        ("0 nan 0.5 0.2 0.2", "outside the image"),
         (b"\xff\xfe\x00", "a_1.txt"),
-        ("0 20 20 50 50", "not in shares"),
-        ("0 0.5 0.5 inf inf", "not in shares"),
+        ("0 20 20 50 50", "not in fractions"),
+        ("0 0.5 0.5 inf inf", "not in fractions"),
         (None, "a_1.txt"),
     ],
 )
@@ -60,7 +60,7 @@ def test_tile_with_bad_labels_is_reported_and_skipped(
     _tile(tmp_path, "bb_1")
     assert [t.path.stem for t in yolo.read_tiles(tmp_path)] == ["bb_1"]
     message = capsys.readouterr().err
-    assert "a_1.png is left out" in message
+    assert "Skipped a_1.png" in message
     assert said in message
 
 
@@ -77,7 +77,7 @@ def test_truncated_image_is_reported_and_skipped(
     path = _tile(tmp_path, "a_1")
     path.write_bytes(path.read_bytes()[:40])
     assert yolo.read_tiles(tmp_path) == ()
-    assert "a_1.png cannot be decoded" in capsys.readouterr().err
+    assert "a_1.png: it cannot be decoded" in capsys.readouterr().err
 
 
 def test_empty_labels_are_reported_as_no_fruit(
@@ -85,7 +85,7 @@ def test_empty_labels_are_reported_as_no_fruit(
 ) -> None:
     _tile(tmp_path, "a_1", "")
     assert len(yolo.read_tiles(tmp_path)) == 1
-    assert "without fruit: 1 photo, first a_1.png" in capsys.readouterr().err
+    assert "1 image without boxes as background (first: a_1.png)" in capsys.readouterr().err
 
 
 def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:

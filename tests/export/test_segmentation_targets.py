@@ -12,11 +12,11 @@ from fieldcam.vision.segmentation import resample
 pytestmark = pytest.mark.export
 
 
-def _disc(radius: float, centre: tuple[float, float], side: int) -> torch.Tensor:
+def _disc(radius: float, center: tuple[float, float], side: int) -> torch.Tensor:
     """Return a disc's (1, 1, side, side) antialiased coverage, in pixel edge coordinates."""
     zoom = 8
     axis = (np.arange(side * zoom) + 0.5) / zoom
-    inside = np.hypot(axis[None] - centre[0], axis[:, None] - centre[1]) < radius
+    inside = np.hypot(axis[None] - center[0], axis[:, None] - center[1]) < radius
     shares = inside.reshape(side, zoom, side, zoom).mean(axis=(1, 3))
     return torch.from_numpy(shares.astype(np.float32))[None, None]
 

@@ -2,8 +2,7 @@
 
 import pytest
 
-torch = pytest.importorskip("torch")
-raft = pytest.importorskip("export.models.raft")
+from export.models import raft
 
 pytestmark = pytest.mark.export
 
@@ -61,6 +60,6 @@ def test_realtime_shares_its_backbone() -> None:
     assert not [name for name in names if name.startswith("fnet")]
 
 
-@pytest.mark.parametrize("config", [raft.OFFICIAL, raft.REALTIME, raft.SHIPPED])
+@pytest.mark.parametrize("config", [raft.OFFICIAL, raft.REALTIME, raft.BUNDLED])
 def test_configuration_survives_a_round_trip(config: object) -> None:
     assert raft.RaftConfig.from_dict(config.as_dict()) == config  # type: ignore[attr-defined]

@@ -12,26 +12,27 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 import pytest
+import torch
 from tiny_stereo import TINY
 
+from export.convert import stereo as conversion
 from export.convert.manifest import update_manifest
+from export.data.stereo import dataset as data
+from export.data.stereo.samples import StereoSample
+from export.data.stereo.scenes import LayeredScenes
+from export.models import checkpoints as weights
+from export.models import raft
+from export.train import stereo as command
+from export.train import stereo_loss as losses
+from export.train import stereo_state as states
+from export.train import stereo_trainer as rendered
+from export.train import stereo_trainer as training
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from export.data.stereo.dataset import StereoBatch
 
-torch = pytest.importorskip("torch")
-pytest.importorskip("onnxruntime")
-raft = pytest.importorskip("export.models.raft")
-data = pytest.importorskip("export.data.stereo.dataset")
-command = pytest.importorskip("export.train.stereo")
-rendered = pytest.importorskip("export.train.stereo_trainer")
-training = pytest.importorskip("export.train.stereo_trainer")
-losses = pytest.importorskip("export.train.stereo_loss")
-states = pytest.importorskip("export.train.stereo_state")
-weights = pytest.importorskip("export.models.checkpoints")
-conversion = pytest.importorskip("export.convert.stereo")
 
 pytestmark = pytest.mark.export
 
@@ -42,13 +43,13 @@ def _batch() -> StereoBatch:
     left = rng.integers(0, 255, (64, 64, 3), dtype=np.uint8)
     flags = np.ones((64, 64), bool)
     flat = np.full((64, 64), 6, np.float32)
-    pair = data.StereoSample(left, np.roll(left, -6, axis=1), flat, flags, flags, flags)
+    pair = StereoSample(left, np.roll(left, -6, axis=1), flat, flags, flags, flags)
     batch: StereoBatch = data.to_batch([pair])
     return batch
 
 
 @pytest.mark.parametrize("config", [TINY, replace(TINY, n_downsample=3, n_gru_layers=3)])
-def test_outputs_have_the_size_of_the_input(config: object) -> None:
+def test_outputs_have_the_size_of_the_input(config: raft.RaftConfig) -> None:
     network = raft.RaftStereo(config).eval()
     left = torch.rand(1, 3, 64, 96) * 255
     prediction = network(left, left, 3)
@@ -71,9 +72,9 @@ def test_correlation_peaks_and_loss_is_low_at_the_match() -> None:
     # 6 px is one and a half 4 px cells, so the match lies between two cells.
     for shift in (1, 2):
         right_cells[:, :, column[2:], column[2:] - shift] = 4.0
-    matched = losses.matching_loss(right_cells, batch)
+    matched = losses.compute_matching_loss(right_cells, batch)
     assert matched < 0.8
-    assert losses.matching_loss(right_cells.flip(-1), batch) > matched + 3
+    assert losses.compute_matching_loss(right_cells.flip(-1), batch) > matched + 3
 
 
 def test_confidence_target_is_correctness_not_visibility() -> None:
@@ -83,7 +84,7 @@ def test_confidence_target_is_correctness_not_visibility() -> None:
     sure = torch.where(off == 6.0, 9.0, -9.0)
     volume = torch.zeros(1, 16, 16, 16)
     told = [
-        float(losses.stereo_loss(raft.StereoPrediction([off], c, volume), batch).confidence)
+        float(losses.compute_stereo_loss(raft.StereoPrediction([off], c, volume), batch).confidence)
         for c in (sure, -sure)
     ]
     assert told[0] < 0.01 < 5 < told[1]
@@ -91,7 +92,8 @@ def test_confidence_target_is_correctness_not_visibility() -> None:
 
 def test_small_error_has_a_larger_gradient_than_a_large_one() -> None:
     errors = torch.tensor([0.01, -0.01, 30.0], requires_grad=True)
-    losses.penalty(errors).sum().backward()
+    losses.penalize_error(errors).sum().backward()  # type: ignore[no-untyped-call]
+    assert errors.grad is not None
     assert errors.grad.tolist() == pytest.approx([3.0, -3.0, 1.0], abs=0.05)
 
 
@@ -99,7 +101,7 @@ def test_a_few_steps_lower_the_loss() -> None:
     state = states.TrainingState(raft.RaftStereo(TINY), 4e-3, 0)
     state.set_rate(0.03)
     batch = _batch()
-    totals = [float(training.step(state, batch, 3).total) for _ in range(16)]
+    totals = [float(training.train_step(state, batch, 3).total) for _ in range(16)]
     assert np.mean(totals[-3:]) < 0.8 * np.mean(totals[:3])
 
 
@@ -113,14 +115,14 @@ def test_a_stopped_run_continues_as_if_it_had_not_stopped(tmp_path: Path) -> Non
     batch = _batch()
     whole = states.TrainingState(raft.RaftStereo(TINY), 1e-3, 0)
     for _ in range(2):
-        training.step(whole, batch, 2)
+        training.train_step(whole, batch, 2)
         whole.progress.batches += 1
     whole.save(tmp_path / "stereo.pt")
     resumed = states.TrainingState(raft.RaftStereo(TINY), 1e-3, 99)
     resumed.restore(tmp_path / "stereo.pt")
     assert resumed.progress == whole.progress
     for state in (whole, resumed):
-        training.step(state, batch, 2)
+        training.train_step(state, batch, 2)
     for name, value in whole.average.state_dict().items():
         assert torch.allclose(value, resumed.average.state_dict()[name], atol=1e-6), name
     assert [path.name for path in tmp_path.iterdir()] == ["stereo.pt"]
@@ -129,9 +131,9 @@ def test_a_stopped_run_continues_as_if_it_had_not_stopped(tmp_path: Path) -> Non
 @pytest.fixture
 def common(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Command-line options for training a tiny network."""
-    monkeypatch.setattr(command, "SHIPPED", TINY)
+    monkeypatch.setattr(command, "BUNDLED", TINY)
     monkeypatch.setattr(data, "SHAPES", ((1, 64),))
-    monkeypatch.setattr(data, "LayeredScenes", partial(data.LayeredScenes, textures=1))
+    monkeypatch.setattr(data, "LayeredScenes", partial(LayeredScenes, textures=1))
     monkeypatch.setattr(rendered, "drawn_batches", lambda _: data.drawn_batches(1, 64))
     # Every step takes ten seconds on this clock.
     monkeypatch.setattr(training, "monotonic", count(0.0, 10.0).__next__)
@@ -162,7 +164,7 @@ def test_truncated_window_is_reported_once(
 ) -> None:
     (tmp_path / "train/1.npz").write_bytes(b"PK\x03\x04")
     assert command.main([*common, "--minutes", "0.2", "--drawn-share", "0"]) == 0
-    assert capsys.readouterr().err.count("1.npz is not whole") == 1
+    assert capsys.readouterr().err.count("1.npz: the file is truncated") == 1
 
 
 def test_command_trains_resumes_and_logs(tmp_path: Path, common: list[str]) -> None:
@@ -181,7 +183,7 @@ def test_a_run_begins_with_the_weights_of_an_earlier_one(tmp_path: Path) -> None
     assert about == {"seed": 7}
     state = states.TrainingState(again, 1e-3, 0)
     before = {k: v.clone() for k, v in state.model.named_buffers()}
-    training.step(state, _batch(), 2, fixed_norms=True, bfloat16=True)
+    training.train_step(state, _batch(), 2, fixed_norms=True, bfloat16=True)
     assert all(torch.equal(v, before[k]) for k, v in state.model.named_buffers())
     assert any(
         not torch.equal(v, network.state_dict()[k]) for k, v in state.model.state_dict().items()
@@ -192,14 +194,16 @@ def test_a_run_begins_with_the_weights_of_an_earlier_one(tmp_path: Path) -> None
 def test_invalid_weights_give_a_one_line_error(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "x.safetensors"
     path.write_bytes(content)
-    with pytest.raises(weights.WeightsError, match=r"x\.safetensors holds no weights"):
+    with pytest.raises(
+        weights.WeightsError, match=r"x\.safetensors is not a fieldcam weights file"
+    ):
         states.load_network(path)
 
 
 def test_mismatched_weights_give_a_one_line_error(tmp_path: Path) -> None:
     path = tmp_path / "x.safetensors"
     weights.save_tensors(torch.nn.Linear(2, 2), TINY.as_dict(), {}, path)
-    with pytest.raises(weights.WeightsError, match="another network than RAFT-Stereo"):
+    with pytest.raises(weights.WeightsError, match="does not contain RAFT-Stereo"):
         states.load_network(path)
 
 
@@ -212,7 +216,7 @@ def test_graph_agrees_with_its_network_at_any_size(tmp_path: Path) -> None:
         json.dumps({"schema": 1, "segmentation": {"file": "s.onnx"}, "stereo": {"old": True}})
     )
     update_manifest(
-        path, "stereo", conversion.manifest_entry(network.config, 3, parity, {"seed": 1})
+        path, "stereo", conversion.build_manifest_entry(network.config, 3, parity, {"seed": 1})
     )
     manifest = json.loads((tmp_path / "manifest.json").read_text())
     assert manifest["segmentation"] == {"file": "s.onnx"}
@@ -233,8 +237,8 @@ class Flat:
                 self.stop()
             yield _batch()
 
-    def validate(self, _model: object) -> object:
-        return training.Judged({}, next(self.judged))
+    def validate(self, model: object) -> training.Validation:
+        return training.Validation({}, next(self.judged))
 
     def to_metadata(self) -> dict[str, str]:
         return {}
@@ -242,7 +246,7 @@ class Flat:
 
 def test_a_stopped_run_leaves_a_checkpoint(tmp_path: Path) -> None:
     pairs = Flat()
-    run = training.StereoRun(training.StereoRecipe(tmp_path), pairs, raft.RaftStereo(TINY))
+    run = training.StereoTrainer(training.StereoConfig(tmp_path), pairs, raft.RaftStereo(TINY))
     pairs.stop = run.stop
     run.train()
     assert not run.finished and not run.weights.exists()
@@ -252,8 +256,8 @@ def test_a_stopped_run_leaves_a_checkpoint(tmp_path: Path) -> None:
 
 
 def test_early_stopping_keeps_the_best_weights(tmp_path: Path) -> None:
-    recipe = training.StereoRecipe(tmp_path, measure_every_s=0.0, patience=2)
-    run = training.StereoRun(recipe, Flat(), raft.RaftStereo(TINY))
+    recipe = training.StereoConfig(tmp_path, measure_every_s=0.0, patience=2)
+    run = training.StereoTrainer(recipe, Flat(), raft.RaftStereo(TINY))
     run.train()
     assert run.finished and run.state.progress.batches == 4
     assert states.load_network(run.weights)[1]["recipe"]["batches"] == 2

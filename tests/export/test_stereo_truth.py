@@ -8,12 +8,10 @@ import numpy as np
 import pytest
 
 from export.data.shards import list_shards
-
-pytest.importorskip("torch")
-sample = pytest.importorskip("export.data.stereo.samples")
-data = pytest.importorskip("export.data.stereo.dataset")
-scenes = pytest.importorskip("export.data.stereo.scenes")
-augment = pytest.importorskip("export.data.stereo.samples")
+from export.data.stereo import dataset as data
+from export.data.stereo import samples as augment
+from export.data.stereo import samples as sample
+from export.data.stereo import scenes
 
 pytestmark = pytest.mark.export
 
@@ -77,7 +75,9 @@ def test_halving_takes_the_mean_of_four() -> None:
     grid[0, 0] = 90
     flags = np.ones((4, 4), bool)
     blank = np.zeros((4, 4, 3), np.uint8)
-    small = sample.shrink(sample.StereoSample(blank, blank, grid, flags, flags, flags), 2, 2)
+    small = sample.shrink(
+        sample.StereoSample(blank, blank, grid.astype(np.float32), flags, flags, flags), 2, 2
+    )
     assert np.isnan(small.disparity[0, 0])
     assert small.disparity[1, 1] == pytest.approx(grid[2:, 2:].mean() / 2, abs=1e-4)
     assert not small.decided[0, 0]
@@ -87,19 +87,19 @@ def test_halving_takes_the_mean_of_four() -> None:
 @pytest.mark.parametrize("later", [-9, 0, 13])
 def test_crop_with_another_offset_still_matches(plane: Path, later: int) -> None:
     window = data.read_shard(plane)
-    piece = data.cut(window, 16, 24, 80, later)
+    piece = data.cut_square(window, 16, 24, 80, later)
     expected = window.disparity[16:96, 24:104] + later
     assert np.allclose(piece.disparity, expected)
     assert _mismatch(piece) < 2.0
 
 
 def test_mirrored_swap_still_matches(plane: Path) -> None:
-    turned = sample.mirrored_swap(data.read_shard(plane))
+    turned = sample.mirror_pair(data.read_shard(plane))
     assert _mismatch(turned) < 2.0
 
 
 def test_pixels_seen_only_by_the_other_camera_are_unlabeled(plane: Path) -> None:
-    turned = sample.mirrored_swap(data.read_shard(plane))
+    turned = sample.mirror_pair(data.read_shard(plane))
     assert not turned.decided[~np.isfinite(turned.disparity)].any()
 
 
@@ -109,10 +109,10 @@ def test_photographs_become_textures_unless_corrupt(tmp_path: Path) -> None:
     assert cv2.imwrite(str(good), image)
     bad.write_bytes(good.read_bytes()[:30])
     rng = np.random.default_rng(3)
-    atlas = scenes.photograph_atlas(good, rng)
+    atlas = scenes.make_photo_texture(good, rng)
     assert atlas is not None
     assert atlas.shape == (scenes.ATLAS_PX, scenes.ATLAS_PX, 3)
-    assert scenes.photograph_atlas(bad, rng) is None
+    assert scenes.make_photo_texture(bad, rng) is None
     pair = scenes.LayeredScenes(seed=4, textures=3, photographs=[good, bad]).draw(rng, 128, 32)
     assert _mismatch(pair) < 6.0
 
@@ -121,7 +121,7 @@ def test_fruit_stays_on_its_columns(plane: Path) -> None:
     small = sample.shrink(data.read_shard(plane), 64, 64)
     assert np.array_equal(np.flatnonzero(small.fruit[5]), np.arange(46, 64))
     # Column 91 is at 91 - 6 - 0.05 * 91 = 80.45 in the right image, which is then mirrored.
-    turned = sample.mirrored_swap(data.read_shard(plane))
+    turned = sample.mirror_pair(data.read_shard(plane))
     assert np.flatnonzero(turned.fruit[5]).max() in (127 - 81, 127 - 80)
 
 
@@ -151,7 +151,7 @@ def test_augmentation_keeps_truth_and_only_adds_occlusion() -> None:
     rng = np.random.default_rng(6)
     pair = scenes.LayeredScenes(seed=4, textures=2).draw(rng, 96, 32)
     for _ in range(8):
-        changed = augment.disturb(pair, rng)
+        changed = augment.augment_sample(pair, rng)
         assert np.array_equal(changed.disparity, pair.disparity)
         assert not (changed.seen & ~pair.seen).any()
 
@@ -159,7 +159,7 @@ def test_augmentation_keeps_truth_and_only_adds_occlusion() -> None:
 def test_batches_repeat_for_a_seed_and_see_new_windows(
     tmp_path: Path, plane: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(data, "LayeredScenes", partial(data.LayeredScenes, textures=1))
+    monkeypatch.setattr(data, "LayeredScenes", partial(scenes.LayeredScenes, textures=1))
     folder = tmp_path / "train"
     folder.mkdir()
     first = data.StereoBatches(folder, 3, 0.0)[0]

@@ -2,23 +2,23 @@
 
 import json
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pytest
+import torch
 from made_detectron2 import CONFIG, detectron2_weights
 from made_weights import make_test_image
+from numpy.typing import NDArray
 
+from export.convert import mask_rcnn as conversion
+from export.convert import mask_rcnn_graph as graphs
+from export.convert import segmentation as networks
+from export.models.detectron2 import config as configs
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.types import Region
 from fieldcam.vision.model_registry import NetworkRole, add_model
 from fieldcam.vision.segmentation import resample
-
-torch = pytest.importorskip("torch")
-pytest.importorskip("torchvision")
-conversion = pytest.importorskip("export.convert.mask_rcnn")
-configs = pytest.importorskip("export.models.detectron2.config")
-graphs = pytest.importorskip("export.convert.mask_rcnn_graph")
-networks = pytest.importorskip("export.convert.segmentation")
 
 pytestmark = pytest.mark.export
 
@@ -36,7 +36,7 @@ def trained(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "model_final.pth"
 
 
-def detectron2_found(kind: int) -> list[object]:
+def detectron2_found(kind: int) -> list[NDArray[Any]]:
     """Return Detectron2's detections of some classes in the graph's output format."""
     kept = np.equal(GOLDEN["classes"], kind)
     boxes = np.array(GOLDEN["boxes_px"])[kept]
@@ -50,14 +50,14 @@ def test_detections_match_detectron2(
 ) -> None:
     command = [str(trained), str(tmp_path), "--classes", "leaf,apple", "--fruitlet", "apple"]
     assert conversion.main(command) == ExitCode.OK
-    assert "as PyTorch, " in capsys.readouterr().out
+    assert "matches PyTorch, " in capsys.readouterr().out
     added = add_model(NetworkRole.SEGMENTATION, tmp_path / "segmentation.onnx", tmp_path / "data")
     assert (added.metadata["score_threshold"], added.metadata["scale"]) == (0.4, 1.0)
     (found,) = networks.run_exported(added.path, [torch.from_numpy(make_test_image(160, 224))])
     found[3] = found[3][:, :, 1:-1, 1:-1]
     source = detectron2_found(1)
-    assert len(found[0]) == len(source[0])  # type: ignore[arg-type]
-    agreement = graphs.compared(source, found)
+    assert len(found[0]) == len(source[0])
+    agreement = graphs.compare_outputs(source, found)
     assert agreement.box_px < 2e-3
     assert agreement.score < 1e-4
     assert agreement.mask_overlap > 0.99
@@ -68,7 +68,7 @@ def test_mask_edges_match_detectron2() -> None:
     from_middle = torch.hypot(*torch.meshgrid(places, places, indexing="ij"))
     logits = 20 * (0.97 - from_middle)[None, None]
     box = torch.tensor([[5.3, 4.8, 64.9, 85.6]])
-    (window,), (wider,) = (each.numpy() for each in graphs.framed(box, logits))
+    (window,), (wider,) = (each.numpy() for each in graphs.pad_masks(box, logits))
     mine = resample(wider[0], window.tolist(), Region(0, 0, 72, 96)) > 0
     # Detectron2 samples probabilities at pixel centers inside the box, and zero outside.
     x = (torch.arange(72) + 0.5 - 5.3) / 59.6 * 2 - 1
@@ -91,10 +91,10 @@ def test_torchvision_with_custom_anchors_and_normalization(tmp_path: Path) -> No
     source = MaskRCNN(body, 2, rpn_anchor_generator=AnchorGenerator(sizes, [[1]] * 5), **own)
     path, config = tmp_path / "mine.pth", tmp_path / "mine.yaml"
     torch.save(source.state_dict(), path)
-    with pytest.raises(InputError, match="2 anchors at each place, not 3"):
+    with pytest.raises(InputError, match="2 anchors per location, not 3"):
         conversion.load_network(path, None, from_coco=False)
     config.write_text("anchors: 8")
-    with pytest.raises(InputError, match="may name anchor_sizes"):
+    with pytest.raises(InputError, match="allowed keys are anchor_sizes"):
         conversion.load_network(path, config, from_coco=False)
     config.write_text(json.dumps({"anchor_sizes": sizes, "aspect_ratios": [1], **own}))
     graph = graphs.StockGraph(conversion.load_network(path, config, from_coco=False))
@@ -124,10 +124,10 @@ def test_detections_match_torchvision(tmp_path: Path) -> None:
     assert len(boxes) == len(theirs["boxes"]) > 0
     assert torch.allclose(boxes, theirs["boxes"], atol=1e-3)
     assert torch.allclose(scores, theirs["scores"], atol=1e-5)
-    assert conversion.scale_seen(network) == pytest.approx(800 / 1080)
+    assert conversion.compute_input_scale(network) == pytest.approx(800 / 1080)
     graph = graphs.StockGraph(network)
     networks.write_onnx(graph, tmp_path / "mine.onnx")
-    agreement = graphs.agreement(graph, tmp_path / "mine.onnx", [picture])
+    agreement = graphs.measure_agreement(graph, tmp_path / "mine.onnx", [picture])
     assert agreement.is_within_limits
     assert agreement.fruitlets
 
@@ -143,14 +143,14 @@ def test_detections_match_torchvision(tmp_path: Path) -> None:
 def test_fruitlets_are_found_among_the_classes(
     kinds: int, names: tuple[str, ...], fruitlets: tuple[str, ...], numbers: list[int]
 ) -> None:
-    assert conversion.fruitlet_classes(kinds, names, fruitlets) == numbers
+    assert conversion.find_fruitlet_classes(kinds, names, fruitlets) == numbers
 
 
 @pytest.mark.parametrize(
     ("names", "fruitlets", "sentence"),
     [
-        ((), (), "tells 2 classes apart, and --classes names 0"),
-        (("apple",), ("apple",), "tells 2 classes apart, and --classes names 1"),
+        ((), (), "has 2 classes, but --classes lists 0"),
+        (("apple",), ("apple",), "has 2 classes, but --classes lists 1"),
         (("apple", "leaf"), (), "one or more of apple, leaf."),
         (("apple", "leaf"), ("aple",), "one or more of apple, leaf, not aple."),
     ],
@@ -159,7 +159,7 @@ def test_ambiguous_classes_require_a_choice(
     names: tuple[str, ...], fruitlets: tuple[str, ...], sentence: str
 ) -> None:
     with pytest.raises(InputError, match=sentence):
-        conversion.fruitlet_classes(2, names, fruitlets)
+        conversion.find_fruitlet_classes(2, names, fruitlets)
 
 
 def test_configuration_can_inherit_from_another(tmp_path: Path) -> None:
@@ -169,20 +169,20 @@ def test_configuration_can_inherit_from_another(tmp_path: Path) -> None:
     )
     config = configs.read_config(tmp_path / "mine.yaml")
     assert (config.overlap, config.min_score, config.bgr) == (0.45, 0.4, False)
-    assert config.box_weights == (8, 8, 4, 4)
+    assert list(config.box_weights) == [8, 8, 4, 4]
     assert config.anchor_sizes_px == ((16, 32, 64, 128),) * 5
 
 
 @pytest.mark.parametrize(
     ("text", "sentence"),
     [
-        ("_BASE_: bad.yaml", "rest on other configurations without end|without end"),
+        ("_BASE_: bad.yaml", "circular chain of _BASE_ configurations"),
         ("_BASE_: absent.yaml", r"absent\.yaml cannot be read"),
-        ("- 1", "no configuration of Detectron2"),
-        ("a: !!python/object/apply:os.system [ls]", "no configuration of Detectron2"),
-        (CONFIG.replace("StandardROIHeads", "CascadeROIHeads"), "CascadeROIHeads, and only"),
+        ("- 1", "not a Detectron2 YAML configuration"),
+        ("a: !!python/object/apply:os.system [ls]", "not a Detectron2 YAML configuration"),
+        (CONFIG.replace("StandardROIHeads", "CascadeROIHeads"), "CascadeROIHeads, but only"),
         (CONFIG.replace("[[16, 32, 64, 128]]", "[[16], [32]]"), "anchors for 2 levels"),
-        (CONFIG.replace("0.4", "high"), "a value that cannot be"),
+        (CONFIG.replace("0.4", "high"), "has an invalid value"),
     ],
 )
 def test_invalid_configurations_are_reported(tmp_path: Path, text: str, sentence: str) -> None:
@@ -202,7 +202,7 @@ def test_weights_of_another_network_are_reported(trained: Path, tmp_path: Path) 
     ):
         torch.save(saved, path)
         config.write_text(text)
-        with pytest.raises(InputError, match=r"model_final\.pth holds no Mask R-CNN"):
+        with pytest.raises(InputError, match=r"model_final\.pth does not contain a Mask R-CNN"):
             conversion.load_network(path, config, from_coco=False)
     with pytest.raises(InputError, match=r"config\.yaml cannot be read"):
         conversion.load_network(path, None, from_coco=False)
@@ -219,7 +219,10 @@ def test_proposals_move_as_configured(trained: Path, tmp_path: Path) -> None:
 def test_a_network_that_does_not_resize_sees_all_pixels(trained: Path, tmp_path: Path) -> None:
     config = tmp_path / "mine.yaml"
     config.write_text(CONFIG.replace("MIN_SIZE_TEST: 1080", "MIN_SIZE_TEST: 0"))
-    assert conversion.scale_seen(conversion.load_network(trained, config, from_coco=False)) == 1
+    assert (
+        conversion.compute_input_scale(conversion.load_network(trained, config, from_coco=False))
+        == 1
+    )
 
 
 def test_a_threshold_in_percent_is_refused(
@@ -227,4 +230,4 @@ def test_a_threshold_in_percent_is_refused(
 ) -> None:
     command = [str(trained), str(tmp_path), "--score-threshold", "40"]
     assert conversion.main(command) == ExitCode.BAD_INPUT
-    assert "below 1" in capsys.readouterr().err
+    assert "less than 1" in capsys.readouterr().err

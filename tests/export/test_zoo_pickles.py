@@ -8,7 +8,6 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-pytest.importorskip("torch")
 from export.models.checkpoints import WeightsError, read_weights
 
 pytestmark = pytest.mark.export
@@ -27,10 +26,10 @@ def test_arrays_become_tensors(tmp_path: Path, protocol: int) -> None:
 @pytest.mark.parametrize(
     ("content", "told"),
     [
-        (pickle.dumps({"model": os.getcwd}), "code in it is not run"),
-        (pickle.dumps({"model": np.load}), "code in it is not run"),
-        (pickle.dumps({"model": {"a": np.array([None])}}), "no checkpoint"),
-        (pickle.dumps({"model": ARRAYS})[:200], "only a part"),
+        (pickle.dumps({"model": os.getcwd}), "loading them could run code"),
+        (pickle.dumps({"model": np.load}), "loading them could run code"),
+        (pickle.dumps({"model": {"a": np.array([None])}}), "not a PyTorch checkpoint"),
+        (pickle.dumps({"model": ARRAYS})[:200], "it is truncated"),
     ],
     ids=["code", "code of NumPy", "objects", "half"],
 )

@@ -100,12 +100,13 @@ class CocoReader:
     folder: Path
     fruit: Sequence[str] = ()
     """The names of the fruitlet classes; may be empty if there is only one class."""
-    skipped: Counter[str] = field(default_factory=Counter)
+    skipped: Counter[tuple[str, str]] = field(default_factory=Counter)
+    """Counts by singular noun and reason, such as ("image", "with a missing file")."""
     labeled_in: dict[Path, Path] = field(default_factory=dict)
     """The COCO file that labels each image read so far."""
 
     def read(self, path: Path) -> Iterator[CocoSample]:
-        """The pictures of one file; raises InputError where it is none of COCO."""
+        """Yield the labeled images of one file, raising InputError if it is not valid COCO."""
         content = _load_coco(path)
         classes = self._select_classes(path, content)
         labels: dict[int | str, list[CocoAnnotation]] = {}
@@ -119,7 +120,7 @@ class CocoReader:
         for image in content.images:
             if image.has_unlabeled_fruit:
                 self.skipped[
-                    "images have fruit without a mask; draw it, then set without_mask to 0"
+                    "image", "with fruit that has no mask. Draw it, then set without_mask to 0"
                 ] += 1
                 continue
             found = self._find_image(path, image, known)
@@ -131,7 +132,7 @@ class CocoReader:
                     )
                 yield self._make_sample(found, labels.get(image.id, []), *size)
         for absent in labels.keys() - {image.id for image in content.images}:
-            self.skipped["labels refer to an image that their file does not list"] += len(
+            self.skipped["label", "for an image that the COCO file does not list"] += len(
                 labels[absent]
             )
 
@@ -166,9 +167,8 @@ class CocoReader:
         best = [file for file, fit in fits.items() if fit == max(fits.values())]
         if len(best) == 1:
             return best[0]
-        self.skipped[
-            "images have a name that matches several files" if best else "images are missing"
-        ] += 1
+        reason = "with a name that matches several files" if best else "with a missing file"
+        self.skipped["image", reason] += 1
         return None
 
     def _read_size(self, path: Path, entry: CocoImage) -> tuple[int, int] | None:
@@ -178,7 +178,7 @@ class CocoReader:
             return None
         height, width = image.shape[:2]
         if entry.height not in (0, height) or entry.width not in (0, width):
-            self.skipped["images were resized or rotated after labeling"] += 1
+            self.skipped["image", "resized or rotated after labeling"] += 1
             return None
         return height, width
 
@@ -193,7 +193,7 @@ class CocoReader:
             if mask is not None and len(masks) < MAX_MASKS:
                 masks.append(mask)
             elif (box := _clip_box(each.bbox, height, width)) is None:
-                self.skipped["labels are empty or outside their image"] += 1
+                self.skipped["label", "with no area or outside the image"] += 1
             else:
                 (unknown if each.iscrowd else boxes).append(box)
         return CocoSample(path, tuple(masks), tuple(boxes), tuple(unknown))
@@ -209,7 +209,7 @@ class CocoReader:
         except (TypeError, ValueError, KeyError):
             packed = None
         if packed is None:
-            self.skipped["outlines are malformed or have fewer than three points"] += 1
+            self.skipped["outline", "with malformed data or fewer than three points"] += 1
             return None
         return packed if coco_mask.area(packed) else None
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from export.common import split_fold
 from export.data.segmentation.coco import CocoReader, CocoSample, is_coco
 from export.data.segmentation.yolo import Tile, find_label_files, read_tiles
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 
 LabeledImage = CocoSample | Tile
@@ -20,12 +21,12 @@ FORMATS_HINT = (
 
 
 def load_labeled_images(data: Path, fruit: Sequence[str] = ()) -> tuple[LabeledImage, ...]:
-    """All pictures with labels of a folder, or of a COCO file; what is left out is told.
+    """Load the labeled images of a folder or COCO file, reporting skipped ones on stderr.
 
-    `fruit` names the classes that are fruitlets, where there are several.
+    `fruit` names the fruitlet classes if there are several classes.
 
     Raises:
-        InputError: there are none, or it is not said which class is fruit.
+        InputError: If there are no labeled images, or the fruit class is ambiguous.
     """
     if not data.exists():
         raise InputError(f"{data} does not exist.", FORMATS_HINT)
@@ -36,8 +37,8 @@ def load_labeled_images(data: Path, fruit: Sequence[str] = ()) -> tuple[LabeledI
         folder, files = data, [path for path in sorted(data.rglob("*.json")) if is_coco(path)]
     reader = CocoReader(folder, fruit)
     found: list[LabeledImage] = [image for path in files for image in reader.read(path)]
-    for reason, count in reader.skipped.items():
-        sys.stderr.write(f"Skipped: {count} {reason}.\n")
+    for (noun, reason), count in reader.skipped.items():
+        sys.stderr.write(f"Skipped {format_count(count, noun)} {reason}.\n")
     if not files:
         _check_classes(folder, fruit)
         found += read_tiles(folder, fruit)
@@ -59,10 +60,10 @@ def has_masks(image: LabeledImage) -> bool:
 def split_images(
     images: Sequence[LabeledImage], folds: int, fold: int
 ) -> tuple[tuple[LabeledImage, ...], tuple[LabeledImage, ...]]:
-    """Those to train on, and those of one fold that are held back.
+    """Split images into a training set and a held-out fold.
 
     Raises:
-        InputError: there are too few.
+        InputError: If either part would have no labeled fruit.
     """
     train, held_out = split_fold(images, lambda each: str(each.path), folds, fold)
     if not any(map(has_fruit, train)) or not any(map(has_fruit, held_out)):

@@ -118,8 +118,8 @@ def read_tiles(folder: Path, fruit: Sequence[str] = ()) -> tuple[Tile, ...]:
     tiles = (_read_tile(path, labels, fruit) for path, labels in find_label_files(folder).items())
     found = tuple(tile for tile in tiles if tile and try_read_image(tile.path) is not None)
     if bare := [tile.path.name for tile in found if not tile.boxes and not tile.unknown]:
-        count = format_count(len(bare), "picture")
-        sys.stderr.write(f"No boxes, so treated as background: {count}, starting with {bare[0]}.\n")
+        count = format_count(len(bare), "image")
+        sys.stderr.write(f"Using {count} without boxes as background (first: {bare[0]}).\n")
     return found
 
 

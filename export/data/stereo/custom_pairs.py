@@ -47,10 +47,10 @@ BENCHMARKS = Naming(
 
 
 def read_disparity(path: Path) -> FloatMap:
-    """(H, W) in pixels, NaN where it is not known.
+    """Read an (H, W) disparity map in pixels, with NaN where it is unknown.
 
     Raises:
-        InputError: the file is none of these.
+        InputError: If the file is neither a PFM file nor a 16-bit PNG.
     """
     content = read_untrusted(path, IMAGE)
     disparity = _decode_pfm(content) if content.startswith(b"Pf") else _decode_png(content)
@@ -89,7 +89,8 @@ class CustomPair(Protocol):
     """One rectified pair from any source."""
 
     @property
-    def name(self) -> str: ...
+    def name(self) -> str:
+        """The name of the pair."""
 
     @property
     def has_truth(self) -> bool:
@@ -158,10 +159,10 @@ class StoredPair:
 
 
 def find_custom_pairs(data: Path) -> tuple[CustomPair, ...]:
-    """All pairs of a folder that can be read; the others are told.
+    """Return all readable pairs in a folder, reporting the others on stderr.
 
     Raises:
-        InputError: there are none.
+        InputError: If there are no readable pairs.
     """
     if not data.is_dir():
         raise InputError(f"Folder {data} does not exist.", LAYOUT_HINT)

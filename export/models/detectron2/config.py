@@ -92,10 +92,10 @@ class Detectron2Config:
 
 
 def read_config(path: Path) -> Detectron2Config:
-    """The configuration of a file, those that it rests on, and Detectron2's defaults.
+    """Read a configuration, merging its base files and Detectron2's defaults.
 
     Raises:
-        InputError: a file cannot be read, or describes a network of another kind.
+        InputError: If a file is unreadable or describes an unsupported network.
     """
     settings = _flatten(_load_with_bases(path, MAX_BASES))
     for name, (default, supported) in REQUIRED.items():
