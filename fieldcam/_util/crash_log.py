@@ -34,6 +34,10 @@ def as_fieldcam_error(error: Exception) -> FieldcamError:
 
 
 def _append_to_log(error: Exception) -> Path:
+    """Append the error's traceback to fieldcam.log and return the log's path.
+
+    The log is in the user's state folder, or in the temporary folder if that cannot be written.
+    """
     user = get_user_folder(UserFolder.STATE)
     folders = [] if user is None else [user / "fieldcam"]
     for folder in [*folders, get_temp_folder()]:

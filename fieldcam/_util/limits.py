@@ -38,7 +38,7 @@ class FileLimits:
         return f"{'an' if self.name[0] in 'aeiou' else 'a'} {self.name}"
 
     def make_error(self, message: str, hint: str = "") -> InputError:
-        """Return an error of the type that this kind of file raises."""
+        """Build the exception, with an optional hint, for rejecting this kind of file."""
         return self.error_type(message, hint)
 
 

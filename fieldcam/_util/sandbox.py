@@ -70,6 +70,11 @@ def _make_timeout_error(path: Path, limits: FileLimits) -> Exception:
 
 
 def _main(module: str, function: str, path: str, *numbers: str) -> None:
+    """Call `module.function` on a file under CPU and memory limits, as the subprocess.
+
+    The remaining arguments are the CPU limit in seconds, the memory limit in bytes and the parent's
+    process ID. Standard output is reserved for the result.
+    """
     cpu_s, memory_bytes, parent_pid = map(int, numbers)
     exit_with_parent(parent_pid)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

@@ -68,7 +68,7 @@ class ServiceManager:
     """The interval between watchdog pings, or None if there is no watchdog."""
 
     def notify(self, state: ServiceState) -> None:
-        """Send a notification, ignoring any error."""
+        """Send a state such as `READY=1` to systemd's notification socket, ignoring errors."""
         if not self.address:
             return
         address = self.address.replace("@", "\0", 1) if self.address[0] == "@" else self.address
@@ -78,7 +78,10 @@ class ServiceManager:
 
 
 def get_service_manager(environment: Mapping[str, str]) -> ServiceManager:
-    """Build the manager from the environment, ignoring WATCHDOG_PID since the UI is a child."""
+    """Build the systemd notifier from NOTIFY_SOCKET and WATCHDOG_USEC.
+
+    WATCHDOG_PID is ignored because the UI runs as a child of the service's main process.
+    """
     period_us = environment.get("WATCHDOG_USEC", "")
     watches = period_us.isascii() and period_us.isdigit() and int(period_us) > 0
     every_s = int(period_us) / 1e6 / PINGS_PER_PERIOD if watches else None
@@ -108,7 +111,7 @@ class UnitFile:
 
 
 def load_unit_files(program: Path = Path("fieldcam")) -> tuple[UnitFile, ...]:
-    """Return all bundled files, set up to run this program."""
+    """Return the bundled systemd and udev files, edited to run the executable `program`."""
     started = shlex.quote(str(program)).replace("%", "%%")
     found = sorted(path for path in BUNDLED_FOLDER.rglob("*") if path.is_file())
     return tuple(
@@ -121,7 +124,13 @@ def load_unit_files(program: Path = Path("fieldcam")) -> tuple[UnitFile, ...]:
 
 
 def install_units(root: Path, program: Path) -> Iterator[tuple[Path, FileOutcome]]:
-    """Install all files under a root folder, raising StorageError if one cannot be written."""
+    """Install the bundled systemd and udev files, yielding each path and its outcome.
+
+    Files are placed under `root`. A file that was edited since its installation is not overwritten.
+
+    Raises:
+        StorageError: If a file cannot be written.
+    """
     for file in load_unit_files(program):
         target = root / file.path
         found = _read_text(target) if target.exists() else None
@@ -156,7 +165,10 @@ def unlink_program(root: Path, program: Path) -> Iterator[tuple[Path, FileOutcom
 
 
 def uninstall_units(root: Path) -> Iterator[tuple[Path, FileOutcome]]:
-    """Remove the installed files, including those of other versions."""
+    """Remove installed systemd and udev files, yielding each path and its outcome.
+
+    Files from other fieldcam versions are removed too. Files edited since installation are kept.
+    """
     bundled = {root / file.path for file in load_unit_files()}
     folders = [root / folder for folder in (UNITS, RULES, *_BY_FOLDER)]
     for path in sorted(path for folder in folders for path in folder.rglob("*")):
@@ -174,6 +186,7 @@ def uninstall_units(root: Path) -> Iterator[tuple[Path, FileOutcome]]:
 
 
 def _get_destination(path: Path) -> Path:
+    """Return where a bundled systemd or udev file is installed, relative to the root."""
     below = path.relative_to(BUNDLED_FOLDER)
     if path.suffix == ".rules":
         return RULES / below
@@ -196,7 +209,11 @@ def _hash_text(text: str) -> str:
 
 
 def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> str:
-    """Describe a unit's outcome. `monitor` holds the MONITOR_* variables that systemd sets."""
+    """Return the operator's message for a failed systemd unit, with the time and reason.
+
+    For the USB stick unit, the message instead says that the stick is safe to remove. `monitor`
+    holds the MONITOR_* variables that systemd sets.
+    """
     if unit == STICK:
         return _SAFE_TO_REMOVE
     reason = _explain_result(
@@ -207,6 +224,7 @@ def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> 
 
 
 def _explain_result(result: str, status: str) -> str:
+    """Explain a systemd service result and exit status in one sentence."""
     if result == "exit-code":
         known = {str(code.value): code.meaning for code in ExitCode}
         return known.get(status, f"It exited with status {status}.")

@@ -198,7 +198,11 @@ def _find_checkerboard(board: Board, gray: ImageU8) -> Corners:
 
 
 def _find_charuco(board: Board, gray: ImageU8) -> Corners:
-    """Try both patterns. Before OpenCV 4.6, boards with even rows began with the other color."""
+    """Detect ChArUco corners, trying the current board pattern and then the legacy one.
+
+    Before OpenCV 4.6, boards with an even number of rows began with the other color. The result is
+    empty if neither pattern is found.
+    """
     for pattern in (board.charuco, board.legacy_charuco):
         positions, ids, _, _ = cv2.aruco.CharucoDetector(pattern).detectBoard(gray)
         if ids is not None and len(ids) >= MIN_LINES:

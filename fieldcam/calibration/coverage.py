@@ -198,6 +198,7 @@ class Coverage:
 
     @property
     def _missing(self) -> tuple[tuple[str, ...], ...]:
+        """Hints for the uncovered image cells, distances and tilts, as three tuples."""
         return (
             tuple(cell.description for cell in self.missing_cells),
             self.missing_distances,
@@ -215,7 +216,10 @@ class PosedView:
 
 
 def compute_coverage(seen: Sequence[PosedView], size_px: tuple[int, int]) -> Coverage:
-    """Compute the coverage of views in images of the given (width, height)."""
+    """Summarize the image regions, tilts and distances that the board views cover.
+
+    `size_px` is the images' (width, height).
+    """
     ranges_mm = [each.pose.range_mm for each in seen]
     return Coverage(
         left=_count_corners((each.left_px for each in seen), size_px),
@@ -227,6 +231,7 @@ def compute_coverage(seen: Sequence[PosedView], size_px: tuple[int, int]) -> Cov
 
 
 def _count_corners(views_px: Iterable[Pixels], size_px: tuple[int, int]) -> Counts:
+    """Count the board corners of all views in each cell of a grid over the image."""
     counts = np.zeros((len(ROW_NAMES), len(COLUMN_NAMES)), np.intp)
     for corners_px in views_px:
         x, y = (corners_px / size_px).T
@@ -268,7 +273,7 @@ class Guide:
         return self.kept >= self._enough and not self.coverage.missing_hints
 
     def consider(self, view: BoardView) -> Advice:
-        """Keep a view if it adds information, and return advice for the next one."""
+        """Keep a board view if it is useful, and return advice on how to hold the board next."""
         pose = estimate_rough_pose(view.board_mm, view.left_px, self._size_px)
         if pose is None:
             return Advice(False, f"Cannot estimate the board's pose. {self.instruction}")
@@ -297,7 +302,11 @@ class Guide:
 
 
 def _moved_px(seen: PosedView, other: PosedView) -> float:
-    """Return the mean movement of the corners, or of their bounding box if the sets differ."""
+    """Return how far the board moved between two views, in left-image pixels.
+
+    This is the mean movement of the corners, or of their bounding box if the views have different
+    numbers of corners.
+    """
     if seen.left_px.shape == other.left_px.shape:
         return float(np.linalg.norm(seen.left_px - other.left_px, axis=1).mean())
     outlines = (

@@ -58,7 +58,12 @@ def remove_size_bias(size_error: float) -> float:
 
 
 def compute_excess_size_error(size_error: float | None) -> float:
-    """Return the absolute tag size error that light bleed cannot explain."""
+    """Return the part of a relative tag size error that image blur cannot explain.
+
+    White bleeding into the tag's black border makes it look smaller, so undersize is forgiven up to
+    `BLEEDING`, after the gamma bias is removed. The result is never negative. It is 1.0 if
+    `size_error` is None.
+    """
     if size_error is None:
         return 1.0
     off = remove_size_bias(size_error)
@@ -66,7 +71,7 @@ def compute_excess_size_error(size_error: float | None) -> float:
 
 
 def row_disagreement_px(match: TagMatch) -> float:
-    """Return the median |y_left - y_right| of the corners."""
+    """Return the median vertical offset of the tag's corners between the two images."""
     left, right = _corners(match)
     return float(np.median(np.abs(left - right)[:, 1]))
 
@@ -91,14 +96,17 @@ class TagSizes:
 
     @property
     def drift(self) -> float | None:
-        """The median bias-corrected error, or None if there are too few captures."""
+        """The median relative tag size error after bias correction, or None with too few."""
         if len(self.errors) < MIN_CAPTURES:
             return None
         return remove_size_bias(median(self.errors))
 
     @property
     def drifted(self) -> bool:
-        """Whether a capture with the median error would need confirmation."""
+        """Whether the median tag size error is large enough to suggest calibration drift.
+
+        A single capture with this error would need the operator's confirmation.
+        """
         return (
             self.drift is not None and compute_excess_size_error(median(self.errors)) > DRIFT_SIZE
         )

@@ -189,6 +189,7 @@ def calibrate(board: Board, detections: BoardDetections) -> CalibrationResult:
 
 
 def _raise_no_views(board: Board, unseen: tuple[FailedDetection, ...]) -> None:
+    """Raise CalibrationError explaining why no image pair showed a usable board."""
     ever = FailedDetection("", any(e.by_left for e in unseen), any(e.by_right for e in unseen))
     raise CalibrationError(
         f"No pair can be used: {ever.reason}.", _format_board_hint(board, unseen)
@@ -196,6 +197,7 @@ def _raise_no_views(board: Board, unseen: tuple[FailedDetection, ...]) -> None:
 
 
 def _format_board_hint(board: Board, unseen: tuple[FailedDetection, ...]) -> str:
+    """Return a hint that names the expected board, for pairs where it was not found."""
     kind = "ChArUco board" if board.kind is BoardKind.CHARUCO else "checkerboard"
     wanted = (
         f"Expected a {kind} of {board.columns} x {board.rows} squares (not"

@@ -53,6 +53,7 @@ class Rectifier:
 
 
 def _compute_maps(rig: StereoRig, lens: RigLens) -> Maps:
+    """Return the source column and row maps with which `cv2.remap` rectifies one camera."""
     columns, rows = cv2.initUndistortRectifyMap(
         lens.camera_matrix,
         lens.distortion,
@@ -80,7 +81,11 @@ class CalibratedCamera:
     """The serial numbers of the calibrated left and right cameras, or None if unknown."""
 
     def differs_from(self, serials: tuple[str, str] | None) -> bool:
-        """Return whether these cameras are known not to be the calibrated ones, in order."""
+        """Return whether the (left, right) serial numbers differ from the calibrated ones.
+
+        Swapped cameras count as different. The result is False if either pair of numbers is
+        unknown.
+        """
         return None not in (serials, self.serials) and serials != self.serials
 
     def rectify(self, pair: StereoPair) -> StereoPair:

@@ -75,7 +75,10 @@ def fits_fisheye(
 def _fisheye_rms_px(
     boards: Sequence[Pixels], corners: Sequence[Pixels], size_px: tuple[int, int], focal_px: float
 ) -> float | None:
-    """Return the fisheye model's RMS error from this start, or None if the solver fails."""
+    """Fit a fisheye model starting from `focal_px` and return its RMS error in pixels.
+
+    The result is None if the solver fails.
+    """
     points = [np.asarray(board, np.float64).reshape(1, -1, 3) for board in boards]
     pixels = [np.asarray(view, np.float64).reshape(1, -1, 2) for view in corners]
     try:
@@ -201,6 +204,7 @@ def _make_fisheye_error() -> CalibrationError:
 
 
 def _solve_without_outliers(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
+    """Calibrate repeatedly, dropping views whose reprojection error is far above median."""
     kept = tuple(range(len(views)))
     for _ in range(MAX_ROUNDS):
         camera, fits = _solve_and_evaluate(views, kept, size_px)
@@ -224,6 +228,7 @@ def _solve_without_outliers(views: Sequence[BoardView], size_px: tuple[int, int]
 
 
 def _check_variety(views: Sequence[BoardView], size_px: tuple[int, int]) -> None:
+    """Raise CalibrationError if the views are too few or the board's tilt barely varies."""
     _check_count(len(views), len(views))
     poses = (estimate_rough_pose(view.board_mm, view.left_px, size_px) for view in views)
     normals = [pose.normal for pose in poses if pose is not None]
@@ -236,6 +241,7 @@ def _check_variety(views: Sequence[BoardView], size_px: tuple[int, int]) -> None
 
 
 def _check_count(agreeing: int, total: int) -> None:
+    """Raise CalibrationError if fewer than `MIN_VIEWS` of the `total` views are usable."""
     if agreeing >= MIN_VIEWS:
         return
     if total >= MIN_VIEWS:
@@ -253,7 +259,7 @@ def _check_count(agreeing: int, total: int) -> None:
 def _solve_and_evaluate(
     views: Sequence[BoardView], kept: Sequence[int], size_px: tuple[int, int]
 ) -> tuple[RawStereo, list[ViewFit]]:
-    """Solve with the kept views, and compute the errors of all views."""
+    """Calibrate from the views indexed by `kept`; return the camera and every view's fit."""
     camera, poses = _solve_all([views[i] for i in kept], size_px)
     known = dict(zip(kept, poses, strict=True))
     return camera, [
@@ -334,6 +340,7 @@ def _check_camera(camera: RawStereo, rms_px: float) -> None:
 
 
 def _evaluate_view(camera: RawStereo, view: BoardView, pose: BoardPose) -> ViewFit:
+    """Compute a view's reprojection error in both cameras from the board's left pose."""
     right = BoardPose(
         camera.rotation @ pose.rotation,
         camera.rotation @ pose.translation_mm + camera.translation_mm,

@@ -31,7 +31,10 @@ class RigFinder:
         return UsbStereoRig(partial(self._open_cameras, load_settings(self._data)))
 
     def _open_cameras(self, settings: RigSettings) -> OpenRig:
-        """Open the cameras that were used before, since others may have been connected since."""
+        """Open the stereo rig, preferring the serial numbers that this finder opened before.
+
+        Other cameras may have been connected since. Serial numbers in the settings take precedence.
+        """
         if self._serials is not None and settings.left is None:
             left, right = self._serials
             alone = right == left or settings.has_one_camera

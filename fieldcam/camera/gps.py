@@ -226,7 +226,10 @@ class Receiver:
             self._closed.wait(REOPEN_EVERY_S)
 
     def _listen(self) -> str:
-        """Read fixes until the source fails, and return the error message."""
+        """Read and validate fixes until the source fails, and return the error message.
+
+        The result is an empty string if the receiver was closed.
+        """
         try:
             for fix in self._source():
                 if self._closed.is_set():
@@ -246,6 +249,7 @@ class Receiver:
         return LOST
 
     def _notify(self) -> None:
+        """Call the change callback if the error or the availability of a position changed."""
         found = self.status()
         now = found.error, found.position is not None
         if now != self._reported:
@@ -377,6 +381,7 @@ class NmeaDecoder:
 
     @property
     def _can_fall_back(self) -> bool:
+        """Whether GGA sentences are missing and others give enough to build a fix instead."""
         return self._since_gga >= STALE_AFTER and math.isfinite(self._builder.accuracy_m)
 
 
@@ -392,6 +397,7 @@ def parse_nmea(text: bytes) -> NMEAMessage | None:
 
 
 def _is_measured(sentence: NMEAMessage) -> bool:
+    """Return whether an NMEA sentence reports a real fix, not an estimated or absent one."""
     quality, status, mode = _fields(sentence, "quality", "status", "posMode")
     if sentence.msgID == "GGA":
         return quality in _MEASURED
@@ -446,6 +452,7 @@ def decode_reports(lines: Iterable[bytes]) -> Iterator[Fix | None]:
 
 
 def _update_accuracy(builder: FixBuilder, report: Mapping[str, Any], has_nmea: bool) -> None:
+    """Update the builder's position error estimates from one gpsd JSON report."""
     match report.get("class"):
         case "TPV":
             # Older versions of gpsd only estimate each direction.
@@ -458,6 +465,7 @@ def _update_accuracy(builder: FixBuilder, report: Mapping[str, Any], has_nmea: b
 
 
 def _build_fix(builder: FixBuilder, tpv: Mapping[str, Any]) -> Fix | None:
+    """Convert a gpsd time-position-velocity report to a fix, or None if it has none."""
     if tpv.get("mode") not in _HAS_FIX or tpv.get("status") in _NOT_MEASURED:
         return None
     return builder.build(tpv.get("lat"), tpv.get("lon"), tpv.get("time"))

@@ -41,12 +41,13 @@ class RecordedDay:
         return tuple(self._views)
 
     def make(self, request: CaptureRequest) -> RawPair:
-        """Load the requested view."""
+        """Load a recorded pair of the requested tag, cycling through its recorded views."""
         views = self._views[request.tag_id]
         return self._process.request_capture(views[request.view % len(views)])
 
 
 def _prepare() -> tuple[None, Callable[[CaptureFile], RawPair]]:
+    """Set up the replay subprocess, returning no metadata and the pair-loading function."""
     return None, read_recorded
 
 

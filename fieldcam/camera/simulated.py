@@ -72,14 +72,19 @@ class SimulatedCamera:
         return self._last
 
     def capture(self, deadline_s: float) -> RawPair:
-        """Return the walk's next capture."""
+        """Return the next planned simulated pair, and start rendering the one after it.
+
+        Raises:
+            CameraUnpluggedError: If no planned captures remain.
+            CaptureTimeoutError: If rendering takes longer than `deadline_s`.
+        """
         if self._rendering is None:
             raise CameraUnpluggedError("The simulated walk has no more photos.")
         try:
             self._last = self._rendering.result(timeout=deadline_s)
         except FutureTimeout as error:
             raise CaptureTimeoutError(
-                f"The simulated orchard rendered no pair within {deadline_s:g} s."
+                f"The simulator did not render a pair within {deadline_s:g} s."
             ) from error
         self._render_ahead()
         return self._last.raw
@@ -106,6 +111,7 @@ class SimulatedCamera:
         self.close()
 
     def _render_ahead(self) -> None:
+        """Start rendering the next planned capture in the background, if there is one."""
         self._rendering = None
         if self._planned:
             visit = self._planned.popleft()
@@ -128,6 +134,7 @@ def plan_season() -> BlockPlan:
 
 @contextmanager
 def _require_simulator() -> Iterator[None]:
+    """Turn a missing module inside the `with` block into MissingExtraError."""
     try:
         yield
     except ModuleNotFoundError as error:
@@ -194,13 +201,16 @@ class OrchardDay:
 def _prepare(
     plan: Callable[[], BlockPlan],
 ) -> tuple[SimulatedRow, Callable[[SimulatedVisit], RawPair]]:
-    """Plan the block inside the subprocess."""
+    """Plan the simulated block in the subprocess; return its description and a renderer.
+
+    The renderer takes one simulated visit to a cluster and returns its raw image pair.
+    """
     block = plan()
     return describe_block(block), lambda visit: _render(block, visit).raw
 
 
 def describe_block(block: BlockPlan) -> SimulatedRow:
-    """Return the facts about a block that need no rendering."""
+    """Return a simulated block's tag IDs, calibration and first date, without rendering."""
     from fieldcam.simulator import get_calibration
     from fieldcam.simulator.capture import FIRST_DAY
 

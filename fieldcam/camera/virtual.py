@@ -223,11 +223,16 @@ class VirtualCamera:
         return tags[(tags.index(self._aim) + 1) % len(tags)]
 
     def _check_cable(self) -> None:
+        """Raise CameraUnpluggedError if the simulated unplugged fault is active."""
         if self._fault is CameraFault.UNPLUGGED:
             raise _make_unplugged_error()
 
     def _fire(self) -> Future[RawPair]:
-        """Return a future for the capture, which never completes if the camera is slow."""
+        """Trigger a capture of the current cluster and return its future.
+
+        This consumes the injected fault, advances the view number and prefetches the next captures.
+        With the slow fault, it only returns a future that never completes.
+        """
         request, fault = self._make_request(self._aim), self._fault
         self._fault = None
         if fault is CameraFault.SLOW:
@@ -239,6 +244,7 @@ class VirtualCamera:
         return pending
 
     def _make(self, request: CaptureRequest) -> Future[RawPair]:
+        """Start producing a capture in the background thread and return its future."""
         if self._executor is None:
             raise CameraUnpluggedError("The camera was closed.")
         return self._executor.submit(self._source.make, request)
@@ -261,7 +267,11 @@ class VirtualCamera:
 
 
 def simulate_approach(image: ImageU8, seconds: float) -> ImageU8:
-    """Downsample an (H, W, ...) image, zooming out during the first seconds of approach."""
+    """Make a preview frame that imitates the operator walking up to a cluster.
+
+    The (H, W, ...) image is downsampled. It starts zoomed out and reaches its true framing when
+    `seconds` reaches `APPROACH_S`.
+    """
     away = 1 + (APPROACH_START_RATIO - 1) * max(0.0, 1 - seconds / APPROACH_S)
     height, width = image.shape[:2]
     rows, columns = (_sample_indices(length, away) for length in (height, width))
@@ -269,7 +279,10 @@ def simulate_approach(image: ImageU8, seconds: float) -> ImageU8:
 
 
 def _sample_indices(length: int, away: float) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
-    """Return the row or column indices to sample, repeating the border when zoomed out."""
+    """Return the row or column indices of a preview zoomed out by the factor `away`.
+
+    Indices beyond the image repeat its border.
+    """
     indices = np.arange(length // PREVIEW_DOWNSAMPLE) * PREVIEW_DOWNSAMPLE
     center = (length - 1) / 2
     seen = np.clip(np.round(center + (indices - center) * away), 0, length - 1)
@@ -326,7 +339,11 @@ class CaptureProcess(Generic[About]):
 def _serve(
     connection: Connection, parent_pid: int, prepare: Prepare[Any], *arguments: object
 ) -> None:
-    """Run the subprocess, which exits whenever the app does."""
+    """Answer capture requests over the connection, as the subprocess's main function.
+
+    `prepare` returns metadata, which is sent first, and the function that produces each capture.
+    The subprocess exits whenever the app does.
+    """
     exit_with_parent(parent_pid)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     devnull = os.open(os.devnull, os.O_RDWR)
@@ -346,6 +363,7 @@ def _serve(
 
 
 def _make_or_error(make: Make, request: object) -> RawPair | FieldcamError:
+    """Produce the requested capture, returning a FieldcamError instead of raising it."""
     try:
         return make(request)
     except FieldcamError as error:

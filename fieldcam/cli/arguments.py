@@ -54,7 +54,10 @@ def parse_folder(text: str) -> Path:
 def add_group(
     commands: Subparsers[Parser], name: str, summary: str, what: str = "action"
 ) -> Subparsers[Parser]:
-    """Add a group of subcommands. `what` is the help's term for one of them."""
+    """Add a command that has subcommands, and return the collection to add them to.
+
+    `what` is the singular noun that the help text uses for a subcommand, such as "command".
+    """
     parser = commands.add_parser(name, help=summary)
     return parser.add_subparsers(title=f"{what}s", metavar=what.upper(), required=True)
 
@@ -106,6 +109,7 @@ def add_networks(parser: Parser) -> None:
 
 
 def _parse_precision(precision: str) -> Path:
+    """Return the folder of the bundled networks for a `--precision` value."""
     try:
         return Precision(precision).folder
     except ValueError:
@@ -146,7 +150,10 @@ def parse_positive_number(text: str) -> float:
 
 
 def make_plausible_parser(plausible: PlausibleRange) -> Callable[[str], float]:
-    """Return an argparse type for a positive number that warns outside the given range."""
+    """Return an argparse type that parses a positive number and warns if it is unusual.
+
+    A value outside the `plausible` range is accepted, with a warning on stderr.
+    """
 
     def parse(text: str) -> float:
         return warn_if_implausible(parse_positive_number(text), plausible)
@@ -206,11 +213,13 @@ def parse_day(text: str) -> date:
 
 
 def _parse_integer(text: str, least: int) -> int:
+    """Parse an integer of at least `least` with up to nine digits (an argparse type)."""
     if not (text.isascii() and text.isdigit() and len(text) < 10 and int(text) >= least):
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number of at least {least}")
     return int(text)
 
 
 def _punctuate(message: str) -> str:
+    """Capitalize a message and make sure that it ends with a period."""
     text = message[:1].upper() + message[1:]
     return text if text.endswith(".") else f"{text}."

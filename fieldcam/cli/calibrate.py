@@ -75,6 +75,7 @@ def _create_folder(folder: Path) -> None:
 
 
 def _capture_until_done(camera: FlashStereoDevice, folder: Path, board: Board, enough: int) -> None:
+    """Capture and save calibration board images until the coverage guide has enough."""
     from fieldcam.calibration.coverage import Guide
     from fieldcam.calibration.procedure import FailedDetection, detect_board
 
@@ -97,6 +98,7 @@ def _capture_until_done(camera: FlashStereoDevice, folder: Path, board: Board, e
 
 
 def _capture_pair(camera: FlashStereoDevice, name: str) -> BoardPair:
+    """Capture one stereo pair of the calibration board and demosaic it."""
     from fieldcam.calibration.procedure import BoardPair
     from fieldcam.calibration.rectification import demosaic_pair
 
@@ -105,6 +107,7 @@ def _capture_pair(camera: FlashStereoDevice, name: str) -> BoardPair:
 
 
 def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
+    """Write a pair as two PNG files, plus the camera serial numbers if not yet saved."""
     from fieldcam.io.atomic import write_durably
     from fieldcam.io.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
     from fieldcam.io.images import encode_png
@@ -182,6 +185,7 @@ def parse_squares(text: str) -> tuple[int, int]:
 
 
 def _run_calibrate(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam calibrate`: write a printable board or calibrate from a folder."""
     from fieldcam.calibration.boards import Board, BoardKind
 
     columns, rows = arguments.squares
@@ -197,6 +201,7 @@ def _run_calibrate(arguments: argparse.Namespace) -> None:
 
 
 def _print_board(arguments: argparse.Namespace, board: Board) -> None:
+    """Write the calibration board as a PDF to the `--print-board` path."""
     from fieldcam.io.atomic import check_new_target, write_target
     from fieldcam.report.documents.calibration import board_report
     from fieldcam.report.printables import Paper, encode_pdf, make_board_sheet
@@ -211,6 +216,10 @@ def _print_board(arguments: argparse.Namespace, board: Board) -> None:
 
 
 def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
+    """Calibrate the camera from a folder of board images and write the result.
+
+    With `--camera`, the images are first captured into that folder.
+    """
     from fieldcam.calibration.procedure import calibrate, detect_boards
     from fieldcam.io.capture_folders import read_pair_folder, read_rig_serials
 
@@ -264,6 +273,7 @@ def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
 def _write_calibration(
     out: Path, result: CalibrationResult, serials: tuple[str, str] | None
 ) -> None:
+    """Write the calibration files, JSON report and coverage plot to the folder `out`."""
     from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.io.atomic import write_folder_durably
     from fieldcam.io.images import encode_png
@@ -293,6 +303,7 @@ def _print_result(arguments: argparse.Namespace, result: CalibrationResult, out:
 
 
 def _format_views(result: CalibrationResult) -> list[list[str]]:
+    """Return table rows, header first, with the errors and pose of each board view."""
     rows = [["view", "left px", "right px", "rows px", "range mm", "tilt", "used"]]
     for each in result.views:
         judged = each.fit

@@ -33,9 +33,10 @@ TAG_BLOCK_HELP = "a stored block whose tag size to use"
 
 
 def choose_block(database: Database, wanted: str | None, visits: int = 0) -> BlockSummary:
-    """Return the named block, or else the newest one with at least `visits` visits.
+    """Return the block named `wanted`, or else the newest with at least `visits` visits.
 
-    If no block has that many, the newest is used. An automatic choice is reported on stderr.
+    If no block has that many visits, the newest is used. An automatic choice among several blocks
+    is reported on stderr.
 
     Raises:
         InputError: If no block or several blocks match.
@@ -62,7 +63,11 @@ def open_data(data: Path | None) -> Iterator[ReadOnlyStore]:
 
 
 def load_verified_models(data: Path | None, named: Path | None = None) -> Models:
-    """Return the networks in use or in the `named` folder, after verifying their hashes."""
+    """Return the neural network files to use, after verifying their hashes.
+
+    They come from the folder `named` if it is given, and are otherwise those in use for the data
+    folder `data`.
+    """
     models = find_models(find_data_path(data), named=named)
     for model in models.files:
         verify_model(model)
@@ -70,7 +75,10 @@ def load_verified_models(data: Path | None, named: Path | None = None) -> Models
 
 
 def check_network(model: ModelFile, source: Path) -> None:
-    """Raise ModelError unless a file is a usable network without any neighboring files."""
+    """Test-run the network file `source`, raising ModelError if it is not usable.
+
+    A copy is run alone in a temporary folder, so a file that depends on neighboring files fails.
+    """
     from fieldcam.vision.self_test import make_synthetic_pair, try_network
 
     with TemporaryDirectory() as folder:
@@ -92,6 +100,7 @@ def check_network(model: ModelFile, source: Path) -> None:
 
 
 def _is_usable(model: ModelFile, pair: StereoPair) -> bool:
+    """Return whether a network runs on a test stereo pair without a ModelError."""
     from fieldcam.vision.self_test import try_network
 
     try:

@@ -46,6 +46,7 @@ def flush() -> None:
 
 @contextmanager
 def _translate_output_errors() -> Iterator[None]:
+    """Convert an OSError other than a broken pipe to OutputError within the context."""
     try:
         yield
     except BrokenPipeError:
@@ -60,7 +61,7 @@ def emit_json(document: Mapping[str, Any]) -> None:
 
 
 def emit_either(as_json: bool, document: Mapping[str, Any], lines: Iterable[str]) -> None:
-    """Print the result as JSON or as text."""
+    """Print `document` as JSON if `as_json` is true, and otherwise print `lines`."""
     if as_json:
         emit_json(document)
     else:
@@ -92,6 +93,7 @@ def sanitize(text: str) -> str:
 
 
 def _sanitize_lines(text: str) -> str:
+    """Replace unprintable characters with "?" while keeping the line breaks."""
     return "\n".join(map(sanitize, text.split("\n")))
 
 
@@ -129,7 +131,10 @@ def show_analysis_progress(items: Iterable[Item], total: int) -> Iterator[Item]:
 
 
 def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:
-    """Show a sequence of (done, total) updates, and return the last total."""
+    """Show progress on stderr for a stream of (done, total) counts.
+
+    `noun` names one counted item, such as "photo". Returns the last total, or 0 without any.
+    """
     total = 0
     with _open_progress(noun) as update:
         for done, total in steps:
@@ -140,7 +145,11 @@ def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:
 
 @contextmanager
 def _open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
-    """Yield a function that updates a bar, or prints a few lines if stderr is not a terminal."""
+    """Open a progress display on stderr and yield its `update(done, total)` function.
+
+    A terminal shows a bar, and any other stream gets a few lines of text. `noun` names one counted
+    item.
+    """
     started_s, printed = monotonic(), 0
 
     def describe(done: int, total: int) -> str:

@@ -84,6 +84,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_demo(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam demo` as a replay, a whole season or a walk along a simulated row."""
     if arguments.replay is not None:
         _run_replay(arguments)
     elif arguments.season:
@@ -100,6 +101,7 @@ def _run_demo(arguments: argparse.Namespace) -> None:
 
 
 def _run_in_app(arguments: argparse.Namespace) -> None:
+    """Open the terminal app on a simulated row of clusters."""
     from fieldcam.tui.demo import run_simulated_row
 
     load_verified_models(arguments.data)
@@ -108,6 +110,7 @@ def _run_in_app(arguments: argparse.Namespace) -> None:
 
 
 def _run_headless(arguments: argparse.Namespace) -> None:
+    """Walk a simulated row without the app and print measured against true sizes."""
     from fieldcam.camera.simulated import plan_block
     from fieldcam.report.scoring import summarize_scores
 
@@ -138,10 +141,12 @@ def _run_headless(arguments: argparse.Namespace) -> None:
 
 
 def _is_interactive(arguments: argparse.Namespace) -> bool:
+    """Return whether to open the app: a terminal and neither `--headless` nor `--json`."""
     return not (arguments.headless or arguments.json) and is_terminal()
 
 
 def _run_replay(arguments: argparse.Namespace) -> None:
+    """Open the terminal app on the recorded captures in the `--replay` folder."""
     from fieldcam.io.capture_folders import read_capture_folder
     from fieldcam.tui.demo import run_replay
 
@@ -155,6 +160,7 @@ def _run_replay(arguments: argparse.Namespace) -> None:
 
 
 def _run_season(arguments: argparse.Namespace) -> None:
+    """Prepare the simulated demo season, and open it in the app if run interactively."""
     from fieldcam.tui.demo import ensure_season, get_season_folder, run_season
 
     if arguments.without_tags:
@@ -174,7 +180,7 @@ def _run_season(arguments: argparse.Namespace) -> None:
 
 
 def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
-    """Yield each analyzed capture with its score."""
+    """Walk a simulated block and yield each capture scored against the true sizes."""
     from fieldcam.report.scoring import score_capture
     from fieldcam.session.simulation import walk_row
     from fieldcam.store.folder import resolve_data_path
@@ -194,6 +200,7 @@ def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
 
 
 def _format_stop(stop: _Stop) -> list[str]:
+    """Format one simulated capture as its verdict and a table of sizes and errors."""
     verdict = stop.scored.result.verdict
     lines = [
         f"Tag {stop.tag_id}, day {stop.day}: {verdict.status.upper()}"
@@ -206,6 +213,7 @@ def _format_stop(stop: _Stop) -> list[str]:
 
 
 def _format_row(scored: Scored) -> list[str]:
+    """Return the table cells that compare one fruitlet's measured and true size."""
     measured, truth, error = scored.detection, scored.truth, scored.error_mm
     is_non_target = truth is None or not truth.in_target
     size = None if measured is None else measured.diameter_mm
@@ -220,12 +228,14 @@ def _format_row(scored: Scored) -> list[str]:
 
 
 def _format_note(scored: Scored) -> str:
+    """Return a fruitlet's flag labels, or "not found" if it was not detected."""
     if scored.detection is None:
         return "not found"
     return ", ".join(flag.label for flag in scored.detection.flags)
 
 
 def _stop_to_dict(stop: _Stop) -> dict[str, Any]:
+    """Convert one scored simulated capture to a JSON object."""
     verdict = stop.scored.result.verdict
     return {
         "tag": stop.tag_id,
@@ -251,6 +261,7 @@ def _fruitlet_to_dict(scored: Scored) -> dict[str, Any]:
 
 
 def _format_summary(figures: Mapping[str, Any]) -> list[str]:
+    """Format the demo's overall capture counts and size accuracy as lines of text."""
     mean, bias = (
         format_optional(figures["mae_mm"], ".2f", " mm"),
         format_optional(figures["bias_mm"], "+.2f", " mm"),

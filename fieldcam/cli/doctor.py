@@ -88,6 +88,7 @@ def run_checks(data: Path) -> Iterator[Check]:
 
 
 def _check_machine() -> Check:
+    """Report the software versions, with a warning unless this is x86-64 Linux."""
     text = f"fieldcam {__version__}, Python {platform.python_version()}, {platform.platform()}"
     known = platform.machine() == "x86_64" and sys.platform == "linux"
     return Check("machine", Health.GOOD if known else Health.WARNING, text)
@@ -134,7 +135,10 @@ def _load_verified_models(data: Path) -> Models:
 
 
 def _run_self_test(models: Models) -> Check:
-    """Time the second of two runs, because the first loads the networks."""
+    """Analyze a synthetic stereo pair to check that the networks work, and time it.
+
+    The second of two runs is timed, because the first loads the networks.
+    """
     from fieldcam.vision.pipeline import Pipeline
     from fieldcam.vision.self_test import CAMERA, TAG_ID, make_synthetic_pair
 
@@ -174,6 +178,7 @@ def check_calibration(data: Path) -> Check:
 
 
 def _check_simulator() -> Check:
+    """Check that the simulator's optional `embreex` dependency is installed."""
     from importlib.util import find_spec
 
     if find_spec("embreex") is None:

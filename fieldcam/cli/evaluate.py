@@ -73,6 +73,7 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
 
 
 def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
+    """Return a function that reanalyzes clusters with the SGBM stereo matcher."""
     from fieldcam.dataset.reanalysis import reanalyze_clusters
     from fieldcam.types import Matcher, Settings
     from fieldcam.vision.pipeline import Pipeline
@@ -87,6 +88,7 @@ def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
 
 
 def _check_targets(arguments: argparse.Namespace) -> None:
+    """Validate the `--csv` and `--report` output paths before any work is done."""
     from fieldcam.io.atomic import check_target
 
     if arguments.csv is not None:
@@ -96,6 +98,7 @@ def _check_targets(arguments: argparse.Namespace) -> None:
 
 
 def _write_files(arguments: argparse.Namespace, found: Evaluation) -> None:
+    """Write the evaluation to the `--csv` and `--report` files, if requested."""
     from fieldcam.io.atomic import write_target
     from fieldcam.report.documents.evaluation import evaluation_csv
     from fieldcam.report.evaluation_page import render_evaluation_page

@@ -36,6 +36,7 @@ def format_evaluation(found: Evaluation) -> Iterator[str]:
 
 
 def _format_sizes(results: ResultSetScore) -> list[str]:
+    """Format a table of camera-versus-caliper size errors, per visit and overall."""
     rows = [
         ("visit", "by calipers", "sized %", "outliers", "MAE mm", "MAPE %", "R2 of fit",
          "bias mm", "95% limits mm"),
@@ -62,6 +63,7 @@ def _format_size_row(visit: str, score: SizingScore) -> tuple[str, ...]:
 
 
 def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
+    """Format a table comparing the caliper forecast with each camera tracking method's."""
     truth_pct, known_pct = found.persist_pct, results.known_persist_pct
     rows = [
         ("tracked by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
@@ -88,6 +90,7 @@ def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
 
 
 def _format_percentages(persist_pct: float | None) -> tuple[str, str]:
+    """Format the percentages of fruitlets that persist and that drop, in that order."""
     abscise_pct = None if persist_pct is None else 100.0 - persist_pct
     return format_optional(persist_pct, ".1f"), format_optional(abscise_pct, ".1f")
 
@@ -100,6 +103,7 @@ def format_fates(fates: FateScore) -> str:
 
 
 def _format_missing(results: ResultSetScore) -> Iterator[str]:
+    """Yield lines about missing fruitlets and sizes that only one instrument measured."""
     for run in results.tracking[:1]:
         if run.fates.cases:
             yield format_fates(run.fates)

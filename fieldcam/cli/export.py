@@ -114,7 +114,11 @@ def _run_csv(arguments: argparse.Namespace) -> None:
 
 
 def _make_color_lookup(store: ReadOnlyStore) -> ColorLookup:
-    """Return a color lookup that reports and skips unreadable captures."""
+    """Return a function that measures the red/green ratio of each fruitlet in a capture.
+
+    For an unreadable capture, the function reports the error on stderr and returns an empty
+    mapping.
+    """
     from fieldcam.dataset.images import measure_fruit_colors
 
     def look_up(capture: EntryId, result: ResultSchema) -> dict[int, ColorRatio]:
@@ -128,6 +132,7 @@ def _make_color_lookup(store: ReadOnlyStore) -> ColorLookup:
 
 
 def _run_wide(arguments: argparse.Namespace) -> None:
+    """Export a block's tracked fruitlet sizes as a CSV in the wide caliper table layout."""
     from fieldcam.io.atomic import check_new_target, write_target
     from fieldcam.io.calipers.tables import format_wide_table
 
@@ -144,6 +149,7 @@ def _run_wide(arguments: argparse.Namespace) -> None:
 
 
 def _run_geojson(arguments: argparse.Namespace) -> None:
+    """Export a block's per-tree forecasts as a GeoJSON map."""
     import json
 
     from fieldcam.dataset.trees import forecast_trees
@@ -208,7 +214,10 @@ def _run_ply(arguments: argparse.Namespace) -> None:
 
 
 def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
-    """Write a folder of files from the accepted captures atomically."""
+    """Export the accepted captures to a new output folder, which appears atomically.
+
+    `files_of` converts the captures to the files of the export format.
+    """
     from fieldcam.dataset.export import list_accepted_captures
     from fieldcam.io.atomic import atomic_folder, check_new_folder
 
@@ -255,6 +264,7 @@ def _iter_captures(
 
 
 def _select_blocks(arguments: argparse.Namespace, store: ReadOnlyStore) -> Sequence[BlockSummary]:
+    """Return the block named by `--block`, or all blocks if it is not given."""
     from fieldcam.store.queries.blocks import list_blocks
 
     if arguments.block is None:

@@ -124,6 +124,7 @@ def _run_growth(arguments: argparse.Namespace) -> None:
 
 
 def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
+    """Compute the fruit set forecast from the caliper table given with `--calipers`."""
     from fieldcam.session.setup import parse_girth_mm
 
     _reject_capture_options(arguments)
@@ -147,6 +148,7 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
 
 
 def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
+    """Compute the fruit set forecast from a block's photos in the data folder."""
     _reject_table_options(arguments)
     with open_data(arguments.data) as store:
         summary = choose_block(store.database, arguments.block, visits=2)
@@ -162,7 +164,10 @@ def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
 
 
 def _reject_table_options(arguments: argparse.Namespace) -> None:
-    """Reject the options that a stored block takes from its Set-up instead."""
+    """Raise InputError if an option that requires `--calipers` was given without it.
+
+    A stored block takes these values from its Set-up screen instead.
+    """
     given = {
         "--dates": arguments.dates,
         "--blank": arguments.blank,
@@ -182,7 +187,11 @@ def _reject_table_options(arguments: argparse.Namespace) -> None:
 
 
 def _reject_capture_options(arguments: argparse.Namespace) -> None:
-    """Reject the matching options, since a table has named fruit with one size per day."""
+    """Raise InputError if `--associate` or `--same-day` was given with `--calipers`.
+
+    These options match fruitlets between photos, whereas a table has named fruit with one size per
+    day.
+    """
     given = {"--associate": arguments.associate, "--same-day": arguments.same_day}
     for option, value in given.items():
         if value is not None:

@@ -54,6 +54,7 @@ def format_untagged_growth(growth: UntaggedReport, notes: Sequence[str]) -> Iter
 
 
 def _add_periods(lines: Iterable[str]) -> Iterator[str]:
+    """Yield each line with a period appended."""
     yield from (f"{line}." for line in lines)
 
 
@@ -64,6 +65,7 @@ def _format_section(heading: str, items: Sequence[str]) -> Iterator[str]:
 
 
 def _format_cluster(each: ClusterInfluence) -> tuple[str, ...]:
+    """Return a cluster's table row: tag, tree, fruitlet counts and forecast influence."""
     counts = each.counts
     numbers = (counts.initial, counts.persist, counts.abscise, counts.fallen, counts.not_seen)
     return (

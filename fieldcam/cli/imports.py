@@ -80,6 +80,7 @@ def _run_import(arguments: argparse.Namespace) -> None:
 
 
 def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[ImportOutcome]:
+    """Import the folder's stereo pairs into the block, yielding each pair's outcome."""
     from fieldcam.dataset.importer import ImportOptions, import_pairs
     from fieldcam.session.wiring import start_analysis
     from fieldcam.store.folder import resolve_data_path
@@ -100,7 +101,11 @@ def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Itera
 
 
 def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
-    """Check the season, and warn about implausible dates among the folder's and the block's."""
+    """Check that the captures to import belong to the season of the block `name`.
+
+    Also warns about implausible dates among the captures in `found` and the block's existing
+    visits.
+    """
     from fieldcam.growth.warnings import warn_implausible_dates
     from fieldcam.session.blocks import check_season, get_visit_days
 
@@ -122,7 +127,7 @@ def _collect_problems(
 
 
 def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> list[FolderProblem]:
-    """Return the stored pairs that have this verdict, with their reasons."""
+    """Return the path and reasons of each imported pair whose verdict has this status."""
     from fieldcam.io.capture_folders import FolderProblem
 
     verdicts = ((each.file.left, each.verdict) for each in outcomes if each.verdict is not None)
@@ -134,12 +139,14 @@ def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> lis
 
 
 def _to_entries(problems: Sequence[FolderProblem]) -> list[dict[str, str]]:
+    """Convert import problems to JSON objects with a path and a text."""
     return [{"path": str(problem.path), "text": problem.text} for problem in problems]
 
 
 def _count_outcomes(
     found: CaptureFolder, outcomes: Sequence[ImportOutcome], questions: int
 ) -> dict[str, int]:
+    """Count the imported pairs by storage outcome and verdict for the import summary."""
     by_storage = Counter(str(each.storage) for each in outcomes)
     statuses = [each.status for each in outcomes if each.status is not None]
     retakes = statuses.count(Status.RETAKE)

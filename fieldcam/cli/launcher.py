@@ -77,6 +77,7 @@ def launch(run_ui: Callable[[], None]) -> None:
 
 
 def _make_signal_error(number: int) -> FieldcamError:
+    """Return the error for a UI process ended by signal `number`: crashed or killed."""
     name = signal.strsignal(number)
     if number in _CRASHES:
         return UiCrashedError(f"The app crashed ({name}).", _RESTART_HINT)
@@ -112,6 +113,7 @@ def _sends_interrupts(terminal: int) -> bool:
 
 
 def _restore_terminal(terminal: int, before: list[int | list[bytes | int]]) -> None:
+    """Restore the terminal settings `before`, discard pending input and reset the screen."""
     signal.signal(signal.SIGTTOU, signal.SIG_IGN)
     # Discard pending mouse reports, so that they do not reach the shell.
     termios.tcflush(terminal, termios.TCIFLUSH)
@@ -128,6 +130,7 @@ def open_app(data: Path | None, parser: Parser) -> None:
 
 
 def _run_app_or_demo(data: Path | None, parser: Parser) -> None:
+    """Launch the terminal app with a callback that lets it start `fieldcam demo`."""
     from fieldcam.tui.launch import launch_app
 
     path = resolve_data_path(data)
@@ -141,7 +144,10 @@ def _run_app_or_demo(data: Path | None, parser: Parser) -> None:
 
 
 def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:
-    """Return the verified networks, or None with the error. A walk can proceed without them."""
+    """Return (verified networks, []), or (None, [error message]) if loading fails.
+
+    The error is not raised because a walk can proceed without the networks.
+    """
     try:
         return load_verified_models(data), []
     except FieldcamError as error:

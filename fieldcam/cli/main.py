@@ -97,6 +97,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(argv: Sequence[str] | None) -> int:
+    """Parse the arguments and run the subcommand, or open the app if there is none."""
     parser = build_parser()
     arguments = parser.parse_args(argv)
     if arguments.handler is None:
@@ -121,6 +122,7 @@ def _tolerate_encoding_errors() -> None:
 
 
 def _discard_output() -> None:
+    """Redirect stdout to the null device so that later writes cannot fail."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 

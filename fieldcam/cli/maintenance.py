@@ -39,7 +39,7 @@ BACKUP_SUMMARY = "copy all photos and records to a folder, and verify every file
 
 
 def register_verify(commands: Subparsers[Parser]) -> None:
-    """Register the `verify_folder` command."""
+    """Register the `verify` command."""
     add_json(add_command(commands, "verify", VERIFY_SUMMARY, _run_verify))
 
 
@@ -133,7 +133,7 @@ def _confirm_recovery(path: Path) -> bool:
 
 
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
-    """Analyze all pending captures with the installed networks."""
+    """Analyze the data folder's unanalyzed captures with the installed networks."""
     from fieldcam.dataset.backlog import analyze_backlog, find_simulated_calibration
     from fieldcam.session.wiring import start_analysis
     from fieldcam.store.queries.walks import list_pending_captures
@@ -223,7 +223,7 @@ def _run_backup(arguments: argparse.Namespace) -> None:
 
 
 def _format_missing(gone: Sequence[MissingFromBackup]) -> Iterator[str]:
-    """Format the missing images with one line per tag and day."""
+    """Format the images that a backup lacks and where they are held, by tag and day."""
     yield f"{format_count(len(gone), 'image')} stored at the office but not in this backup:"
     for (what, remotes), count in Counter((each.belongs_to, each.held_at) for each in gone).items():
         yield f"  {what}: {format_count(count, 'image')}, at {' and in '.join(remotes)}"

@@ -78,6 +78,7 @@ def _run_add(arguments: argparse.Namespace) -> None:
 
 
 def _find_problem(model: ModelFile) -> ModelError | None:
+    """Return the error from verifying a network file's hash, or None if it is intact."""
     try:
         verify_model(model)
     except ModelError as error:

@@ -19,7 +19,7 @@ DRIVER_VARIABLE = "TEXTUAL_DRIVER"
 
 
 def register(commands: Subparsers[Parser]) -> None:
-    """Register the `follow` and `serve` commands."""
+    """Register the `monitor` and `serve` commands."""
     add_command(commands, "monitor", "show a running walk in this terminal", _run_monitor)
     serve = add_command(commands, "serve", "show a running walk in a phone's browser", _run_serve)
     serve.add_argument(
@@ -71,4 +71,5 @@ def _warn_if_unreadable(data: Path) -> None:
 
 
 def _show_code(code: str) -> None:
+    """Print to stderr the access code that the next browser must enter."""
     narrate(f"Code for the next browser: {code[:4]} {code[4:]}")

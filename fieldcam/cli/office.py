@@ -54,6 +54,7 @@ def resolve_office_database(arguments: argparse.Namespace) -> Path:
 
 
 def _run_ingest(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam office ingest`: load the laptops' synced data into the database."""
     from fieldcam.sync.office import ingest_inbox, is_other_office, open_office
     from fieldcam.sync.remotes import normalize_existing_address, open_inbox
 
@@ -78,6 +79,7 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
 
 
 def _run_name(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam office name`: name a device so that its data is ingested."""
     from fieldcam.store.store import open_store
     from fieldcam.sync.office import name_device
 
@@ -148,6 +150,7 @@ def _register_authorize(actions: Subparsers[Parser]) -> None:
 
 
 def _run_authorize(arguments: argparse.Namespace) -> None:
+    """Print the SSH authorized_keys line that lets a laptop sync to the inbox folder."""
     from fieldcam.sync.office import build_authorized_line
 
     emit(build_authorized_line(arguments.key, arguments.inbox))
@@ -174,6 +177,7 @@ def _register_mirror(actions: Subparsers[Parser]) -> None:
 
 
 def _run_mirror(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam office mirror`: copy the new database rows to PostgreSQL."""
     from fieldcam.store.folder import open_existing_folder
     from fieldcam.store.read_only import open_database_read_only
 
@@ -198,6 +202,7 @@ def _run_mirror(arguments: argparse.Namespace) -> None:
 
 
 def _run_datasette(arguments: argparse.Namespace) -> None:
+    """Print the Datasette metadata for browsing the office database."""
     from fieldcam.store.queries.datasette import build_metadata
 
     path = resolve_office_database(arguments)

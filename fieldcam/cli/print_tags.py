@@ -51,6 +51,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_print(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam tags-print`: write a PDF of printable AprilTags."""
     from fieldcam.io.atomic import check_target
 
     check_target(arguments.out, ".pdf", "the tags are written as PDF")
@@ -64,7 +65,7 @@ def _run_print(arguments: argparse.Namespace) -> None:
 
 
 def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
-    """Write the tags and store their size as the block's setting."""
+    """Write the PDF of tags up to ID `last`, and store their size as the block's setting."""
     from fieldcam.session.blocks import check_season, find_tag_size_mm, set_tag_size
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.rows.orchard import Block
@@ -79,6 +80,7 @@ def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
 
 
 def _write_pdf(arguments: argparse.Namespace, last: int, size_mm: float) -> None:
+    """Write the PDF of tags from `--first` to ID `last`, each `size_mm` wide."""
     from fieldcam.io.atomic import write_target
     from fieldcam.report.printables import Paper, SheetLayout, encode_pdf, make_tag_sheets
 

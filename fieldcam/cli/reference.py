@@ -66,12 +66,14 @@ def _format_usage(command: Parser) -> str:
 
 
 def _format_table(actions: Iterator[argparse.Action]) -> Iterator[str]:
+    """Yield a Markdown table of command-line arguments, or nothing if there are none."""
     lines = [f"| {_format_name(action)} | {_format_help(action)} |" for action in actions]
     if lines:
         yield "\n".join(["| argument | meaning |", "| --- | --- |", *lines, ""])
 
 
 def _format_name(action: argparse.Action) -> str:
+    """Format an argument's option names and value placeholder as a Markdown table cell."""
     value = "" if action.nargs == 0 else f" {_format_value(action)}"
     names = [f"`{option}{value}`" for option in action.option_strings]
     return _escape_cell(", ".join(names or [f"`{_format_value(action)}`"]))
@@ -105,10 +107,12 @@ def _format_exit_codes() -> Iterator[str]:
 
 
 def _is_group(action: argparse.Action) -> bool:
+    """Return whether an argparse action is a set of subcommands."""
     return isinstance(action, argparse._SubParsersAction)
 
 
 def _punctuate(text: str) -> str:
+    """Capitalize a text and make sure that it ends with a period."""
     text = text[:1].upper() + text[1:]
     return text if text.endswith(".") else f"{text}."
 

@@ -117,6 +117,7 @@ def _run_reprocess(arguments: argparse.Namespace) -> None:
 
 
 def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+    """Make each capture's original analysis result active again and print what changed."""
     from fieldcam.dataset.reprocess import activate_results
     from fieldcam.store.queries.results import list_captures_as_first_analyzed
 
@@ -135,6 +136,7 @@ def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) 
 
 
 def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+    """Reanalyze stored captures with the chosen networks and settings; print a summary."""
     from fieldcam.store.queries.results import AnalysisConfig
 
     models = load_verified_models(arguments.data, arguments.models)
@@ -150,6 +152,10 @@ def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | Non
 def _process(
     arguments: argparse.Namespace, store: Store, config: AnalysisConfig, block: EntryId | None
 ) -> _RunSummary:
+    """Analyze the captures that have no result for `config` yet and summarize the run.
+
+    The new results are also made the active ones if the arguments ask for it.
+    """
     from fieldcam.dataset.reprocess import activate_results
     from fieldcam.store.queries.results import compute_totals, list_captures_by_config
 
@@ -177,6 +183,7 @@ def _iter_outcomes(
     settings: Settings,
     pending: Sequence[CaptureResults],
 ) -> Iterator[ReprocessOutcome]:
+    """Reanalyze the `pending` captures in a worker pool, yielding each outcome."""
     from fieldcam.dataset.backlog import find_simulated_calibration
     from fieldcam.dataset.reprocess import reprocess_captures
     from fieldcam.types.state import WorkerConfig
@@ -191,6 +198,7 @@ def _iter_outcomes(
 def _open_pool(
     arguments: argparse.Namespace, setup: WorkerConfig, log: Path
 ) -> AbstractContextManager[Pool]:
+    """Open a Dask worker pool if `--scheduler` is given, or else a local process pool."""
     if arguments.scheduler is not None:
         from fieldcam.worker.batch import dask_pool
 
@@ -222,6 +230,7 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
 
 
 def _format_transfers(activation: Activation) -> Iterator[str]:
+    """Yield lines on which manual annotations were carried over to the active results."""
     if activation.transferred:
         yield f"Marks, names and matches transferred: {activation.transferred}."
     if activation.unmatched:
@@ -233,6 +242,7 @@ def _format_transfers(activation: Activation) -> Iterator[str]:
 
 
 def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str, str, str]]:
+    """Return table rows of verdict counts and size totals before and after reanalysis."""
     return [
         ("photos with both results", "before", "new"),
         ("ACCEPT", str(before.accept), str(after.accept)),
@@ -262,6 +272,10 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
 
 
 def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
+    """Convert the counts of switched results and transferred annotations to JSON.
+
+    None, meaning that no results were activated, gives zero counts.
+    """
     return {
         "changed": 0 if activation is None else activation.captures,
         "annotations_transferred": 0 if activation is None else activation.transferred,

@@ -248,6 +248,7 @@ def _open_matcher(arguments: argparse.Namespace) -> StereoMatcher:
 
 
 def _load_calibration(image: ImageU8, path: Path | None) -> Calibration | None:
+    """Load the rectified calibration and check that it fits the image; None if no path."""
     from fieldcam.calibration.formats.readers import load_rectified
     from fieldcam.io.images import check_matches_calibration
 
@@ -289,6 +290,7 @@ def _save_disparity(path: Path, disparity: FloatMap) -> None:
 
 
 def _compute_known_fraction(disparity: FloatMap) -> float:
+    """Return the fraction of pixels that have a finite disparity."""
     import numpy as np
 
     return float(np.isfinite(disparity).mean())

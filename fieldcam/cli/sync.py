@@ -65,6 +65,7 @@ def _run_sync(arguments: argparse.Namespace) -> None:
 
 
 def _forget(data: Path, target: str | None) -> None:
+    """Remove the remote `target` from the data folder's list of known sync remotes."""
     from fieldcam.sync.remotes import normalize_address
     from fieldcam.sync.state import forget_remote, list_remotes
 
@@ -79,7 +80,10 @@ def _forget(data: Path, target: str | None) -> None:
 
 
 def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
-    """Sync with all known remotes, continuing after errors. Unreachable ones are not errors."""
+    """Call `exchange` (push or pull) for every known remote, continuing after errors.
+
+    An unreachable remote is reported on stderr but does not count as an error.
+    """
     from fieldcam.sync.state import list_remotes
 
     targets = list_remotes(data)
@@ -101,6 +105,7 @@ def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
 
 
 def _push(data: Path, target: str) -> None:
+    """Send the data folder's new records and photos to the remote `target`."""
     from fieldcam.store.store import open_store
     from fieldcam.sync.push import push_folder
     from fieldcam.sync.remotes import load_remote_state, open_remote
@@ -118,6 +123,7 @@ def _push(data: Path, target: str) -> None:
 
 
 def _pull(data: Path, target: str) -> None:
+    """Fetch records and photos from the remote `target` into the data folder."""
     from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
     from fieldcam.store.store import open_store
     from fieldcam.sync.pull import detect_data_kind, pull_remote
@@ -179,6 +185,7 @@ def format_status(status: SyncStatus) -> Iterator[str]:
 
 
 def _format_reached(target: RemoteStatus) -> str:
+    """Format when a remote was last reached, or "never reached"."""
     at = target.reached_at
     return "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
 

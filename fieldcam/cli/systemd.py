@@ -91,6 +91,7 @@ def _run_remove(arguments: argparse.Namespace) -> None:
 
 
 def _run_print(arguments: argparse.Namespace) -> None:
+    """Print the systemd units and other files that `install` would write."""
     emit(
         "\n".join(
             f"# /{file.path}\n{file.text}" for file in load_unit_files(_get_program())
@@ -99,12 +100,14 @@ def _run_print(arguments: argparse.Namespace) -> None:
 
 
 def _run_notify(arguments: argparse.Namespace) -> None:
+    """Save and print a timestamped message about the outcome of a systemd unit."""
     message = format_unit_message(arguments.unit, os.environ, datetime.now())
     save_unit_message(arguments.unit, message)
     emit(message)
 
 
 def _report(outcomes: Iterable[tuple[Path, FileOutcome]]) -> None:
+    """Print each file path with what installation or removal did to it."""
     for path, outcome in outcomes:
         emit(f"{path}: {outcome}")
 
@@ -137,6 +140,7 @@ def _is_booted() -> bool:
 
 
 def _reload() -> None:
+    """Reload the systemd units and udev rules if systemd is running."""
     if _is_booted():
         _run_tool("systemctl", "daemon-reload")
         _run_tool("udevadm", "control", "--reload")

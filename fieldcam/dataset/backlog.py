@@ -26,7 +26,7 @@ class BacklogOutcome:
 
 
 def analyze_backlog(store: Store, reader: CaptureAnalyzer) -> Iterator[BacklogOutcome]:
-    """Analyze each pending capture and yield its outcome.
+    """Analyze each stored capture that has no result yet, and yield its outcome.
 
     No capture is accepted automatically, because it may have been rejected before. Field captures
     without a calibration use the current one.

@@ -46,7 +46,7 @@ class ClusterRows:
 
 
 def load_cluster_rows(database: Database, block: EntryId, tag_id: int) -> ClusterRows:
-    """Load the rows of one cluster."""
+    """Load a cluster's accepted captures and annotations, without the full results."""
     size_mm = get_tag_size_mm(database, block)
     return _build_rows(database, tag_id, list_cluster_visits(database, block, tag_id), size_mm)
 
@@ -54,7 +54,10 @@ def load_cluster_rows(database: Database, block: EntryId, tag_id: int) -> Cluste
 def load_rows_with_undecided(
     database: Database, block: EntryId, tag_id: int, since: date = date.min
 ) -> ClusterRows:
-    """Load a cluster's rows as if its undecided captures from `since` on were accepted."""
+    """Load a cluster's records, treating undecided captures from `since` on as accepted.
+
+    An undecided capture is analyzed and needs no retake, but the operator has not acted on it yet.
+    """
     rows = load_cluster_rows(database, block, tag_id)
     by_day = {visit.day: visit for visit in rows.visits}
     for record in list_undecided_views(database, block, tag_id):
@@ -69,16 +72,21 @@ def load_rows_with_undecided(
 
 
 def list_undecided(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
-    """Return each visit's last capture of a cluster if it is analyzed and undecided."""
+    """Return each visit's last capture of a cluster if it awaits the operator's decision.
+
+    Such a capture is analyzed, its verdict is not RETAKE, and no decision is recorded for it.
+    """
     return _filter_undecided(list_cluster_captures(database, block, tag_id))
 
 
 def _filter_undecided(records: Sequence[CaptureRecord]) -> tuple[CaptureRecord, ...]:
+    """Return each visit's last capture if it still awaits the operator's decision."""
     last = {record.visit: record for record in records}
     return tuple(filter(_is_undecided, last.values()))
 
 
 def _is_undecided(record: CaptureRecord) -> bool:
+    """Return whether a capture has a verdict other than RETAKE and no decision yet."""
     read = record.result is not None and record.result.status is not Status.RETAKE
     return read and record.action is None
 
@@ -86,7 +94,10 @@ def _is_undecided(record: CaptureRecord) -> bool:
 def list_undecided_views(
     database: Database, block: EntryId, tag_id: int
 ) -> tuple[CaptureRecord, ...]:
-    """Return the captures of `list_undecided`, each after its visit's other undecided views."""
+    """Return a cluster's latest capture of each view that awaits the operator's decision.
+
+    Only visits whose last capture is itself undecided are included.
+    """
     records = list_cluster_captures(database, block, tag_id)
     waiting = {record.visit for record in _filter_undecided(records)}
     last = {(record.visit, record.view): record for record in records}
@@ -130,12 +141,20 @@ def compute_tracks(
 def _build_rows(
     database: Database, tag_id: int, visits: Sequence[StoredVisit], size_mm: float
 ) -> ClusterRows:
+    """Bundle a cluster's visits with its manual and name-based fruitlet matches.
+
+    `size_mm` is the block's tag size.
+    """
     results = [capture.result for visit in visits for capture in visit.captures]
     matches, by_name = list_match_annotations(database, results), match_by_name(database, results)
     return ClusterRows(tag_id, tuple(visits), matches, by_name, size_mm)
 
 
 def _load_visit(database: Database, visit: StoredVisit, size_mm: float) -> ClusterVisit:
+    """Load a visit's full results and its answers about fallen and hidden fruitlets.
+
+    `size_mm` is the block's tag size.
+    """
     views = tuple(_load_view(database, capture, size_mm) for capture in visit.captures)
     by_answer = {
         answer: frozenset(ref for ref, given in visit.answers if given is answer)
@@ -152,6 +171,7 @@ def _load_visit(database: Database, visit: StoredVisit, size_mm: float) -> Clust
 
 
 def _load_view(database: Database, capture: AcceptedCapture, size_mm: float) -> View:
+    """Load a capture's full result and marks, with the tag pose rescaled to `size_mm`."""
     return View(
         capture.result,
         _rescale_tag(fetch_result(database, capture.result), size_mm),
@@ -162,6 +182,7 @@ def _load_view(database: Database, capture: AcceptedCapture, size_mm: float) -> 
 
 
 def _as_accepted(database: Database, record: CaptureRecord) -> AcceptedCapture:
+    """Convert an analyzed capture's record to an `AcceptedCapture` without storing it."""
     assert record.result is not None  # It was analyzed.
     marked = {
         kind: frozenset(seen.id for seen in record.result.fruitlets if kind in seen.marks)

@@ -43,7 +43,7 @@ class ClusterComparison:
     """The number of unexplained missing fruitlets in each undecided capture."""
 
     def get_answers(self, pair: Pair) -> Mapping[FruitletRef, Answer]:
-        """Return the answers about missing fruitlets on the pair's later day."""
+        """Return the operator's fallen-or-hidden answers on the day of the second capture."""
         day = pair[1].record.day
         return dict(next((visit.answers for visit in self.rows.visits if visit.day == day), ()))
 
@@ -51,7 +51,11 @@ class ClusterComparison:
 def load_comparison(
     database: Database, state: WalkState, requested: int | None, before: ClusterComparison | None
 ) -> ClusterComparison | None:
-    """Load and track a cluster, reusing `before` if current. Return None without a cluster."""
+    """Load a cluster's captures and fruitlet tracks for comparison between visits.
+
+    `requested` is the tag ID; see `choose_tag` for the default. The previous comparison `before` is
+    reused if it is still current. Returns None if there is no cluster to show.
+    """
     tags = list_block_tags(database, state)
     tag_id = choose_tag(requested, state, tags)
     if tag_id is None:
@@ -175,6 +179,7 @@ def load_last_visit(
 
 
 def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCapture:
+    """Load for display the visit's capture that shows the most living fruitlets."""
     capture = max(visit.captures, key=lambda capture: capture.living)
     record = find_capture_record(database, capture.capture)
     assert record is not None  # Accepted captures exist.
@@ -184,7 +189,10 @@ def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCa
 def _iter_growth(
     tracks: Sequence[Track], days: tuple[date, date], result_id: EntryId
 ) -> Iterator[tuple[int, FruitletGrowth]]:
-    """Yield each fruitlet's growth, using the day's more precise size as the forecast does."""
+    """Yield (fruitlet ID, growth between the two `days`) for the fruitlets of a result.
+
+    Each day's more precise size is used, as in the forecast.
+    """
     for track in tracks:
         before, now = (track.visits.get(day) for day in days)
         if before is None or now is None or not before.refs:
@@ -221,6 +229,7 @@ def _iter_missing(
 
 
 def _is_newly_missing(track: Track, today: date) -> bool:
+    """Return whether a fruitlet tracked earlier, and not marked fallen, is unseen today."""
     before = [day for day in track.visits if day < today]
     if not before or track.visits[today].refs:
         return False
@@ -234,9 +243,11 @@ def _predict_outlines(
     today: date,
     result_id: EntryId,
 ) -> dict[int, Ellipse]:
-    """Predict the outline of each missing fruitlet from the newest capture that shows it.
+    """Predict where each missing fruitlet would appear in today's result `result_id`.
 
-    This imports SciPy, so screens must call it from a worker thread.
+    `missing` holds track numbers, which also key the returned outlines. Each prediction uses the
+    newest earlier capture that shows the fruitlet. This imports SciPy, so screens must call it from
+    a worker thread.
     """
     from fieldcam.growth.missing import predict_missing_outlines
 

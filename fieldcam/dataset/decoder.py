@@ -53,6 +53,10 @@ def _decode_in_subprocess(path: Path) -> ImageU8:
 
 
 def _decode_to_stdout(path: Path) -> None:
+    """Decode an image at low priority and write it to stdout in the raw image format.
+
+    This is the subprocess side of `_decode_in_subprocess`.
+    """
     # Imported here because it loads OpenCV.
     from fieldcam.io.images import read_image
 

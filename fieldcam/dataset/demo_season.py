@@ -64,7 +64,10 @@ class SeasonClock:
 
 
 def write_season(path: Path) -> None:
-    """Write the season to a new data folder. An interrupted run leaves an unusable folder."""
+    """Write the simulated demo season to a new data folder.
+
+    An interrupted run leaves an unusable folder.
+    """
     clock = SeasonClock()
     with open_store(path, DataKind.SIMULATED, clock) as store:
         store.sign_in(OPERATOR)
@@ -92,6 +95,7 @@ class _SeasonWriter:
         )
 
     def write(self) -> None:
+        """Simulate every cluster on every visit and store the block and its captures."""
         self._store.transact(self._set_up)
         taken = [
             each
@@ -103,6 +107,7 @@ class _SeasonWriter:
             self._store.transact(self._write_visit, FIRST_DAY + timedelta(days=day), of_day)
 
     def _set_up(self) -> None:
+        """Store the demo block's route, settings and trunk girths."""
         tags = [cluster.tag_id for cluster in self._plan.clusters]
         stops = (PlannedStop(_get_tree_label(at), tag_id) for at, tag_id in enumerate(tags))
         import_route(self._store, self._block, PlannedRoute(tuple(stops), ()))
@@ -116,6 +121,10 @@ class _SeasonWriter:
             self._store.append(Spray(self._block, sprayed_on, *spray))
 
     def _render_cluster(self, cluster: int) -> Iterator[_SeasonCapture]:
+        """Yield a simulated capture for each visit of the cluster with this index.
+
+        One designated cluster has a replacement tag on the last visit.
+        """
         own, lost = self._plan.clusters[cluster].tag_id, season.LOST_TAG
         tags = [own] * len(season.DAYS)
         if cluster == lost.cluster_index:
@@ -125,6 +134,7 @@ class _SeasonWriter:
             yield _SeasonCapture(number, cluster, sketch)
 
     def _write_visit(self, starts: datetime, taken: list[_SeasonCapture]) -> None:
+        """Store a visit that begins at the time `starts`, with its captures `taken`."""
         self._clock.at = starts
         visit = self._store.ensure_visit(self._block, starts.date())
         self._store.append(Event(EventKind.VISIT_OPENED, visit))
@@ -159,6 +169,7 @@ class _SeasonWriter:
         store.append(*rows)
 
     def _iter_caliper_rows(self, result_id: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
+        """Yield database rows for a capture's simulated caliper sizes (true size plus noise)."""
         day, fruit = season.DAYS[taken.visit], taken.sketch.fruit
         tag_id = self._plan.clusters[taken.cluster].tag_id
         true = np.array([each.diameter_mm(day) for each in fruit])
@@ -172,6 +183,7 @@ class _SeasonWriter:
 
 
 def _get_tree_label(cluster: int) -> str:
+    """Return the label, counting from 1, of the tree that carries this cluster index."""
     return str(cluster // season.PER_TREE + 1)
 
 

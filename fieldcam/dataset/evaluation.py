@@ -121,7 +121,11 @@ class _Forecasts:
             )
 
     def predict_set_pct(self, block: BlockRecord) -> float | None:
-        """Return the predicted fruit set, or None with too few clusters or an added reason."""
+        """Return the predicted fruit set in percent for the clusters both instruments share.
+
+        Returns None if there is no interval between visits, there are too few shared clusters, or
+        the forecast fails. The reason for a failure is added to `reasons`.
+        """
         if self._interval is None or len(self._shared_tags) < MIN_CLUSTERS:
             return None
         try:

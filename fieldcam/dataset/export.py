@@ -37,7 +37,14 @@ def list_accepted_captures(database: Database, block: EntryId) -> tuple[CaptureR
 
 
 def load_reviewed_capture(database: Database, record: CaptureRecord) -> ReviewedCapture:
-    """Load an accepted capture with masks, clouds and disparity, or raise CorruptResultError."""
+    """Load an accepted capture's full result with the operator's corrections applied.
+
+    The result includes masks, point clouds and disparity. Detections marked as not a fruitlet are
+    removed.
+
+    Raises:
+        CorruptResultError: If the stored result is corrupted.
+    """
     assert record.result is not None  # Only captures with a result are passed.
     result = fetch_result(database, record.result.id)
     seen = {each.id: each for each in record.result.fruitlets}
@@ -95,6 +102,7 @@ def iter_capture_rows(database: Database, block: BlockSummary) -> Iterator[Table
 
 
 def _make_row_builder(database: Database, block: BlockSummary) -> BlockRows:
+    """Create a builder of export table rows with a block's trees and caliper sizes."""
     sizes = list_caliper_sizes(database, block.id)
     return BlockRows(
         block,

@@ -100,7 +100,11 @@ def track_clusters(
     methods: Sequence[Association] = COMPARED,
     size_rule: SizeRule | None = None,
 ) -> Iterator[CachedCluster]:
-    """Yield each cluster's tracks lazily, reusing the entries in `before`, by tag, if current."""
+    """Yield each cluster's fruitlet tracks, computed lazily with each of the `methods`.
+
+    `before` holds cached clusters by tag. An entry is reused if the cluster's rows have not
+    changed.
+    """
     for each in rows:
         known = before.get(each.tag_id)
         if known is not None and known.rows == each:
@@ -236,7 +240,7 @@ def forecast_block_cached(
 
 
 def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
-    """Track one cluster in advance and add it to the cache."""
+    """Track one cluster's fruitlets and cache them on disk to speed up later forecasts."""
     known = load_cache(block)
     rows = load_cluster_rows(database, block, tag_id)
     for cluster in track_clusters(database, [rows], known):
@@ -245,7 +249,11 @@ def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
 
 
 def load_cache(block: EntryId) -> Mapping[int, CachedCluster]:
-    """Load a block's cached clusters by tag. A cache from other code is not used."""
+    """Load a block's tracked clusters by tag from the on-disk cache.
+
+    The result is empty if the cache is missing, unreadable or from another version of the growth
+    code.
+    """
     file = _get_cache_path(block)
     try:
         content = b"" if file is None else file.read_bytes()

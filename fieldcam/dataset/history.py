@@ -118,6 +118,7 @@ def load_block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
 def _build_block_day(
     database: Database, visit: EntryId, day: date, rows: Mapping[int, ClusterRows]
 ) -> BlockDay:
+    """Summarize one visit to a block: its fruitlet sizes and the states of its clusters."""
     captures = list_visit_captures(database, visit)
     by_tag = groupby(sorted(captures, key=_get_sort_tag), key=_get_sort_tag)
     sizes: list[float] = []
@@ -151,7 +152,11 @@ def _select_counted(
 def _collect_sizes(
     database: Database, rows: ClusterRows, day: date, counted: Sequence[CaptureRecord]
 ) -> tuple[int, tuple[float, ...]]:
-    """Return the number and sizes of the living fruitlets as the growth model sees them."""
+    """Return the number of a cluster's living fruitlets on a day and their sizes in mm.
+
+    `counted` holds that day's captures that are used for growth. Several captures are combined by
+    tracking, as in the growth model.
+    """
     results = [capture.result for capture in counted if capture.result is not None]
     if len(results) < 2:
         living = sum(result.living for result in results)
@@ -182,11 +187,13 @@ def _track_sizes(database: Database, rows: ClusterRows) -> Mapping[date, Sequenc
 
 
 def _get_living_sizes(sightings: Iterable[Sighting]) -> list[float | None]:
+    """Return the diameter in mm of each fruitlet that was seen, or None if it is unsized."""
     here = (Presence.SIZED, Presence.SEEN)
     return [each.diameter_mm for each in sightings if each.presence in here]
 
 
 def _get_sort_tag(record: CaptureRecord) -> int:
+    """Return a capture's tag ID as a sort key, using -1 for no tag."""
     return -1 if record.tag_id is None else record.tag_id
 
 
@@ -223,7 +230,11 @@ class ClusterHistory:
 def load_history(
     database: Database, state: WalkState, requested: int | None, capture: EntryId | None
 ) -> ClusterHistory:
-    """Load the history for the requested tag and capture. See `choose_tag` for the default."""
+    """Load one cluster's visits and captures, including the capture to display.
+
+    `requested` is the tag ID; see `choose_tag` for the default. `capture` is the ID of the capture
+    to display, by default the last.
+    """
     block, tags = state.route.block, list_block_tags(database, state)
     tag_id = choose_tag(requested, state, tags)
     if tag_id is None:

@@ -33,7 +33,10 @@ from fieldcam.worker.analyzer import decode_stored
 
 
 def load_rectified_left(database: Database, capture: EntryId, calibration: Calibration) -> ImageU8:
-    """Return the (H, W, 3) left image from `load_rectified_pair`, to which masks refer."""
+    """Return a capture's rectified (H, W, 3) left image, to which fruitlet masks refer.
+
+    See `load_rectified_pair` for the errors.
+    """
     return load_rectified_pair(database, capture, calibration).left
 
 
@@ -60,7 +63,14 @@ def load_rectified_pair(
 def _find_camera(
     saved: SavedCapture, size_px: tuple[int, int], calibration: Calibration
 ) -> CalibratedCamera:
-    """Return a capture's own camera, or the current one if it was analyzed with that."""
+    """Return the calibrated camera with which to rectify a stored capture.
+
+    This is the capture's own stored calibration. Without one, the current calibration is used if it
+    equals `calibration`, the one in the capture's result.
+
+    Raises:
+        CalibrationError: If neither is available.
+    """
     if saved.calibration is not None:
         return load_cached_camera(saved.calibration, size_px)
     in_use = find_current_calibration(saved.record.parent)
@@ -99,6 +109,7 @@ def _find_last_capture(known: CachedCluster, until: date) -> AcceptedCapture | N
 def _render_thumbnail(
     database: Database, capture: AcceptedCapture, tracked: TrackedCluster
 ) -> bytes | None:
+    """Return a JPEG of a capture with track numbers, or None if its image is unavailable."""
     result = fetch_result(database, capture.result)
     try:
         left = load_rectified_left(database, capture.capture, result.calibration)
@@ -110,6 +121,7 @@ def _render_thumbnail(
 def _number_fruitlets(
     result: AnalysisResult, capture: AcceptedCapture, tracked: TrackedCluster
 ) -> dict[str, Fruitlet]:
+    """Return a capture's tracked fruitlets, keyed by their track number as text."""
     numbers = {
         ref.fruitlet: str(track.number)
         for track in tracked.tracks
@@ -123,10 +135,10 @@ def _number_fruitlets(
 def measure_fruit_colors(
     database: Database, capture: EntryId, result: ResultSchema
 ) -> dict[int, ColorRatio]:
-    """Measure the color under each fruitlet's mask, by ID, omitting those without one.
+    """Return the red/green ratio of the pixels in each fruitlet's mask, by fruitlet ID.
 
-    Colors are computed on demand, so old captures have them too. Raises the errors of
-    `load_rectified_pair`.
+    Fruitlets for which no ratio can be computed are omitted. Ratios are computed on demand, so old
+    captures have them too. Raises the errors of `load_rectified_pair`.
     """
     left = load_rectified_left(database, capture, result.calibration)
     found = {}

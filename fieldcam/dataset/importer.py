@@ -77,6 +77,10 @@ class PairWriter:
         return replace(self._add_rows(file, pair, left, right), repaired=repaired)
 
     def _add_rows(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> StoredPair:
+        """Record a pair in the database unless it is already stored.
+
+        `left` and `right` are the names of its saved image files.
+        """
         # Hold the write lock, so that concurrent imports add each pair only once.
         with write_transaction(self.store.database):
             known = find_known_pairs(self.store.database, left, right)
@@ -100,6 +104,7 @@ class PairWriter:
         return visit
 
     def _describe_known(self, pair: KnownPair) -> StoredPair:
+        """Return the outcome for an already stored pair, noting if it still needs analysis."""
         if pair.analyzed or pair.discarded:
             return StoredPair(
                 StorageOutcome.KNOWN, analyzed=pair.capture if pair.analyzed else None
@@ -188,10 +193,10 @@ def import_pairs(
     files: Iterable[CaptureFile],
     options: ImportOptions | None = None,
 ) -> Iterator[ImportOutcome]:
-    """Import pairs and yield an outcome for each.
+    """Store and analyze stereo pairs from files, and yield an outcome for each.
 
-    Pass earlier days first, because later expectations depend on them. Storage errors and a
-    permanently stopped worker end the import.
+    Pass earlier days first, because the number of fruitlets expected in a cluster comes from its
+    earlier visits. Storage errors and a permanently stopped worker end the import.
     """
     check_data_kind(store.folder, simulated=False)
     store.sign_in(OPERATOR)
@@ -219,6 +224,7 @@ def import_pairs(
 
 
 def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
+    """Read a pair's files and verify them against the folder's checksums."""
     pair = read_pair_files(file)
     for path, content in pair.contents(file):
         checksums.check(path, content)
@@ -233,7 +239,11 @@ def _analyze_pair(
     stored: StoredPair,
     retryable: RetryableErrors = (),
 ) -> ImportOutcome:
-    """Analyze a stored pair, raising the error types that the caller wants to retry."""
+    """Analyze a stored pair if it has no result yet, and return its import outcome.
+
+    `accepting` holds the verdict statuses that are accepted automatically. Errors of the
+    `retryable` types are raised so that the caller can retry.
+    """
     if stored.pending is None:
         _accept_known(intake.store, stored.analyzed, accepting)
         return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
@@ -255,7 +265,7 @@ def _analyze_pair(
 
 
 def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
-    """Accept an already analyzed, undecided capture if its verdict qualifies."""
+    """Accept an analyzed, undecided capture if its verdict status is in `accepting`."""
     record = None if capture is None else find_capture_record(store.database, capture)
     if record is None or record.result is None or record.action is not None:
         return

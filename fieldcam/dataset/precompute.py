@@ -35,7 +35,7 @@ class Precomputer:
         self._state: WalkState | None = None
 
     def wrap(self, listener: Listener) -> Listener:
-        """Return a listener that calls `listener` and then checks for accepted clusters."""
+        """Return a listener that calls `listener` and queues newly accepted clusters to track."""
 
         def handle(event: LiveEvent) -> None:
             listener(event)
@@ -57,6 +57,7 @@ class Precomputer:
         self.close()
 
     def _handle_state(self, state: WalkState) -> None:
+        """Request background tracking of each cluster accepted since the previous state."""
         before, self._state = self._state, state
         if before is None or before.route.visit != state.route.visit or state.route.without_tags:
             return
@@ -64,7 +65,10 @@ class Precomputer:
             self._send((state.folder, state.route.block, tag_id))
 
     def _send(self, request: _Request) -> None:
-        """Send a request, restarting the subprocess if its parent thread has ended."""
+        """Send a tracking request, starting the subprocess if it is not running.
+
+        The subprocess dies when the thread that started it ends. An OSError is ignored.
+        """
         with suppress(OSError):
             if self._requests is None or self._process is None or not self._process.is_alive():
                 self._start()
@@ -85,13 +89,18 @@ def _get_accepted_tags(state: WalkState) -> set[int]:
 
 
 def _serve(requests: Connection, parent_pid: int) -> None:
+    """Run the background tracking subprocess at low priority until its parent exits."""
     exit_with_parent(parent_pid)
     os.nice(NICENESS)
     process_requests(requests)
 
 
 def process_requests(requests: Connection) -> None:
-    """Track the requested clusters until the connection closes."""
+    """Track and cache the fruitlets of each requested cluster until the pipe closes.
+
+    Each request is a (data folder, block ID, tag ID) tuple. A FieldcamError only skips that
+    request.
+    """
     with closing(requests), suppress(EOFError):
         while True:
             folder, block, tag_id = requests.recv()

@@ -43,6 +43,7 @@ def reanalyze_clusters(
 def _reanalyze(
     database: Database, view: View, pipeline: Pipeline, settings: Settings
 ) -> AnalysisResult | None:
+    """Analyze a view's capture again, or return None if its images cannot be loaded."""
     saved = find_saved_capture(database, get_row(database, "result", view.id)["capture"])
     if saved is None:
         return None
@@ -56,6 +57,7 @@ def _reanalyze(
 def _transfer_names(
     names: Mapping[FruitletRef, str], result: str, id_map: Mapping[int, int]
 ) -> dict[FruitletRef, str]:
+    """Return one result's fruit names, rekeyed by `id_map` from old to new fruitlet IDs."""
     return {
         FruitletRef(result, id_map[ref.fruitlet]): name
         for ref, name in names.items()

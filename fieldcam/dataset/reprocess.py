@@ -81,6 +81,10 @@ def reprocess_captures(
 def _prepare_capture(
     store: Store, calibration: LatestCalibration | None, capture: CaptureResults
 ) -> SavedCapture:
+    """Return a capture's stored files with a calibration, ready for reanalysis.
+
+    Raises an error if its images are only on a remote or no calibration is available.
+    """
     saved = find_saved_capture(store.database, capture.id)
     assert saved is not None  # It was just listed.
     check_not_offloaded(saved.left, saved.right)
@@ -94,6 +98,13 @@ def _prepare_capture(
 def _collect_finished(
     store: Store, pool: Pool, waiting: dict[Future[str], CaptureResults]
 ) -> Iterator[ReprocessOutcome]:
+    """Wait for at least one analysis in `waiting`, and yield the finished outcomes.
+
+    Finished entries are removed from `waiting`.
+
+    Raises:
+        WorkerStoppedError: If nothing finishes within `STALL_TIMEOUT_S`.
+    """
     done, _ = wait(waiting, STALL_TIMEOUT_S, FIRST_COMPLETED)
     if not done:
         raise WorkerStoppedError(
@@ -130,7 +141,11 @@ def match_by_overlap(before: AnalysisResult, after: AnalysisResult) -> dict[int,
 def find_matching_cluster(
     before: AnalysisResult, after: AnalysisResult, id_map: Mapping[int, int], cluster: int
 ) -> int | None:
-    """Return the cluster in `after` that has the most fruitlets of a cluster in `before`."""
+    """Return the ID of the cluster in `after` that corresponds to `cluster` in `before`.
+
+    This is the one with the most of its fruitlets, or None if there is none. `id_map` maps fruitlet
+    IDs in `before` to those in `after`.
+    """
     own = (f.id for f in before.fruitlets if f.cluster == cluster)
     wanted = {id_map[k] for k in own if k in id_map}
     clusters = [f.cluster for f in after.fruitlets if f.id in wanted and f.cluster is not None]
@@ -150,7 +165,9 @@ class TransferredAnnotations:
 def transfer_annotations(
     database: Database, moves: Mapping[EntryId, EntryId]
 ) -> TransferredAnnotations:
-    """Transfer the active annotations of the keys of `moves` to the results that replace them.
+    """Build copies of the active annotations on old results that refer to the new ones.
+
+    `moves` maps the ID of each old result to the ID of the result that replaces it.
 
     Raises:
         CorruptResultError: If a result cannot be loaded.
@@ -187,6 +204,7 @@ class _AnnotationMapper:
             return None
 
     def _transfer(self, annotation: Row) -> Row:
+        """Rewrite an annotation for the new result, raising KeyError if its subject is gone."""
         match annotation:
             case TargetCorrection(result_id, cluster):
                 return TargetCorrection(
@@ -214,6 +232,7 @@ class _AnnotationMapper:
         return self.moves[result_id], self._compare(result_id).id_map[fruitlet]
 
     def _compare(self, result_id: EntryId) -> _ResultPair:
+        """Return an old result, its replacement and their fruitlet ID mapping, with caching."""
         if result_id not in self._compared:
             before = fetch_result(self.database, result_id)
             after = fetch_result(self.database, self.moves[result_id])
@@ -250,9 +269,10 @@ class Activation:
 
 
 def activate_results(store: Store, captures: Sequence[CaptureResults]) -> Activation:
-    """Make each capture's `made` result its current one, transferring the annotations.
+    """Make each capture's `made` (reanalyzed) result its active one.
 
-    This is one transaction, so no forecast mixes old and new results.
+    The annotations are transferred to it. This is one transaction, so no forecast mixes old and new
+    results.
 
     Raises:
         CorruptResultError: If a result cannot be loaded.
@@ -261,6 +281,7 @@ def activate_results(store: Store, captures: Sequence[CaptureResults]) -> Activa
 
 
 def _activate(store: Store, captures: Sequence[CaptureResults]) -> Activation:
+    """Switch the active results and transfer their annotations within a transaction."""
     changed = {p.made: p for p in captures if p.made is not None and p.made != p.result}
     moves = {p.result: made for made, p in changed.items() if p.result is not None}
     transferred = transfer_annotations(store.database, moves)

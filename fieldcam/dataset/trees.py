@@ -17,12 +17,16 @@ MAX_SPREAD_M = 30.0
 def forecast_trees(
     database: Database, block: EntryId, found: Forecast, today: date | None
 ) -> tuple[TreeForecast, ...]:
-    """Return the forecast of every tree with a tracked cluster; `today` is None if simulated."""
+    """Break the block forecast `found` down into one for each tree with a tracked cluster.
+
+    `today` is the current date, or None for simulated data.
+    """
     plans, locations = _load_tree_plans(database, block), _locate_trees(database, block)
     return compute_tree_forecasts(found, plans, locations, list_sprays(database, block), today)
 
 
 def _locate_trees(database: Database, block: EntryId) -> dict[str, TreeLocation]:
+    """Return tree locations by label, omitting trees whose GPS positions scatter too far."""
     taken = get_tree_positions(database, block)
     locations = {
         label: TreeLocation.from_positions(positions) for label, positions in taken.items()

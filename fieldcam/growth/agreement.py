@@ -60,7 +60,10 @@ def reportable_pct(right: int, cases: int) -> float | None:
 
 
 def compute_agreement(camera_mm: Sequence[float], calipers_mm: Sequence[float]) -> Agreement | None:
-    """Compute the agreement of paired sizes, or return None if there are none."""
+    """Compute the mean and standard deviation of camera minus caliper sizes.
+
+    The two sequences are paired by index. The result is None if they are empty.
+    """
     if not len(camera_mm):
         return None
     differences = np.subtract(camera_mm, calipers_mm)
@@ -183,6 +186,7 @@ def only_by_calipers(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:
 
 
 def _mark_outliers(pairs: Sequence[SizePair]) -> tuple[SizePair, ...]:
+    """Flag the pairs whose camera size is an outlier among that day's camera sizes."""
     by_day: dict[date, dict[SizePair, float]] = {}
     for pair in pairs:
         if pair.camera_mm is not None:
@@ -216,7 +220,7 @@ def explain_withheld_forecasts(clusters: int) -> Iterator[str]:
 def explain_unmatched_days(
     by_calipers: Collection[date], photographed: Collection[date]
 ) -> Iterator[str]:
-    """Yield a note for each caliper day that has no captures but is close to a walk."""
+    """Yield a note for each caliper day without photos that is near a day with photos."""
     for day in sorted(set(by_calipers) - set(photographed)):
         near = min(photographed, key=lambda other: abs(other - day), default=day)
         if 0 < abs((near - day).days) <= NEARBY_DAYS:

@@ -69,7 +69,10 @@ class MatchModel:
         return 0.01 + self.spread_sd_per_day * abs(days)
 
     def position_log_odds(self, gaps_mm: F64, days: float) -> F64:
-        """Return (..., N, M) log odds from (..., N, M, 3) position differences."""
+        """Return (..., N, M) log odds that two detections are one fruitlet, by position.
+
+        `gaps_mm` holds their (..., N, M, 3) position differences after alignment.
+        """
         sd = self.position_sd_mm(days)
         log_odds = -((gaps_mm**2).sum(axis=-1)) / (2 * sd**2)
         log_odds += 3 * np.log(self.reach_mm / (sd * np.sqrt(2 * np.pi)))
@@ -78,7 +81,10 @@ class MatchModel:
         return np.asarray(log_odds)
 
     def size_log_odds(self, first: ClusterPoints, second: ClusterPoints, days: float) -> F64:
-        """Return (N, M) log odds from the sizes, or 0 where either size is missing."""
+        """Return (N, M) log odds that two detections are one fruitlet, by plausible growth.
+
+        The log odds are 0 where either size is missing.
+        """
         grown_mm = second.diameters_mm[None, :] - first.diameters_mm[:, None]
         error_mm = np.hypot.outer(*(np.fmax(p.sds_mm, self.size_sd_mm) for p in (first, second)))
         odds = self._growth_log_density(grown_mm, error_mm, days) + np.log(self.size_range_mm)
@@ -194,6 +200,7 @@ class Poses:
         return np.asarray(full * matched[..., None, None])
 
     def _step(self, source: F64, target: F64, matched: Bools, sd_mm: float) -> tuple[Poses, F64]:
+        """Take one Gauss-Newton step; return the new poses and their precision matrices."""
         gap = (target - self.transform(source)) * matched[..., None]
         jacobian = self._jacobian(source, matched)
         pull = np.einsum("hnki,hnk->hi", jacobian, gap) / sd_mm**2
@@ -226,7 +233,11 @@ def to_rotation_vectors(rotation: F64) -> F64:
 def make_prior_poses(
     first: ClusterPoints, second: ClusterPoints, days: float, model: MatchModel
 ) -> Poses:
-    """Return the prior poses: an unchanged viewpoint, and the rotation of the tag."""
+    """Return initial guesses of a cluster's pose in the second of two captures.
+
+    One assumes an unchanged viewpoint. Another follows the tag's rotation, if it is known. `days`
+    is the time between the captures.
+    """
     center = first.centers_mm.mean(axis=0)
     rotations = _expected_rotations(first, second)
     if first.tag_mm is not None and second.tag_mm is not None:
@@ -251,7 +262,10 @@ def make_prior_poses(
 def generate_hypotheses(
     first: ClusterPoints, second: ClusterPoints, days: float, model: MatchModel
 ) -> Poses:
-    """Generate hypotheses from the priors alone and from one or two matched pairs."""
+    """Generate candidate poses that map a cluster from the first capture to the second.
+
+    They are the prior poses alone, and those poses aligned on one or two assumed fruitlet matches.
+    """
     start = make_prior_poses(first, second, days, model)
     b = second.centers_mm
     source, rotations, centers = [], [], []
@@ -275,7 +289,11 @@ def _expected_rotations(first: ClusterPoints, second: ClusterPoints) -> list[F64
 
 
 def _align_pairs(arms: F64, b: F64, slack_mm: float) -> tuple[F64, F64]:
-    """Return the smallest rotations, with translations, that align pairs of fruitlets."""
+    """Return the smallest rotations, with shifts, that map two fruitlets onto two others.
+
+    `arms` holds the first capture's (N, 3) offsets from the cluster's center, and `b` the second's
+    (M, 3) centers. Only pairs whose spacings differ by less than `slack_mm` are aligned.
+    """
     i, k = np.nonzero(~np.eye(len(arms), dtype=bool))
     j, m = np.nonzero(~np.eye(len(b), dtype=bool))
     before, after = arms[k] - arms[i], b[m] - b[j]
@@ -345,7 +363,11 @@ def predict_positions(
 
 
 def _pose_error_mm(arm: F64, covariance: F64) -> float:
-    """Return the per-axis standard deviation that pose uncertainty adds to a point."""
+    """Return the per-axis standard deviation that pose uncertainty adds to a point.
+
+    `arm` is the point's (3,) offset from the cluster's center. `covariance` is the (7, 7)
+    covariance of the rotation, center and log scale.
+    """
     x, y, z = arm
     rotation = np.array([[0, z, -y], [-z, 0, x], [y, -x, 0]])
     jacobian = np.concatenate([rotation, np.eye(3), arm[:, None]], axis=1)

@@ -56,7 +56,10 @@ FORBIDDEN_LOG_ODDS = -1e9
 
 
 def match_by_geometry(first: ClusterPoints, second: ClusterPoints, days: float) -> F64:
-    """Return the (N, M) match confidences, from 0 to 1, for captures `days` apart."""
+    """Return the (N, M) probabilities that fruitlets of two captures are the same one.
+
+    They are based on 3D arrangement and size, for captures `days` apart.
+    """
     certainty = np.zeros((len(first.seen), len(second.seen)))
     if not certainty.size:
         return certainty
@@ -81,7 +84,12 @@ class _AssignmentSearch:
         self._hypotheses = generate_hypotheses(first, second, days, model)
 
     def solve(self) -> tuple[Ints, F64]:
-        """Return (H, N) assignments, with `UNMATCHED` entries, and their posterior weights."""
+        """Search for the likely matchings between two captures' fruitlets.
+
+        Returns:
+            An (H, N) array of each first-capture fruitlet's index in the second, or `UNMATCHED`,
+            and the (H,) posterior weights of these matchings.
+        """
         poses = self._select_promising(self._hypotheses)
         for _ in range(ROUNDS):
             matches = self._best_matches(poses)
@@ -101,11 +109,13 @@ class _AssignmentSearch:
         return self._model.position_log_odds(gaps, self._days) + self._size_odds
 
     def _select_promising(self, poses: Poses) -> Poses:
+        """Keep the `MAX_HYPOTHESES` poses with the best quick match score and prior."""
         odds = np.maximum(self._odds(poses), 0)
         either = np.minimum(odds.max(axis=2).sum(axis=1), odds.max(axis=1).sum(axis=1))
         return poses.select(np.argsort(poses.prior_cost() - either)[:MAX_HYPOTHESES])
 
     def _best_matches(self, poses: Poses) -> Ints:
+        """Return each pose's best one-to-one matching as (H, N) indices or `UNMATCHED`."""
         found = np.full((len(poses), len(self._a)), UNMATCHED, np.intp)
         for row, odds in zip(found, np.maximum(self._odds(poses), 0), strict=True):
             one, other = linear_sum_assignment(odds, maximize=True)
@@ -122,7 +132,10 @@ class _AssignmentSearch:
 
     @staticmethod
     def _variants(matches: Ints, best: Ints) -> list[tuple[int, Ints]]:
-        """Vary the best assignments by swapping two partners or dropping one."""
+        """Return variations of the matchings indexed by `best`, as (index, variations) pairs.
+
+        A variation swaps two fruitlets' partners or leaves one unmatched. The original is included.
+        """
         found = []
         for k in best:
             assignment = matches[k]
@@ -141,7 +154,11 @@ class _AssignmentSearch:
 
 
 def match_by_paper(first: ClusterPoints, second: ClusterPoints) -> F64:
-    """Return (N, M) match confidences by the paper's method: 1 for a match, otherwise 0."""
+    """Match two captures' fruitlets by aligning point clouds, as in the original paper.
+
+    Returns:
+        An (N, M) array with 1 for a match and 0 otherwise.
+    """
     certainty = np.zeros((len(first.seen), len(second.seen)))
     clouds = [[np.asarray(s.cloud_mm, np.float64) for s in p.seen] for p in (first, second)]
     if not all(len(cloud) for side in clouds for cloud in side) or not certainty.size:
@@ -160,7 +177,10 @@ def match_by_paper(first: ClusterPoints, second: ClusterPoints) -> F64:
 
 
 def _icp(source: F64, target: F64) -> tuple[F64, F64]:
-    """Return the (3, 3) rotation and (3,) translation that align one cloud with another."""
+    """Align two point clouds by iterative closest point; return rotation and translation.
+
+    The (3, 3) rotation and (3,) translation move `source` onto `target`.
+    """
     tree = cKDTree(target)
     rotation, shift = np.eye(3), np.zeros(3)
     for reach_mm in ICP_RADII_MM:
@@ -213,7 +233,7 @@ class PreparedView:
 
 
 def prepare_views(visits: Sequence[ClusterVisit]) -> list[PreparedView]:
-    """Return all captures in visit order."""
+    """List all captures in visit order, each with its visit and 3D fruitlet positions."""
     return [
         PreparedView(k, visit.day, view, extract_points(view))
         for k, visit in enumerate(visits)
@@ -222,7 +242,10 @@ def prepare_views(visits: Sequence[ClusterVisit]) -> list[PreparedView]:
 
 
 def compare_views(captures: Sequence[PreparedView], method: Association) -> ByPair:
-    """Return the confidence, from 0 to 1, that each pair of sightings is one fruitlet."""
+    """Return, by pair of capture indices, the confidences that their fruitlets match.
+
+    Each value is an (N, M) array from 0 to 1. `method` also decides which captures are compared.
+    """
     pairs = _nearby_pairs(captures) if method is Association.GEOMETRY else _chained_pairs(captures)
     return {(i, j): _match_views(captures[i], captures[j], method) for i, j in pairs}
 
@@ -252,13 +275,18 @@ def _match_views(first: PreparedView, second: PreparedView, method: Association)
 
 
 def _nearby_pairs(captures: Sequence[PreparedView]) -> Iterator[tuple[int, int]]:
+    """Yield the index pairs of captures that are at most `MAX_VISITS_APART` visits apart."""
     for i, j in combinations(range(len(captures)), 2):
         if captures[j].visit - captures[i].visit <= MAX_VISITS_APART:
             yield i, j
 
 
 def _chained_pairs(captures: Sequence[PreparedView]) -> Iterator[tuple[int, int]]:
-    """Pair each visit's captures with its fullest one, then chain those, as in the paper."""
+    """Yield the index pairs of captures to compare in the original paper's scheme.
+
+    Each capture is paired with the one of its visit that shows the most fruitlets. Those are in
+    turn paired from visit to visit.
+    """
     fullest: dict[int, int] = {}
     for k, capture in enumerate(captures):
         best = fullest.setdefault(capture.visit, k)
@@ -283,7 +311,11 @@ def _apply_annotation(
     locations: Mapping[FruitletRef, tuple[int, int]],
     annotation: MatchAnnotation,
 ) -> None:
-    """Apply a manual match, unless its capture is no longer being compared."""
+    """Override `odds` in place with one of the operator's manual match decisions.
+
+    Nothing changes if its capture is no longer being compared. `locations` maps each detection to
+    its capture index and row.
+    """
     if annotation.one not in locations:
         return
     capture, row = locations[annotation.one]

@@ -77,7 +77,11 @@ def _rate_errors(growth: Sequence[Growth], noise: SizingNoise) -> tuple[Floats, 
 
 
 def estimate_distributions(likelihood: F32, weights: Floats) -> F32:
-    """Estimate (R, G) distributions of the true rates for (R, N) fruitlet weights."""
+    """Estimate the distribution of true growth rates by expectation-maximization.
+
+    `likelihood` is (N, G), for N fruitlets and G candidate rates. `weights` is (R, N), for R
+    bootstrap resamples. The result is (R, G).
+    """
     weight, steps = weights.astype(np.float32), likelihood.shape[1]
     found = np.full((len(weight), steps), 1.0 / steps, np.float32)
     for _ in range(EM_STEPS):
@@ -110,7 +114,10 @@ def draw_rates(
 def _draw_chunk(
     rng: np.random.Generator, distribution: F32, likelihood: F32, fractions: F32, grid: Floats
 ) -> Floats:
-    """Draw (R, N) rates, uniformly within each grid cell."""
+    """Draw (R, N) true growth rates for a subset of the resamples; see `draw_rates`.
+
+    Rates are uniform within each grid cell.
+    """
     own = distribution * likelihood
     own *= fractions / own.sum(axis=2, keepdims=True)
     cumulative = np.cumsum(np.maximum(distribution - own, _FLOOR) * likelihood, axis=2)
@@ -135,7 +142,10 @@ class Bootstrap:
 
 
 def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Bootstrap:
-    """Bootstrap the forecast. At least one fruitlet must have a growth rate."""
+    """Simulate the forecast's uncertainty by redrawing clusters and true growth rates.
+
+    The random seed is fixed. At least one fruitlet must have a growth rate.
+    """
     rng = np.random.default_rng(_SEED)
     tags, cluster = np.unique([each.fruitlet.tag_id for each in fruitlets], return_inverse=True)
     rates, multiplicity = _impute_rates(
@@ -188,9 +198,10 @@ def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters
 
 
 def draw_cluster_weights(rng: np.random.Generator, count: int) -> Floats:
-    """Draw (R, count) cluster weights with a mean of 1.
+    """Draw (R, count) random cluster weights with a mean of 1, one row per resample.
 
-    They vary slightly more than Rubin's, so that a weighted mean has the unbiased sample variance.
+    They vary slightly more than in Rubin's Bayesian bootstrap, so that a weighted mean has the
+    unbiased sample variance.
     """
     return rng.dirichlet(np.full(count, max(count - 2, 1) / count), RESAMPLES) * count
 
@@ -241,19 +252,25 @@ def _sum_where(weights: Floats, chosen: BoolMask) -> Floats:
 
 
 def _reference_mask(fruitlets: Sequence[FruitletInterval]) -> BoolMask:
-    """Return an (N,) mask of the certain matches, or of all if no certain one has a rate."""
+    """Return an (N,) mask of the fruitlets that may set the reference growth rate.
+
+    These are the ones without a disqualifying flag, or all if none of those has a rate.
+    """
     eligible = np.array([is_reference_eligible(each.flags) for each in fruitlets])
     grown = np.array([each.growth is not None for each in fruitlets])
     return eligible if (eligible & grown).any() else np.ones(len(fruitlets), np.bool_)
 
 
 def _persisting_fractions(rates: Floats, weights: Floats, in_reference: BoolMask) -> Floats:
-    """Return the (R,) weighted fraction that persists, recomputing the reference each time."""
+    """Return each resample's weighted fraction of fruitlets that grow fast enough to stay.
+
+    The cutoff is recomputed per resample from the fastest fruitlets in the mask `in_reference`.
+    """
     cutoffs = CUTOFF_FRACTION * np.maximum(_reference_rates(rates, weights * in_reference), 0.0)
     return np.asarray((weights * (rates > cutoffs[:, None])).sum(axis=1) / weights.sum(axis=1))
 
 
 def _reference_rates(rates: Floats, weights: Floats) -> Floats:
-    """Return the (R,) reference rates, excluding fallen fruitlets."""
+    """Return each resample's mean growth rate of the fastest fruitlets, excluding fallen."""
     hanging = np.isfinite(rates)
     return weighted_means_of_fastest(np.where(hanging, rates, 0.0), np.where(hanging, weights, 0.0))

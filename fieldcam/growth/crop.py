@@ -55,6 +55,10 @@ class CropPlan:
 
     @classmethod
     def _average(cls, trees: Sequence[TreeSettings], wanted: TreeSettings) -> Self | None:
+        """Build a crop plan from the trees' mean bloom count and trunk area, and the target.
+
+        The result is None if no tree has a nonzero bloom count.
+        """
         bloom = _values(trees, Setting.BLOOM_CLUSTERS_PER_TREE)
         if not any(bloom):
             return None
@@ -85,7 +89,10 @@ def _values(trees: Sequence[TreeSettings], setting: Setting) -> list[float]:
 
 
 def _find_unusual(trees: Sequence[TreeSettings], setting: Setting) -> dict[float, float]:
-    """Map each unusual value of a setting to the median."""
+    """Map each tree's value of a setting that is far from the median to that median.
+
+    Far means a factor of `UNUSUAL_FACTOR`. Low bloom counts are not unusual.
+    """
     values = sorted(filter(None, _values(trees, setting)))
     if not values:
         return {}
@@ -96,6 +103,7 @@ def _find_unusual(trees: Sequence[TreeSettings], setting: Setting) -> dict[float
 
 
 def _with_typical_values(tree: TreeSettings, peers: Sequence[TreeSettings]) -> TreeSettings:
+    """Replace a tree's unusual bloom count or trunk girth with the median of its peers."""
     return dict(tree) | {
         setting: _find_unusual(peers, setting).get(tree[setting], tree[setting])
         for setting in (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM)
@@ -135,7 +143,10 @@ class CropForecast:
 
 
 def compute_untagged_crop(forecast: SizeForecast, plan: CropPlan) -> CropForecast | None:
-    """Compute the crop load of an untagged block, or return None while the set is undecided."""
+    """Predict the fruit per tree of an untagged block from its bloom count.
+
+    The result is None while the sizes do not yet separate persisting from dropping fruitlets.
+    """
     if forecast.undecided:
         return None
     fruit = plan.bloom_clusters * forecast.persist_per_cluster

@@ -114,7 +114,11 @@ def _collect_present(forecast: Forecast) -> Mapping[int, PresentByVisit]:
 
 
 def _find_unmatched_visits(present: PresentByVisit) -> list[BlockVisit]:
-    """Return the visits that match almost no other visit. If none match, omit the first."""
+    """Return the visits to a cluster that share almost no fruitlets with any other visit.
+
+    Visits with too few fruitlets are ignored. If all visits are unmatched, the first is assumed to
+    be right and omitted.
+    """
     several = {visit: names for visit, names in present.items() if len(names) >= MIN_FRUITLETS}
     unmatched = [
         visit
@@ -129,10 +133,12 @@ def _find_unmatched_visits(present: PresentByVisit) -> list[BlockVisit]:
 
 
 def _has_little_overlap(some: frozenset[str], others: frozenset[str]) -> bool:
+    """Return whether two sets of fruitlets share no more than chance matches would."""
     return len(some & others) <= CHANCE_MATCH_FRACTION * min(len(some), len(others))
 
 
 def _has_shrunk(fruitlets: Sequence[FruitletForecast]) -> bool:
+    """Return whether a cluster's fruitlets shrank too much to be the same fruitlets."""
     grown_mm = [each.growth.grown_mm for each in fruitlets if each.growth is not None]
     shrunk = sum(GrowthFlag.SHRUNK in each.flags for each in fruitlets)
     half = max(MIN_FRUITLETS, len(grown_mm) / 2)
@@ -181,6 +187,7 @@ def find_warnings(
 
 
 def _warn_too_early(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Warn if the visits are too close together or the fruitlets were too small."""
     if forecast.days < MIN_DAYS:
         yield ForecastWarning(
             "short_interval",
@@ -259,7 +266,10 @@ def capture_warnings(block: BlockRecord) -> Iterator[ForecastWarning]:
 
 
 def _warn_late_additions(forecast: Forecast) -> Iterator[ForecastWarning]:
-    """Warn about late additions. Late fruitlets are normal for a camera, but not a table."""
+    """Warn about clusters or fruitlets that first appear after the first visit.
+
+    Late fruitlets are normal for a camera, so they are only reported for a caliper table.
+    """
     first = group_visits(forecast.block)[0]
     added = (forecast.start.clusters | forecast.end.clusters) - first.clusters
     if added:
@@ -282,6 +292,7 @@ def _warn_late_additions(forecast: Forecast) -> Iterator[ForecastWarning]:
 
 
 def _warn_implausible_reference(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Warn if the growth rate of the fastest fruitlets is outside the plausible range."""
     low, high = PLAUSIBLE_MM_PER_DAY
     rate = forecast.reference.rate_mm_per_day
     if not low <= rate <= high:
@@ -358,6 +369,7 @@ def spray_warnings(end: BlockVisit, sprays: Sequence[SprayRecord]) -> Iterator[F
 
 
 def _warn_size_order_mismatch(forecast: Forecast, other: Forecast) -> Iterator[ForecastWarning]:
+    """Warn if `other`, the forecast with fruitlets matched by size rank, differs widely."""
     if forecast.set_pct is None or other.set_pct is None:
         return
     apart = abs(forecast.set_pct - other.set_pct)

@@ -90,9 +90,10 @@ def get_caliper_fruit(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletR
 def build_ground_truth_records(
     cluster: NamedCluster, calipers: Mapping[str, FruitletRecord]
 ) -> tuple[FruitletRecord, ...]:
-    """Return camera records with ground-truth association and the most precise sizes.
+    """Build a cluster's camera records, matching fruitlets by their hand-assigned names.
 
-    A fruit that no capture shows is fallen if the calipers say so, and otherwise not seen.
+    Each visit uses the most precise size. A fruit that no capture shows is fallen if the calipers
+    say so, and otherwise not seen.
     """
     sightings: dict[str, dict[date, Sighting]] = {}
     for visit in cluster.visits:
@@ -184,10 +185,11 @@ def score_association(cluster: NamedCluster, tracks: Sequence[Track]) -> Associa
 def score_fates(
     cluster: NamedCluster, tracks: Iterable[Track], truth: Mapping[str, FruitletRecord]
 ) -> FateScore:
-    """Score the absences whose fruit name and true state are known.
+    """Score how often missing fruitlets were correctly classified as fallen or hidden.
 
-    Positions outside every capture are skipped. If a capture does show the fruit, the mistake is
-    counted as an association error instead.
+    Only absences whose fruit name and true state are known count. Positions outside every capture
+    are skipped. If a capture does show the fruit, the mistake is counted as an association error
+    instead.
     """
     days = {visit.day for visit in cluster.visits}
     skipped = {(name, day) for day in days for name in cluster.seen_on(day)} | cluster.out_of_sight
@@ -197,6 +199,7 @@ def score_fates(
 def _score_days(
     cluster: NamedCluster, tracks: Iterable[Track], one: date, other: date
 ) -> AssociationScore:
+    """Count the correct, made and possible fruitlet matches between two visit days."""
     possible = _sized_names(cluster, one) & _sized_names(cluster, other)
     named = {ref.reading for ref in cluster.names}
     right, made = set(), 0
@@ -219,6 +222,10 @@ def _score_fate(
     truth: Mapping[str, FruitletRecord],
     skipped: Container[tuple[str, date]],
 ) -> FateScore:
+    """Score one track's fallen-or-hidden decisions against the caliper records.
+
+    `skipped` holds the (fruit name, day) pairs that are not scored.
+    """
     score, fruit = NO_FATES, None
     for day, visit in sorted(track.visits.items(), key=lambda entry: entry[0]):
         if visit.refs:
@@ -234,6 +241,7 @@ def _score_fate(
 
 
 def _score_absence(predicted: Presence, true: Presence) -> FateScore:
+    """Return a score that counts one fallen-or-hidden decision in its outcome category."""
     fell = true is Presence.FALLEN
     if predicted is Presence.FALLEN:
         return FateScore(int(fell), int(not fell), 0, 0)
@@ -313,7 +321,11 @@ def score_results(
     persist_pct: PersistPct,
     methods: Sequence[Association] = tuple(Association),
 ) -> ResultSetScore:
-    """Score a set of results, processing one cluster at a time to save memory."""
+    """Score the camera's sizing, tracking and forecast against caliper measurements.
+
+    Clusters are processed one at a time to save memory. `persist_pct` computes a block record's
+    predicted fruit set, and `methods` lists the matching methods to compare.
+    """
     known: list[FruitletRecord] = []
     photographed: list[TrackedCluster] = []
     runs = [_Run(method) for method in methods]
@@ -339,7 +351,10 @@ def score_results(
 
 
 def aapd(persist_pct: float | None, truth_pct: float | None) -> float | None:
-    """Return the absolute difference of two abscission rates in percentage points."""
+    """Return the absolute difference of predicted and true fruit set in percentage points.
+
+    This equals the difference of the abscission (drop) rates. It is None if either value is None.
+    """
     if persist_pct is None or truth_pct is None:
         return None
     return abs(persist_pct - truth_pct)
@@ -360,12 +375,14 @@ class _Run:
     fates: FateScore = NO_FATES
 
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
+        """Track one cluster with this run's matching method and add its scores to the totals."""
         tracks = track_fruitlets(cluster.visits, self.method, cluster.annotations)
         self.clusters.append(make_tracked_cluster(cluster.tag_id, cluster.visits, tracks))
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)
 
     def score(self, block: str, persist_pct: PersistPct) -> TrackingScore:
+        """Return this matching method's total scores and the fruit set that it predicts."""
         record = build_block_record(block, self.clusters)
         return TrackingScore(self.method, self.association, self.fates, persist_pct(record))
 

@@ -198,7 +198,10 @@ def compute_forecast(block: BlockRecord, start: date, end: date) -> Forecast:
 
 
 def compute_trend(block: BlockRecord) -> tuple[Forecast, ...]:
-    """Compute a forecast for each visit that allows one, against its best earlier visit."""
+    """Compute one forecast per visit, each from the growth since a suitable earlier visit.
+
+    Visits that give no growth rates or no fruit set are omitted.
+    """
     forecasts = []
     for start, end in iter_intervals(group_visits(block)):
         summary = summarize_interval(block, start, end)
@@ -250,10 +253,11 @@ def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
 
 
 def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap) -> Reference:
-    """Build the reference, correcting for measurement error only for a camera.
+    """Compute the reference growth rate, the mean of the fastest-growing fruitlets.
 
-    Growers' spreadsheets and the trials behind the 50% cutoff use uncorrected caliper sizes. With
-    too few rates to select the fastest, there is no selection bias to correct.
+    It is corrected for measurement error only for a camera, because growers' spreadsheets and the
+    trials behind the 50% cutoff use uncorrected caliper sizes. With too few rates to select the
+    fastest, there is no selection bias to correct.
     """
     measured, corrected = mean_of_fastest(rates), resampled.reference_mm_per_day
     chosen = source is SizeSource.CAMERA and len(rates) >= REFERENCE_COUNT
@@ -267,6 +271,10 @@ def _predict_fruitlet(summary: FruitletInterval, cutoff_mm_per_day: float) -> Fr
 
 
 def _classify(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletState:
+    """Return a fruitlet's predicted state: it persists if it grew faster than the cutoff.
+
+    New, ignored, fallen and unmeasured fruitlets get their own states.
+    """
     if summary.new:
         return FruitletState.NEW
     if summary.ignored:
@@ -317,7 +325,7 @@ class UncertainMatch:
 
 
 def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
-    """Return a forecast's uncertain matches, least certain first."""
+    """List the fruitlets that may be mismatched between visits, least certain first."""
     matches = (
         _make_uncertain_match(each, forecast)
         for each in forecast.fruitlets

@@ -83,7 +83,10 @@ class _Interval:
 def summarize_interval(
     block: BlockRecord, start: BlockVisit, end: BlockVisit
 ) -> tuple[FruitletInterval, ...]:
-    """Summarize the interval for every fruitlet that has a sighting by `end`."""
+    """Return each fruitlet's growth, flags and status between two visits.
+
+    Fruitlets without any sighting by `end` are omitted.
+    """
     visits = visits_between(block, start, end)
     interval = _Interval(
         block,
@@ -138,6 +141,7 @@ def _summarize_fruitlet(fruitlet: FruitletRecord, interval: _Interval) -> Fruitl
 def _find_flags(
     fruitlet: FruitletRecord, growth: Growth | None, interval: _Interval
 ) -> Iterator[GrowthFlag]:
+    """Yield a fruitlet's flags for an uncertain match and for implausible growth."""
     ended = interval.end.sighting(fruitlet)
     if growth is None or ended is None:
         return

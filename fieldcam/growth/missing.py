@@ -59,7 +59,10 @@ class Inspection:
 
 
 def estimate_detection_rate(inspection: Inspection) -> float:
-    """Return the probability that the capture would show the fruitlet if it were present."""
+    """Return the probability that a capture would show a missing fruitlet if present.
+
+    It depends on how much of the predicted position is occluded, and is 0 without a disparity map.
+    """
     if inspection.view.result.window is None:
         return 0.0
     occluded = _occluded_fraction(inspection, inspection.view.result.window)
@@ -68,7 +71,10 @@ def estimate_detection_rate(inspection: Inspection) -> float:
 
 
 def has_candidate(inspection: Inspection) -> bool:
-    """Return whether an unmatched, depthless or faint detection could be the fruitlet."""
+    """Return whether a missing fruitlet could be a leftover detection near its position.
+
+    Leftover detections are those that are unmatched, faint or without a depth.
+    """
     reach_mm = NEAR_SD * inspection.position.sd_mm
     gaps = np.linalg.norm(inspection.newcomers_mm - inspection.position.center_mm, axis=1)
     if (gaps < reach_mm).any():
@@ -93,10 +99,10 @@ def _is_near(
 
 
 def _occluded_fraction(inspection: Inspection, window: DisparityWindow) -> float:
-    """Return the fraction of the fruitlet's likely front surface that is not clear space.
+    """Return the fraction of a missing fruitlet's likely surface that is not seen empty.
 
-    There the fruitlet could be occluded, or visible but undetected. Pixels without a disparity
-    count as distant background.
+    In that part the fruitlet could be occluded, or visible but undetected. Pixels without a
+    disparity count as distant background.
     """
     calibration = inspection.view.result.calibration
     rng = np.random.default_rng(0)
@@ -157,7 +163,12 @@ def estimate_fall_probabilities(
     captures: Sequence[PreparedView],
     fruitlets: Sequence[PointIndices],
 ) -> FallProbabilities:
-    """Estimate fall probabilities from what the captures show at the predicted positions."""
+    """Return, for each fruitlet, the probability that it has fallen by each missed visit.
+
+    The estimate uses what the captures show at its predicted position. Each item of `fruitlets`
+    maps capture indices to the fruitlet's index in that capture. Each result is keyed by visit
+    index.
+    """
     return [_estimate_for_fruitlet(visits, captures, fruitlets, indices) for indices in fruitlets]
 
 
@@ -193,7 +204,11 @@ def _get_operator_mark(
 
 
 def _decide_fallen(visit: ClusterVisit, chances: Sequence[float]) -> list[bool]:
-    """Decide which missing fruitlets have fallen, given in order of decreasing likelihood."""
+    """Return whether each missing fruitlet of a visit counts as fallen.
+
+    `chances` holds their fall probabilities in decreasing order. The operator's counts of fallen
+    and hidden fruitlets override the probabilities.
+    """
     surely = len(chances) - visit.hidden
     return [
         k < surely and (k < visit.fallen or chance >= MIN_FALLEN_PROBABILITY)
@@ -207,6 +222,11 @@ def _estimate_for_fruitlet(
     fruitlets: Sequence[PointIndices],
     indices: PointIndices,
 ) -> dict[int, float]:
+    """Map each visit that missed a fruitlet to the probability that it had fallen by then.
+
+    `indices` maps capture indices to the fruitlet's index in that capture. Visits between two
+    sightings get 0.
+    """
     seen_on = sorted({captures[k].visit for k in indices})
     after = range(seen_on[-1] + 1, len(visits))
     gaps = {k: 0.0 for k in range(seen_on[0], seen_on[-1]) if k not in seen_on}
@@ -240,7 +260,11 @@ def _inspect_capture(
     fruitlets: Sequence[PointIndices],
     indices: PointIndices,
 ) -> Inspection:
-    """Inspect one capture, predicting from the last visit's view that overlaps it most."""
+    """Predict where a missing fruitlet should be in the capture with index `other`.
+
+    The prediction starts from the capture of its last sighted visit that shares the most fruitlets
+    with `other`.
+    """
     last = max(captures[k].visit for k in indices)
     partners = {
         k: _find_partners(k, other, captures, fruitlets)
@@ -274,6 +298,7 @@ def _find_new_fruitlets(
 def _find_partners(
     one: int, other: int, captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices]
 ) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
+    """Return each fruitlet of capture `one` as its index in `other`, or `UNMATCHED`."""
     found = np.full(len(captures[one].points.seen), UNMATCHED, np.intp)
     for indices in fruitlets:
         if one in indices and other in indices:

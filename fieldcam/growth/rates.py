@@ -97,7 +97,7 @@ def sd_of_difference(one_mm: float | None, other_mm: float | None) -> float | No
 
 
 def sample_reported_sds_mm(rng: np.random.Generator, count: int) -> Floats:
-    """Draw (count,) standard deviations like those that the camera reports for its errors."""
+    """Draw (count,) random standard deviations like those the camera reports for sizes."""
     drawn = USUAL_SD_MM * np.exp(SD_SPREAD * rng.normal(size=count))
     return np.asarray(np.minimum(drawn, WORST_SD_MM))
 
@@ -163,7 +163,11 @@ def mean_of_fastest(rates: Floats) -> float:
 
 
 def weighted_means_of_fastest(rates: Floats, weights: Floats) -> Floats:
-    """Return (R,) weighted reference rates for (R, N) rates. Zero weights are excluded."""
+    """Return each row's weighted mean of its fastest rates, for (R, N) rates and weights.
+
+    The fastest rates are taken until their weights sum to `REFERENCE_COUNT`. Zero weights are
+    excluded.
+    """
     order = np.argsort(-rates, axis=1)
     counted = np.minimum(
         np.cumsum(np.take_along_axis(weights, order, axis=1), axis=1), REFERENCE_COUNT
@@ -184,7 +188,10 @@ def is_near_cutoff(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise)
 
 
 def estimate_cutoff(rates_mm_per_day: Iterable[float]) -> float | None:
-    """Return the provisional cutoff during a visit, or None if too few rates are known."""
+    """Estimate the growth rate a fruitlet needs to persist, from the rates known so far.
+
+    The result is None with fewer than `REFERENCE_COUNT` rates.
+    """
     rates = np.array(list(rates_mm_per_day))
     return CUTOFF_FRACTION * mean_of_fastest(rates) if len(rates) >= REFERENCE_COUNT else None
 
@@ -223,9 +230,10 @@ def flag_growth(growth: Growth, noise: SizingNoise) -> GrowthFlag | None:
 
 
 def is_reference_eligible(flags: Iterable[GrowthFlag]) -> bool:
-    """Return whether a fruitlet with these flags may be part of the reference.
+    """Return whether a fruitlet with these flags may count toward the reference rate.
 
-    Shrinking does not exclude it, because it can never be among the fastest.
+    The reference rate is the mean growth of the fastest fruitlets. Every flag excludes a fruitlet
+    except shrinking, because such a fruitlet can never be among the fastest.
     """
     return all(flag is GrowthFlag.SHRUNK for flag in flags)
 

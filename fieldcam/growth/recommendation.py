@@ -107,7 +107,11 @@ class ThinningWindow:
 
     @classmethod
     def extrapolate(cls, day: date, diameter_mm: float, rate_mm_per_day: float) -> "ThinningWindow":
-        """Estimate the window from the persisting fruitlets' size and growth rate on a day."""
+        """Estimate the last day on which fruitlets are small enough for chemical thinning.
+
+        The persisting fruitlets' diameter on `day` is extrapolated to `THINNING_LIMIT_MM`. The
+        closing day is None if it is past or too far ahead.
+        """
         days = (THINNING_LIMIT_MM - diameter_mm) / rate_mm_per_day if rate_mm_per_day > 0 else 0
         return cls(diameter_mm, day + timedelta(round(days)) if 0 < days < MAX_DAYS_AHEAD else None)
 
@@ -172,7 +176,11 @@ class Recommendation:
 
 
 def recommend(evidence: Evidence, alternatives: Sequence[Alternative] = ()) -> Recommendation:
-    """Apply the decision table in this module's docstring."""
+    """Recommend a thinning action by comparing the predicted crop load with the target.
+
+    The module's docstring has the decision table. The recommendation is withheld if an alternative
+    interpretation of the data would lead to a different one.
+    """
     result = _decide(evidence)
     if evidence.plan is None or evidence.plan.target_fruit is None:
         return result
@@ -202,11 +210,12 @@ def check_growth_data(days: float, start_mm: float, rate_mm_per_day: float) -> O
 
 
 def check_cluster_count(clusters: int, minimum: int) -> Obstacle | None:
-    """Return an obstacle if there are fewer clusters than the minimum."""
+    """Return a reason to withhold advice if there are too few clusters, or else None."""
     return Obstacle(Cause.TOO_FEW_CLUSTERS, clusters, minimum) if clusters < minimum else None
 
 
 def _decide(evidence: Evidence) -> Recommendation:
+    """Choose the thinning recommendation for one interpretation of the evidence."""
     plan, crop = evidence.plan, evidence.crop
     if plan is None:
         return _withhold(evidence, Obstacle(Cause.NO_BLOOM_COUNT))
@@ -233,11 +242,15 @@ def _decide(evidence: Evidence) -> Recommendation:
 
 
 def _withhold(evidence: Evidence, obstacle: Obstacle) -> Recommendation:
+    """Return a result that gives no recommendation, with `obstacle` as the reason."""
     return Recommendation(RecommendationCode.NONE, evidence, obstacle)
 
 
 def _without_unusual_trees(evidence: Evidence) -> list[Alternative]:
-    """Return the interpretation that an unusual bloom count or trunk size was mistyped."""
+    """Return the evidence with unusual bloom counts and trunk sizes treated as typos.
+
+    The list has one alternative, or none if no value is unusual or there is no crop forecast.
+    """
     plan, crop = evidence.plan, evidence.crop
     if plan is None or plan.typical is None or crop is None:
         return []
@@ -248,7 +261,10 @@ def _without_unusual_trees(evidence: Evidence) -> list[Alternative]:
 def tagged_evidence(
     forecast: Forecast, plan: CropPlan | None, sprays: Sequence[SprayRecord], today: date | None
 ) -> Evidence:
-    """Summarize the forecast of a tagged block; `today` is None for a simulated season."""
+    """Collect the inputs of a thinning recommendation for a block with tagged clusters.
+
+    `today` is None for a simulated season.
+    """
     return Evidence(
         plan,
         None if plan is None else compute_crop_forecast(forecast, plan),
@@ -264,7 +280,10 @@ def tagged_evidence(
 def untagged_evidence(
     forecast: SizeForecast, plan: CropPlan | None, sprays: Sequence[SprayRecord], today: date | None
 ) -> Evidence:
-    """Summarize the forecast of an untagged block; `today` is None for a simulated season."""
+    """Collect the inputs of a thinning recommendation for a block without tags.
+
+    `today` is None for a simulated season.
+    """
     clusters = min(forecast.before.sized, forecast.after.sized)
     start_mm, rate = float(forecast.before.diameters_mm.mean()), forecast.fast_mm_per_day
     obstacle = (
@@ -314,6 +333,7 @@ def camera_alternatives(
 
 
 def _tagged_obstacle(forecast: Forecast) -> Obstacle | None:
+    """Return why a tagged block's forecast cannot support advice, or None if it can."""
     if forecast.set_pct is None:
         return Obstacle(Cause.NO_FORECAST)
     if too_few := check_cluster_count(forecast.judged_clusters, MIN_CLUSTERS):
@@ -326,6 +346,10 @@ def _tagged_obstacle(forecast: Forecast) -> Obstacle | None:
 
 
 def _thinning_window(forecast: Forecast) -> ThinningWindow | None:
+    """Estimate how long thinners will still work, from the persisting fruitlets' growth.
+
+    The result is None if no persisting fruitlet has a growth rate.
+    """
     persisting = (each for each in forecast.fruitlets if each.state is FruitletState.PERSIST)
     growth = [each.growth for each in persisting if each.growth is not None]
     if not growth:

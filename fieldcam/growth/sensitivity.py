@@ -51,7 +51,9 @@ class Scenario:
 def compute_scenarios(
     forecast: Forecast, fruitlets: Sequence[FruitletForecast]
 ) -> Iterator[Scenario]:
-    """Yield a scenario for each assumption that affects any of the fruitlets.
+    """Yield the fruit set under each alternative assumption about doubtful fruitlets.
+
+    Assumptions that affect none of the fruitlets are omitted.
 
     Args:
         forecast: The forecast of the block.
@@ -110,7 +112,10 @@ class ClusterInfluence:
 
 
 def compute_influences(forecast: Forecast) -> tuple[ClusterInfluence, ...]:
-    """Return every cluster, the most influential first; none if the fruit set is unknown."""
+    """Compute how leaving out each cluster changes the fruit set, largest change first.
+
+    The result is empty if the fruit set is unknown.
+    """
     if (set_pct := forecast.set_pct) is None:
         return ()
     rates = _Rates.from_forecast(forecast)
@@ -133,6 +138,7 @@ class _Rates:
 
     @classmethod
     def from_forecast(cls, forecast: Forecast) -> _Rates:
+        """Sort a forecast's growth rates for quickly recomputing it without one cluster."""
         known = [
             (each.rate_mm_per_day, each.fruitlet.tag_id, each.flags)
             for each in forecast.fruitlets
@@ -156,9 +162,10 @@ class _Rates:
 def _set_without(
     forecast: Forecast, set_pct: float, rates: _Rates, tag_id: int, own: Sequence[FruitletForecast]
 ) -> float:
-    """Return the fruit set in percent without a cluster, keeping the reference correction.
+    """Recompute the fruit set in percent without the cluster `tag_id`.
 
-    The fruit set is unchanged if no other cluster remains.
+    `own` holds that cluster's fruitlets. The reference rate keeps its measurement error correction.
+    `set_pct` is returned unchanged if no other cluster remains.
     """
     fastest = rates.fastest_without(tag_id)
     judged = forecast.counts.judged - count_states(own).judged

@@ -58,7 +58,10 @@ def track_fruitlets(
 
 
 def _group_fruitlets(captures: Sequence[PreparedView], odds: ByPair) -> list[PointIndices]:
-    """Group sightings into fruitlets, ordered by first appearance and decreasing size."""
+    """Group detections into fruitlets, ordered by first appearance and decreasing size.
+
+    Each fruitlet maps the index of every capture that shows it to its index in that capture.
+    """
     counts = [len(p.points.seen) for p in captures]
     start = [0, *accumulate(counts)]
     found: list[PointIndices] = []
@@ -97,6 +100,11 @@ def _build_track(
     annotations: Sequence[MatchAnnotation],
     size_rule: SizeRule,
 ) -> Track:
+    """Build one fruitlet's track, with its size, presence and match confidence per visit.
+
+    `indices` maps capture indices to the fruitlet's index in each. `fate` gives its presence on the
+    visits that missed it.
+    """
     annotated = {
         ref
         for annotation in annotations
@@ -130,7 +138,11 @@ def _make_sighting(
 
 
 def _mean_confidence(here: PointIndices, indices: PointIndices, certainties: ByPair) -> float:
-    """Return the mean match confidence against earlier captures, or 1 if there are none."""
+    """Return a fruitlet's mean match confidence between one visit and earlier captures.
+
+    `here` and `indices` map capture indices to the fruitlet's index, for this visit and for all
+    visits. The result is 1 if there are no earlier captures.
+    """
     found = [
         float(certainties[other, p][indices[other], n])
         for p, n in here.items()

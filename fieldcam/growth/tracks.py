@@ -60,6 +60,7 @@ class SizeRule(StrEnum):
         return min(sized, key=self._sort_key, default=None)
 
     def _sort_key(self, view: Sized) -> tuple[float, float]:
+        """Rank a view: lowest standard deviation first if the rule uses it, then largest."""
         by_sd = self is SizeRule.BETTER_KNOWN and view.sd_mm is not None
         return (view.sd_mm or 0.0) if by_sd else math.inf, -(view.diameter_mm or 0.0)
 
@@ -180,7 +181,11 @@ def _or_nan(values: Sequence[float | None]) -> F64:
 
 
 def extract_points(view: View) -> ClusterPoints:
-    """Return a view's target fruitlets as points, with the operator's corrections applied."""
+    """Return the 3D centers and sizes of the tagged cluster's fruitlets in one capture.
+
+    The operator's corrections are applied, and fruitlets without a depth are omitted. The tag's
+    pose is included if known.
+    """
     result = view.result
     seen = tuple(
         _make_seen_fruitlet(view.id, f, result.calibration) for f in select_target_fruitlets(view)
@@ -221,7 +226,10 @@ def _make_seen_fruitlet(
 
 
 def _center_mm(fruitlet: Fruitlet, calibration: Calibration) -> tuple[float, float, float] | None:
-    """Locate the center behind the visible surface, on the ray through the outline's center."""
+    """Estimate a fruitlet's 3D center in the camera frame, or None if it has no depth.
+
+    The center lies behind the visible surface, on the ray through the outline's center.
+    """
     if fruitlet.range_mm is None:
         return None
     radius_mm = UNSIZED_RADIUS_MM if fruitlet.diameter_mm is None else fruitlet.diameter_mm / 2

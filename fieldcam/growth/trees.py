@@ -96,6 +96,10 @@ def _forecast_tree(
     block: Evidence,
     location: TreeLocation | None,
 ) -> TreeForecast:
+    """Compute one tree's fruit set, crop load and recommendation from its fruitlets.
+
+    `block` is the whole block's evidence, with this tree's crop plan.
+    """
     counts, plan = count_states(fruitlets), block.plan
     clusters = len({each.fruitlet.tag_id for each in fruitlets})
     crop = None
@@ -119,6 +123,7 @@ def _forecast_tree(
 
 
 def _sizes_mm(forecast: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:
+    """Return the sorted diameters, on the later visit, of fruitlets still on the tree."""
     hanging = (each.sizes_mm for each in fruitlets if each.state in _HANGING)
     last = ([sizes[day] for day in forecast.end.days if day in sizes] for sizes in hanging)
     return tuple(sorted(sizes[-1] for sizes in last if sizes))

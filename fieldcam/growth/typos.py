@@ -86,9 +86,11 @@ def without_typos(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
 
 
 def with_best_guesses(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
-    """Return the block with lost tens digits restored, and with growth kept that could be real.
+    """Return the block with each suspected typo replaced by its most likely meaning.
 
-    Excluding typos is not neutral: only large fruitlets can lose a tens digit, and they persist.
+    A size that lost its tens digit gets 10 mm added. Other certain typos become unmeasured, and
+    uncertain ones are kept. Excluding all typos would not be neutral: only large fruitlets can lose
+    a tens digit, and they persist.
     """
     guesses = {
         typo.size.key: Sighting(Presence.SIZED, typo.size.diameter_mm + 10)
@@ -101,10 +103,10 @@ def with_best_guesses(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
 
 
 def find_suspect_trees(found: Forecast) -> list[str]:
-    """Return the trees whose sizes all look wrong in the same way.
+    """Return the trees that grew suspiciously faster than the others, or not at all.
 
-    A caliper that was not zeroed makes one tree supply the reference. A column that was copied
-    from the previous visit gives a tree no growth at all.
+    A caliper that was not zeroed makes one tree supply the fastest fruitlets. A column that was
+    copied from the previous visit gives a tree no growth.
     """
     rates = [
         (each.rate_mm_per_day, tree)
@@ -160,7 +162,11 @@ class _Distribution:
         return (value - min(max(value, low), high)) / max(high - low, 0.1)
 
     def check(self, before: Size, after: Size) -> bool | None:
-        """Return None if two sizes of a fruitlet agree, and otherwise whether a typo is certain."""
+        """Check whether the change between two sizes of a fruitlet indicates a typo.
+
+        Returns:
+            None if the sizes agree, True if a typo is certain, and False if it is only suspected.
+        """
         growth_mm, days = after.diameter_mm - before.diameter_mm, (after.day - before.day).days
         if growth_mm < -max(SHRUNK_MM, SHRUNK_FRACTION * before.diameter_mm):
             return True
@@ -201,7 +207,7 @@ def _sizes(fruitlet: FruitletRecord) -> list[Size]:
 
 
 def _typos(sizes: list[Size], distribution: _Distribution) -> Iterator[Typo]:
-    """Remove sizes of one fruitlet until the others agree, and yield those that were removed."""
+    """Yield the sizes of one fruitlet that must be dropped for the rest to be consistent."""
 
     def conflicts(series: list[Size]) -> list[tuple[Size, Size, bool]]:
         checked = ((*pair, distribution.check(*pair)) for pair in pairwise(series))

@@ -167,6 +167,10 @@ class SizeCounts:
 
 
 def _histogram(above_mm: Floats, weights: Floats, bins: int) -> Floats:
+    """Return (R, bins) normalized size histograms, one per row of (R, N) weights.
+
+    `above_mm` holds the (N,) sizes relative to the first bin.
+    """
     indices = np.rint(above_mm / STEP_MM).astype(np.int64)
     counts = weights @ np.eye(bins)[indices]
     return np.asarray(counts / counts.sum(axis=1, keepdims=True))
@@ -194,7 +198,11 @@ class TwoGroups:
 
 
 def fit_groups(counts: SizeCounts, steps: int, start: TwoGroups | None = None) -> TwoGroups:
-    """Fit the groups by maximizing the likelihood of the second walk's sizes."""
+    """Fit a fast-growing and a slow-growing group of fruitlets to two walks' histograms.
+
+    This runs `steps` expectation-maximization steps on the likelihood of the second walk's sizes,
+    from `start` or else from the prior.
+    """
     groups = start or TwoGroups.prior(counts.days)
     for _ in range(steps):
         groups = _em_step(counts, groups)
@@ -230,7 +238,10 @@ def _em_step(counts: SizeCounts, groups: TwoGroups) -> TwoGroups:
 def _logistic_step(
     groups: TwoGroups, by_start: Floats, persists: Floats, z_scores: Floats, fruitlets: int
 ) -> Floats:
-    """Return the (2, R, 1) Newton step of a logistic regression on the initial size."""
+    """Return the (2, R, 1) Newton step for the log odds that a fruitlet persists.
+
+    The two parameters are the intercept and slope of a logistic regression on the initial size.
+    """
     everyone = by_start.sum(axis=0)
     left = by_start[FAST] - everyone * persists
     weight = everyone * persists * (1 - persists)
@@ -246,6 +257,7 @@ def _logistic_step(
 
 
 def _sums(*of_bins: Floats) -> Iterator[Floats]:
+    """Yield each (R, B) array summed over its histogram bins, as (R, 1)."""
     return (each.sum(axis=1, keepdims=True) for each in of_bins)
 
 
@@ -257,11 +269,13 @@ def _standardize(counts: Floats) -> Floats:
 
 
 def _clip_to_rates(values: Floats, limits: tuple[tuple[float, float], ...], days: int) -> Floats:
+    """Clip both groups' growth in mm to their (low, high) daily `limits` times `days`."""
     low, high = np.array(limits).T.reshape(2, 2, 1, 1) * days
     return np.asarray(np.clip(values, low, high))
 
 
 def _spectra(of_bins: Floats) -> Spectra:
+    """Return the real Fourier transform of histograms along their bin axis."""
     return np.fft.rfft(of_bins)
 
 
@@ -303,7 +317,7 @@ class SizeForecast:
 
     @property
     def undecided(self) -> bool:
-        """Whether the groups cannot be separated yet, so that no fruit set should be reported."""
+        """Whether fast and slow growers cannot be told apart yet, so no set is reported."""
         apart_mm = (self.fast_mm_per_day - self.slow_mm_per_day) * self.days
         low, high = self.interval90_pct
         return (
@@ -314,9 +328,10 @@ class SizeForecast:
 
     @property
     def set_by_half_pct(self) -> float:
-        """The percentage of the second walk's fruitlets that persist by the published rule.
+        """The percentage of the second walk's fruitlets that persist by the half-weight rule.
 
-        These weigh more than half as much as the largest 10% on that day.
+        By this published rule, a fruitlet persists if it weighs more than half as much as the
+        largest 10% on that day.
         """
         sizes = np.sort(self.after.diameters_mm)
         largest = sizes[-max(1, round(TOP_FRACTION * len(sizes))) :].mean()
@@ -324,7 +339,9 @@ class SizeForecast:
 
 
 def compute_size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
-    """Compute the forecast from two walks.
+    """Predict fruit set from how the size distribution changed between two walks.
+
+    No fruitlet needs to be identified on both walks.
 
     Raises:
         InputError: If a walk has too few clusters, or the walks are not in date order.

@@ -49,7 +49,7 @@ class BlockVisit:
 
 
 def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
-    """Return a block's visits in order.
+    """Group a block's measurement days into visits, in date order.
 
     A day continues the previous day's visit if few of their clusters are the same.
     """
@@ -180,6 +180,7 @@ def rank_by_size(block: BlockRecord) -> BlockRecord:
 def _rank_sightings(
     days: Sequence[date], fruitlets: Sequence[FruitletRecord]
 ) -> list[dict[date, Sighting]]:
+    """Reassign a cluster's sightings by daily size rank, one dict by date per rank."""
     ranks: list[dict[date, Sighting]] = [{} for _ in fruitlets]
     for day in days:
         known = [each.sightings[day] for each in fruitlets if day in each.sightings]

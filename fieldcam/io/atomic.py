@@ -200,6 +200,7 @@ def _read_into(chunk: memoryview, stream: FileIO) -> int:
 
 @contextmanager
 def _translate_source_errors() -> Iterator[None]:
+    """Convert an OSError inside the `with` block to SourceReadError."""
     try:
         yield
     except OSError as error:
@@ -223,7 +224,10 @@ def hash_from_disk(path: Path) -> str:
 
 
 def check_target(path: Path, suffix: str, reason: str) -> None:
-    """Raise InputError unless `path` is a valid output file with the given suffix."""
+    """Raise InputError unless `path` is a valid output file with the given suffix.
+
+    `reason` explains in the error message why the suffix is required.
+    """
     if path.suffix.lower() != suffix:
         raise InputError(f"{path} must end in {suffix}: {reason}.")
     if path.is_dir():
@@ -260,6 +264,7 @@ def check_new_folder(path: Path) -> None:
 
 
 def _check_access(path: Path) -> None:
+    """Raise InputError if the folder that would contain `path` is not writable."""
     if not os.access(path.absolute().parent, os.W_OK | os.X_OK):
         raise InputError(f"Cannot write {path}: {os.strerror(errno.EACCES)}.")
 

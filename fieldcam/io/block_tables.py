@@ -207,6 +207,7 @@ def _color_cells(ratio: ColorRatio | None) -> TableRow:
 
 
 def _manual_cells(size_mm: float | None) -> TableRow:
+    """Return the table cells of a fruitlet that the operator added by hand."""
     return {
         "in_target": True,
         "marks": MarkKind.ADDED_BY_HAND,

@@ -72,7 +72,7 @@ class CaptureFile:
 
     @property
     def obstacle(self) -> str:
-        """The reason why the pair cannot be imported whatever it shows, or an empty string."""
+        """Why the pair cannot be imported (invalid tag or no calibration), or an empty string."""
         if self.tag_id > HIGHEST_TAG_ID:
             return f"Tag {self.tag_id} does not exist: the highest ID is {HIGHEST_TAG_ID}."
         if self.calibration:
@@ -143,9 +143,13 @@ def is_image(path: Path) -> bool:
 def pair_images(
     images: Iterable[tuple[_Shared, str, Path]],
 ) -> tuple[list[tuple[_Shared, Path, Path]], list[FolderProblem]]:
-    """Pair left and right images by their shared key, and report those left over.
+    """Pair left and right images by their shared key.
 
     Each image is given as its key, its side (`left` or `right`) and its path.
+
+    Returns:
+        The (key, left path, right path) of each pair, and a problem for each duplicate or unpaired
+        image.
     """
     by_key: dict[_Shared, dict[str, Path]] = {}
     problems = []
@@ -164,6 +168,7 @@ def pair_images(
 
 
 def _read_members(folder: Path) -> Found:
+    """Yield the captures in a folder's day and recording subfolders, and any problems."""
     recordings = []
     for path in list_visible(folder):
         if not path.is_dir():
@@ -203,6 +208,7 @@ def _find_calibration(*folders: Path) -> Path | None:
 
 
 def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
+    """Yield a day folder's `<tag>_<n>_left` and `_right` image pairs, and any problems."""
     images = []
     for path in list_visible(folder):
         match = VIEW_FILE.fullmatch(path.stem)
@@ -219,7 +225,10 @@ def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
 
 
 def _read_recordings(folder: Path, recordings: Iterable[tuple[datetime, int, Path]]) -> Found:
-    """Read recordings in time order, so that views are numbered chronologically."""
+    """Yield the captures and problems of recording folders, numbering views by time.
+
+    Each of `recordings` is a (start time, tag ID, folder) tuple.
+    """
     views: Counter[tuple[date, int]] = Counter()
     calibrations = _dated_calibrations(folder)
     for started, tag_id, path in sorted(recordings):
@@ -233,7 +242,7 @@ def _read_recordings(folder: Path, recordings: Iterable[tuple[datetime, int, Pat
 
 
 def recording_day(started: datetime) -> date:
-    """Return the day that a recording belongs to."""
+    """Return the working day of a time, where days begin at `DAY_STARTS_AT_HOUR`."""
     return (started - timedelta(hours=DAY_STARTS_AT_HOUR)).date()
 
 
@@ -249,6 +258,7 @@ def _dated_calibrations(folder: Path) -> dict[date, Path]:
 
 
 def _read_recording(folder: Path, day: date, tag_id: int, calibration: Path | None) -> Found:
+    """Yield the image pairs in a recording's COLOR subfolder, and any problems."""
     color = folder / "COLOR"
     found = [path for path in list_visible(color) if is_image(path)] if color.is_dir() else []
     if not found:
@@ -370,6 +380,10 @@ def _score_naming(images: list[Image]) -> tuple[int, int]:
 
 
 def _find_images(folder: Path, naming: Naming) -> Iterator[Image]:
+    """Yield (pair name, side, path) for each image that fits a left/right naming scheme.
+
+    The side comes from the file name, or from left and right subfolders.
+    """
     members = list_visible(folder)
     folders = {
         parsed[1]: path for path in members if path.is_dir() if (parsed := naming.parse(path.name))

@@ -108,6 +108,7 @@ def trace_polygons(mask: Mask) -> list[list[float]]:
 
 
 def _corners(piece: Iterable[object], mask: Mask) -> Iterator[float]:
+    """Return a zoomed contour as a simplified polygon of flat x, y pixel coordinates."""
     cells = cv2.approxPolyDP(np.asarray(piece, np.int32), SIMPLIFY_PX * ZOOM, closed=True)
     corners_px = (cells.reshape(-1, 2) + 0.5) / ZOOM - 1 + (mask.x0, mask.y0)
     return (float(value) for value in corners_px.ravel())

@@ -109,7 +109,10 @@ def _decode_pixels(file: ImageFile) -> ImageU8:
 
 
 def find_incomplete_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
-    """Return the sides whose image is incomplete, given each file and (H, W[, 3]) image."""
+    """Return the sides whose image lost data in transfer.
+
+    `images` maps each side's name to its file path and (H, W) or (H, W, 3) image.
+    """
     # An image that is not raw may have been rectified or cropped before it was stored.
     return tuple(
         name
@@ -119,7 +122,10 @@ def find_incomplete_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[s
 
 
 def has_hole(image: ImageU8) -> bool:
-    """Return whether an (H, W) or (H, W, 3) image has a gap, ignoring black margins."""
+    """Return whether data lost in transfer left a filled gap or repeated rows in an image.
+
+    The image is (H, W) or (H, W, 3). Black margins are ignored.
+    """
     rows = _stored_rows(image)
     return _has_repeated_rows(rows) or any(
         _is_abrupt(rows, run) for run in _repeating_runs(rows) if run[0] > 0 and run[1] < rows.size
@@ -148,7 +154,7 @@ def _stored_rows(image: ImageU8) -> Values:
 
 
 def _repeating_runs(rows: Values) -> list[Run]:
-    """Return the runs of a repeating fill pattern that are long enough to matter."""
+    """Return the (start, end) byte offsets of long runs of a repeating fill pattern."""
     flat = rows.reshape(-1)
     blocks = flat[: len(flat) // PERIOD * PERIOD].reshape(-1, PERIOD)
     # Quick rejection: a run implies many identical blocks, which few images have.
@@ -179,6 +185,11 @@ def _is_abrupt(rows: Values, run: Run) -> bool:
 
 
 def _is_sharp_edge(length: int, adjacent: int, beyond: int) -> bool:
+    """Return whether image data resumes abruptly next to a fill run, not gradually.
+
+    `adjacent` and `beyond` count the values, out of `length`, that differ from the fill in the
+    nearest row and in the next one.
+    """
     return adjacent >= ABRUPT * length and adjacent >= FADING * beyond
 
 
@@ -213,6 +224,7 @@ def _has_repeated_rows(rows: Values) -> bool:
 
 
 def _has_repeats(rows: Values, apart: int) -> bool:
+    """Return whether many consecutive noisy rows exactly repeat the row `apart` above."""
     # A few columns are enough to rule out identical rows.
     few = rows[:, :: max(rows.shape[1] // 64, 1)]
     again = (few[apart:] == few[:-apart]).all(axis=1)

@@ -220,6 +220,7 @@ def check_same_size(left: ImageFile, right: ImageFile) -> None:
 
 
 def _check_header(name: str, header: ImageHeader) -> None:
+    """Raise ImageReadError if an image's bit depth or dimensions are unsupported."""
     if header.bits > 8:
         raise ImageReadError(f"{name} has {header.bits} bits per channel.", "Convert it to 8 bits.")
     pixels = header.width_px * header.height_px

@@ -67,6 +67,7 @@ def encode_ply(vertices: npt.NDArray[Any], comments: Iterable[str]) -> bytes:
 
 
 def _comments(capture: ReviewedCapture) -> Iterator[str]:
+    """Yield the PLY header comments that describe the capture, its axes and fruitlets."""
     record = capture.record
     yield f"cluster {record.tag_id} on {record.day}, view {record.view}, capture {record.id}"
     if record.simulated:

@@ -72,11 +72,13 @@ def _is_heading(names: Sequence[str]) -> bool:
 
 
 def _needs_no_heading(sheet: Sheet) -> bool:
+    """Return whether a sheet starts directly with two columns of tree and tag number."""
     first = sheet.rows[0].cells
     return len(first) == 2 and parse_whole_number(first[1]) is not None
 
 
 def _fill_rows(table: Table) -> tuple[list[TableRow], str]:
+    """Fill empty row and tree cells from above; return the rows and a note on any change."""
     columns = [name for name in (table.column(ROW), table.column(TREE)) if name]
     return fill_down(table, FillRule(columns))
 

@@ -31,7 +31,10 @@ TALLEST_BAR = 2.0
 
 
 def draw_coverage(result: CalibrationResult) -> ImageU8:
-    """Draw the summary as an (H, W, 3) RGB image."""
+    """Plot a calibration's board coverage, tilts, distances and residuals.
+
+    Returns an (H, W, 3) RGB image.
+    """
     width, height = result.rig.size_px
     panel_px = (WIDTH_PX - 3 * MARGIN_PX) / 2
     tall_px = panel_px * height / width
@@ -50,6 +53,7 @@ def draw_coverage(result: CalibrationResult) -> ImageU8:
 
 
 def _draw_camera(canvas: Canvas, panel: Rect, result: CalibrationResult, side: str) -> None:
+    """Draw where one camera saw board corners and which image areas were not covered."""
     title = f"{side} camera: corners of {len(result.kept)} views"
     canvas.text((panel.x0, panel.y0 - 12), title, TEXT, INK)
     unseen = {cell[1:] for cell in result.coverage.missing_cells if cell.side == side}
@@ -85,6 +89,7 @@ def _draw_tilts(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
 
 
 def _draw_distances(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
+    """Plot the distance of each board view from the camera along a scale in mm."""
     canvas.text((box.x0, box.y0 - 12), "distances, mm", TEXT, INK)
     y = box.center[1]
 

@@ -143,7 +143,10 @@ class Canvas:
         self.tint(x, y, window, color, alpha)
 
     def _window(self, points: Sequence[Point], margin_px: float) -> tuple[Coverage, int, int]:
-        """Return an empty mask around points, clipped to the image, and its origin."""
+        """Return an empty mask that covers the points plus a margin, and its origin x and y.
+
+        The mask is clipped to the image.
+        """
         grow = math.ceil(margin_px) + 2
         xs, ys = [p[0] for p in points], [p[1] for p in points]
         height, width = self.image.shape[:2]
@@ -154,7 +157,7 @@ class Canvas:
         return np.zeros((max(1, y1 - y0), max(1, x1 - x0)), np.uint8), x0, y0
 
     def tint(self, x0: int, y0: int, coverage: Coverage, color: Color, alpha: float) -> None:
-        """Blend in a color weighted by `coverage`, whose origin is at (x0, y0)."""
+        """Blend a color into the image through a 0-255 mask whose top left is at (x0, y0)."""
         height, width = self.image.shape[:2]
         own = Region(x0, y0, x0 + coverage.shape[1], y0 + coverage.shape[0])
         seen = own.intersect(Region.whole(width, height))
@@ -179,7 +182,7 @@ def _font() -> cv2.FontFace:
 
 
 def _to_fixed_point(points: Sequence[Point], x0: int, y0: int) -> npt.NDArray[np.int32]:
-    """Convert points to (N, 1, 2) int32 fixed-point coordinates within a window."""
+    """Convert points to OpenCV's (N, 1, 2) fixed-point format, relative to (x0, y0)."""
     moved = np.asarray(points, np.float64) - (x0, y0)
     return np.rint(moved * (1 << _SHIFT)).astype(np.int32).reshape(-1, 1, 2)
 
@@ -243,7 +246,11 @@ def place_labels(
 
 
 def _candidates(request: LabelRequest) -> tuple[_Floats, _Floats, _Floats]:
-    """Return (N, 4) candidate rectangles and the (N, 2) starts and ends of their leaders."""
+    """Return the candidate placements of a label around its anchor point.
+
+    The tuple holds the (N, 4) label rectangles and the (N, 2) start and end points of the leader
+    lines that join them to the anchor.
+    """
     angles = np.linspace(0, 2 * math.pi, _ANGLES, endpoint=False)
     directions = np.column_stack([np.cos(angles), np.sin(angles)])
     half = np.array([request.width_px, request.height_px]) / 2
@@ -260,7 +267,7 @@ def _candidates(request: LabelRequest) -> tuple[_Floats, _Floats, _Floats]:
 
 
 def _shape_cost(request: LabelRequest, rects: _Floats, starts: _Floats, ends: _Floats) -> _Floats:
-    """Return a cost that favors short leaders that point outward."""
+    """Return a cost per label placement that favors short leader lines pointing outward."""
     length = np.asarray(np.linalg.norm(ends - starts, axis=1), np.float64)
     outwards = np.array(request.outwards, np.float64)
     norm = float(np.linalg.norm(outwards))
@@ -287,7 +294,7 @@ def _outside(rects: _Floats, frame: Rect) -> _Floats:
 
 
 def _crossings(starts: _Floats, ends: _Floats, other: tuple[Point, Point]) -> _Floats:
-    """Return (N,) values of 1 where a leader crosses another one."""
+    """Return 1 for each of N line segments that crosses the segment `other`, else 0."""
     a, b = np.array(other[0]), np.array(other[1])
     one = _side(a, b, starts) * _side(a, b, ends) < 0
     two = _side(starts, ends, a) * _side(starts, ends, b) < 0

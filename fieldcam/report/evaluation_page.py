@@ -80,6 +80,7 @@ def render_evaluation_page(found: Sequence[Evaluation]) -> str:
 
 
 def _summary(found: Evaluation) -> Html:
+    """Return a paragraph summarizing how well a block's camera and caliper sizes agree."""
     if not found.result_sets:
         return element("p", f"{found.block}: no photos.", "verdict open")
     first = found.result_sets[0]
@@ -99,6 +100,7 @@ def _summary(found: Evaluation) -> Html:
 
 
 def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
+    """Yield the page sections with the table and plots of camera versus caliper sizes."""
     head = ["Visit", "By calipers", "Sized", "Outliers", "MAE mm", "MAPE", "R²", "Bias mm"]
     rows = [row for each in found for row in _size_rows(each)]
     yield section(
@@ -183,6 +185,10 @@ def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
 
 
 def _end_to_end_row(found: Evaluation, run: TrackingScore, affix: str) -> list[str]:
+    """Return the table row for one tracking method's forecast and matching accuracy.
+
+    `affix` is appended to the method's label.
+    """
     return [
         f"{METHOD_LABELS[run.method]}{affix}",
         *_format_set_and_drop(run.persist_pct),
@@ -193,12 +199,17 @@ def _end_to_end_row(found: Evaluation, run: TrackingScore, affix: str) -> list[s
 
 
 def _format_set_and_drop(pct: float | None) -> tuple[str, str]:
+    """Format the fruit set percentage `pct` and its complement, the percentage that drops."""
     if pct is None:
         return NO_VALUE, NO_VALUE
     return f"{pct:.1f}%", f"{100 - pct:.1f}%"
 
 
 def _fate_section(found: Sequence[Evaluation]) -> Html:
+    """Return the section on how often missing fruitlets were classified correctly.
+
+    The two classes are fallen and still on the tree. The section is empty if there are no cases.
+    """
     rows: list[list[str]] = []
     for each in found:
         for scores in each.result_sets:
@@ -214,6 +225,7 @@ def _fate_section(found: Sequence[Evaluation]) -> Html:
 
 
 def _fate_rows(fates: FateScore) -> Iterator[list[str]]:
+    """Yield rows of cases, correct cases and accuracy for "fallen" and "not seen"."""
     for label, right, wrong in (
         ("fallen", fates.fallen, fates.fallen_but_hangs),
         ("not seen (still on the tree)", fates.not_seen, fates.not_seen_but_fell),
@@ -245,6 +257,7 @@ def _time_section(found: Sequence[Evaluation]) -> Html:
 
 
 def _unmatched_section(found: Sequence[Evaluation]) -> Html:
+    """Return the section listing fruit measured by only the camera or only calipers."""
     parts: list[Html] = []
     for each in found:
         for scores in each.result_sets[:1]:
@@ -253,6 +266,10 @@ def _unmatched_section(found: Sequence[Evaluation]) -> Html:
 
 
 def _unmatched(block: str, scores: ResultSetScore) -> Iterator[Html]:
+    """Yield HTML that counts and lists the sizes measured by only one instrument.
+
+    `block` is a name to prefix to the text, or empty.
+    """
     sides = (
         (
             "measured with calipers but not in any photo from that day",
@@ -272,6 +289,7 @@ def _unmatched(block: str, scores: ResultSetScore) -> Iterator[Html]:
 
 
 def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
+    """Yield one line per day that lists the fruit names by tag."""
     for day, of_day in groupby(pairs, key=lambda pair: pair.day):
         clusters = groupby(of_day, key=lambda pair: pair.tag_id)
         names = [f"tag {tag}: {', '.join(p.fruit for p in of_tag)}" for tag, of_tag in clusters]

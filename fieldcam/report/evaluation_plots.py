@@ -120,6 +120,7 @@ def plot_bland_altman(pairs: Sequence[SizePair]) -> Html:
 
 
 def _panels(figure: Figure, count: int) -> list[Axes]:
+    """Add a grid of `count` axes to the figure, hiding any unused cells."""
     columns = min(count, MAX_PANELS) or 1
     grid = figure.subplots(-(-count // columns) or 1, columns, squeeze=False)
     panels = list(grid.flat)
@@ -174,6 +175,7 @@ def _draw_cdfs(axes: Axes, pairs: Sequence[SizePair]) -> None:
 
 
 def _draw_fit(axes: Axes, pairs: Sequence[SizePair]) -> None:
+    """Plot camera against caliper sizes with the linear fit and the identity line."""
     camera, calipers = get_paired_sizes(pairs)
     if not len(camera):
         draw_placeholder(axes, "no paired\nmeasurements")
@@ -201,6 +203,10 @@ def _draw_fit(axes: Axes, pairs: Sequence[SizePair]) -> None:
 
 
 def _sizes(pairs: Sequence[SizePair], by: str, day: date) -> Floats:
+    """Return one day's sizes in mm by camera (without outliers) or by calipers.
+
+    `by` is "camera" for the former; any other value selects the calipers.
+    """
     sizes = [
         p.camera_mm if by == "camera" else p.calipers_mm
         for p in pairs

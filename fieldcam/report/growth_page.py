@@ -163,6 +163,7 @@ def recommendation_box(report: GrowthReport | UntaggedReport) -> Html:
 
 
 def _counts_table(report: GrowthReport) -> Html:
+    """Return the table of fruitlet counts and rates behind the forecast."""
     forecast = report.forecast
     counts, reference = forecast.counts, forecast.reference
     rows = [
@@ -228,6 +229,7 @@ def _match_section(forecast: Forecast) -> Html:
 
 
 def _cluster_section(report: GrowthReport, thumbnails: Mapping[int, bytes]) -> Html:
+    """Return the per-cluster table section, with the most influential clusters first."""
     by_tag = report.forecast.by_tag
     rows = [
         _cluster_row(each, by_tag[each.tag_id], report.forecast, thumbnails)
@@ -269,6 +271,7 @@ def _cluster_row(
 
 
 def _format_fruitlet(each: FruitletForecast, forecast: Forecast) -> str:
+    """Describe a fruitlet's growth in one line: first and last size, state and flags."""
     visits = visits_between(forecast.block, forecast.start, forecast.end)
     began, ended = find_endpoints(each.fruitlet, visits)
     later = began is not None and began[0] not in forecast.start.days
@@ -279,7 +282,10 @@ def _format_fruitlet(each: FruitletForecast, forecast: Forecast) -> str:
 
 
 def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
-    """Describe a fruitlet's state, or which size is missing if it is still on the tree."""
+    """Describe a fruitlet's state, or which size is missing if it is still on the tree.
+
+    `ended` is the (day, sighting) at the end of the forecast interval, or None.
+    """
     if each.state is not FruitletState.NOT_SEEN or not is_present(ended):
         return STATE_LABELS[each.state]
     sized = ended is not None and ended[1].diameter_mm is not None
@@ -289,15 +295,21 @@ def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
 def _format_flags(
     each: FruitletForecast, forecast: Forecast, began: Measured | None, ended: Measured | None
 ) -> str:
+    """Describe a fruitlet's warning flags on the days of its first and last sighting.
+
+    `began` and `ended` are (day, sighting) pairs, or None.
+    """
     days = [known[0] for known in (began, ended) if known is not None]
     return "; ".join(describe_flags(each.fruitlet, days, forecast.block.source))
 
 
 def _lines(lines: Iterable[str]) -> Html:
+    """Return an HTML span that shows each item on its own line."""
     return element("span", Html("").join(element("span", line) for line in lines), "lines")
 
 
 def _format_size(known: Measured | None) -> str:
+    """Format the diameter and standard deviation of a (day, sighting) pair, or a dash."""
     if known is None or known[1].diameter_mm is None:
         return "\N{EN DASH}"
     digits = 1 if known[1].sd_mm is None else 2
@@ -330,6 +342,7 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
 
 
 def _describe_denominator(forecast: Forecast) -> str:
+    """Explain which fruitlets make up the total that the fruit set percentage is based on."""
     late = ", including those first seen in a later photo because they were small or hidden"
     return (
         "Fruit set is based on all fruitlets present on the block's first"

@@ -124,6 +124,7 @@ def format_reason(recommendation: Recommendation) -> str:
 
 
 def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
+    """Explain what prevents a thinning recommendation and what the grower can do about it."""
     sprayed_on = evidence.last_sprayed_on
     if obstacle.cause is Cause.SPRAY_PENDING and sprayed_on is not None:
         return (
@@ -147,6 +148,7 @@ def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
 
 
 def _how_to_thin(evidence: Evidence) -> str:
+    """Advise whether chemical thinners still work at this fruitlet size or to hand-thin."""
     window = evidence.window
     if window is None or (window.closes_on is None and window.is_open(evidence.earliest_action)):
         return f"Thinners work until the fruitlets reach {THINNING_LIMIT_MM:g} mm."
@@ -196,6 +198,7 @@ def figure_lines(report: GrowthReport | UntaggedReport) -> Iterator[str]:
 
 
 def _other_units(crop: CropForecast) -> Iterator[str]:
+    """Yield the crop load per cm² of trunk cross section and the gap to the target."""
     plan = crop.plan
     if plan.trunk_cm2 is not None:
         yield f"{crop.fruit / plan.trunk_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"

@@ -122,9 +122,11 @@ class _Overlay:
         return self._canvas.image
 
     def _px(self, design_px: float) -> float:
+        """Scale a length from the overlay's reference layout to canvas pixels."""
         return design_px * self._unit
 
     def _face(self, size_px: float, bold: bool = False) -> Typeface:
+        """Return a typeface scaled to the canvas, with a size of at least 9 pixels."""
         return Typeface(max(9, round(self._px(size_px))), bold)
 
     def _dim_surroundings(self) -> None:
@@ -220,6 +222,10 @@ class _Overlay:
     def _request_label(
         self, styled: _Styled, centroid: Point, size_px: float, reaches: Iterable[float]
     ) -> LabelRequest:
+        """Describe a fruitlet's label for `place_labels`, pointing away from `centroid`.
+
+        `size_px` is the font size, and `reaches` holds the leader line lengths to try.
+        """
         text, face = _label(styled.fruitlet), self._face(size_px, bold=styled.fruitlet.in_target)
         bounds, center = styled.bounds, styled.center
         return LabelRequest(
@@ -270,6 +276,7 @@ class _Overlay:
             self._canvas.polyline([(x, y - tick), (x, y + tick)], PAPER, self._px(2))
 
     def _paint_banner(self) -> None:
+        """Draw the banner with the verdict across the top of the image."""
         bounds, verdict = self._canvas.bounds, self._result.verdict
         self._canvas.panel(Rect(0, 0, bounds.x1, self._banner_px), INK, 0.82)
         face, pad = self._face(24, bold=True), self._px(14)
@@ -316,6 +323,7 @@ def _to_canvas(point: Point, zoom: float) -> Point:
 
 
 def _fruitlet_color(fruitlet: Fruitlet, result: AnalysisResult) -> Color:
+    """Return a fruitlet's drawing color: target cluster, neighboring cluster or neither."""
     if fruitlet.in_target:
         return TARGET
     if fruitlet.cluster is None:
@@ -350,6 +358,7 @@ def _centroid(fruitlets: Sequence[_Styled]) -> Point:
 
 
 def _label(fruitlet: Fruitlet) -> str:
+    """Return a fruitlet's label: its diameter, or else the flags that prevented sizing."""
     if fruitlet.diameter_mm is not None:
         return f"{fruitlet.diameter_mm:.1f}{' mm' if fruitlet.in_target else ''}"
     return ", ".join(flag.label for flag in fruitlet.flags) or "not sized"
@@ -360,6 +369,7 @@ def _tag_name(tag: TagPose) -> str:
 
 
 def _target_range_mm(result: AnalysisResult) -> float | None:
+    """Return the median distance to the target fruitlets, else to the tag, else None."""
     ranges = [f.range_mm for f in result.target if f.range_mm is not None]
     if ranges:
         return median(ranges)
@@ -367,6 +377,7 @@ def _target_range_mm(result: AnalysisResult) -> float | None:
 
 
 def _counts(result: AnalysisResult) -> str:
+    """Format how many target fruitlets were sized, and how many the last visit had."""
     target = result.target
     sized = sum(f.diameter_mm is not None for f in target)
     text = f"{sized} of {len(target)} sized"
@@ -425,6 +436,7 @@ def _crop_square(image: ImageU8, points: np.ndarray) -> tuple[np.ndarray, float]
 
 
 def _draw_name(canvas: Canvas, at: Point, text: str) -> None:
+    """Draw a thumbnail label on a dark background, centered on `at`."""
     half, up = _FACE.width_px(text) / 2, _FACE.cap_height_px / 2
     plate = Rect(at[0] - half, at[1] - up, at[0] + half, at[1] + up).expand(5)
     canvas.panel(plate, _INK, 0.7, 5)

@@ -35,7 +35,10 @@ def element(name: str, text: str, css_class: str = "") -> Html:
 
 
 def section(heading: str, *parts: str) -> Html:
-    """Return a section whose heading prints with its first part, unless that is a table or list."""
+    """Return an HTML section with a heading followed by the nonempty parts.
+
+    In print, the heading stays on the same page as the first part, unless that is a table or list.
+    """
     contents = [part for part in parts if part]
     split = 0 if contents and contents[0].startswith(_LONG_PARTS) else 1
     return _call_macro("section", heading, contents[:split], contents[split:])
@@ -76,4 +79,5 @@ def inline_image(jpeg: bytes, alt_text: str) -> Html:
 
 
 def _call_macro(name: str, *arguments: object) -> Html:
+    """Render the named Jinja macro from components.html with the given arguments."""
     return Html(getattr(_TEMPLATES.get_template("components.html").module, name)(*arguments))

@@ -93,6 +93,7 @@ def draw_placeholder(axes: Axes, text: str) -> None:
 
 @contextmanager
 def _plot_style() -> Iterator[None]:
+    """Apply the report's matplotlib style, or raise MissingExtraError without matplotlib."""
     try:
         from matplotlib import rc_context
     except ModuleNotFoundError as error:
@@ -191,6 +192,11 @@ def plot_rate_histogram(forecast: Forecast) -> Html:
 def _trend_values(
     trend: Sequence[Forecast], plan: CropPlan | None
 ) -> tuple[list[float], list[Interval]]:
+    """Return each forecast's value and 90% interval for the trend plot.
+
+    Values are fruit per tree if there is a crop `plan`, and otherwise fruit set in percent. Unknown
+    values are NaN.
+    """
     if plan is None:
         steps = [(step.set_pct, step.interval90_pct) for step in trend]
     else:
@@ -239,6 +245,7 @@ def _to_ordinals(days: Sequence[date]) -> list[float]:
 
 
 def _rates(forecast: Forecast, states: Sequence[FruitletState]) -> Floats:
+    """Return the known growth rates in mm/day of the fruitlets in the given states."""
     rates = [e.rate_mm_per_day for e in forecast.fruitlets if e.state in states]
     return np.array([rate for rate in rates if rate is not None], np.float64)
 

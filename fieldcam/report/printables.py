@@ -131,7 +131,7 @@ def _make_tag_sheet(ids: range, layout: SheetLayout) -> PaperSheet:
 
 
 def _tag_rectangles(tag_id: int, x_mm: float, y_mm: float, cell_mm: float) -> Iterator[Rectangle]:
-    """Yield the rectangles of a tag that is upright for the detector."""
+    """Yield the black rectangles that print an AprilTag upright at (x_mm, y_mm)."""
     for row, start, length in find_black_runs(render_tag_cells(tag_id)):
         yield Rectangle(
             x_mm + (QUIET_CELLS + start) * cell_mm,
@@ -191,7 +191,10 @@ def _tag_title(ids: range, layout: SheetLayout) -> Text:
 
 
 def _center_digits(x_mm: float, y_mm: float, height_mm: float, digits: str) -> Text:
-    """Center a number. All Helvetica digits are 0.556 times the font size wide."""
+    """Return a text item with `digits` centered horizontally on `x_mm`.
+
+    All Helvetica digits are 0.556 times the font size wide.
+    """
     return Text(x_mm - 0.278 * height_mm * len(digits), y_mm, height_mm, digits)
 
 
@@ -263,6 +266,7 @@ def encode_pdf(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
 
 
 def _pdf_page(content: int, paper: Paper) -> str:
+    """Return the PDF page object whose content stream has the object number `content`."""
     width, height = (side * POINTS_PER_MM for side in paper.value)
     return (
         f"<< /Type /Page /Parent {_PAGES} 0 R /MediaBox [0 0 {width:.4f} {height:.4f}]"

@@ -50,7 +50,7 @@ class ScoredCapture:
 
 
 def score_capture(result: AnalysisResult, truth: Truth) -> ScoredCapture:
-    """Match the target's detections to the true fruitlets."""
+    """Match a capture's target cluster detections to the simulator's true fruitlets."""
     partners = _match_to_truth(result.target, truth.fruitlets)
     targets = sorted(truth.target, key=lambda t: t.id)
     taken = {id(t): f for f, t in partners if t is not None}
@@ -60,7 +60,10 @@ def score_capture(result: AnalysisResult, truth: Truth) -> ScoredCapture:
 
 
 def summarize_scores(captures: Iterable[ScoredCapture]) -> dict[str, Any]:
-    """Return summary statistics, with None for those that have no data."""
+    """Return detection and size accuracy statistics for simulated captures, by name.
+
+    A statistic without data is None.
+    """
     captures = list(captures)
     targets = [
         s for c in captures for s in c.fruitlets if s.truth is not None and s.truth.in_target

@@ -99,6 +99,7 @@ def _coordinates(spots: Sequence[_Spot]) -> tuple[list[float], list[float]]:
 
 
 def _extent(along_m: Sequence[float]) -> float:
+    """Return the span of coordinates along one map axis, but at least 5 m."""
     return max(max(along_m) - min(along_m), 5.0)
 
 

@@ -56,7 +56,11 @@ class PreviewFile:
         return self._write(IMAGE_NAME, encode_raw(image))
 
     def write_cue(self, cue: Cue) -> Path:
-        """Write a cue and return its path, or raise OSError."""
+        """Write the aiming feedback (tags seen, range, steadiness) as JSON and return its path.
+
+        Raises:
+            OSError: If the file cannot be written.
+        """
         document = {
             "at": datetime.now(UTC).isoformat(timespec="milliseconds"),
             "due": cue.expected_tag,
@@ -88,11 +92,12 @@ class PreviewFile:
             return None
 
     def remove(self) -> None:
-        """Delete both files, or raise OSError."""
+        """Delete the preview image and aiming feedback files, or raise OSError."""
         for name in (CUE_NAME, IMAGE_NAME):
             (self.folder / name).unlink(missing_ok=True)
 
     def _write(self, name: str, content: bytes) -> Path:
+        """Atomically replace a file in the preview folder and return its path."""
         self.folder.mkdir(parents=True, exist_ok=True)
         path, part = self.folder / name, self.folder / f".{name}.part"
         part.write_bytes(content)
@@ -100,6 +105,7 @@ class PreviewFile:
 
 
 def _parse_cue(document: dict[str, Any]) -> Cue:
+    """Parse the JSON aiming feedback that `PreviewFile.write_cue` wrote."""
     position_mm = document["place_mm"]
     return Cue(
         expected_tag=document["due"],
@@ -140,7 +146,11 @@ class Aiming:
         """The expected tag, which the walk sets."""
 
     def show(self, preview: Preview) -> None:
-        """Publish a preview once its cue is computed, or at once if no cue is possible."""
+        """Start tag detection on a preview and publish it with the resulting aiming feedback.
+
+        If the detector is busy or the image cannot be written, the preview is published at once
+        with a problem message instead.
+        """
         self._live = True
         if self._pending is not None and not self._pending.done():
             self._publish(preview, self._make_empty_cue(preview, BUSY_MESSAGE))
@@ -162,6 +172,7 @@ class Aiming:
             self._file.remove()
 
     def _handle_detection(self, preview: Preview, done: Future[tuple[TagPose, ...]]) -> None:
+        """Compute the aiming feedback from a finished tag detection and publish the preview."""
         try:
             cue = compute_cue(self.expected_tag, done.result(), self._last, preview.flash_ready)
         except CancelledError:
@@ -172,6 +183,7 @@ class Aiming:
         self._publish(preview, cue)
 
     def _publish(self, preview: Preview, cue: Cue) -> None:
+        """Write the aiming feedback file and notify the listener, unless aiming has stopped."""
         with self._lock, suppress(OSError):
             if not self._live:
                 return  # Aiming stopped before detection finished.
@@ -180,6 +192,7 @@ class Aiming:
         self._notify(Previewed(preview.left, cue))
 
     def _make_empty_cue(self, preview: Preview, problem: str) -> Cue:
+        """Return aiming feedback that has no detected tags and reports `problem`."""
         return Cue(self.expected_tag, flash_ready=preview.flash_ready, problem=problem)
 
 
@@ -206,7 +219,10 @@ class AutoCapture:
         return not new and state.tag_id not in self._fired and state.shown is None
 
     def should_fire(self, cue: Cue, state: WalkState) -> bool:
-        """Process a cue and return whether to capture now."""
+        """Record one preview's aiming feedback and return whether to capture automatically.
+
+        This requires `REQUIRED_PREVIEWS` consecutive ready previews of the current cluster.
+        """
         if state.tag_id != self._tag_id:
             self._tag_id, self._streak = state.tag_id, 0
         is_good = (
@@ -222,7 +238,10 @@ class AutoCapture:
 
 
 def has_advanced(before: WalkState, state: WalkState) -> bool:
-    """Return whether the cluster of `before` was just accepted and the next has no capture."""
+    """Return whether the walk just accepted a cluster and moved to one without a capture.
+
+    `before` and `state` are the previous and the current walk state.
+    """
     if before.tag_id is None or state.tag_id in (None, before.tag_id) or state.shown is not None:
         return False
     stops = (walk.route.find_stop(before.tag_id) for walk in (before, state))

@@ -116,6 +116,7 @@ class BackgroundSync:
                 self._ended(SyncEnded((SyncResult(self.state.target, SyncOutcome.CANCELED),)))
 
     def _run(self, targets: Sequence[str]) -> None:
+        """Push to each remote in the low-priority sync thread and report the results."""
         with suppress(OSError):
             os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), SYNC_NICENESS)
         results = tuple(self._try_to_send(target) for target in targets)
@@ -124,7 +125,10 @@ class BackgroundSync:
         self._ended(SyncEnded(results))
 
     def _try_to_send(self, target: str) -> SyncResult:
-        """Return errors as a result, so that an unplugged drive does not block other remotes."""
+        """Push to one remote, returning any error as a failed result instead of raising.
+
+        This way an unplugged drive does not block the other remotes.
+        """
         try:
             return self._send(target)
         except (FieldcamError, OSError) as error:
@@ -135,6 +139,7 @@ class BackgroundSync:
             )
 
     def _send(self, target: str) -> SyncResult:
+        """Push new data to one remote with progress reports, stopping early if closed."""
         if self._closed.is_set():
             return SyncResult(target, SyncOutcome.CANCELED)
         reported_s, expected, sent = monotonic(), 0, 0

@@ -52,6 +52,7 @@ def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
 
 
 def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
+    """Write the rows for `import_route` within its transaction and return the summary."""
     database = store.database
     label_of_tag = {stop.tag_id: stop.tree for stop in route.stops}
     labels = dict.fromkeys(label_of_tag.values())
@@ -141,6 +142,11 @@ def _match_renamed_trees(
 def _describe_effect_on_settings(
     database: Database, removed: Mapping[EntryId, str], predecessors: Mapping[str, EntryId]
 ) -> list[str]:
+    """Describe which removed trees' settings move to a new tree and which are left unused.
+
+    `removed` maps tree IDs to labels. `predecessors` maps each new label to the ID of the tree that
+    it replaces.
+    """
     successors = {tree: label for label, tree in predecessors.items()}
     measured = [tree for tree in removed if get_tree_settings(database, tree)]
     moved = [f"{removed[tree]} to {successors[tree]}" for tree in measured if tree in successors]

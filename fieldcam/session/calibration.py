@@ -46,7 +46,7 @@ class LatestCalibration:
 
     @property
     def name(self) -> str | None:
-        """The object name, or None if there is no usable calibration."""
+        """The stored calibration file's name in the object store, or None if none is usable."""
         return self._refresh().name
 
     @property
@@ -80,6 +80,7 @@ class LatestCalibration:
         return None if file is None else replace(saved, calibration=file)
 
     def _refresh(self) -> CalibrationState:
+        """Return the calibration state, reloading it if the newest file has changed."""
         try:
             path = find_current_calibration(self._store.folder.path)
             version = None if path is None else _get_version(path)
@@ -91,6 +92,7 @@ class LatestCalibration:
         return self._state
 
     def _load(self, path: Path | None) -> CalibrationState:
+        """Validate a calibration file and copy it to the store, or return why it is unusable."""
         content = None if path is None else _read(path)
         if path is None or content is None:
             return CalibrationState(problem=UNCALIBRATED_MESSAGE)
@@ -126,7 +128,10 @@ CameraCalibration = LatestCalibration | FixedCalibration
 def store_fixed_calibration(
     store: Store, camera: Calibration | Path | None
 ) -> FixedCalibration | None:
-    """Store a calibration. Return None if there is none or it is not a single file."""
+    """Copy a calibration, given as a value or a file path, into the data folder.
+
+    Returns the stored calibration, or None if `camera` is None or cannot be read as a single file.
+    """
     if isinstance(camera, Calibration):
         content: bytes | None = format_rectified_calibration(camera)
     else:
@@ -142,7 +147,10 @@ def _format_problem(error: FieldcamError) -> str:
 
 
 def _get_version(path: Path) -> FileVersion | None:
-    """Return a file's version, so that it need not be read again on every key press."""
+    """Return a file's (path, mtime in ns, size) for change detection, or None on error.
+
+    This avoids reading the file again on every key press.
+    """
     try:
         found = path.stat()
     except OSError:
@@ -151,6 +159,7 @@ def _get_version(path: Path) -> FileVersion | None:
 
 
 def _read(path: Path) -> bytes | None:
+    """Return a calibration file's bytes, or None if it cannot be read."""
     try:
         return read_untrusted(path, CALIBRATION)
     except CalibrationError:

@@ -46,7 +46,7 @@ class Equipment:
 
 
 def load_equipment(database: Database) -> Equipment:
-    """Load the equipment status of a database's data folder."""
+    """Load the last camera used, the disk space and recent results for a data folder."""
     each, space = estimate_bytes_per_capture(database), DiskSpace(get_objects(database).folder)
     left = None if each is None else space.captures_left(each)
     disk = Disk(space.free_bytes, space.reserve_bytes, left)

@@ -70,6 +70,7 @@ class WalkMonitor:
             self._notify(NoWalk("Monitoring has stopped. Reload this page."))
 
     def _open_and_poll(self) -> None:
+        """Open the data folder and poll it; on an error, report it and wait before a retry."""
         try:
             with closing(open_read_only(self._data)) as store:
                 self._poll(store)
@@ -78,7 +79,10 @@ class WalkMonitor:
             self._closed.wait(self._retry_s)
 
     def _poll(self, store: ReadOnlyStore) -> None:
-        """Poll until the database file is replaced, raising if it becomes unreadable."""
+        """Report each change of the walk until closed or the database file is replaced.
+
+        Raises an error if the database becomes unreadable.
+        """
         file, seen = store.get_loaded_file_id(), -1
         view: VisitView | None = None
         while not self._closed.is_set() and store.get_file_id() == file:

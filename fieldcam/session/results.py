@@ -98,10 +98,11 @@ class ResultRecorder:
         done: Future[EncodedResult],
         retryable: RetryableErrors = (),
     ) -> VerdictReady | AnalysisFailed:
-        """Store a result or failure, and return the matching event.
+        """Store the result or failure of the analysis future `done`, and return its event.
 
-        WorkerStoppedError and the `retryable` errors are raised without storing anything, so the
-        capture stays pending.
+        `started` is the `perf_counter` time of submission, and `expectation` is the expected tag
+        and fruitlet count. WorkerStoppedError and the `retryable` errors are raised without storing
+        anything, so the capture stays pending.
         """
         try:
             result = done.result()
@@ -120,15 +121,18 @@ class ResultRecorder:
         return VerdictReady(saved, tag_id, result.parsed.verdict, duration_ms)
 
     def _build_draft(self, capture: EntryId, result: EncodedResult, duration_ms: float) -> Draft:
-        """Build a result's row, which yields to an original result that may still be synced.
+        """Build the database row for an analysis result, ready to append.
 
-        The operator's annotations refer to the original result.
+        If another device's original result may still arrive by sync, the row gets the lowest
+        logical time so that the original wins. The operator's annotations refer to the original
+        result.
         """
         late = may_receive_result(self.store.database, capture, self.store.identity.device)
         row = build_result_row(capture, result, duration_ms)
         return Draft(row, new_id(), logical_time=MIN_LOGICAL_TIME if late else None)
 
     def _record_failure(self, saved: SavedCapture, error: FieldcamError) -> None:
+        """Store an analysis failure, skipping an identical one if `deduplicate` is set."""
         cause = type(error).__name__
         if not (
             self.deduplicate
@@ -168,7 +172,11 @@ class AnalysisQueue:
     def submit(
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
     ) -> None:
-        """Submit a capture once it has a calibration. `urgent` means the operator is waiting."""
+        """Queue a capture for analysis, or do nothing if no calibration is available for it.
+
+        `expectation` is the expected tag and fruitlet count. `urgent` means that the operator is
+        waiting, and `again` marks a repeated analysis.
+        """
         complete = saved if self.calibration is None else self.calibration.attach_to(saved)
         if complete is not None:
             self._submit(complete, expectation, urgent, again)
@@ -184,7 +192,7 @@ class AnalysisQueue:
         )
 
     def reanalyze(self, tag_id: int) -> None:
-        """Analyze a cluster's last capture again with that cluster's expectation."""
+        """Analyze a cluster's last capture again, expecting its last visit's fruitlet count."""
         shown = self.view.get_displayed(tag_id, self.view.get_route())
         if shown is None:
             return
@@ -196,7 +204,10 @@ class AnalysisQueue:
         self.submit(saved, expected, urgent=True)
 
     def submit_pending(self, again: bool) -> None:
-        """Submit the block's captures that an earlier run of the app or worker left pending."""
+        """Submit the block's captures that an earlier run of the app or worker left unanalyzed.
+
+        Captures that failed `MAX_ATTEMPTS` times are skipped unless `again` is true.
+        """
         for pending, expectation in self.view.list_pending():
             if pending.saved.key in self.in_progress:
                 continue
@@ -210,6 +221,7 @@ class AnalysisQueue:
         started: float,
         done: Future[EncodedResult],
     ) -> None:
+        """Record a finished analysis; a capture's first timeout is not stored as a failure."""
         self.in_progress.discard(saved.key)
         # The first timeout may be due to a busy machine.
         retryable = () if saved.key in self._timed_out else (AnalysisTimeoutError,)

@@ -257,6 +257,7 @@ class WalkSetup:
         return write()
 
     def _write_setting(self, name: Setting, value: float | None, tree: EntryId | None) -> str:
+        """Store a setting and return a status message with warnings about unusual trees."""
         self._store.append(BlockSetting(self._require_block(), name, value or 0.0, tree))
         if not value:
             return "The value is now unknown."
@@ -326,7 +327,10 @@ class WalkSetup:
         self._opened_on = self.today()
 
     def check_date(self) -> DateChange | None:
-        """Return a date change that needs confirmation before a capture, if any. Thread-safe."""
+        """Return the visit's and today's date if the day changed during the visit, else None.
+
+        The operator must confirm such a change before the next capture. This is thread-safe.
+        """
         day, visit = self.today(), self.visit
         if visit is None or day == self._opened_on:
             return None
@@ -351,6 +355,7 @@ class WalkSetup:
         return f"{message} That day now has two visits, which count as one." if twice else message
 
     def _correct_day(self, visit: EntryId, before: date, day: date, reason: str | None) -> None:
+        """Write the rows that move a visit and its caliper sizes from `before` to `day`."""
         typed = get_entered_sizes(self._store.database, visit, before)
         rows = [replace(size, day=day) for size in typed.values()]
         self._store.append(VisitDay(visit, day), *rows, *map(Undo, typed), why=reason)
@@ -366,6 +371,7 @@ class WalkSetup:
         return self.block
 
     def _with_block(self, state: SetupState, block: EntryId) -> SetupState:
+        """Return the setup state with the block's trees and settings filled in."""
         database = self._store.database
         found = []
         for tree, label in get_trees(database, block).items():
@@ -423,7 +429,11 @@ def parse_girth_mm(text: str) -> float:
 
 
 def check_load(per_cm2: float) -> float:
-    """Return a target per cm2 TCSA, raising InputError if it is implausibly high."""
+    """Validate and return a crop load target in fruit per cm² of trunk cross section.
+
+    Raises:
+        InputError: If it is implausibly high.
+    """
     if per_cm2 > MAX_PER_CM2:
         raise InputError(
             f"{per_cm2:g} fruit/cm² TCSA is implausibly high. Is that the number for a whole tree?"
@@ -432,7 +442,7 @@ def check_load(per_cm2: float) -> float:
 
 
 def format_typical_load(variety: str) -> str:
-    """Return a hint with the variety's typical load, or an empty string if none is published."""
+    """Return a hint with a variety's typical crop load, or "" if none is published."""
     known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
     if known is None:
         return ""

@@ -133,7 +133,10 @@ class Shutter:
             self._notify(None, WalkCrashed(as_fieldcam_error(error)))
 
     def _serve(self) -> None:
-        """Treat any error as a lost camera, which is reported and then reopened."""
+        """Open the camera and run queued tasks until closed.
+
+        Any error is treated as a lost camera, which is reported and then reopened.
+        """
         try:
             self._open()
         except Exception as error:
@@ -155,6 +158,10 @@ class Shutter:
             return idle_task
 
     def _get_idle_task(self) -> tuple[Callable[[], None], float]:
+        """Return the task to run when the queue is empty, and the seconds to wait before it.
+
+        The task reopens the camera, takes a preview or checks the connection.
+        """
         if self._camera is None:
             return self._reopen, REOPEN_EVERY_S
         if self._previewing:
@@ -162,6 +169,7 @@ class Shutter:
         return self._poll, POLL_EVERY_S
 
     def _open(self) -> FlashStereoDevice:
+        """Open the camera, listen for its shutter button and report that it is ready."""
         camera = self._open_camera()
         try:
             camera.watch_shutter(self._pressed)
@@ -177,6 +185,7 @@ class Shutter:
         return camera
 
     def _check_calibration(self, camera: FlashStereoDevice) -> tuple[str, ...]:
+        """Return a warning if the calibration is unusable or for another camera, else ()."""
         if self._calibration is None:
             return ()
         problem = self._calibration.problem or self._calibration.check_serials(camera.serials)
@@ -188,6 +197,7 @@ class Shutter:
             self._open()
 
     def _poll(self) -> None:
+        """Check that the camera is still connected, raising an error if it is not."""
         if self._camera is not None:
             self._camera.check_connected()
             self._last_error = ""
@@ -209,7 +219,10 @@ class Shutter:
             self._aiming.show(preview)
 
     def _handle_loss(self, error: FieldcamError) -> None:
-        """Report the error first, because closing an unresponsive camera takes seconds."""
+        """Report a camera error and then close the camera.
+
+        The report comes first because closing an unresponsive camera takes seconds.
+        """
         self._report_error(error)
         self._close_camera()
 
@@ -254,7 +267,10 @@ class Shutter:
         self._notify(shot, Saved(saved, shot.expectation.tag_id, duration_ms))
 
     def _claim(self, shot: Shot) -> bool:
-        """Return whether a capture is still wanted. After this it cannot be canceled."""
+        """Take the waiting capture request, and return whether it is still `shot`.
+
+        After this the request cannot be canceled.
+        """
         with self._lock:
             wanted, self._waiting = self._waiting is shot, None
         return wanted
@@ -277,7 +293,10 @@ class Shutter:
         )
 
     def _build_move_events(self) -> tuple[Event, ...]:
-        """Return a move event, so that a late capture does not move the operator back."""
+        """Return an event for where the operator moved during the capture, or () if nowhere.
+
+        It is stored after the capture, so that a late capture does not move the operator back.
+        """
         if self.moved_to is None:
             return ()
         tag_id, tree = self.moved_to

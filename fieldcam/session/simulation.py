@@ -116,10 +116,11 @@ def walk_row(
     report: Reporter,
     without_tags: bool = False,
 ) -> Iterator[RowResult]:
-    """Capture each cluster once per day and yield the results. Problems go to `report`.
+    """Capture each cluster of a simulated block once per day and yield the results.
 
-    `networks` is the data folder that may hold custom networks. `without_tags` ignores the tags.
-    Camera and storage errors are raised, because nothing more can be saved.
+    `report` receives messages about problems. `networks` is the data folder that may hold custom
+    networks. `without_tags` ignores the tags. Camera and storage errors are raised, because nothing
+    more can be saved.
     """
     store.sign_in(OPERATOR)
     row = describe_block(block)
@@ -169,7 +170,10 @@ class _ScriptedWalk:
     """The captures whose outcome is needed before continuing."""
 
     def take(self, tag_id: int | None) -> Iterator[RowResult]:
-        """Capture a cluster even if it is done, or the next untagged one for None."""
+        """Capture the cluster with this tag, wait for the analysis and yield the results.
+
+        The cluster is captured even if it is already done. None captures the next untagged cluster.
+        """
         if tag_id is not None:
             self.walk.submit(GoTo(tag_id))
         self.walk.submit(Shoot())
@@ -189,6 +193,10 @@ class _ScriptedWalk:
             yield from self._handle(self.events.get())
 
     def _handle(self, event: LiveEvent, then: str = "") -> Iterator[RowResult]:
+        """Process one walk event, yielding any finished result and raising fatal errors.
+
+        `then` is text appended to the message about a failed analysis.
+        """
         match event:
             case (
                 CameraFailed(error) | StorageFailed(error) | TaskFailed(error) | WalkCrashed(error)
@@ -226,6 +234,7 @@ class _ScriptedWalk:
         yield RowResult(row_capture, result, event.duration_ms)
 
     def _stop_waiting(self, message: str) -> None:
+        """Give up on the awaited analyses, reporting `message` for each one."""
         for key in self._awaited:
             self.stopped = True
             self.report(f"{self.pending[key].label}: {message}")

@@ -77,6 +77,7 @@ def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
 
 
 def _is_overridden(record: CaptureRecord) -> bool:
+    """Return whether accepting this capture overrides a RETAKE verdict or a missing result."""
     return record.result is None or record.result.status is Status.RETAKE
 
 
@@ -169,7 +170,10 @@ class VisitView:
         )
 
     def list_pending(self) -> list[tuple[PendingCapture, Expectation]]:
-        """Return the block's pending captures with their expectations, including earlier days'."""
+        """Return the block's unanalyzed captures with their expected tags and counts.
+
+        Captures from earlier days are included.
+        """
         database = self.store.database
         here = {visit.id for visit in list_visits(database, self.get_route().block)}
         return [
@@ -179,7 +183,7 @@ class VisitView:
         ]
 
     def get_expectation(self, tag_id: int | None) -> Expectation:
-        """Return the expectation for a cluster from the last visit."""
+        """Return a cluster's expected tag and its fruitlet count from the last visit."""
         return find_expectation(self.store.database, self.visit, tag_id)
 
     def _load_current(self) -> tuple[WalkRoute, Location]:
@@ -206,13 +210,17 @@ class VisitView:
         return build_displayed_capture(self.store.database, record, result)
 
     def _load_result(self, result: EntryId) -> AnalysisResult:
+        """Load a full analysis result, caching only the most recent one."""
         if result not in self._results:
             self._results = {result: fetch_result(self.store.database, result)}
         return self._results[result]
 
 
 def find_expectation(database: Database, visit: EntryId | None, tag_id: int | None) -> Expectation:
-    """Return a cluster's expectation on a visit. Without a visit it holds only the tag."""
+    """Return the tag and fruitlet count that a capture of a cluster should show on a visit.
+
+    The count comes from the previous visit. If `visit` or `tag_id` is None, only the tag is set.
+    """
     if visit is None or tag_id is None:
         return Expectation(tag_id)
     return get_expectation(database, visit, tag_id)
@@ -252,13 +260,17 @@ def build_displayed_capture(
 
 
 def is_learning(route: WalkRoute, tree: EntryId | None) -> bool:
-    """Return whether new tags are added to the route in this tree when no cluster is due."""
+    """Return whether unknown tags photographed in this tree are added to the route.
+
+    This is so if the route was not planned in advance or has no clusters in the tree.
+    """
     return not route.planned or (
         tree is not None and all(stop.tree != tree for stop in route.stops)
     )
 
 
 def _iter_warnings(shown: DisplayedCapture | None, route: WalkRoute) -> Iterator[str]:
+    """Yield warnings about the displayed capture's tag, such as a wrong or repeated one."""
     if shown is None:
         return
     decoded_tag, tag_id = shown.wrong_tag, shown.record.tag_id

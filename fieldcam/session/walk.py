@@ -123,6 +123,7 @@ class LiveWalk:
         self._gps.close()
 
     def _handle(self, command: _QueuedCommand, confirmed: bool = False) -> None:
+        """Run an operator command and report its outcome, refusal or need for confirmation."""
         try:
             done = self._dispatch(command, confirmed)
         except ConfirmationRequiredError as warning:
@@ -139,6 +140,7 @@ class LiveWalk:
                 self._notify(events.Done(done))
 
     def _dispatch(self, command: _QueuedCommand, confirmed: bool) -> str:
+        """Route an operator command to its handler and return a status message."""
         match command:
             case c.Shoot():
                 self._check_shutter()
@@ -158,7 +160,10 @@ class LiveWalk:
                 return self._write(command, confirmed)
 
     def _write(self, command: c.WriteCommand, confirmed: bool) -> str:
-        """Run a command and write its consequences in one transaction."""
+        """Apply a command in one database transaction and return its status message.
+
+        A tag correction also starts a new analysis of the capture.
+        """
         if isinstance(command, c.CaptureCommand):
             self._check_shown()
         done = self._store.transact(self._apply, command, confirmed)
@@ -183,12 +188,17 @@ class LiveWalk:
         return f"{done} The queued photo of {shot.label} was canceled."
 
     def _check_shown(self) -> None:
+        """Raise CommandRefusedError if a photo of the current cluster is still being taken."""
         shot = self._in_flight
         if shot is not None and shot.expectation.tag_id == self._view.get_current_tag():
             raise CommandRefusedError("A photo is being taken here. Decide when it appears.")
 
     def _run(self) -> None:
-        """Survive a failed task, but crash if the state cannot be published any more."""
+        """Run queued tasks in the walk's thread, publishing the state when the queue is empty.
+
+        A failed task is reported and the loop continues. An unexpected error while publishing ends
+        the walk.
+        """
         try:
             while (task := self._inbox.get()) is not None:
                 try:
@@ -201,7 +211,10 @@ class LiveWalk:
             self._notify(events.WalkCrashed(as_fieldcam_error(error)))
 
     def _attempt(self, task: Callable[[], None]) -> None:
-        """Run a task and report its storage errors, including those of repairing a result."""
+        """Run a task, reporting a FieldcamError as a storage failure instead of raising it.
+
+        A corrupted result is revoked, and its capture is analyzed again.
+        """
         try:
             try:
                 task()
@@ -218,6 +231,7 @@ class LiveWalk:
         self.submit(c.Refresh())
 
     def _publish(self) -> None:
+        """Send the current walk state, with camera and analysis status, to the listener."""
         state = self._view.build_state()
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
@@ -238,22 +252,31 @@ class LiveWalk:
 
     @property
     def _uncalibrated(self) -> str:
+        """Return why captures cannot be analyzed for lack of a calibration, or "" if they can."""
         return "" if self._calibration is None else self._calibration.problem
 
     def _check_shutter(self) -> None:
-        """Refuse a second press during a capture, since the operator may have moved on."""
+        """Raise an error if a capture is in progress or the date has changed during the visit.
+
+        A second press during a capture is refused because the operator may have moved on.
+
+        Raises:
+            CommandRefusedError: If a photo is being taken.
+            DateChangedError: If the date change needs confirmation.
+        """
         if self._in_flight is not None:
             raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
         if (day := self._check_date()) is not None:
             raise DateChangedError(day)
 
     def _fire(self, shot: Shot) -> str:
+        """Ask the camera thread to take a capture, and return a status message."""
         self._in_flight, self._shutter.moved_to = shot, None
         self._shutter.fire(shot)
         return f"Photographing {shot.label}."
 
     def _report_sync(self, event: events.SyncEnded) -> None:
-        """Queue the event, so that it follows the message that the sync has started."""
+        """Queue a sync event so that it is reported after the message that the sync started."""
         self._inbox.put(partial(self._notify, event))
 
     def _forward_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
@@ -261,6 +284,7 @@ class LiveWalk:
         self._inbox.put(partial(self._handle_shutter_event, shot, event))
 
     def _handle_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
+        """Update the walk's camera and capture state for an event from the camera thread."""
         if shot is self._in_flight:
             self._in_flight = None
         if isinstance(event, events.CameraFailed) and event.lost:

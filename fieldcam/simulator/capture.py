@@ -114,7 +114,10 @@ def render_both_sides(framed: FramedCluster) -> StereoViews:
 def frame_cluster(
     block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults
 ) -> FramedCluster:
-    """Point the camera at a cluster and remove the leaves in front of its tag."""
+    """Build a cluster's scene, choose the camera pose and clear the view of its tag.
+
+    With the hidden-tag fault, a leaf is then placed over the tag.
+    """
     plan = block.clusters[cluster_index]
     calibration = get_calibration(block)
     scene = build_scene(plan, day)
@@ -152,7 +155,7 @@ def clear_tag_occluders(scene: Scene, shot: RandomExposure, calibration: Calibra
 def draw_shot(
     plan: ClusterPlan, scene: Scene, day: float, view: int, calibration: Calibration, faults: Faults
 ) -> RandomExposure:
-    """Draw a camera pose, lighting and exposure, with the given fault applied."""
+    """Randomly choose a camera pose, lighting and exposure, with the fault applied."""
     rng = _make_shot_rng(plan, day, view)
     pose = _draw_pose(rng, scene.tag_center_mm, calibration, faults)
     light = SceneLight.draw(rng, calibration.baseline_mm)
@@ -171,7 +174,10 @@ def compute_camera_pose(
 def expose(
     shot: RandomExposure, left: CameraView, right: CameraView, calibration: Calibration
 ) -> tuple[ImageU8, ImageU8]:
-    """Return both (h, w, 3) images of an exposure, each the size of its view."""
+    """Simulate both cameras' sensors on the rendered views; return left and right images.
+
+    Each (h, w, 3) image has the size of its view.
+    """
     sensors = (shot.sensor, shot.sensor.for_second_camera())
     images = []
     for sensor, view, shift in zip(sensors, (left, right), (0.0, shot.tilt_px), strict=True):

@@ -46,7 +46,7 @@ class Style:
 
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Style:
-        """Draw a random style."""
+        """Randomly choose the colors and surface traits of a tree's fruit, leaves and wood."""
         green = _mix_palette(rng, _GREENS)
         blush = _mix_palette(rng, _REDS)
         redness = float(
@@ -126,7 +126,11 @@ def compute_reflectance(
     albedo: F32, local: F32, part: ImageU8, object_id: npt.NDArray[np.int32],
     style: Style, tag_print: F32,
 ) -> F32:  # fmt: skip
-    """Return the (N, 3) textured reflectance of hits from their base albedo."""
+    """Return the (N, 3) reflectance at ray hits, adding fruit, leaf, bark or tag texture.
+
+    `albedo` is the base color, `local` the position in the object's own frame, and `part` the kind
+    of surface.
+    """
     shifted = local + (object_id % 97)[:, None].astype(np.float32) * np.float32(7.31)
     out = albedo * (1 + 0.10 * smooth_noise(shifted, 2.3))[:, None]
     out *= (1 + 0.05 * blocky_noise(shifted, 0.23))[:, None]
@@ -141,7 +145,7 @@ def compute_reflectance(
 
 
 def _skin(local: F32, shifted: F32, style: Style) -> F32:
-    """Return the texture of lenticels, blush and the fuzz of young fruitlets."""
+    """Return (N, 3) color multipliers for fruit skin: pores, blush and fuzz."""
     dots = np.clip(smooth_noise(shifted, 0.7) - 0.62, 0, 1) * 1.6
     patches = 0.12 * smooth_noise(shifted, 5.0)
     felt = style.wool * (0.22 * blocky_noise(shifted, 0.16) + 0.16 * smooth_noise(shifted, 0.45))
@@ -161,6 +165,7 @@ def _veins(local: F32, shifted: F32, style: Style) -> F32:
 
 
 def _bark(local: F32, shifted: F32, style: Style) -> F32:
+    """Return (N, 3) color multipliers that give bark a rough texture."""
     rough = 0.3 * smooth_noise(shifted, 3.5) + 0.25 * smooth_noise(
         shifted * np.array([1, 1, 3], np.float32), 1.0
     )

@@ -269,6 +269,10 @@ def make_tag_card(card_mm: float, paper: Rgb) -> Mesh:
 def _make_surface(
     points: F32, color: Rgb, part: MeshPart, gloss: float = 0.0, local: Floats | None = None
 ) -> Mesh:
+    """Build a single-color mesh from a (rows, columns, 3) grid of points.
+
+    `local` gives texture coordinates, which default to the points.
+    """
     vertices = points.reshape(-1, 3)
     return Mesh(
         vertices_mm=vertices,

@@ -77,7 +77,10 @@ class BlockPlan:
 
     @classmethod
     def plan(cls, seed: int, clusters: int, variety: Variety | None = None) -> BlockPlan:
-        """Plan a block deterministically, drawing a random variety if none is given."""
+        """Generate a simulated block's clusters and each fruitlet's growth from a seed.
+
+        A random variety is used if none is given.
+        """
         rng = np.random.default_rng([seed, 1])
         drawn = Variety.draw(rng)
         variety = variety or drawn
@@ -103,7 +106,7 @@ class Variety:
 
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Variety:
-        """Draw a random variety."""
+        """Randomly choose an apple variety's fruitlet size, persistence and shape."""
         return cls(rng.uniform(6.5, 11.5), rng.uniform(0.28, 0.55), rng.uniform(1.03, 1.15))
 
 

@@ -116,7 +116,10 @@ class SceneLight:
 
     @classmethod
     def draw(cls, rng: np.random.Generator, baseline_mm: float, flash: float = 1.0) -> SceneLight:
-        """Draw the light of one exposure; `flash` scales the lamps."""
+        """Randomly choose the lamps, daylight and backdrop of one exposure.
+
+        `flash` scales the lamps' strength.
+        """
         spread = rng.uniform(35, 110)
         height = rng.normal(0, 25)
         soft = rng.uniform(4, 14)
@@ -216,7 +219,7 @@ def _paint_backdrop(rng: np.random.Generator, daylight: float) -> F32:
 def _dab(
     rng: np.random.Generator, scene: F32, color: F32, count: int, sizes_px: tuple[float, float]
 ) -> None:
-    """Paint distant leaves and specks of light on a backdrop."""
+    """Paint `count` random ellipses on a backdrop in place, as distant leaves or lights."""
     positions = rng.uniform(0, scene.shape[0], (count, 2)).astype(np.int32)
     halves = rng.uniform(*sizes_px, (count, 2)).round().astype(np.int32)
     colors = color * np.exp(rng.normal(0, 0.6, (count, 1)) + rng.normal(0, 0.15, (count, 3)))
@@ -336,12 +339,14 @@ class Renderer:
         return np.concatenate([tangent, np.ones((len(positions), 1), np.float32)], axis=1)
 
     def _geometry(self, hits: Hits, region: Region) -> tuple[F32, npt.NDArray[np.int16]]:
+        """Return (h, w) maps of depth in mm and fruitlet index, with inf and -1 for misses."""
         shape = (region.height, region.width)
         depth_mm = np.where(hits.found, hits.distance, np.inf).reshape(shape)
         fruitlet = np.where(hits.found, self.soup.fruitlet[hits.triangle], -1).reshape(shape)
         return depth_mm.astype(np.float32), fruitlet.astype(np.int16)
 
     def _shade(self, origin: F32, rays: F32, hits: Hits) -> F32:
+        """Return the (N, 3) lit, textured colors of the surfaces that the rays hit."""
         soup, triangle, weights = self.soup, hits.triangle, hits.weights
         corners = soup.triangles[triangle]
 

@@ -54,7 +54,10 @@ def draw_spur_direction(rng: np.random.Generator) -> F32:
 
 
 def draw_stem_directions(rng: np.random.Generator, count: int, along: F32) -> F32:
-    """Draw (count, 3) stem directions, with the king along the spur and the others around it."""
+    """Return (count, 3) random stem directions around the spur direction `along`.
+
+    The first, for the central king fruit, points roughly along the spur.
+    """
     first, second = _orthonormal_frame(along)
     start = rng.uniform(0, 2 * np.pi)
     directions = [_unit(along + 0.2 * rng.normal(size=3))]
@@ -287,7 +290,10 @@ class _PlacedTarget:
 
 
 def _make_rngs(plan: ClusterPlan, day: float) -> tuple[np.random.Generator, np.random.Generator]:
-    """Return one generator for what is fixed across days and one for what moves."""
+    """Return two random generators: one that is the same on every day, and one per day.
+
+    The first decides a cluster's permanent shape, and the second what moves between visits.
+    """
     moving = np.random.default_rng([plan.seed, 3, round(day * 24)])
     return np.random.default_rng([plan.seed, 2]), moving
 
@@ -296,6 +302,11 @@ def _place_target(
     fixed: np.random.Generator, moving: np.random.Generator, plan: ClusterPlan,
     day: float, style: Style,
 ) -> _PlacedTarget:  # fmt: skip
+    """Lay out the tagged cluster's fruitlets and leaves on a day, without fruit meshes.
+
+    `fixed` is the random generator for what stays the same across days, and `moving` for what
+    changes.
+    """
     along = draw_spur_direction(fixed)
     count = len(plan.fruitlets)
     directions = draw_stem_directions(fixed, count, along)
@@ -328,6 +339,7 @@ def _place_target(
 
 
 def _target_meshes(target: _PlacedTarget, style: Style) -> list[Mesh]:
+    """Build the meshes of the tagged cluster's fruitlets and leaves in the scene frame."""
     meshes = list(target.leaves)
     surfaces = zip(target.placed, target.skins, target.detail_seeds, strict=True)
     for index, (hung, skin, seed) in enumerate(surfaces):
@@ -338,7 +350,10 @@ def _target_meshes(target: _PlacedTarget, style: Style) -> list[Mesh]:
 def _make_neighbor(
     rng: np.random.Generator, style: Style, first_index: int, tag_mm: F32
 ) -> tuple[list[Mesh], list[SceneFruitlet]]:
-    """Build another cluster of the same tree, 60 to 250 mm away."""
+    """Build an untagged neighboring cluster; return its meshes and its fruitlets.
+
+    It is on the same tree, 60 to 250 mm away.
+    """
     along = draw_spur_direction(rng)
     sizes = [
         TrueSize(float(rng.uniform(5, 19)), float(rng.uniform(1.02, 1.15)))
@@ -422,7 +437,11 @@ def _make_tag(
     style: Style,
     fruitlets: list[SceneFruitlet],
 ) -> tuple[list[Mesh], F32, F32]:
-    """Build the tag on a card that hangs from a string next to the cluster."""
+    """Build the tag card that hangs next to the cluster; return meshes, center, rotation.
+
+    `rest_mm` is its position without wind. `fixed` is the random generator for what stays the same
+    across days, and `moving` for the daily swing.
+    """
     center = (rest_mm + moving.normal(0, 1, 3) * TAG_SHIFT_MM * [1, 0.5, 0.6]).astype(np.float32)
     center = _move_clear(center, fruitlets)
     swing = moving.normal(0, 1, 3) * TAG_SWING_RAD

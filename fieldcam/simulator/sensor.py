@@ -35,7 +35,7 @@ class Sensor:
 
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Sensor:
-        """Draw an ordinary exposure of the flash camera."""
+        """Randomly choose the sensor and lens parameters of an ordinary flash exposure."""
         tint = np.exp(rng.normal(0, 0.08, 3))
         return cls(
             exposure=float(rng.lognormal(0.3, 0.3)),
@@ -67,7 +67,10 @@ class Sensor:
         )
 
     def expose(self, radiance: F32, depth_mm: F32, center_px: tuple[float, float]) -> ImageU8:
-        """Return a window's (h, w, 3) image. `center_px` is the image center in the window."""
+        """Convert rendered radiance to an 8-bit (h, w, 3) image with lens and sensor effects.
+
+        `center_px` is the full image's center in the coordinates of the rendered window.
+        """
         rng = np.random.default_rng(self.seed)
         light = self._through_lens(radiance, depth_mm)
         light *= (self.exposure * self._falloff((light.shape[0], light.shape[1]), center_px))[
@@ -83,6 +86,7 @@ class Sensor:
         return _apply_bayer(quantized) if self.bayer else quantized
 
     def _through_lens(self, radiance: F32, depth_mm: F32) -> F32:
+        """Blur the radiance as the lens would, more strongly away from the focus distance."""
         sharp = cv2.GaussianBlur(radiance, (0, 0), self.lens_blur_px)
         finite = np.where(np.isfinite(depth_mm), depth_mm, 5000.0)
         away = np.abs(self.focus_mm / finite - 1) * 10 * self.defocus_px
@@ -95,6 +99,7 @@ class Sensor:
         return np.ascontiguousarray(mixed, dtype=np.float32)
 
     def _falloff(self, shape: tuple[int, int], center_px: tuple[float, float]) -> F32:
+        """Return the (h, w) vignetting factor, which darkens pixels far from the center."""
         rows, columns = np.ogrid[: shape[0], : shape[1]]
         squared = ((columns - center_px[0]) ** 2 + (rows - center_px[1]) ** 2) / 900.0**2
         return np.asarray(1 - self.vignetting * np.clip(squared, 0, 1.5), np.float32)

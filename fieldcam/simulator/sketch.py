@@ -128,6 +128,7 @@ def _paint_card(
 def _paint_ball(
     canvas: F32, depth: F32, seen: I32, camera: Calibration, index: int, ball: Ball
 ) -> None:
+    """Paint a fruitlet as a sphere, updating the color, depth and index maps in place."""
     x, y = camera.project(ball.center_mm)
     range_mm, radius_mm = float(ball.center_mm[2]), ball.diameter_mm / 2
     radius = radius_mm * camera.px_per_mm(range_mm)
@@ -174,7 +175,10 @@ class SketchedVisit:
 def sketch_visits(
     block: BlockPlan, cluster_index: int, visits: Sequence[SketchedVisit]
 ) -> Iterator[ClusterSketch]:
-    """Yield a cluster's sketches in date order, deterministically."""
+    """Yield a quick drawing and simulated analysis of a cluster for each visit.
+
+    The results are deterministic and in date order.
+    """
     before: int | None = None
     for visit in visits:
         sketch, before = _sketch_visit(block, cluster_index, visit, before)
@@ -196,7 +200,10 @@ def downsample_calibration(camera: Calibration) -> Calibration:
 def _sketch_visit(
     block: BlockPlan, cluster_index: int, visit: SketchedVisit, before: int | None
 ) -> tuple[ClusterSketch, int]:
-    """Return a sketch and its number of detected fruitlets."""
+    """Sketch a cluster on one visit; return the sketch and its detected fruitlet count.
+
+    `before` is that count from the previous visit, or None on the first.
+    """
     plan, camera = block.clusters[cluster_index], get_calibration(block)
     hung = lay_out_cluster(plan, visit.day)
     pose = compute_camera_pose(plan, hung.tag_center_mm, visit.day, 0, camera)
@@ -229,7 +236,10 @@ def _sketch_visit(
 def _detect_balls(
     balls: Sequence[Ball], seen: PaintedView, camera: Calibration, rng: np.random.Generator
 ) -> dict[int, Fruitlet]:
-    """Detect the sufficiently visible spheres, shuffled so that IDs do not reveal identity."""
+    """Simulate detection and sizing of the sufficiently visible spheres, keyed by index.
+
+    The IDs are shuffled so that they do not reveal identity.
+    """
     sds = sample_reported_sds_mm(rng, len(balls))
     errors = rng.normal(0.0, sds)
     found: dict[int, Fruitlet] = {}
@@ -245,6 +255,7 @@ def _detect_balls(
 
 
 def _whole_px(ball: Ball, camera: Calibration) -> float:
+    """Return the area in pixels that a sphere would cover if nothing occluded it."""
     return float(np.pi / 4 * (ball.diameter_mm * camera.px_per_mm(float(ball.center_mm[2]))) ** 2)
 
 
@@ -252,6 +263,11 @@ def _make_fruitlet(
     number: int, ball: Ball, mask: Mask, fraction: float, size: tuple[float, float],
     camera: Calibration,
 ) -> Fruitlet:  # fmt: skip
+    """Build the simulated detection of a sphere, with a size only if enough is visible.
+
+    `fraction` is its visible fraction, and `size` its measured diameter and standard deviation in
+    mm.
+    """
     sized = fraction >= MIN_SIZED_FRACTION
     x, y = camera.project(ball.center_mm).tolist()
     radius = ball.diameter_mm / 2

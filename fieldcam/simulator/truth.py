@@ -102,7 +102,11 @@ def compute_covisibility(renderer: Renderer, left: CameraView, right: CameraView
 def _compare_disparities(
     own: FloatMap, others: FloatMap, column: F32, other: CameraView
 ) -> tuple[BoolMask, BoolMask]:
-    """Return masks of what the other view sees, and of where its disparity is conclusive."""
+    """Return masks of the pixels that the other camera sees, and of where that is certain.
+
+    `own` and `others` are the two views' disparity maps. `column` holds each pixel's x position in
+    the other view.
+    """
     height, width = others.shape
     start = np.floor(np.nan_to_num(column, nan=-1e6)).astype(np.int64) - other.region.x0
     rows = np.arange(height)[:, None]

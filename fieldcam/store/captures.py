@@ -79,6 +79,7 @@ def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
 
 
 def _decode_image(side: str, name: str, content: bytes, decode: Decode) -> ImageU8:
+    """Verify an image's bytes against the hash in its file name, then decode them."""
     if sha256(content).hexdigest() != name.partition(".")[0]:
         raise ImageReadError(
             f"The {side} image of this photo is corrupted: its checksum does not match.",
@@ -132,7 +133,10 @@ class Sidecar:
 def build_sidecar(
     database: Database, key: EntryId, capture: Capture, shutter: Moment | None
 ) -> Sidecar:
-    """Build the sidecar for a capture whose row is about to be written."""
+    """Build a capture's sidecar, the record from which its database row can be recovered.
+
+    It includes the visit, block and tree. Call this before the capture's row is written.
+    """
     found = fetch_rows(
         database,
         "SELECT visit.block, visit.day, block.name, block.orchard, block.variety, block.season,"

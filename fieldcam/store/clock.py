@@ -27,7 +27,7 @@ class Moment:
 
 
 def now() -> Moment:
-    """Return the current moment."""
+    """Return the current UTC time with the local offset, boot ID and time since boot."""
     local = datetime.now().astimezone()
     offset = local.utcoffset()
     minutes = 0 if offset is None else round(offset.total_seconds() / 60)
@@ -36,7 +36,10 @@ def now() -> Moment:
 
 
 def seconds_between(earlier: Moment, later: Moment) -> float | None:
-    """Return the elapsed seconds, or None if wall clocks of different boots run backward."""
+    """Return the seconds between two moments, using the boot clock if they share a boot.
+
+    Otherwise the wall clock is used, and None is returned if it ran backward.
+    """
     if earlier.boot == later.boot:
         return (later.boot_ns - earlier.boot_ns) / 1e9
     seconds = (later.utc - earlier.utc).total_seconds()

@@ -105,10 +105,10 @@ def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Dat
 
 
 def connect_pristine(path: Path) -> Database:
-    """Open a read-only connection that creates no WAL or index files.
+    """Open a read-only connection that avoids creating files next to the database.
 
-    Without a WAL there is no writer. As an exception, a WAL that lacks its index, as in a copied
-    folder, gets a new one.
+    Without a write-ahead log (WAL) there is no writer, so the database is opened as immutable. As
+    an exception, a WAL that lacks its index file, as in a copied folder, gets a new one.
     """
     log, index = _has_usable_wal(path), get_wal_index_path(path).exists()
     options = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
@@ -197,6 +197,7 @@ def _roll_back(database: Database) -> None:
 
 
 def _make_durable(database: Database, path: Path) -> None:
+    """Enable write-ahead logging, full fsync and foreign keys, or raise StorageError."""
     if _fetch_with_retry(database.conn, "PRAGMA journal_mode=WAL", BUSY_TIMEOUT_S) != "wal":
         raise _make_wal_error(path)
     for pragma, wanted in (("synchronous", _FULL), ("foreign_keys", 1)):

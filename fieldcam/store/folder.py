@@ -44,7 +44,7 @@ class DataFolder:
 
 
 def find_database(path: Path) -> Path:
-    """Return the database path of a data folder. An office's marker may set a custom name."""
+    """Return a data folder's database path, using any custom name in its marker file."""
     found = _read_marker(path / MARKER_NAME) or {}
     name = found.get("database", DATABASE_NAME)
     if not isinstance(name, str) or Path(name).name != name:
@@ -53,7 +53,11 @@ def find_database(path: Path) -> Path:
 
 
 def resolve_data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path:
-    """Resolve and validate the data folder's path without creating it."""
+    """Return the data folder's path as `find_data_path` does, without creating it.
+
+    Raises:
+        StorageError: If no path can be determined or the path is a file.
+    """
     path = find_data_path(option, kind)
     if path is None:
         raise StorageError(
@@ -64,7 +68,11 @@ def resolve_data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> P
 
 
 def find_data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> Path | None:
-    """Resolve the data folder's path for optional lookups, or return None if unknown."""
+    """Return the data folder's path from `--data`, the environment or the user's default.
+
+    `option` is the value of `--data`. Without it, `kind` selects the field or the demo folder.
+    Returns None if the user has no home folder.
+    """
     if option is not None:
         return _resolve_folder(option)
     if variable := os.environ.get(DATA_VARIABLE):
@@ -81,7 +89,10 @@ def get_demo_path(path: Path) -> Path:
 
 
 def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) -> DataFolder:
-    """Open a data folder, creating it if necessary. `database` applies only to a new one."""
+    """Open a data folder, creating it if necessary, and check that it holds this `kind`.
+
+    `database` is the database file name, which applies only to a new folder.
+    """
     found = read_data_kind(path)
     if found is None:
         _make_private(path)
@@ -133,12 +144,13 @@ def check_marker(path: Path) -> None:
 
 
 def read_data_kind(path: Path) -> DataKind | None:
-    """Return the kind in a data folder's marker, or None if there is no marker."""
+    """Return whether a data folder holds field or simulated data, or None without a marker."""
     content = _read_marker(path / MARKER_NAME)
     return None if content is None else DataKind(str(content["kind"]))
 
 
 def _resolve_folder(named: Path) -> Path:
+    """Return the absolute path of a data folder given as the folder or its database file."""
     try:
         path = expand_user(named).resolve()
         # A database path refers to its folder.
@@ -152,6 +164,7 @@ def _resolve_folder(named: Path) -> Path:
 
 
 def _require_folder(path: Path) -> Path:
+    """Return the path, or raise StorageError if it or an ancestor is a file."""
     with suppress(PermissionError):  # Later reads and writes report this.
         existing = next(each for each in (path, *path.parents) if each.exists())
         if not existing.is_dir():
@@ -165,6 +178,7 @@ _RECREATE_HINT = "Delete it, then run `fieldcam recover` to recreate it."
 
 
 def _read_marker(marker: Path) -> dict[str, object] | None:
+    """Parse the JSON marker file that identifies a data folder, or return None if absent."""
     try:
         content = json.loads(marker.read_bytes())
     except FileNotFoundError:
@@ -202,7 +216,10 @@ class FolderLock:
 
     @contextmanager
     def try_exclusive(self) -> Iterator[bool]:
-        """Try to hold the lock exclusively, and yield whether that succeeded."""
+        """Try to hold the lock exclusively without waiting, and yield whether that succeeded.
+
+        On exit the lock is held in shared mode.
+        """
         try:
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             acquired = True
@@ -239,7 +256,7 @@ class DiskSpace:
 
     @property
     def reserve_bytes(self) -> int:
-        """The current size of the reserve file."""
+        """The size of the placeholder file that reserves emergency disk space, or 0 if absent."""
         try:
             return self._reserve.stat().st_size
         except OSError:
@@ -261,7 +278,10 @@ class DiskSpace:
             )
 
     def ensure_reserve(self) -> bool:
-        """Create the reserve file if there is space, and return whether it exists."""
+        """Create the file that reserves emergency disk space, and return whether it exists.
+
+        It is not created if the disk has too little room.
+        """
         if self._reserve.exists():
             return True
         if self.free_bytes < self._needed + self._reserve_bytes:
@@ -280,7 +300,7 @@ class DiskSpace:
         return True
 
     def release(self) -> bool:
-        """Delete the reserve file, and return whether there was one."""
+        """Free the emergency disk space by deleting its file; return whether there was one."""
         try:
             self._reserve.unlink()
         except OSError:
@@ -288,6 +308,7 @@ class DiskSpace:
         return True
 
     def _allocate(self) -> None:
+        """Create the file that reserves emergency disk space and allocate its blocks."""
         descriptor = os.open(self._reserve, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o644)
         try:
             os.posix_fallocate(descriptor, 0, self._reserve_bytes)

@@ -115,7 +115,11 @@ def _read_referenced_tables(
 def _iter_references(
     device: EntryId, row: LogRow, parents: dict[str, tuple[tuple[str, str], ...]]
 ) -> Iterator[RowRef]:
-    """Yield the references in a row's text columns."""
+    """Yield the (table, ID) of each row that a synced row refers to.
+
+    This includes its operator and device. `parents` holds each table's foreign keys as (column,
+    referenced table) pairs.
+    """
     named = [(table, row.row.get(column)) for column, table in parents.get(row.kind, ())]
     own = None if row.id == device else device
     for table, key in (*named, ("operator", row.operator), ("device", own)):
@@ -142,6 +146,10 @@ def _find_existing(database: Database, named: Iterable[RowRef]) -> set[RowRef]:
 def _ingest_row(
     database: Database, device: EntryId, row: LogRow, *, is_resolved: bool
 ) -> RowOutcome:
+    """Validate and insert one synced row, and return the outcome.
+
+    The row is deferred unless `is_resolved`, which means that all rows it refers to exist.
+    """
     if not is_valid_row(device, row):
         return RowOutcome.INVALID
     if not is_resolved:
@@ -157,6 +165,7 @@ def _ingest_row(
 
 
 def _insert_row(database: Database, device: EntryId, row: LogRow) -> RowOutcome:
+    """Insert a synced row and its journal entry, or report it as known or conflicting."""
     row = _remap_block(database, row)
     if not _add_entry(database, device, row):
         known = fetch_rows(database, f"SELECT * FROM {row.kind} WHERE id = ?", row.id)
@@ -171,6 +180,7 @@ def _insert_row(database: Database, device: EntryId, row: LogRow) -> RowOutcome:
 
 
 def _remap_block(database: Database, row: LogRow) -> LogRow:
+    """Return the row with a reference to a duplicate block replaced by the canonical one."""
     if "block" not in row.row:
         return row
     known = fetch_rows(
@@ -180,6 +190,7 @@ def _remap_block(database: Database, row: LogRow) -> LogRow:
 
 
 def _link_duplicate_block(database: Database, block: LogRow) -> None:
+    """Record a synced block as an alias of the oldest block with the same details, if any."""
     facts = (block.row[name] for name in ("name", "orchard", "variety", "season"))
     database.execute(
         "INSERT INTO block_alias SELECT ?, id FROM block JOIN active_entry USING (id)"
@@ -189,6 +200,7 @@ def _link_duplicate_block(database: Database, block: LogRow) -> None:
 
 
 def _matches(known: Sequence[dict[str, object]], row: LogRow) -> bool:
+    """Return whether one of the stored rows `known` has all the values of a synced row."""
     return any(all(each[name] == value for name, value in row.row.items()) for each in known)
 
 
@@ -230,6 +242,7 @@ def find_cloned_devices(database: Database) -> frozenset[EntryId]:
 
 
 def _register_clone(database: Database, device: EntryId, copy: EntryId, number: int) -> None:
+    """Create the device row `copy` for clone `number` of a device, unless it exists."""
     if fetch_rows(database, "SELECT 1 FROM device WHERE id = ?", copy):
         return
     (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", device)

@@ -42,7 +42,10 @@ def append(
     why: str | None = None,
     clock: Clock = now,
 ) -> tuple[EntryId, ...]:
-    """Durably write rows in one transaction and return their IDs."""
+    """Durably write rows with their journal entries in one transaction; return their IDs.
+
+    `who` is the operator's ID, and `why` is an optional reason that is stored with each entry.
+    """
     drafts = [row if isinstance(row, Draft) else Draft(row, new_id()) for row in rows]
     with write_transaction(database):
         seq, logical_time = _next_numbers(database, device)
@@ -90,6 +93,7 @@ def insert(database: Database, table: str, values: dict[str, Any]) -> None:
 
 
 def _next_numbers(database: Database, device: EntryId) -> tuple[int, int]:
+    """Return the device's next sequence number and the database's next logical time."""
     sql = "SELECT max(seq) FROM entry WHERE device = ?"
     (seq,) = database.execute(sql, [device]).fetchone()
     return (seq or 0) + 1, get_logical_time(database) + 1
@@ -119,6 +123,7 @@ def find_last_pushed_seq(data: Path, device: EntryId) -> int:
 
 
 def _iter_pushed_logs(data: Path) -> Iterator[str]:
+    """Yield the paths of the log files that were pushed to any remote."""
     for path in data.glob(f"{SYNC_STATE_FOLDER}/*.json"):
         with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError):
             yield from msgspec.json.decode(path.read_bytes(), type=_PushedLogs).sent
@@ -159,5 +164,6 @@ def identify(database: Database, machine: str | None = None, clock: Clock = now)
 
 
 def _lacks_rows(database: Database, device: EntryId) -> bool:
+    """Return whether the database has lost rows that this device already pushed."""
     (here,) = fetch_rows(database, "SELECT max(seq) AS last FROM entry WHERE device = ?", device)
     return bool(here["last"] < find_last_pushed_seq(get_database_path(database).parent, device))

@@ -120,7 +120,7 @@ def _check_values(row: LogRow, parsed: Row) -> None:
 
 
 def _is_typable(values: dict[str, Any]) -> bool:
-    """Return whether the name, and the details that disambiguate it, can be typed."""
+    """Return whether a row's name is valid and all of its text values are printable."""
     texts = (each for each in values.values() if isinstance(each, str))
     return is_valid_name(values.get("name", "-")) and all(map(str.isprintable, texts))
 

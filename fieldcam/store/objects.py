@@ -71,7 +71,7 @@ class Objects:
 
 
 def locate_capture(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
-    """Return the file paths of a capture, given its row."""
+    """Return a capture's file paths, given the database file's path and the capture's row."""
     objects, calibration = Objects(database.parent), capture["calibration"]
     return SavedCapture(
         capture["id"],
@@ -83,7 +83,7 @@ def locate_capture(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
 
 
 def get_objects(database: Database) -> Objects:
-    """Return the object store that belongs to a database."""
+    """Return the content-addressed file store in a database's data folder."""
     return Objects(get_database_path(database).parent)
 
 
@@ -96,12 +96,15 @@ class OffloadRecord(msgspec.Struct, frozen=True):
 
 
 def read_offloaded_images(data: Path) -> Mapping[str, tuple[str, ...]]:
-    """Return the remotes of each offloaded image by name. Some may have been restored."""
+    """Map the name of each image that was offloaded to the remotes that hold it.
+
+    An offloaded image was deleted locally after being synced. Some may have been restored since.
+    """
     return _read_offload_records(tuple(sorted((data / OFFLOADED_FOLDER).glob("*.json"))))
 
 
 def check_not_offloaded(*images: Path) -> None:
-    """Raise ImageOffloadedError if one of these images was offloaded."""
+    """Raise ImageOffloadedError if one of these images exists only on a remote."""
     for image in images:
         if not image.exists() and (
             remotes := read_offloaded_images(image.parents[2]).get(image.name)
@@ -114,6 +117,7 @@ def check_not_offloaded(*images: Path) -> None:
 
 @lru_cache(maxsize=2)
 def _read_offload_records(files: Iterable[Path]) -> Mapping[str, tuple[str, ...]]:
+    """Map image names to the remotes that hold them, skipping unreadable record files."""
     found: dict[str, tuple[str, ...]] = {}
     for file in files:
         try:

@@ -114,6 +114,7 @@ def _derive_table(database: Database, name: str) -> MirrorTable:
 
 
 def _derive_views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the PostgreSQL CREATE statement of each view."""
     required = {
         f"current_{table.name}": {column.name for column in table.columns if column.required}
         for table in tables
@@ -126,7 +127,11 @@ def _derive_views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
 
 
 def _translate_view(statement: str, required: set[str]) -> str:
-    """Translate SQLite's null-safe IS, using `=` for NOT NULL columns so that indexes apply."""
+    """Rewrite the null-safe IS comparisons of a SQLite view for PostgreSQL.
+
+    The NOT NULL columns in `required` use `=` so that indexes apply, and the others use IS NOT
+    DISTINCT FROM.
+    """
 
     def rewrite(found: re.Match[str]) -> str:
         one, column, other = found.groups()
@@ -342,7 +347,10 @@ def _get_mirrored_seqs(connection: Connection) -> dict[str, int]:
 def _copy_rows(
     connection: Connection, source: Database, schema: MirrorSchema, known: Mapping[str, int]
 ) -> int:
-    """Send all rows that may be new, and return how many were."""
+    """Copy the rows that may be new to PostgreSQL, and return how many were new.
+
+    `known` holds the last mirrored sequence number of each device.
+    """
     new = 0
     with _snapshot(source):
         for table in schema.tables:  # The last table, `entry`, has one row per row of the others.
@@ -371,7 +379,7 @@ def _copy_documents(connection: Connection, source: Database) -> None:
 
 @contextmanager
 def _snapshot(source: Database) -> Iterator[None]:
-    """Read all tables from one consistent snapshot."""
+    """Hold a read transaction so that all reads in the context see the same snapshot."""
     with translate_sqlite_errors(get_database_path(source)):
         source.execute("BEGIN")
         try:
@@ -396,6 +404,7 @@ def _iter_new_rows(
 def _copy_table(
     connection: Connection, table: MirrorTable, found: Iterator[tuple[Any, ...]]
 ) -> int:
+    """Bulk-copy the rows `found` into a mirror table, and return how many were new."""
     first = next(found, None)
     if first is None:
         return 0

@@ -54,7 +54,10 @@ class ReadOnlyStore:
         return file.stat().st_ino if self._copy is None else compute_fingerprint(file)
 
     def get_loaded_file_id(self) -> int:
-        """Return `get_file_id` as it was when the temporary copy was made, if there is one."""
+        """Return the `get_file_id` value of the data that this store actually reads.
+
+        With a temporary copy, this is the value from when the copy was made.
+        """
         return self.get_file_id() if self._copy is None else self._copy.source_fingerprint
 
     def close(self) -> None:
@@ -107,7 +110,10 @@ def _check_schema(database: Database, file: Path) -> None:
 
 
 def _is_readable(file: Path) -> bool:
-    """Return False if the file can be read only through a temporary, migrated copy."""
+    """Return whether a database can be opened directly, without a temporary, migrated copy.
+
+    A missing, corrupted or incompatible file also gives True, so that opening it reports the error.
+    """
     if not file.is_file():
         return True
     try:

@@ -94,6 +94,7 @@ def _iter_corrupt_ids(database: Database) -> Iterator[EntryId]:
 
 
 def _is_intact(row: dict[str, Any]) -> bool:
+    """Return whether a result row matches its checksum, or is valid if it has none."""
     written = row["sha256"]
     if written is None:
         return bool(row["sound"])
@@ -154,6 +155,7 @@ def fetch_result(database: Database, key: EntryId) -> AnalysisResult:
 
 
 def _summarize_fruitlet(fruitlet: FruitletSchema) -> dict[str, Any]:
+    """Return the subset of a fruitlet's fields kept in a result row's `sizes` column."""
     x_px, y_px = fruitlet.center_px
     return {
         "id": fruitlet.id,

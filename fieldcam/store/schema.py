@@ -43,6 +43,10 @@ def select_latest(kind: type[Row], condition: str) -> str:
 
 
 def _select_current(kind: type[Row]) -> str:
+    """Return the SELECT for a table's `current_` view, which omits undone rows.
+
+    If the row kind has a key, only the latest row for each key is selected.
+    """
     if not kind.key:
         return (
             f"SELECT own.*, active_entry.logical_time FROM {kind.table} AS own"
@@ -311,6 +315,7 @@ def is_schema_current(database: Database) -> bool:
 
 
 def _build_schema(database: Database, *, is_new: bool) -> None:
+    """Create the tables, or upgrade them if not `is_new`, and add indexes and triggers."""
     script = (files("fieldcam.store") / "schema.sql").read_text(encoding="utf-8")
     if not is_new:
         upgrade.upgrade_tables(database)

@@ -100,7 +100,11 @@ class Store:
         return found
 
     def append(self, *entries: Row | Draft, why: str | None = None) -> tuple[EntryId, ...]:
-        """Durably write rows in one transaction, releasing the reserve if the disk is full."""
+        """Durably write rows in one transaction and return their IDs.
+
+        `why` is an optional reason stored with the rows. If the disk is full, the file that
+        reserves emergency space is deleted and the write is retried.
+        """
         return self.transact(
             lambda: append(
                 self.database,
@@ -115,9 +119,10 @@ class Store:
     def transact(
         self, action: Callable[_Params, _Result], *args: _Params.args, **kwargs: _Params.kwargs
     ) -> _Result:
-        """Run an action in one transaction, which needs only one disk sync.
+        """Call `action` with the given arguments in one transaction and return its result.
 
-        If the disk is full, the reserve is released and the action runs again.
+        This needs only one disk sync. If the disk is full, the file that reserves emergency space
+        is deleted and the action runs again.
         """
 
         def run() -> _Result:
@@ -127,7 +132,10 @@ class Store:
         return self._with_reserve(run)
 
     def undo(self, entry: EntryId, why: str | None = None) -> EntryId:
-        """Revoke a decision, mark, correction, skip or note."""
+        """Revoke a row, such as a decision, mark or note, and return the undo row's ID.
+
+        `why` is an optional reason stored with the undo.
+        """
         return self.append(Undo(entry), why=why)[0]
 
     def save(
@@ -182,7 +190,11 @@ class Store:
         position: Position | None = None,
         followed_by: Callable[[], Sequence[Row]] = tuple,
     ) -> SavedCapture:
-        """Write the sidecar and then the row of a capture whose images are already saved."""
+        """Register a capture whose images are already saved, and return its file paths.
+
+        A sidecar file, from which the row can be recovered, is written before the database row. See
+        `save` for the other arguments.
+        """
         check_data_kind(self.folder, capture.simulated)
         draft = Draft(capture, new_id())
         sidecar = replace(
@@ -255,6 +267,10 @@ class Store:
             self.append(row)
 
     def _with_reserve(self, action: Callable[[], _Result]) -> _Result:
+        """Run an action; if the disk is full, free the reserved emergency space and retry once.
+
+        There is no retry inside an open transaction.
+        """
         inside = self.database.conn.in_transaction
         try:
             return action()

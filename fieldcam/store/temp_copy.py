@@ -23,7 +23,10 @@ _SIBLING_FOLDERS = ("objects", "elsewhere", "calibrations")
 
 
 def lacks_index(file: Path) -> bool:
-    """Return whether a WAL exists without its index, as in a copy made after a crash."""
+    """Return whether a database has a write-ahead log but not the log's index file.
+
+    This happens in a copy made after a crash.
+    """
     return file.is_file() and get_wal_path(file).exists() and not get_wal_index_path(file).exists()
 
 

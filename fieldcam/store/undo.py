@@ -91,6 +91,7 @@ def find_last_undoable(database: Database, device: EntryId, visit: EntryId) -> U
 
 
 def _undo(store: Store, annotation: Undoable | None) -> Undone | None:
+    """Revoke the command that wrote an annotation and describe it; None if there is none."""
     if annotation is None:
         return None
     named = _revoke_command(store, annotation.id)
@@ -112,6 +113,7 @@ def _list_undoable(
 
 
 def _is_fruit_mark(store: Store, mark: Undoable) -> bool:
+    """Return whether a mark is a king fruit mark or a fruitlet added by hand."""
     kind = get_row(store.database, "fruitlet_mark", mark.id)["mark"]
     return kind in (MarkKind.KING, MarkKind.ADDED_BY_HAND)
 
@@ -126,7 +128,10 @@ def _get_tag(database: Database, annotation: Undoable) -> int | None:
 
 
 def _revoke_command(store: Store, entry: EntryId) -> str:
-    """Revoke all rows of an entry's command, and reactivate the rows that it had revoked."""
+    """Undo all rows written by the same command as `entry`, and return the command's label.
+
+    Rows that the command had itself revoked become active again.
+    """
     sql = (
         f"SELECT written.id, written.kind, undo.target {_SAME_MOMENT} LEFT JOIN undo USING (id)"
         " ORDER BY written.seq"

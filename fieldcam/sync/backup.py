@@ -82,6 +82,7 @@ def find_missing_from_backup(
 
 
 def _find_unavailable(folder: DataFolder, target: Path) -> frozenset[str]:
+    """Return the images moved to a remote that are neither local nor in the backup."""
     return frozenset(
         name
         for name in read_offloaded_images(folder.path)

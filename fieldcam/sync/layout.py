@@ -77,7 +77,7 @@ class ReceiptName:
 
 
 def is_object_name(name: str) -> bool:
-    """Return whether this is a valid object name."""
+    """Return whether this is a valid name for a content-addressed stored file."""
     return _OBJECT.fullmatch(name) is not None
 
 
@@ -100,7 +100,7 @@ class SeqRanges:
 
     @classmethod
     def from_logs(cls, paths: Iterable[str]) -> Self:
-        """Return the sequence numbers that these logs contain."""
+        """Return each device's ranges of row sequence numbers, parsed from log file paths."""
         found: dict[EntryId, list[tuple[int, int]]] = {}
         for log in sorted(log for path in paths if (log := LogName.parse(path))):
             ranges = found.setdefault(log.device, [(0, 0)])
@@ -119,12 +119,12 @@ class SeqRanges:
         return index > 0 and seq <= ranges[index - 1][1]
 
     def find_gaps(self, device: EntryId) -> tuple[tuple[int, int], ...]:
-        """Return a device's missing ranges below its highest number."""
+        """Return the (first, last) ranges of sequence numbers missing below a device's highest."""
         ranges = self.ranges.get(device, ())
         return tuple((one[1] + 1, other[0] - 1) for one, other in pairwise(ranges))
 
     def get_last(self, device: EntryId) -> int:
-        """Return a device's highest number, or 0 if it has none."""
+        """Return a device's highest row sequence number, or 0 if it has none."""
         ranges = self.ranges.get(device, ())
         return ranges[-1][1] if ranges else 0
 

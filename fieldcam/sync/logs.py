@@ -56,7 +56,10 @@ class LogFile:
 
 
 def dump_log(device: EntryId, data: DataKind, rows: Sequence[LogRow]) -> LogFile:
-    """Serialize consecutive rows of one device."""
+    """Serialize consecutive rows of one device as a JSON Lines log file for syncing.
+
+    `data` says whether the data is from the field or simulated.
+    """
     encoder = msgspec.json.Encoder()
     header = LogHeader(LOG_FORMAT, SCHEMA_VERSION, data, device)
     content = b"".join(encoder.encode(line) + b"\n" for line in (header, *rows))
@@ -97,6 +100,7 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
 
 
 def _decode_rows(lines: bytes, schema: int) -> tuple[LogRow, ...]:
+    """Decode a log's JSON lines, upgrading the rows if they use an older schema version."""
     if schema == SCHEMA_VERSION:
         return tuple(msgspec.json.Decoder(LogRow).decode_lines(lines))
     old_rows = msgspec.json.Decoder(dict[str, Any]).decode_lines(lines)

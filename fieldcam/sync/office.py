@@ -193,6 +193,11 @@ def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, 
 
 
 def _list_reasons(receipt: Receipt, *, named: bool) -> tuple[str, ...]:
+    """Return the distinct reasons why a device's logs were rejected, sorted.
+
+    If the device is `named` by now, the reason "unnamed" is reworded to say that the logs arrived
+    earlier.
+    """
     reasons = receipt.refused.values()
     return tuple(
         sorted(
@@ -211,7 +216,7 @@ def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:
 def _build_receipts(
     store: Store, result: PullResult, admitted: frozenset[EntryId]
 ) -> dict[EntryId, Receipt]:
-    """Build a receipt for each device that has logs in the inbox."""
+    """Build the office's acknowledgment of ingested and rejected logs for each device."""
     refused: dict[EntryId, dict[str, str]] = {device: {} for device in result.devices}
     for log, reason in {**result.refused, **result.partial}.items():
         refused[log.device][log.path] = reason

@@ -103,7 +103,10 @@ class PullResult:
 def pull_remote(
     store: Store, transport: Transport, admits: Callable[[EntryId], bool]
 ) -> PullResult:
-    """Pull everything new from the devices that `admits` accepts."""
+    """Fetch new rows and files from a remote into the store, and return the outcome.
+
+    `admits` takes a device ID and returns whether to accept that device's data.
+    """
     result = PullResult()
     with _open_staging(store) as folder:
         _pull_rows(
@@ -165,6 +168,7 @@ def find_missing_objects(database: Database, data: Path) -> tuple[StoredObject, 
 def _list_new_logs(
     store: Store, transport: Transport, result: PullResult, admits: Callable[[EntryId], bool]
 ) -> list[LogName]:
+    """Return the remote's logs to ingest, noting misnamed and refused ones in `result`."""
     sizes = transport.list(LOG_FOLDER)
     paths = {path: LogName.parse(path) for path in sizes}
     result.misnamed = frozenset(path for path, name in paths.items() if name is None)
@@ -223,7 +227,10 @@ def _read_log(store: Store, name: LogName, folder: Path) -> RowBatch:
 
 
 def _pull_objects(store: Store, transport: Transport, folder: Path, result: PullResult) -> None:
-    """Download objects and verify each before moving it, since stored files get confirmed."""
+    """Download missing files to the staging `folder`, moving in those whose hash matches.
+
+    Each is verified first because the office's receipts confirm whatever is stored.
+    """
     staged, data = Objects(folder), store.folder.path
     wanted = _select_by_size(store, transport, result)
     folders = {(data / path).parent for path in wanted}

@@ -87,13 +87,20 @@ def _fetch_receipts(transport: Transport, receipts: Sequence[str]) -> dict[str, 
 
 
 def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
-    """Save a remote's state, unless it never received anything and may be a typo."""
+    """Save a remote's state, unless it never received anything and may be a typo.
+
+    `arrived` says whether anything reached the remote during this push.
+    """
     if arrived or state.sent or state.of_copies or is_known(data, state.target, state.place):
         save_state(data, state)
 
 
 def _find_lacking(database: Database, sizes: Mapping[str, int], sent: SeqRanges) -> frozenset[str]:
-    """Return the objects that these rows reference and that are missing or differ in size."""
+    """Return the files that pushed rows reference but the remote lacks at the right size.
+
+    `sizes` holds the remote's file sizes by path, and `sent` the sequence numbers of the pushed
+    rows.
+    """
     if not sent.ranges:
         return frozenset()
     return frozenset(
@@ -215,10 +222,12 @@ def _iter_batches(
 
 
 def _filter_unsent(uploaded: set[str], names: Iterable[str]) -> frozenset[str]:
+    """Return the file names whose remote paths are not in `uploaded`."""
     return frozenset(name for name in names if get_object_path(name) not in uploaded)
 
 
 def _push_log(transport: Transport, log: LogFile, staging: Path) -> None:
+    """Upload one log file by way of a temporary copy in the `staging` folder."""
     file = staging / log.name.path
     try:
         file.parent.mkdir(parents=True, exist_ok=True)

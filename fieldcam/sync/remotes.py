@@ -93,6 +93,7 @@ def _check_mounted(folder: Path) -> None:
 
 
 def _is_media_path(folder: Path) -> bool:
+    """Return whether a path is under a usual mount point for removable or network drives."""
     return any(folder.is_relative_to(each) for each in _MEDIA)
 
 
@@ -155,6 +156,7 @@ def check_still_connected(target: str, remote_id: str, transport: Transport) -> 
 
 
 def _check_outside(data: Path, folder: Path) -> None:
+    """Raise InputError if the remote `folder` is inside the data folder."""
     if folder.resolve().is_relative_to(data.resolve()):
         raise InputError(
             f"{folder} is inside the data folder that is being copied.",
@@ -163,7 +165,10 @@ def _check_outside(data: Path, folder: Path) -> None:
 
 
 def check_not_data_folder(transport: Transport) -> None:
-    """Raise InputError for a data folder, whose app would adopt pushed files as orphans."""
+    """Raise InputError if a remote is itself a fieldcam data folder.
+
+    The app that uses that folder would mistake pushed files for leftovers of a crash.
+    """
     if isinstance(transport, FolderTransport) and read_data_kind(transport.folder) is not None:
         raise InputError(
             f"{transport.folder} is a data folder and cannot be used as a remote.",

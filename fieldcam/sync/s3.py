@@ -89,6 +89,10 @@ class ObjectStoreTransport:
             obstore.rename(self._store, path, f"{REFUSED_FOLDER}/{path}")
 
     def _create(self, root: Path, path: str) -> bool:
+        """Upload a file unless it already exists in the bucket.
+
+        Returns False if the local file is unreadable or does not match the hash in its name.
+        """
         import obstore
         from obstore.exceptions import AlreadyExistsError
 
@@ -103,6 +107,7 @@ class ObjectStoreTransport:
         return True
 
     def _fetch(self, root: Path, path: str) -> bool:
+        """Download a file into `root`, returning False if the bucket does not have it."""
         import obstore
 
         try:

@@ -81,7 +81,11 @@ def _copy_files(paths: Sequence[str], source: str, target: str) -> Iterator[str]
 def _run_rsync(
     *arguments: str, given: Iterable[str] = (), missing_ok: bool = False
 ) -> Iterator[str]:
-    """Run rsync and yield its output lines, raising RemoteError if it fails."""
+    """Run rsync and yield its output lines, raising RemoteError if it fails.
+
+    `given` holds file names to send to its stdin. With `missing_ok`, a missing remote folder is not
+    an error.
+    """
     command = ["rsync", f"--rsh={SSH}", f"--timeout={IDLE_TIMEOUT_S}", *arguments]
     with TemporaryFile("w+") as names, TemporaryFile("w+") as stderr:
         names.writelines(f"{name}\n" for name in given)

@@ -151,7 +151,10 @@ def _expand_clone_logs(paths: Iterable[str], own: EntryId) -> frozenset[str]:
 def filter_in_logs(
     captures: Iterable[StoredCapture], paths: frozenset[str], without: frozenset[str]
 ) -> set[StoredCapture]:
-    """Return the captures that are in these logs and have no file in `without`."""
+    """Return the captures whose rows are in the log files `paths`.
+
+    Captures with an image named in `without` are excluded.
+    """
     on_remote = SeqRanges.from_logs(paths)
     return {
         each

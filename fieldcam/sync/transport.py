@@ -138,7 +138,10 @@ class FolderTransport:
             raise to_storage_error(target, error) from error
 
     def _clear_obstacles(self, paths: Sequence[str]) -> None:
-        """Quarantine folders where files belong and vice versa, as disk corruption leaves them."""
+        """Quarantine any folder where a file belongs, and any file where a folder belongs.
+
+        Disk corruption can leave these in the way of `paths`.
+        """
         above = {str(folder) for path in paths for folder in PurePath(path).parents[:-1]}
         for folder in sorted(above):
             if (self.folder / folder).is_file():
@@ -149,6 +152,7 @@ class FolderTransport:
 
     @contextmanager
     def _translate_disk_full(self) -> Iterator[None]:
+        """Convert StorageFullError to a TargetFullError for this folder within the context."""
         try:
             yield
         except StorageFullError as error:
@@ -157,6 +161,10 @@ class FolderTransport:
             ) from error
 
     def _iter_files(self, top: Path) -> Iterator[tuple[str, int]]:
+        """Yield the relative path and size of each non-hidden file under `top`.
+
+        Symbolic links are not followed and have size 0.
+        """
         for folder, folders, names in os.walk(top, followlinks=False):
             relative = Path(folder).relative_to(self.folder)
             # Links to folders are listed like other links and not followed.
@@ -218,7 +226,11 @@ def _remove_stale_temp_files(folder: Path) -> None:
 def _transfer_all(
     transfer: Callable[[Path, Path], bool], source: Path, target: Path, paths: Sequence[str]
 ) -> Iterator[str]:
-    """Transfer files and yield the paths that succeed, then sync their folders."""
+    """Call `transfer` on each relative path in parallel, yielding those that succeed.
+
+    Files go from the folder `source` to the folder `target`. The target folders are flushed to disk
+    at the end.
+    """
     folders = {(target / path).parent for path in paths}
     try:
         for path in {path.rpartition("/")[0]: path for path in paths}.values():

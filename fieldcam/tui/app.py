@@ -89,7 +89,11 @@ class NavigationGuard:
         self._opening_key: str | None = None
 
     def intercept(self, key: str) -> bool:
-        """Record a key press, and return True if a question was opened instead of running it."""
+        """Record a key press, and return True if it was held back to ask for confirmation.
+
+        This happens when the key that just opened a screen is pressed again and would change data
+        on that screen.
+        """
         screen = self._app.screen
         if not isinstance(screen, FullScreen):
             return False
@@ -109,6 +113,7 @@ class NavigationGuard:
         self._last_press = self._opening_key = None
 
     def _ask(self, active: ActiveBinding) -> None:
+        """Ask whether to run a key binding's action, and run it if confirmed."""
         binding = active.binding
 
         def run_if_confirmed(confirmed: bool | None) -> None:
@@ -139,7 +144,7 @@ class NavigationApp(BaseApp[None]):
         self.navigation_guard = NavigationGuard(self)
 
     def intercept_key(self, key: str) -> bool:
-        """Let the navigation guard intercept a key."""
+        """Return True if the navigation guard held this key back to ask for confirmation."""
         return self.navigation_guard.intercept(key)
 
     def action_route(self) -> None:
@@ -186,7 +191,10 @@ class NavigationApp(BaseApp[None]):
         self.push_screen(HelpScreen(about, list_key_commands(screen)))
 
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
-        """Open a page over the Walk or Aim screen, unless a dialog is open."""
+        """Open the screen that `make(walk, state)` creates, unless a dialog is open.
+
+        It opens over the Walk or Aim screen, and replaces any other page.
+        """
         if isinstance(self.screen, SetUpScreen):
             self.back_to_walk()
         if self.walk is None or not isinstance(self.screen, Page):
@@ -306,6 +314,10 @@ class FieldcamApp(NavigationApp):
             self.simulate_key(event.character.lower())
 
     def _handle_walk_event(self, event: events.LiveEvent) -> None:
+        """Handle a walk event in the UI thread by showing a state, question or notice.
+
+        A WalkCrashed event raises its error.
+        """
         if isinstance(event, events.WalkCrashed):
             raise event.error  # This ends the app. The next start resumes the walk.
         if isinstance(event, events.Changed):
@@ -414,10 +426,12 @@ class FieldcamApp(NavigationApp):
             self.set_interval(UNITS_EVERY_S, self._show_unit_messages)
 
     def _ping_watchdog(self) -> None:
+        """Tell the systemd watchdog that the app is alive, unless the walk is unresponsive."""
         if self.walk is None or self.walk.is_responsive:
             self.manager.notify(ServiceState.ALIVE)
 
     def _show_unit_messages(self) -> None:
+        """Show the messages that fieldcam's systemd units have left, and remove them."""
         for message in pop_unit_messages():
             self._announce(Notice(message))
 
@@ -451,6 +465,7 @@ class FieldcamApp(NavigationApp):
 
     @work(thread=True, group="set-up")
     def _apply_change(self, change: Callable[[], str]) -> None:
+        """Apply a set-up change and report its outcome as a walk event."""
         self._post_walk_event(apply_change(change, self._apply_change))
 
     def _post_walk_event(self, event: events.LiveEvent) -> None:
@@ -458,6 +473,7 @@ class FieldcamApp(NavigationApp):
         self.call_later(self._handle_walk_event, event)
 
     def _use_learned_key(self, key: str | None) -> None:
+        """Add a key pressed on a remote control to the shutter keys for this session."""
         if key is not None:
             self.update_keymap({"capture": self._get_shutter_keys(key)})
             self._announce(
@@ -465,12 +481,18 @@ class FieldcamApp(NavigationApp):
             )
 
     def _get_shutter_keys(self, learned: str = "") -> str:
+        """Return the comma-separated shutter keys, including custom ones and `learned`."""
         return join_shutter_keys(self.custom_keymap.get("capture", ""), learned)
 
     def _run_extra_command(self, command: ExtraCommand) -> None:
         self._announce(Notice(command.run()))
 
     def _show_state(self, state: WalkState) -> None:
+        """Show a new walk state on all open pages.
+
+        In automatic capture mode, this also opens the Aim screen when the walk moves on to the next
+        cluster.
+        """
         before, self.state = self.state, state
         self._confirmations.withdraw(state)
         for page in self.mounted_screens:
@@ -480,6 +502,7 @@ class FieldcamApp(NavigationApp):
             self.action_aim()
 
     def _announce(self, notice: Notice) -> None:
+        """Log a notice, play its sound and show it on all open screens."""
         self.log_lines.append(f"{datetime.now():%H:%M:%S}  {notice.text}")
         if notice.tune is not None:
             self.sound.run(notice.tune)

@@ -139,7 +139,10 @@ def detect_image_style() -> ImageStyle:
 def choose_appearance(
     environ: Mapping[str, str], ask: Callable[[], ImageStyle] = detect_image_style
 ) -> Appearance:
-    """Choose the appearance from the environment, calling `ask` if it leaves the style open."""
+    """Choose the image style and colors from the environment variables.
+
+    If they leave the image style open, `ask` is called to detect it.
+    """
     terminal = environ.get("TERM", "")
     if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
         return Appearance(ImageStyle.NONE, color=False)
@@ -157,7 +160,7 @@ def choose_appearance(
 
 
 def apply_theme(appearance: Appearance, theme: str | None) -> Appearance:
-    """Apply the saved theme if it is this terminal's alternative theme."""
+    """Return the appearance with the saved `theme` if that is its day/night counterpart."""
     return (
         replace(appearance, theme=theme)
         if theme == OPPOSITE_THEME[appearance.theme]

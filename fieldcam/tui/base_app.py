@@ -48,6 +48,7 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         """The queued keys. The first one is being processed."""
 
     async def on_event(self, event: Event) -> None:
+        """Queue key and paste events so that each is fully handled before the next."""
         if isinstance(event, Key | Paste) and not event.is_forwarded:
             self._pending_keys.append(event)
             if len(self._pending_keys) == 1:
@@ -67,6 +68,7 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         return False
 
     async def _process_next_key(self) -> None:
+        """Dispatch the first queued key, and arrange for the next once it has been handled."""
         key = self._pending_keys[0]
         if not (isinstance(key, Key) and self.intercept_key(key.key)):
             await super().on_event(key)
@@ -74,15 +76,20 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         self.set_timer(KEY_TIMEOUT_S, partial(self._finish_key, key))
 
     def _iter_focus_path(self) -> Iterator[DOMNode]:
+        """Yield the focused widget and its ancestors, repeating the chain `ROUNDS` times."""
         for _ in range(ROUNDS):
             yield from (self.focused or self.screen).ancestors_with_self
 
     def _queue_behind(self, key: Event, path: Iterator[DOMNode]) -> None:
-        """Wait behind each node's pending messages in turn, skipping closed nodes."""
+        """Finish a key once each widget in `path` has handled its pending messages in turn.
+
+        Closed widgets are skipped.
+        """
         if not any(node.call_later(self._queue_behind, key, path) for node in path):
             self.call_later(self._finish_key, key)
 
     async def _finish_key(self, key: Event) -> None:
+        """Remove a handled key from the head of the queue and dispatch the next one."""
         if self._pending_keys and self._pending_keys[0] is key:
             self._pending_keys.popleft()
             if self._pending_keys:
@@ -115,7 +122,10 @@ class SafeOutput:
 
 
 def _make_lenient_decoder(encoding: str) -> Callable[[], IncrementalDecoder]:
-    """Return a lenient decoder, because a key in another encoding crashes Textual's."""
+    """Return a decoder factory that replaces invalid bytes instead of raising.
+
+    Textual's own decoder crashes on a key sent in another encoding.
+    """
     return partial(getincrementaldecoder(encoding), errors="replace")
 
 

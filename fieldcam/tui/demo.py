@@ -124,21 +124,25 @@ def build_camera_commands(
 
 
 def _build_fault_command(camera: VirtualCamera, mishap: CameraFault) -> ExtraCommand:
+    """Return a command palette entry that makes the virtual camera simulate a fault."""
     name, _, description = FAULT_TEXTS[mishap]
     return ExtraCommand(f"Camera: {name}", description, partial(_inject_fault, camera, mishap))
 
 
 def _inject_fault(camera: VirtualCamera, mishap: CameraFault) -> str:
+    """Make the virtual camera simulate a fault, and return a status message."""
     camera.inject_fault(mishap)
     return FAULT_TEXTS[mishap][1]
 
 
 def _plug_in(camera: VirtualCamera) -> str:
+    """Clear the virtual camera's simulated fault, and return a status message."""
     camera.inject_fault(None)
     return "The camera is plugged in and will reconnect in a moment."
 
 
 def _press(camera: VirtualCamera) -> str:
+    """Press the virtual camera's shutter button, and return a status message."""
     camera.press()
     return "The camera's shutter button was pressed."
 
@@ -178,7 +182,10 @@ def run_simulated_visit(
     data: Path | None,
     lines: Sequence[str] = (),
 ) -> None:
-    """Run the app on a simulated visit until the operator quits. `data` is the `--data` option."""
+    """Run the app on a simulated visit until the operator quits.
+
+    `data` is the `--data` option, and `lines` holds extra messages to show at startup.
+    """
     found = (*run_startup_check(store).messages, *iter_gps_notices(os.environ), *lines)
     setup = WalkSetup(store, lambda: walk.day)
     setup.sign_in(OPERATOR)
@@ -224,7 +231,10 @@ def _format_demo_end(path: Path, days: Sequence[int]) -> str:
 def find_due_visit(
     store: Store, block: EntryId, first_day: date, days: Sequence[int]
 ) -> tuple[int, EntryId]:
-    """Return the first day and visit that is not complete, or else the last one."""
+    """Return the day offset and ID of the first incomplete visit, or else of the last.
+
+    `days` holds offsets from `first_day`. Visits are created as needed.
+    """
     for day in days:
         visit = store.ensure_visit(block, first_day + timedelta(days=day))
         if not load_route(store.database, visit).is_complete:
@@ -266,7 +276,10 @@ def group_by_day(captures: Sequence[CaptureFile]) -> Days:
 
 
 def choose_visit(store: Store, name: str, days: Days) -> tuple[date, EntryId]:
-    """Return the first day with clusters left, or else the last, after adding its clusters."""
+    """Return the date and visit ID of the first replay day with clusters left to capture.
+
+    If all are complete, the last day is used. The block, visits and clusters are created as needed.
+    """
     block = store.ensure_block(Block(f"Replay of {name}"))
     for day, captures in days.items():
         visit = store.ensure_visit(block, day)

@@ -95,7 +95,7 @@ def find_action_key(screen: Screen[object], action: str) -> str:
 
 
 def get_key_label(default: str) -> str:
-    """Return the name of the key that currently replaces a default key, for messages."""
+    """Return the display name of a default key, or of the custom key that replaces it."""
     return _REMAPPED.get().get(default, default)
 
 
@@ -193,6 +193,7 @@ def _to_command_id(description: str) -> str:
 
 
 def _resolve_command(name: str, screens: BindingGroups) -> str:
+    """Return the binding ID for a command name in keys.toml, or raise InputError."""
     known = {binding.id: None for screen in screens for binding in screen if binding.id}
     if (found := _to_command_id(name)) in known:
         return found
@@ -223,7 +224,7 @@ def _is_symbol_name(key: str) -> bool:
 def _iter_conflicts(
     wanted: Mapping[str, Sequence[str]], screens: BindingGroups
 ) -> Iterator[tuple[str, str, str]]:
-    """Yield each command whose key is taken, with the key and its current function.
+    """Yield (command, key, existing function) for each custom key that is already taken.
 
     The default shutter keys stay reserved even if the shutter gets more keys.
     """

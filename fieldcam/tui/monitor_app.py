@@ -56,6 +56,7 @@ class MonitorApp(BaseApp[None]):
         self.call_later(self._apply_update, update)
 
     def _apply_update(self, update: MonitorUpdate) -> None:
+        """Show a walk update, switching to the Aim screen while previews are arriving."""
         match update:
             case Previewed() as preview:
                 began, self._preview = self._preview is None, preview

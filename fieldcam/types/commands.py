@@ -232,7 +232,7 @@ class Walk(Protocol):
 
     @property
     def is_responsive(self) -> bool:
-        """Whether all threads are alive and the worker responds or is shown as stopped."""
+        """Whether all threads are alive and the analysis process responds or is reported down."""
         ...
 
     def close(self) -> None:

@@ -77,12 +77,13 @@ def decode_mask(runs: list[int], width: int, height: int) -> BoolMask:
 
 
 def encode_disparity(disparity_px: FloatMap) -> dict[str, Any]:
-    """Pack an (H, W) disparity map in steps of 1/64 px above the floor of its minimum.
+    """Compress an (H, W) disparity map and return the fields that store it in JSON.
 
-    A map that spans more than 1023 px, which no supported camera produces, uses coarser steps.
+    Values are rounded to steps of 1/64 px above the floor of the map's minimum. A map that spans
+    more than 1023 px, which no supported camera produces, uses coarser steps.
     """
     known = np.isfinite(disparity_px)
-    lowest = _floor_of_stored(float(disparity_px[known].min())) if known.any() else 0
+    lowest = _floor_quantized(float(disparity_px[known].min())) if known.any() else 0
     span = float(disparity_px[known].max()) - lowest if known.any() else 0.0
     steps_per_px = min(DISPARITY_STEPS_PER_PX, (MAX_STORED - 1) / max(span, 1.0))
     above = np.where(known, disparity_px.astype(np.float64) - lowest, 0.0)
@@ -96,7 +97,8 @@ def encode_disparity(disparity_px: FloatMap) -> dict[str, Any]:
     }
 
 
-def _floor_of_stored(disparity_px: float) -> int:
+def _floor_quantized(disparity_px: float) -> int:
+    """Round a disparity to the stored 1/64 px step, then down to a whole pixel."""
     # Round to a step first, so that encoding is idempotent. Otherwise -0.004 would get the offset
     # -1, decode to 0, and get the offset 0 when encoded again.
     return math.floor(round(disparity_px * DISPARITY_STEPS_PER_PX) / DISPARITY_STEPS_PER_PX)
@@ -130,13 +132,17 @@ def decode_cloud(text: str, points: int) -> Points:
 
 
 def _checked_pixels(width: int, height: int) -> int:
+    """Return width times height, raising ValueError if negative or above `MAX_PIXELS`."""
     if width < 0 or height < 0 or width * height > MAX_PIXELS:
         raise ValueError("invalid window size")
     return width * height
 
 
 def _delta_encode(steps: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
-    """Subtract a planar prediction from each value, with uint16 wraparound."""
+    """Replace values by their differences along rows and columns, to compress better.
+
+    The arithmetic wraps around as uint16.
+    """
     across = np.diff(steps, axis=1, prepend=np.uint16(0))
     return np.diff(across, axis=0, prepend=np.uint16(0))
 
@@ -152,6 +158,7 @@ def _split_bytes(values: npt.NDArray[np.uint16]) -> bytes:
 
 
 def _pack(data: bytes) -> str:
+    """Compress bytes with zlib and encode them as Base64 text."""
     return base64.b64encode(zlib.compress(data, COMPRESSION_LEVEL)).decode("ascii")
 
 
@@ -405,6 +412,7 @@ class _Version(Schema, frozen=True):
 
 
 def _check_version(text: str) -> None:
+    """Raise InvalidResultError unless the JSON is a result of a supported format version."""
     try:
         schema = msgspec.json.decode(text, type=_Version).schema
     except msgspec.ValidationError as error:

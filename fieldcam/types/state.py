@@ -322,7 +322,11 @@ class Cue:
 def compute_cue(
     due: int | None, tags: Sequence[TagPose], before: Cue | None, flash_ready: bool
 ) -> Cue:
-    """Compute the aiming cue from the visible tags and the previous cue, `before`."""
+    """Compute the live aiming feedback from the tags that a preview frame shows.
+
+    `due` is the expected tag ID, or None for any tag. `before` is the previous frame's cue, which
+    is used to measure camera movement.
+    """
     poses = [tag for tag in tags if due in (None, tag.id)]
     position_mm = poses[0].translation_mm if len(poses) == 1 else None
     last_mm = before.position_mm if before is not None and before.expected_tag == due else None

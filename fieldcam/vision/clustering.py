@@ -42,7 +42,10 @@ PAPER_CLUSTERS = ClusterParameters(merge_mm=50.0)
 def find_clusters(
     centroids_mm: Floats, parameters: ClusterParameters | None = None
 ) -> tuple[Community, ...]:
-    """Group fruitlets by their (N, 3) centroids. Each joins at most one community."""
+    """Group fruitlets into clusters by their (N, 3) centroids, as tuples of indices.
+
+    Each fruitlet joins at most one cluster (graph community).
+    """
     parameters = parameters or ClusterParameters()
     order = np.lexsort(centroids_mm.T[::-1])
     points = centroids_mm[order]
@@ -73,9 +76,9 @@ def find_target_cluster(
 def add_singletons(
     communities: Sequence[Community], certain: Sequence[int]
 ) -> tuple[Community, ...]:
-    """Add each unassigned fruitlet in `certain` as a community of its own.
+    """Add each unclustered fruitlet whose index is in `certain` as a cluster of its own.
 
-    Otherwise a cluster with only one fruitlet left would lose its tag to the next community.
+    Otherwise a cluster with only one fruitlet left would lose its tag to the next cluster.
     Low-confidence detections near the tag must not be in `certain`.
     """
     return tuple(sorted([*communities, *((i,) for i in _unassigned(certain, communities))]))
@@ -120,7 +123,11 @@ def tag_distance_mm(members: Floats, tag: Floats) -> float:
 def _find_communities(
     points: Floats, nodes: Sequence[int], tau_mm: float, seed: int
 ) -> list[list[int]]:
-    """Find Louvain communities of two or more, weighting closer pairs more heavily."""
+    """Group the points indexed by `nodes` with Louvain graph community detection.
+
+    Points closer than `tau_mm` are linked, more strongly the closer they are. Only groups of two or
+    more are returned.
+    """
     graph: nx.Graph[int] = nx.Graph()
     for position, i in enumerate(nodes):
         for j in nodes[position + 1 :]:
@@ -150,7 +157,11 @@ def _merge_groups(groups: Sequence[list[int]], pair: tuple[int, int]) -> list[li
 def _closest_pair(
     points: Floats, groups: Sequence[list[int]], limit_mm: float
 ) -> tuple[int, int] | None:
-    """Find the closest community of two and neighbor whose union is compact enough."""
+    """Return the indices of the closest two-fruitlet group and neighbor that can merge.
+
+    They can merge if all members are within `limit_mm` of their joint centroid. The result is None
+    if no pair can.
+    """
     centers = [points[g].mean(axis=0) for g in groups]
     candidates = []
     for small, group in enumerate(groups):

@@ -61,7 +61,10 @@ class EllipseFit:
 
 
 def to_ellipse(center_px: tuple[float, float], shape: Floats) -> Ellipse:
-    """Convert |L (p - c)| = 1, with a (2, 2) L in 1/px, to axes and an angle."""
+    """Convert an ellipse from center and matrix form to axis lengths and an angle.
+
+    The (2, 2) `shape` matrix L, in 1/px, defines the points p with |L (p - center)| = 1.
+    """
     values, axes = np.linalg.eigh(shape)
     angle = float(np.arctan2(axes[1, 0], axes[0, 0]))
     return Ellipse(center_px, 2.0 / float(values[0]), 2.0 / float(values[1]), angle)
@@ -113,6 +116,11 @@ class _Problem:
 
     @classmethod
     def build(cls, points: Floats, edges: int, size: float, parameters: FitParameters) -> _Problem:
+        """Set up an ellipse fit for points whose first `edges` are true edge points.
+
+        The rest are occluded and get less weight. The points were centered and divided by `size`,
+        in pixels.
+        """
         is_edge = np.arange(len(points)) < edges
         occluded_sd = max(parameters.occluded_sd_fraction * 2, parameters.edge_sd_px / size)
         return cls(
@@ -125,6 +133,7 @@ class _Problem:
         )
 
     def solve(self) -> Floats | None:
+        """Fit the ellipse by robust Gauss-Newton; return its five parameters or None."""
         state = self._initial_guess()
         for k in range(MAX_ITERATIONS):
             # Start with a wide tolerance so that the fit can recover from a poor initial guess.
@@ -145,6 +154,10 @@ class _Problem:
         return float(1.4826 * np.median(np.abs(distance)))
 
     def minor_sd(self, state: Floats, spread: float) -> float:
+        """Return the standard deviation of the fitted minor axis, in normalized units.
+
+        `spread` is the standard deviation of the edge residuals.
+        """
         distance, jacobian = _distances(self.points, state)
         sd = np.where(self.is_edge, np.maximum(self.sd, spread), self.sd)
         normal, _ = self._normal_equations(state, distance, jacobian, sd)
@@ -180,7 +193,11 @@ class _Problem:
 
 
 def _distances(points: Floats, state: Floats) -> tuple[Floats, Floats]:
-    """Return (N,) first-order distances, positive outside, and their (N, 5) Jacobian."""
+    """Return the (N,) approximate distances of points from an ellipse, and their Jacobian.
+
+    Distances are positive outside. `state` holds the center and the three entries of the symmetric
+    shape matrix, so the Jacobian is (N, 5).
+    """
     shape = _matrix(state)
     offset = points - state[:2]
     mapped = offset @ shape
@@ -200,11 +217,12 @@ def _distances(points: Floats, state: Floats) -> tuple[Floats, Floats]:
 
 
 def _matrix(state: Floats) -> Floats:
+    """Return the symmetric (2, 2) shape matrix from the five ellipse parameters."""
     return np.array([[state[2], state[3]], [state[3], state[4]]])
 
 
 def _is_plausible(state: Floats) -> bool:
-    """Return whether both eigenvalues of the matrix are positive and within bounds."""
+    """Return whether five ellipse parameters are finite and give reasonable axis lengths."""
     a, b, d = (float(v) for v in state[2:])
     if not math.isfinite(a + b + d + float(state[0]) + float(state[1])):
         return False
@@ -213,6 +231,7 @@ def _is_plausible(state: Floats) -> bool:
 
 
 def _coverage(edge: Floats, center: Floats, shape: Floats, tolerance_px: float) -> float:
+    """Return the fraction of an ellipse's angular sectors that have an edge point on it."""
     mapped = (edge - center) @ shape
     radius = np.linalg.norm(mapped, axis=1)
     on_it = np.abs(radius - 1) <= tolerance_px * float(np.linalg.eigvalsh(shape)[1])

@@ -220,6 +220,7 @@ def describe_model(
 
 
 def _inherit_settings(role: NetworkRole, data: Path, shipped: Path | None) -> dict[str, Any]:
+    """Return the parameters of the current network for a role, for its replacement to use."""
     replaced = find_models(data, shipped)
     if role is NetworkRole.SEGMENTATION:
         return {"score_threshold": replaced.segmentation.score_threshold}
@@ -318,6 +319,7 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
 
 
 def _parse_uncertainty(model: ModelFile) -> Uncertainty:
+    """Read the parameters of the diameter error model from a network's manifest entry."""
     parts, known = (
         model.metadata.get("uncertainty", {}),
         [each.name for each in fields(Uncertainty)],

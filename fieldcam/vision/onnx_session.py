@@ -96,6 +96,7 @@ class OnnxModel:
 
     @functools.cached_property
     def _session(self) -> onnxruntime.InferenceSession:
+        """The ONNX Runtime session, opened on first use and checked against the signature."""
         if not self.path.is_file():
             raise ModelError(
                 f"The network {self.path.name} is missing from {self.path.parent}.",

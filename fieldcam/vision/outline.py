@@ -67,7 +67,11 @@ def trace_pixel_outline(mask: Mask) -> Floats:
 
 
 def trace_zero_contour(logits: FloatMap, x0: int, y0: int) -> Outline:
-    """Find the zero crossings of (h, w) logits by linear interpolation between pixels."""
+    """Trace a mask's subpixel outline, where its (h, w) logits cross zero.
+
+    Crossings are interpolated linearly between pixels. `x0` and `y0` are the window's position in
+    the image.
+    """
     values = remove_specks(logits)
     down, across = (np.asarray(g, dtype=np.float64) for g in np.gradient(values))
     found = []
@@ -87,7 +91,7 @@ def trace_zero_contour(logits: FloatMap, x0: int, y0: int) -> Outline:
 
 
 def remove_specks(logits: FloatMap) -> Floats:
-    """Make the (h, w) logits of a mask's small components negative."""
+    """Return (h, w) mask logits with small disconnected blobs turned into background."""
     values = logits.astype(np.float64)
     values[values == 0] = -1e-6
     count, labels = cv2.connectedComponents((values > 0).astype(np.uint8), connectivity=4)
@@ -117,7 +121,10 @@ def find_true_edge(outline: Outline, instance: Instance, occluders: Mask | None)
 
 
 def find_occluded_arc(outline: Outline, silhouette: Outline) -> Floats:
-    """Return the (M, 2) silhouette points that are far from the visible outline."""
+    """Return the (M, 2) points of a fruitlet's predicted full outline that are hidden.
+
+    These are the points of `silhouette` that are far from the visible `outline`.
+    """
     return silhouette.points_px[
         _nearest_distance(silhouette.points_px, outline.points_px) > CORNER_PX
     ]
@@ -173,12 +180,14 @@ def _nearest_distance(points: Floats, others: Floats) -> Floats:
 
 
 def _neighbor_pairs(values: Floats, axis: int) -> tuple[Floats, Floats]:
+    """Return an array without its last and without its first row (axis 0) or column."""
     return (values[:-1], values[1:]) if axis == 0 else (values[:, :-1], values[:, 1:])
 
 
 def _interpolate(
     values: Floats, axis: int, at: tuple[npt.NDArray[np.intp], ...], fraction: Floats
 ) -> Floats:
+    """Interpolate from the pixels `at` toward their next neighbors along an axis."""
     first, second = _neighbor_pairs(values, axis)
     return np.asarray(first[at] * (1 - fraction) + second[at] * fraction, dtype=np.float64)
 
@@ -204,7 +213,7 @@ def build_observations(
     window: DisparityWindow,
     calibration: Calibration,
 ) -> list[Observation]:
-    """Build an observation for each instance and its point cloud."""
+    """Bundle each detected fruitlet with the depth and occluder data needed to size it."""
     disparities_px = [
         _median_disparity(i, cloud, window) for i, cloud in zip(instances, clouds, strict=True)
     ]
@@ -236,7 +245,11 @@ def _find_occluders(
     window: DisparityWindow,
     calibration: Calibration,
 ) -> Mask:
-    """Return a mask of the nearer fruitlets and all other nearer surfaces."""
+    """Return a mask of everything that lies in front of the fruitlet `own`.
+
+    This is the `nearer` fruitlets and all other nearer surfaces. `own_px` is the fruitlet's median
+    disparity.
+    """
     region = get_occluder_region(own)
     front_px = _front_disparity(own.visible.area_px, own_px, calibration)
     blocked = window.crop_to(region) > front_px + FRONT_MARGIN_PX

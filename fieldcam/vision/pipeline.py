@@ -180,6 +180,7 @@ class Pipeline:
             return first if retry is None else self._run_stages(retry, timer)
 
     def _run_stages(self, task: AnalysisTask, timer: _StageTimer) -> AnalysisResult:
+        """Run one analysis pass, from tag detection to fruitlet sizes and the verdict."""
         pair, calibration, settings = task.pair, task.calibration, task.settings
         untagged = task.expectation.untagged
         with timer.stage("tags"):
@@ -310,6 +311,7 @@ class _StageTimer:
 
     @contextmanager
     def stage(self, name: str) -> Iterator[None]:
+        """Add the duration of a `with` block to the named stage's total, in milliseconds."""
         start = perf_counter()
         try:
             yield

@@ -124,7 +124,10 @@ class PatchMatches:
 
 
 def match_patches(left: ImageU8, right: ImageU8, region: Region) -> PatchMatches:
-    """Match patches from a region of the left image. Both images are (H, W) grayscale."""
+    """Find textured patches of the left image in the right one and measure their shifts.
+
+    Patches come from `region`. Both images are (H, W) grayscale.
+    """
     size = (left.shape[1] // COARSE_FACTOR, left.shape[0] // COARSE_FACTOR)
     small = [
         np.asarray(cv2.resize(i, size, interpolation=cv2.INTER_AREA), np.uint8)
@@ -153,6 +156,11 @@ def _find_features(small: ImageU8, region: Region) -> list[tuple[int, int]]:
 def _match_feature(
     left: ImageU8, right: ImageU8, small: list[ImageU8], spot: tuple[int, int]
 ) -> tuple[float, float] | None:
+    """Return a left patch's (x, y) shift between the images, or None without a match.
+
+    The patch at `spot` is matched in the downsampled pair `small`, and then refined at full
+    resolution.
+    """
     coarse = _find_best_match(small[0], small[1], spot, spot, PATCH_PX, (REACH_X, REACH_Y))
     if coarse is None or coarse[2] < MIN_SCORE:
         return None
@@ -170,7 +178,11 @@ def _find_best_match(
     left: ImageU8, right: ImageU8, spot: tuple[int, int],
     guess: tuple[int, int], side: int, reach: tuple[int, int],
 ) -> tuple[float, float, float] | None:  # fmt: skip
-    """Return x, y and score of the best match for a left patch in the right image."""
+    """Return x, y and score of the best match for a left patch in the right image.
+
+    The patch is `side` pixels wide and centered on `spot`. The search extends `reach` (x, y) pixels
+    around `guess`. The result is None if the patch does not fit.
+    """
     half, (height, width) = side // 2, left.shape[:2]
     (x, y), (u, v) = spot, guess
     x0, x1 = max(u - reach[0] - half, 0), min(u + reach[0] + half + 1, width)
@@ -402,6 +414,7 @@ def measure_clipped_fraction(gray: ImageU8) -> float:
 
 
 def _measure_depth_fraction(window: DisparityWindow, fruitlets: tuple[Fruitlet, ...]) -> float:
+    """Return the fraction of the fruitlets' pixels that have a disparity, or 0 if none."""
     depths = [window.crop_to(f.mask.region)[f.mask.window] for f in fruitlets]
     return float(np.isfinite(np.concatenate(depths)).mean()) if depths else 0.0
 

@@ -70,12 +70,14 @@ def compute_search_radius_px(range_mm: float, calibration: Calibration) -> float
 def _make_square(
     center_px: tuple[float, float], range_mm: float, calibration: Calibration, whole: Region
 ) -> Region:
+    """Return the search square around a point at a given depth, clipped to `whole`."""
     half = _side_px(range_mm, calibration) // 2
     x, y = round(center_px[0]), round(center_px[1])
     return Region(x - half, y - half, x + half, y + half).intersect(whole)
 
 
 def _side_px(range_mm: float, calibration: Calibration) -> int:
+    """Return the search square's side in pixels at a depth, rounded up for the networks."""
     side = REGION_MM * calibration.px_per_mm(range_mm)
     return max(math.ceil(side / MULTIPLE_PX) * MULTIPLE_PX, MIN_SIDE_PX)
 
@@ -109,10 +111,10 @@ class AnalysisTask:
         return get_tag_region(anchor, self.calibration, *size_px)
 
     def plan_second_pass(self, first: AnalysisResult) -> Self | None:
-        """Return a shifted task if the region cut off target fruitlets, or else None.
+        """Return a task with a shifted search region if target fruitlets were cut off.
 
-        There is no second pass after RETAKE: if the tag's cluster is out of view, it could size a
-        neighboring one.
+        The result is None otherwise, and after a RETAKE verdict: if the tag's cluster is out of
+        view, a second pass could size a neighboring one.
         """
         if first.verdict.status is Status.RETAKE:
             return None
@@ -150,7 +152,10 @@ class AnalysisTask:
     def _refine_disparity(
         self, matcher: StereoMatcher, coarse: DisparityWindow, instances: Sequence[Instance]
     ) -> DisparityWindow:
-        """Match around the range of the most central fruitlet, which substitutes for the tag."""
+        """Recompute the disparity around the depth of the most central fruitlet.
+
+        That fruitlet's depth in the `coarse` map substitutes for the tag's.
+        """
         for instance in sorted(instances, key=lambda each: self.distance_from_center_px([each])):
             seen = coarse.crop_to(instance.visible.region)[instance.visible.window]
             if np.isfinite(seen).any():

@@ -126,6 +126,7 @@ def _is_inside_any(x: float, y: float, found: Sequence[Instance]) -> bool:
 
 
 def _decode_instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
+    """Convert one network detection to image-resolution masks, or None if it is tiny."""
     box = tuple(float(v) for v in raw.mask_boxes_px[index])
     (left, top), (right, bottom) = map(math.floor, box[:2]), map(math.ceil, box[2:])
     window = Region(left, top, right, bottom).intersect(region)
@@ -196,6 +197,7 @@ def is_cut(instance: Instance, region: Region) -> bool:
 
 
 def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
+    """Drop each detection whose mask is largely covered by an earlier one in the list."""
     kept: list[Instance] = []
     for candidate in found:
         area = max(candidate.visible.area_px, 1)

@@ -101,6 +101,7 @@ def _try_stereo(model: StereoModel, left: ImageU8, right: ImageU8) -> None:
 def _check_outputs(
     model: ModelFile, output: Mapping[str, npt.NDArray[np.generic]], shapes: Mapping[str, _Shape]
 ) -> None:
+    """Raise ModelError if a network's test outputs have the wrong shapes or bad values."""
     for name, wanted in shapes.items():
         values = output[name]
         fits = len(values.shape) == len(wanted) and all(

@@ -101,7 +101,7 @@ class Surface:
 
     @classmethod
     def from_observation(cls, observed: Observation) -> Self:
-        """Sample the pixels that are known to lie on the fruitlet."""
+        """Sample the image positions and disparities of pixels known to lie on the fruitlet."""
         mask = observed.instance.visible
         values = observed.window.crop_to(mask.region)
         rows, columns = np.nonzero(observed.known & np.isfinite(values))
@@ -142,6 +142,10 @@ def compute_diameter(
 
 
 def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:
+    """Return a sphere's radius in mm from its distance and the tangent of its half-angle.
+
+    Without `perspective`, the small-angle approximation is used.
+    """
     return distance_mm * (tangent / np.sqrt(1 + tangent**2) if perspective else tangent)
 
 
@@ -183,7 +187,11 @@ def size_fruitlet(
     parameters: SizingParameters | None = None,
     corrections: Corrections | None = None,
 ) -> SizedOutline:
-    """Size a fruitlet with the default method."""
+    """Measure a fruitlet's diameter from an ellipse fitted to its outline and its depth.
+
+    This is the default method. The result's flags name any problems, such as occlusion or missing
+    depth.
+    """
     parameters, corrections = parameters or SizingParameters(), corrections or Corrections()
     surface = Surface.from_observation(observed)
     median = surface.median_px
@@ -233,6 +241,10 @@ def size_by_paper(observed: Observation) -> SizedOutline:
 def _fit_outline(
     observed: Observation, parameters: SizingParameters, corrections: Corrections
 ) -> EllipseFit | None:
+    """Fit an ellipse to a fruitlet's outline, discounting occluded parts if enabled.
+
+    The result is None if no ellipse fits.
+    """
     instance = observed.instance
     mask = instance.visible
     outline = trace_zero_contour(instance.visible_logits, mask.x0, mask.y0)
@@ -282,6 +294,7 @@ def _opencv_ellipse(points: Floats) -> Ellipse:
 def _outline_flags(
     fit: EllipseFit, visible: float, score: float, parameters: SizingParameters
 ) -> Iterator[Flag]:
+    """Yield flags if too little of the outline is visible or it fits an ellipse poorly."""
     if fit.coverage < parameters.min_coverage or visible < parameters.min_visible_fraction:
         yield Flag.HIDDEN
     minor = fit.ellipse.minor_px
@@ -294,6 +307,7 @@ def _outline_flags(
 def _value_flags(
     diameter_mm: float, sd_mm: float, spread_mm: float, parameters: SizingParameters
 ) -> Iterator[Flag]:
+    """Yield flags if a diameter is too uncertain or implausible, or its depths disagree."""
     if sd_mm > min(parameters.max_sd_mm, parameters.max_sd_fraction * diameter_mm):
         yield Flag.HIDDEN
     plausible = parameters.min_diameter_mm <= diameter_mm <= parameters.max_diameter_mm

@@ -52,7 +52,10 @@ class StereoMatcher(Protocol):
         ...
 
     def match(self, left: ImageU8, right: ImageU8) -> FloatMap:
-        """Return the (H, W) residual disparity of two equal-size crops, with NaN if unknown."""
+        """Return the (H, W) disparity between two equal-size crops, with NaN if unknown.
+
+        It excludes the offset between the crops, so it can be negative.
+        """
         ...
 
     def with_search_range(self, search_px: float) -> Self:
@@ -140,7 +143,11 @@ def _refine_tile(
 
 
 def _find_layer_offsets(guess: FloatMap, search_px: float) -> list[int]:
-    """Return offsets whose windows cover a tile's coarse disparities, most common first."""
+    """Return the disparities around which to search a tile, to cover its depth layers.
+
+    Together their windows of ±`search_px` cover the coarse disparities in `guess`. The most common
+    comes first.
+    """
     known = guess[np.isfinite(guess)]
     least = max(1, round(MIN_LAYER_FRACTION * guess.size))
     offsets: list[int] = []

@@ -170,7 +170,10 @@ def _shared_detector(decimation: float) -> SharedDetector:
 
 
 def _detect_multiscale(gray: ImageU8) -> list[Detection]:
-    """Detect at half resolution, which is five times faster, unless a tag is too small."""
+    """Detect tags at half resolution, then at full if none is found or one is too small.
+
+    Half resolution is five times faster.
+    """
     for decimation in (2.0, 1.0):
         found = [
             detection
@@ -244,10 +247,10 @@ Pose = tuple[tuple[float, float, float], tuple[tuple[float, float, float], ...]]
 
 
 def _solve_pose(corners: Floats, calibration: Calibration, tag_size_mm: float) -> Pose | None:
-    """Return the translation in mm and the rotation of the better of a square's two poses.
+    """Estimate a tag's translation in mm and rotation from its four corners, or None.
 
-    The tag frame is x right, y down and z away from the viewer. It matches the camera frame for an
-    upright tag seen head-on.
+    Of the two poses that fit a square, the better one is used. The tag frame is x right, y down and
+    z away from the viewer. It matches the camera frame for an upright tag seen head-on.
     """
     half = tag_size_mm / 2
     square_mm = np.array([(-half, half, 0), (half, half, 0), (half, -half, 0), (-half, -half, 0)])

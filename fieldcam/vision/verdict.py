@@ -124,7 +124,10 @@ def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iter
 
 
 def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iterator[Finding]:
-    """Ask the operator to count if too much of the target cluster may be unmeasured."""
+    """Ask the operator to check the count if too much of the cluster may be unmeasured.
+
+    `unsure_px` holds the positions of possibly unmeasured fruit, from `find_uncertain_spots`.
+    """
     if len(unsure_px) > MAX_UNCERTAIN_RATIO * len(evidence.target):
         places = format_count(len(unsure_px), "spot")
         where = "in the cluster" if evidence.tag is None else "near the tag"
@@ -133,7 +136,7 @@ def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iter
 
 
 def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
-    """Ask the operator if another cluster is about as close to the tag as the target."""
+    """Ask for confirmation if another cluster is about as near the tag as the target."""
     distances_mm = _cluster_distances_mm(evidence)
     measured = {f.cluster for f in evidence.target}
     own = min((d for k, d in distances_mm.items() if k in measured), default=np.inf)
@@ -173,7 +176,11 @@ def lacks_only_depth(fruitlet: Fruitlet) -> bool:
 
 
 def _find_unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
-    """Return the suspicious unsized fruitlets. Occluded ones count only if most are unsized."""
+    """Return the target's fruitlets whose missing size suggests a detection problem.
+
+    These are the ones with a bad outline, or all unsized ones if their share exceeds
+    `MAX_UNCERTAIN_RATIO`.
+    """
     without = [f for f in target if f.diameter_mm is None]
     if len(without) > MAX_UNCERTAIN_RATIO * len(target):
         return without
@@ -238,6 +245,7 @@ def _is_in_range(tag: TagPose) -> bool:
 
 
 def _judge_stereo_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
+    """Yield findings of calibration drift or mismatched images, from the tag in both."""
     rows_px = row_disagreement_px(match)
     error = evidence.tag_size_error
     size = compute_excess_size_error(error)
@@ -265,6 +273,7 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
 
 
 def _judge_stereo_by_patches(evidence: Evidence) -> Iterator[Finding]:
+    """Yield findings of swapped, mismatched or misaligned images, from matched patches."""
     matches = evidence.quality.matches
     if (out_of_order := judge_pairing(matches)) is not None:
         yield out_of_order
@@ -336,6 +345,7 @@ def combine_findings(findings: Iterable[Finding]) -> Verdict:
 
 
 def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
+    """Yield a retake finding if an image lost data in transfer."""
     if evidence.torn:
         subject = f"The {evidence.torn[0]} image is"
         if len(evidence.torn) > 1:
@@ -365,6 +375,7 @@ def _is_too_dark(quality: Quality) -> bool:
 
 
 def _get_clipping_limit(quality: Quality) -> float:
+    """Return the allowed fraction of saturated pixels, on the fruit or else the region."""
     return MAX_CLIPPED_AROUND if quality.fruit_brightness is None else MAX_CLIPPED
 
 
@@ -454,6 +465,7 @@ def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
+    """Return the finding for a tag without fruitlets: either no depth or none found."""
     near = any(_is_near_tag(evidence, f, tag) for f in evidence.fruitlets)
     if near and evidence.quality.depth_fraction < MIN_DEPTH:
         return NO_DEPTH

@@ -89,7 +89,11 @@ class Gate:
         self._renew()
 
     async def admit(self, typed: str, address: str) -> str | None:
-        """Return a token for this browser, or None if the code is wrong or came too soon."""
+        """Check an access code typed at the IP `address`, and return a session token or None.
+
+        A correct code is replaced by a new one. After a wrong code, that address is locked out
+        briefly, and its attempts during that time also return None.
+        """
         if address in self._waiting:
             return None
         if _equals_securely("".join(typed.split()), self._code):
@@ -111,6 +115,7 @@ class Gate:
         return any([_equals_securely(token, given) for given in self._tokens])
 
     def _renew(self) -> None:
+        """Generate and show a new access code, and reset the count of wrong attempts."""
         self._code, self._tries = f"{secrets.randbelow(10**DIGITS):0{DIGITS}}", 0
         self._show(self._code)
 

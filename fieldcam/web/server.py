@@ -85,12 +85,13 @@ class PhoneServer:
 
     @web.middleware
     async def _guard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Reject requests with a foreign host or origin, or without authorization (middleware)."""
         if not is_local_host(request.host):
             return _make_error_response("Open this page at the address shown on the laptop.")
         if request.path in ("/ws", "/code") and not is_same_origin(request):
             return _make_error_response("Requests from other sites are not allowed.")
         if request.path not in ("/", "/code") and not self._is_authorized(request):
-            return _make_error_response("Enter the code shown on the laptop on the start page.")
+            return _make_error_response("On the start page, enter the code shown on the laptop.")
         try:
             response = await handler(request)
         except (ValueError, LookupError, OSError):
@@ -115,6 +116,7 @@ class PhoneServer:
         return web.Response(status=204)
 
     async def _check_code(self, request: web.Request) -> web.Response:
+        """Check a submitted access code and authorize the browser, or show the form again."""
         typed = parse_qs((await request.read()).decode("ascii", errors="replace")).get("code")
         token = None
         if self.gate is not None and typed:
@@ -129,6 +131,7 @@ class PhoneServer:
         return answer
 
     async def _serve_screen(self, request: web.Request) -> web.StreamResponse:
+        """Run a monitor app for one browser and relay its terminal over a WebSocket."""
         if len(self._open) >= MAX_SCREENS:
             return web.Response(status=503, text="Too many browsers are connected.")
         websocket = web.WebSocketResponse(heartbeat=HEARTBEAT_S, max_msg_size=MAX_MESSAGE_BYTES)
@@ -157,6 +160,7 @@ class PhoneServer:
         return websocket
 
     async def _end(self, websocket: web.WebSocketResponse) -> None:
+        """Stop the monitor app that belongs to a WebSocket, if there is one."""
         screen = self._open.get(websocket)
         if screen is not None:
             await screen.stop()

@@ -87,6 +87,7 @@ class VisionBackend:
 def _resolve_calibration(
     camera: Calibration | Path | None, size_px: tuple[int, int]
 ) -> Calibration | None:
+    """Return the calibration as given, or load it if `camera` is a file path."""
     return load_cached_camera(camera, size_px).calibration if isinstance(camera, Path) else camera
 
 

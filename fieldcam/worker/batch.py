@@ -72,7 +72,11 @@ class WorkerBundle:
 
     @classmethod
     def from_config(cls, setup: WorkerConfig) -> Self:
-        """Bundle a configuration, raising ModelError if a network cannot be read."""
+        """Pack the settings and network files that a remote worker needs to analyze pairs.
+
+        Raises:
+            ModelError: If a network cannot be read.
+        """
         assert not isinstance(setup.camera, Path)  # Each pair brings its own calibration file.
         models = find_models(setup.data, named=setup.models).files
         entries = {
@@ -95,7 +99,12 @@ class PackedCapture:
 
     @classmethod
     def from_saved(cls, saved: SavedCapture) -> Self:
-        """Load a pair, raising StorageError or CalibrationError if its files are missing."""
+        """Read a saved pair, its calibration and tag size for sending to a remote worker.
+
+        Raises:
+            StorageError: If its images are missing.
+            CalibrationError: If its calibration is missing.
+        """
         own = saved.calibration
         calibration = None if own is None else read_untrusted(own, CALIBRATION)
         return cls(read_capture(saved), calibration, read_tag_size_mm(saved.record, saved.key))
@@ -114,7 +123,10 @@ def analyze_remotely(bundle: WorkerBundle, packed: PackedCapture, expectation: E
 
 @contextmanager
 def _deadline() -> Iterator[None]:
-    """Exit if a pair hangs. Dask has no task timeout but restarts dead workers."""
+    """Exit the process if the `with` block takes longer than `PAIR_TIMEOUT_S`.
+
+    Dask has no task timeout but restarts dead workers.
+    """
     timer = Timer(PAIR_TIMEOUT_S, os._exit, [TIMEOUT_EXIT_STATUS])
     timer.daemon = True
     timer.start()
@@ -125,6 +137,7 @@ def _deadline() -> Iterator[None]:
 
 
 def _serialize_result(analyze: Callable[[], AnalysisResult]) -> str:
+    """Run `analyze` and return its result as JSON, turning bugs into AnalysisError."""
     try:
         return dump_result(analyze())
     except FieldcamError:
@@ -144,6 +157,7 @@ def _get_backend(setup: WorkerConfig) -> VisionBackend:
 
 @lru_cache(maxsize=1)
 def _get_workspace(bundle: WorkerBundle) -> _Workspace:
+    """Return this remote worker's temporary folder and analyzer for a bundle of networks."""
     return _Workspace(bundle)
 
 
@@ -245,7 +259,10 @@ class _PebbleExecutor(Executor):
         return self._pool.schedule(fn, args, kwargs, timeout=PAIR_TIMEOUT_S)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """Abandon running tasks, which have not stored anything yet."""
+        """Stop the pool's processes at once, ignoring both arguments.
+
+        Running tasks are abandoned, which is safe because they have not stored anything yet.
+        """
         self._pool.stop()
         self._pool.join()
 

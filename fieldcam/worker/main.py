@@ -60,7 +60,10 @@ def limit_resources() -> None:
 
 
 def _detach_pipes() -> tuple[int, int]:
-    """Move the pipes to new descriptors, leaving stdin empty and stdout going to the log."""
+    """Move the app's pipes off stdin and stdout; return the request and reply descriptors.
+
+    Afterward stdin is empty and stdout goes to the log.
+    """
     requests, replies = os.dup(0), os.dup(1)
     devnull = os.open(os.devnull, os.O_RDONLY)
     os.dup2(devnull, 0)

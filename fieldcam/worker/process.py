@@ -99,7 +99,10 @@ class WorkerProcess:
         )
 
     def check(self) -> None:
-        """Raise now if the process has failed, so that the next pair is not blamed."""
+        """Raise an error if the idle worker process has exited or sent unexpected output.
+
+        Checking before a request keeps the next pair from being blamed for the failure.
+        """
         if self._poll_output(0):
             self._raise_unexpected_output()
 
@@ -158,6 +161,7 @@ class WorkerProcess:
         return self._replies.fileno() in ready
 
     def _raise_unexpected_output(self) -> None:
+        """Raise the error for an idle worker that exited, crashed or replied unasked."""
         try:
             self._receive()
         except AnalysisError as lost:
@@ -177,6 +181,7 @@ class WorkerProcess:
 
 
 def _pipe(stream: IO[bytes] | None) -> IO[bytes]:
+    """Return a subprocess's stream, asserting that it is not None."""
     assert stream is not None  # Both streams are pipes.
     return stream
 

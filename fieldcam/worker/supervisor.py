@@ -79,7 +79,11 @@ class WorkQueue:
             return self._status
 
     def submit(self, pair: PairJob, urgent: bool, again: bool) -> None:
-        """Queue a pair, or fail it immediately if it cannot run."""
+        """Queue a pair for analysis, or fail it at once if it cannot run.
+
+        An `urgent` pair goes to the front. `again` resets its crash count, so that a pair that
+        crashed the worker too often is retried.
+        """
         with self._lock:
             if again:
                 del self._crashes[_key(pair)]
@@ -175,6 +179,7 @@ class WorkQueue:
         self._notify()
 
     def _notify(self) -> None:
+        """Call the listener if the status has changed since it was last reported."""
         with self._lock:
             changed = self._status if self._status != self._reported else None
             self._reported = self._status
@@ -190,6 +195,7 @@ class WorkQueue:
         self._status = replace(self._status, pending=pending)
 
     def _get_rejection(self, pair: PairJob) -> AnalysisError | None:
+        """Return the error if the worker is stopped or the pair crashed it too often, or None."""
         if self._crashes[_key(pair)] >= self._tries:
             again = AnalysisError(
                 "This photo crashed the analysis before and is not retried.", PHOTO_SAVED_HINT
@@ -206,6 +212,7 @@ class WorkQueue:
 
 
 def _key(pair: PairJob) -> str:
+    """Return the saved capture's key, under which its crashes are counted."""
     return pair.request.saved.key
 
 
@@ -314,6 +321,10 @@ class Supervisor:
     # The remaining methods run on the supervisor thread, which is the process's parent.
 
     def _run(self) -> None:
+        """Run and restart worker processes until told to stop or the restart limit is hit.
+
+        All pending jobs then fail.
+        """
         window = RestartWindow(self._limits.restarts, self._limits.span_s)
         reason = INTERNAL_ERROR
         try:
@@ -336,6 +347,7 @@ class Supervisor:
         return None
 
     def _serve(self, process: WorkerProcess) -> None:
+        """Warm up the worker process, then send it previews and pairs until an error is raised."""
         deadline_s = self._limits.first_pair_s
         reply = process.ask(WarmUp(self._setup), deadline_s)
         if isinstance(reply, FieldcamError):
@@ -353,6 +365,7 @@ class Supervisor:
             deadline_s = self._limits.pair_s
 
     def _idle(self, process: WorkerProcess) -> None:
+        """Report the ready state and wait for work, pinging the process if none arrives."""
         self._queue.set_state(AnalysisState.READY)
         if not process.wait_idle(self._limits.ping_every_s):
             process.ask(Ping(), self._limits.pair_s)
@@ -369,6 +382,7 @@ class Supervisor:
         preview.settle(reply)
 
     def _run_pair(self, process: WorkerProcess, pair: PairJob, deadline_s: float) -> None:
+        """Have the process analyze one pair, and complete its job or record the crash."""
         self._queue.set_state(AnalysisState.BUSY)
         try:
             reply = process.ask(pair.request, deadline_s)

@@ -138,6 +138,7 @@ class CalibrationDocument:
         return (left, right) if isinstance(left, str) and isinstance(right, str) else None
 
     def _checked_size(self, width: Array, height: Array) -> tuple[int, int]:
+        """Convert one-element width and height arrays to integers, rejecting invalid sizes."""
         if width.size != 1 or height.size != 1:
             raise self.make_error("has a list as its image width or height.")
         size = int(width[0]), int(height[0])

@@ -49,7 +49,8 @@ def read_lens(
 ) -> tuple[Array, Array]:
     """Read a (3, 3) camera matrix in pixels and (N,) distortion in OpenCV's order.
 
-    Each is read from the first of its names that exists.
+    `matrices` and `coefficients` list the possible key names of each. The first that exists is
+    used.
 
     Raises:
         CalibrationError: If they do not describe a pinhole lens.
@@ -110,7 +111,7 @@ def _normalize_model_name(model: str) -> str:
 
 
 def is_kalibr(document: CalibrationDocument) -> bool:
-    """Return whether a document is a Kalibr camchain."""
+    """Return whether a document is a camera chain file from the Kalibr calibration tool."""
     first = document.entries.get(KALIBR_CAMERAS[0])
     return isinstance(first, dict) and "intrinsics" in first
 

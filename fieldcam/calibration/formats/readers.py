@@ -73,7 +73,11 @@ class SensorWindow:
 
 
 def read_sensor_window(document: CalibrationDocument, size_px: tuple[int, int]) -> SensorWindow:
-    """Read the sensor window, raising CalibrationError if it is empty or too large."""
+    """Read the binning and region of interest that map the sensor to the image.
+
+    Raises:
+        CalibrationError: If the region is empty or too large.
+    """
     binning = [max(_read_integer(document, name), 1) for name in ("binning_x", "binning_y")]
     if max(binning) > MAX_BINNED:
         raise document.make_error(f"has an unsupported binning of {binning[0]} x {binning[1]}.")
@@ -121,6 +125,7 @@ def read_projection(document: CalibrationDocument, window: SensorWindow) -> Arra
 
 
 def _is_given(document: CalibrationDocument, name: str) -> bool:
+    """Return whether an entry exists and is not an empty or null placeholder."""
     entry = document.entries.get(name, "")
     return not (isinstance(entry, str) and entry.lower() in NO_ENTRY)
 
@@ -240,6 +245,7 @@ _SHARED_INTRINSICS_HINT = (
 
 
 def _make_no_projection_error(document: CalibrationDocument) -> CalibrationError:
+    """Build the error for a file without a projection matrix, saying what it holds."""
     if _is_opencv_rig(document):
         return document.make_error(
             "describes a camera whose images are not rectified.", "Add --rectify to rectify them."
@@ -272,6 +278,7 @@ def _is_camera_matrix(document: CalibrationDocument, name: str) -> bool:
 
 
 def _is_single_lens(document: CalibrationDocument) -> bool:
+    """Return whether the document has a camera matrix under a single-camera key name."""
     return document.has("camera_matrix", "K", "k", "cameraMatrix", "intrinsics", "mtx")
 
 
@@ -289,6 +296,7 @@ def _require_size(
 def _camera_info_rig(
     left: CalibrationDocument, right: CalibrationDocument, size_px: tuple[int, int] | None
 ) -> StereoRig:
+    """Build a stereo rig from the left and right cameras' ROS CameraInfo documents."""
     windows = [read_sensor_window(side, _require_size(side, size_px)) for side in (left, right)]
     check_image_size(right, windows[1], size_px)
     sizes_px = {seen.size_px for seen in windows}
@@ -303,18 +311,22 @@ def _camera_info_rig(
 
 
 def _read_side(document: CalibrationDocument, seen: SensorWindow) -> tuple[RigLens, Array]:
+    """Read one camera's lens and (3, 4) projection, adjusted to the sensor window `seen`."""
     return read_rig_lens(document, seen), read_projection(document, seen)
 
 
 def _is_opencv_rig(document: CalibrationDocument) -> bool:
+    """Return whether the document has both cameras' matrices under OpenCV's key names."""
     return all(document.has(*_format_keys(MATRICES, side)) for side in "12")
 
 
 def _format_keys(names: tuple[str, ...], side: str) -> tuple[str, ...]:
+    """Fill the camera number `side`, "1" or "2", into each key name template."""
     return tuple(name.format(side) for name in names)
 
 
 def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) -> StereoRig:
+    """Build a stereo rig from a document in OpenCV's stereo calibration format."""
     if not _is_opencv_rig(document):
         if document.has(*PROJECTION):
             raise document.make_error(
@@ -341,6 +353,7 @@ def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) 
 
 
 def _opencv_lens(document: CalibrationDocument, side: str) -> tuple[Array, Array]:
+    """Read the camera matrix and distortion of camera "1" (left) or "2" (right)."""
     return read_lens(document, _format_keys(MATRICES, side), _format_keys(COEFFICIENTS, side))
 
 

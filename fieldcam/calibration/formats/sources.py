@@ -113,20 +113,28 @@ class _Builder:
     done: Entry | None = None
 
     def open(self, entry: list[Entry] | dict[str, Entry], anchor: str | None) -> None:
+        """Start a nested YAML list or mapping, raising YamlError if nesting is too deep."""
         if len(self.stack) >= MAX_YAML_DEPTH:
             raise YamlError("is nested too deeply for a calibration")
         self.stack.append(_OpenContainer(entry, anchor))
 
     def close(self) -> None:
+        """Finish the innermost YAML list or mapping and add it to its parent."""
         ended = self.stack.pop()
         self.add(ended.entry, ended.parts, ended.anchor)
 
     def use(self, anchor: str | None) -> None:
+        """Resolve a YAML alias by adding the value that was saved under `anchor`."""
         if anchor is None or anchor not in self.anchors:
             raise YamlError(f"uses the undefined alias {anchor!r}")
         self.add(*self.anchors[anchor], None)
 
     def add(self, entry: Entry, parts: int, anchor: str | None) -> None:
+        """Add a finished value to the open list or mapping, or make it the whole document.
+
+        `parts` is the number of items in the value, which counts toward the size limit. The value
+        is also saved under `anchor`, if given, for later aliases.
+        """
         if anchor is not None:
             self.anchors[anchor] = (entry, parts)
         if not self.stack:
@@ -148,6 +156,7 @@ class _Builder:
 
 
 def _parse_documents(text: str) -> Iterator[Entry]:
+    """Yield each YAML document as nested dicts, lists and strings, within size limits."""
     builder = _Builder()
     for event in yaml.parse(text, Loader=LOADER):
         match event:
@@ -194,9 +203,12 @@ def parse_ost(text: str) -> dict[str, dict[str, Entry]]:
 
 
 def deduplicate_printouts(path: Path, mappings: list[dict[str, Entry]]) -> dict[str, Entry]:
-    """Return the first of repeated printouts, raising CalibrationError if they differ.
+    """Return the first of several CameraInfo messages that ROS printed into one file.
 
-    Without `-n 1`, ROS prints the same camera repeatedly, and the last printout may be truncated.
+    Without `-n 1`, ROS prints the same camera repeatedly, and the last message may be truncated.
+
+    Raises:
+        CalibrationError: If the messages describe different cameras.
     """
     first, *others = (
         {name: entry for name, entry in mapping.items() if name not in VOLATILE_KEYS}
@@ -221,7 +233,7 @@ def unwrap_mapping(mapping: Mapping[str, object]) -> Mapping[str, object]:
 
 
 def _is_truncated(last: Mapping[str, Entry], whole: Mapping[str, Entry]) -> bool:
-    """Return whether a printout is a truncated copy of another."""
+    """Return whether the mapping `last` is a copy of `whole` that may be cut off early."""
     names = list(whole)[: len(last)]
     same = all(last.get(name) == whole[name] for name in names[:-1])
     if list(last) != names or not same:
@@ -283,6 +295,7 @@ def _read_prefix(path: Path) -> bytes:
 
 
 def _read_folder(folder: Path) -> Iterator[tuple[str, bytes]]:
+    """Yield the name and content of each file with a known calibration file name."""
     paths = (folder / f"{stem}{suffix}" for stem in STEMS for suffix in SUFFIXES)
     for path in paths:
         if path.is_file():
@@ -301,6 +314,7 @@ def _parse_files(path: Path, texts: Iterable[tuple[str, bytes]]) -> Documents:
 
 
 def _parse_file(path: Path, content: bytes) -> Documents:
+    """Parse one calibration file's bytes into documents keyed by side or `WHOLE`."""
     if len(content) > CALIBRATION.max_bytes:
         raise make_size_error(str(path), CALIBRATION)
     for start, what, hint in UNSUPPORTED_FORMATS:

@@ -39,10 +39,15 @@ def nearest_int(value: Number) -> int:
 
 
 def _half_up(value: float) -> float:
+    """Round to the nearest integer with halves going up; pass infinity and NaN through."""
     return math.floor(value + 0.5) if math.isfinite(value) else value
 
 
-def _arithmetic(exact: Callable[[Number, Number], Number]) -> Callable[[Number, Number], Number]:
+def _with_wraparound(
+    exact: Callable[[Number, Number], Number],
+) -> Callable[[Number, Number], Number]:
+    """Wrap the binary operator `exact` so that integer results overflow as 64-bit values."""
+
     def operate(left: Number, right: Number) -> Number:
         result = exact(left, right)
         return wrap(result) if isinstance(result, int) else result
@@ -51,6 +56,8 @@ def _arithmetic(exact: Callable[[Number, Number], Number]) -> Callable[[Number, 
 
 
 def _comparison(holds: Callable[[Number, Number], bool]) -> Callable[[Number, Number], Number]:
+    """Wrap the comparison `holds` to return 1 or 0, as a float if an operand is a float."""
+
     def operate(left: Number, right: Number) -> Number:
         return _match_type(int(holds(left, right)), left, right)
 
@@ -58,6 +65,11 @@ def _comparison(holds: Callable[[Number, Number], bool]) -> Callable[[Number, Nu
 
 
 def _bitwise(exact: Callable[[int, int], int]) -> Callable[[Number, Number], Number]:
+    """Wrap the bitwise operator `exact` to work on operands truncated to 64-bit integers.
+
+    The result is a float if either operand is a float.
+    """
+
     def operate(left: Number, right: Number) -> Number:
         return _match_type(wrap(exact(to_int(left), to_int(right))), left, right)
 
@@ -65,10 +77,12 @@ def _bitwise(exact: Callable[[int, int], int]) -> Callable[[Number, Number], Num
 
 
 def _match_type(result: int, left: Number, right: Number) -> Number:
+    """Return `result` as an int if both operands are ints, or else as a float."""
     return result if isinstance(left, int) and isinstance(right, int) else float(result)
 
 
 def _divide(left: Number, right: Number) -> Number:
+    """Divide as C does, truncating toward zero if both operands are integers."""
     if isinstance(left, int) and isinstance(right, int):
         quotient = abs(left) // abs(right)
         return quotient if (left < 0) == (right < 0) else -quotient
@@ -85,6 +99,7 @@ def _remainder(left: Number, right: Number) -> Number:
 
 
 def _power(base: Number, exponent: Number) -> Number:
+    """Raise `base` to a power, modulo 2**64 for integers; float overflow gives infinity."""
     if isinstance(base, int) and isinstance(exponent, int):
         if exponent >= 0:
             return pow(base, exponent, _MODULUS)
@@ -126,12 +141,12 @@ BINARY: Mapping[str, Callable[[Number, Number], Number]] = MappingProxyType(
         ">": _comparison(operator.gt),
         "<=": _comparison(operator.le),
         ">=": _comparison(operator.ge),
-        "+": _arithmetic(operator.add),
-        "-": _arithmetic(operator.sub),
-        "*": _arithmetic(operator.mul),
-        "/": _arithmetic(_divide),
-        "%": _arithmetic(_remainder),
-        "**": _arithmetic(_power),
+        "+": _with_wraparound(operator.add),
+        "-": _with_wraparound(operator.sub),
+        "*": _with_wraparound(operator.mul),
+        "/": _with_wraparound(_divide),
+        "%": _with_wraparound(_remainder),
+        "**": _with_wraparound(_power),
         "&": _bitwise(operator.and_),
         "|": _bitwise(operator.or_),
         "^": _bitwise(operator.xor),

@@ -71,9 +71,11 @@ class Ranged(Valued[NumberType], Numeric):
         return self.domain.limits[end]
 
     def _increment(self) -> Number | None:
+        """Return the step between allowed values, which is None unless overridden."""
         return None
 
     def _in_unit(self, allowed: str) -> str:
+        """Append the feature's unit to a description of its allowed values."""
         return f"{allowed} {self.unit}".rstrip()
 
 
@@ -102,6 +104,7 @@ class IntegerFeature(Ranged[int]):
         return self._to_int(value)
 
     def _check(self, value: int) -> None:
+        """Raise FeatureAccessError unless the value is an integer that the feature allows."""
         if not isinstance(value, int) or isinstance(value, bool):
             raise self._make_value_error(value, "integers")
         if self.valid_values and value not in self.valid_values:
@@ -133,6 +136,7 @@ class FloatFeature(Ranged[float]):
         return float(value)
 
     def _check(self, value: float) -> None:
+        """Raise FeatureAccessError unless the value is a finite number within the range."""
         if not isinstance(value, (int, float)) or not math.isfinite(value):
             raise self._make_value_error(value, "finite numbers")
         lowest, highest = self.min, self.max
@@ -144,11 +148,13 @@ class DelegatingNode(Feature):
     """A node whose value is a constant or is delegated to another node, possibly by index."""
 
     def _read_number(self) -> Number:
+        """Read the value from the file's constant or from the node that holds it."""
         child = self._value_element()
         constant = self._constants.get(id(child))
         return self._numeric(child.text).number() if constant is None else constant
 
     def _write_number(self, value: Number) -> None:
+        """Write the value to its constant or backing node, and to all `pValueCopy` nodes."""
         child = self._value_element()
         if id(child) in self._constants:
             self._constants[id(child)] = value
@@ -159,11 +165,12 @@ class DelegatingNode(Feature):
             self._numeric(copy.text).assign(value)
 
     def _delegates(self) -> Sequence[Numeric]:
+        """Return the node that currently holds this node's value, or none for a constant."""
         child = self._value_element()
         return () if id(child) in self._constants else (self._numeric(child.text),)
 
     def _declared_delegates(self) -> Sequence[Numeric]:
-        """Return no delegates if an index selects among them."""
+        """Return the node that `pValue` names, or none if an index selects it at run time."""
         child = None if self._element.first("pIndex") else self._element.first("pValue")
         return () if child is None else (self._numeric(child.text),)
 
@@ -174,6 +181,7 @@ class DelegatingNode(Feature):
         return {id(child): self._constant(child) for child in held}
 
     def _constant(self, child: Element) -> Number:
+        """Parse the constant value in a child element of the feature file."""
         return parse_number(child)
 
     def _value_element(self) -> Element:
@@ -198,6 +206,11 @@ class DelegatingNumber(DelegatingNode, Ranged[NumberType]):
         self._write_number(value)
 
     def _bound(self, end: int) -> Number:
+        """Return the minimum (`end` 0) or maximum (`end` 1) of the feature.
+
+        It comes from the feature file, or else the node that holds the value, or else the type's
+        limits.
+        """
         found = self._number_under(("Min", "Max")[end])
         if found is not None:
             return found
@@ -234,6 +247,7 @@ class RegisterNode(Feature):
         return self._element.child_text("Endianess") == "BigEndian"
 
     def _load(self) -> bytes:
+        """Return the register's bytes from the cache, or read them from the camera."""
         span = self._range()
         data = self._scope.cache.find(self.name, span, self._polling_s())
         if data is None:
@@ -247,6 +261,7 @@ class RegisterNode(Feature):
         return data
 
     def _store(self, data: bytes) -> None:
+        """Write bytes to the camera's register, update the cache and invalidate dependents."""
         span = self._range()
         self._registers().write(span.address, data)
         self._scope.cache.invalidate_range(span)
@@ -278,16 +293,19 @@ class RegisterNode(Feature):
         return self._element.child_text("pPort")
 
     def _registers(self) -> Registers:
+        """Return the register interface of this node's port, or raise FeatureAccessError."""
         registers = self._scope.registers(self._port)
         if registers is None:
             raise FeatureAccessError(f"{self.name} is not available until an image has arrived.")
         return registers
 
     def _range(self) -> RegisterRange:
+        """Return the register's port, address, length and caching mode."""
         caching = parse_enum(Caching, self._element.child_text("Cachable"), Caching.WRITE_THROUGH)
         return RegisterRange(self._port, self.address, self.length, caching)
 
     def _polling_s(self) -> float | None:
+        """Return how many seconds a cached value stays valid, or None if there is no limit."""
         child = self._element.first("PollingTime")
         return None if child is None else parse_integer(child) / 1000
 

@@ -48,6 +48,7 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         self._write_number(self._code(value))
 
     def _code(self, value: bool) -> int:
+        """Return the integer that the camera uses for on (True) or off (False)."""
         child = self._element.first("OnValue" if value else "OffValue")
         return int(value) if child is None else parse_integer(child)
 
@@ -123,6 +124,7 @@ class EnumerationFeature(DelegatingNode, Valued[str], Numeric):
         return min(codes), max(codes)
 
     def _access_now(self) -> Access:
+        """Return read-write if any entry is available, or else the kind of unavailability."""
         found = {entry.access for entry in self.entries}
         if Access.READ_ONLY in found:
             return Access.READ_WRITE
@@ -142,6 +144,7 @@ class EnumerationFeature(DelegatingNode, Valued[str], Numeric):
         raise self._make_value_error(value, format_values(self.symbols))
 
     def _chosen(self) -> EnumEntry:
+        """Read the camera's value and return the matching entry, or raise FeatureAccessError."""
         code = self._to_int(self._read_number())
         for entry in self.entries:
             if entry.code == code:
@@ -187,6 +190,7 @@ class CommandFeature(DelegatingNode):
             time.sleep(self.polling_s)
 
     def _code(self) -> Number:
+        """Return the value that is written to start the command, which defaults to 1."""
         found = self._number_under("CommandValue")
         return 1 if found is None else found
 
@@ -219,6 +223,7 @@ class String(StringFeature):
 
     @cached_property
     def _delegate(self) -> StringFeature | None:
+        """The string node that holds this feature's value, or None if it is a constant."""
         child = self._element.first("pValue")
         if child is None:
             return None
@@ -302,5 +307,6 @@ class CategoryFeature(Feature):
         return Access.READ_ONLY
 
     def _access_now(self) -> Access:
+        """Return read-only if any member feature is implemented, or else not implemented."""
         there = any(feature.access is not Access.NOT_IMPLEMENTED for feature in self.features)
         return Access.READ_ONLY if there else Access.NOT_IMPLEMENTED

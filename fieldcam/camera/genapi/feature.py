@@ -92,7 +92,10 @@ class EvaluationGuard:
         self._known: dict[tuple[str, str], object] = {}
 
     def memoize(self, node: str, query: str, compute: Callable[[], Found]) -> Found:
-        """Compute a result once per outermost query, raising the same errors as `visit`."""
+        """Return `compute()`, cached by node and query name until the outermost query ends.
+
+        This raises the same errors as `visit`.
+        """
         key = (node, query)
         if not self._in_progress or key not in self._known:
             with self.visit(node, query):
@@ -116,10 +119,13 @@ class EvaluationGuard:
 
     @contextmanager
     def visit(self, node: str, query: str) -> Iterator[None]:
-        """Track a query, raising FeatureFileError on a cycle or when the budget runs out.
+        """Mark a query of a node as in progress for the duration of a `with` block.
 
         A refusal by the camera is reported for the outermost feature, because the register has no
         meaningful name.
+
+        Raises:
+            FeatureFileError: If the node depends on itself or on too many other nodes.
         """
         key = (node, query)
         if key in self._in_progress:
@@ -144,16 +150,22 @@ class EvaluationGuard:
             self._in_progress.discard(key)
 
     def charge(self, node: str, characters: int) -> None:
-        """Charge a formula evaluation to the budget, raising the same errors as `visit`."""
+        """Count a formula of `characters` length toward the current query's work limit.
+
+        Raises:
+            FeatureFileError: If the limit of `MAX_NODE_VISITS` is exceeded.
+        """
         self._spend(node, 1 + characters // CHARS_PER_VISIT)
 
     def _spend(self, node: str, visits: int) -> None:
+        """Add to the query's node visit count, raising FeatureFileError beyond the limit."""
         self._spent += visits
         if self._spent > MAX_NODE_VISITS:
             raise _make_complexity_error(node)
 
 
 def _make_refusal_error(node: str, query: str, error: CameraRefusedError) -> CameraRefusedError:
+    """Reword the camera's refusal of a read or write so that it names the feature."""
     if not error.reason:
         return CameraRefusedError(f"{node}: {error.message}", error.hint)
     action = "set" if query == SETTING else "read"
@@ -300,9 +312,11 @@ class Feature:
         return access.locked() if self._locked() else access
 
     def _visit(self, question: str) -> AbstractContextManager[None]:
+        """Return a context that guards the named query of this node against cycles."""
         return self._scope.visits.visit(self.name, question)
 
     def _memoize(self, question: str, compute: Callable[[], Found]) -> Found:
+        """Return `compute()`, cached under the name `question` for the current outer query."""
         return self._scope.visits.memoize(self.name, question, compute)
 
     def _own_access(self) -> Access:
@@ -326,9 +340,11 @@ class Feature:
         return ()
 
     def _imposed_access(self) -> Access:
+        """Return the file's `ImposedAccessMode` restriction, which defaults to read-write."""
         return parse_enum(Access, self._element.child_text("ImposedAccessMode"), Access.READ_WRITE)
 
     def _holds(self, condition: str) -> bool:
+        """Return whether a condition child, such as `pIsAvailable`, is absent or true."""
         child = self._element.first(condition)
         return child is None or self._is_true(child.text)
 
@@ -346,7 +362,11 @@ class Feature:
         return self._scope.numeric(name, self.name)
 
     def _number_under(self, tag: str) -> Number | None:
-        """Return the number in `tag` or in the node that p`tag` names, or None."""
+        """Return a numeric property, such as `Min`, or None if the node does not have it.
+
+        The value comes from the node that the pointer child (such as `pMin`) names, or else from
+        the literal child.
+        """
         node = self._element.first(f"p{tag}")
         if node is not None:
             return self._numeric(node.text).number()

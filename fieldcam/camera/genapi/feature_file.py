@@ -100,6 +100,7 @@ def parse_number(element: Element) -> Number:
 
 
 def _integer(element: Element) -> int:
+    """Parse an element's text as a decimal or hexadecimal integer, without clamping."""
     text = element.text
     if len(text) > 40:
         raise _make_number_error(element)
@@ -169,6 +170,7 @@ def unzip_xml(data: bytes) -> bytes:
 
 
 def _members(data: bytes) -> Iterator[_Member]:
+    """Yield the members of a zip archive by walking their local headers."""
     position = 0
     for _ in range(MAX_MEMBERS):
         if not data.startswith(FILE_START, position):
@@ -322,6 +324,7 @@ class _TreeBuilder:
         )
 
     def _start(self, tag: str, attributes: dict[str, str]) -> None:
+        """Handle an opening XML tag by adding an element, enforcing count and depth limits."""
         self._elements += 1
         if self._elements > MAX_FEATURE_ELEMENTS or len(self._open) >= MAX_XML_DEPTH:
             raise FeatureFileError(
@@ -335,6 +338,7 @@ class _TreeBuilder:
         self._open.append((element, []))
 
     def _end(self, _tag: str) -> None:
+        """Handle a closing XML tag by storing its text, enforcing the formula length limit."""
         element, pieces = self._open.pop()
         element.text = "".join(pieces).strip()
         if element.tag.startswith(FORMULA_TAGS):
@@ -343,6 +347,7 @@ class _TreeBuilder:
                 raise FeatureFileError("The feature file's formulas are too long.")
 
     def _text(self, text: str) -> None:
+        """Append XML character data to the innermost open element."""
         self._open[-1][1].append(text)
 
 
@@ -406,7 +411,10 @@ def _iter_nodes(parent: Element) -> Iterator[Element]:
 
 
 def _expand_structure(structure: Element) -> Iterator[Element]:
-    """Expand a structure into one register per entry, each with the shared children."""
+    """Expand a `StructReg` element into one register element per `StructEntry`.
+
+    Each inherits the structure's shared children.
+    """
     shared = [child for child in structure.children if child.tag not in _NOT_INHERITED]
     entries = list(structure.all("StructEntry"))
     if len(entries) * len(shared) > MAX_FEATURE_ELEMENTS:

@@ -63,6 +63,8 @@ Term = Callable[[Lookup], Number]
 
 
 def _variable_term(name: str) -> Term:
+    """Return a term that evaluates to the named variable, or else the built-in constant."""
+
     def evaluate(lookup: Lookup) -> Number:
         value = lookup(name)
         if value is None:
@@ -75,11 +77,16 @@ def _variable_term(name: str) -> Term:
 
 
 def _call_term(function: Callable[..., Number], arguments: Sequence[Term]) -> Term:
+    """Return a term that evaluates its argument terms and passes them to `function`."""
     return lambda lookup: function(*(argument(lookup) for argument in arguments))
 
 
 def _chain_term(first: Term, rest: Sequence[tuple[str, Term]]) -> Term:
-    """Chain operators of one level from left to right, so that long sums do not recurse."""
+    """Return a term that applies each (operator, term) of `rest` to `first` in order.
+
+    The operators have equal precedence. They are applied in a loop so that long sums do not
+    recurse.
+    """
     if rest[0][0] in LOGIC:
         settle, terms = LOGIC[rest[0][0]], (first, *(term for _, term in rest))
         return lambda lookup: int(settle(term(lookup) for term in terms))
@@ -211,6 +218,7 @@ class _Parser:
             raise self.make_error(f"has {self._token or 'its end'!r} where {sign!r} is expected")
 
     def _conditional(self) -> Term:
+        """Parse a full expression, including any `condition ? value : other` operators."""
         cases: list[tuple[Term, Term]] = []
         while True:
             term = self._binary(0)
@@ -228,6 +236,7 @@ class _Parser:
         return term
 
     def _chain(self, first: Term, level: int) -> Term:
+        """Parse the operators of one precedence level, and their operands, after `first`."""
         rest: list[tuple[str, Term]] = []
         while self._kind == "sign" and self._token in LEVELS[level]:
             sign = self._token
@@ -236,6 +245,7 @@ class _Parser:
         return _chain_term(first, rest)
 
     def _unary(self) -> Term:
+        """Parse an operand with any unary operators before it."""
         if self._kind == "sign" and self._token in UNARY:
             function = UNARY[self._token]
             self._advance()
@@ -243,6 +253,7 @@ class _Parser:
         return self._primary()
 
     def _primary(self) -> Term:
+        """Parse a number, variable, function call or parenthesized expression."""
         kind, token = self._kind, self._token
         if self._take("("):
             term = self._conditional()
@@ -259,10 +270,12 @@ class _Parser:
         raise self.make_error(f"has {token or 'its end'!r} where a value is expected")
 
     def _constant(self, value: Number) -> Term:
+        """Return a term for a literal number, converted to the formula's number type."""
         found = self._literal(value)
         return lambda lookup: found
 
     def _call(self, name: str) -> Term:
+        """Parse the arguments of a call to the built-in function `name` and return its term."""
         if name.upper() not in FUNCTIONS:
             raise self.make_error(f"calls the unknown function {name}")
         function, least, most = FUNCTIONS[name.upper()]

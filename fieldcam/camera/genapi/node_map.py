@@ -98,6 +98,7 @@ class Dependents:
         return found
 
     def _reach(self, name: str) -> frozenset[str]:
+        """Return the names of all nodes that a change to this node affects, transitively."""
         reached: set[str] = set()
         visited: set[str] = set()
         rest = [name]
@@ -122,7 +123,7 @@ class Dependents:
 
 
 def _references(element: Element) -> Iterator[Element]:
-    """Yield the references of a node and of its nested elements."""
+    """Yield the descendant elements, such as `pValue`, that point to other nodes."""
     for child in element.children:
         if child.tag[:1] == "p" and child.tag not in STRUCTURAL_TAGS:
             yield child
@@ -246,6 +247,7 @@ class NodeMap:
         self.cache.clear()
 
     def _get_typed(self, name: str, kind: type[Kind]) -> Kind:
+        """Return the named feature, raising MissingFeatureError unless its type is `kind`."""
         feature = self[name]
         if isinstance(feature, kind):
             return feature
@@ -278,6 +280,11 @@ def present_entries(features: NodeMap) -> Iterator[Entry]:
 
 
 def _entries(root: CategoryFeature, state: Callable[[Feature], Entry]) -> Iterator[Entry]:
+    """Yield a listing entry for every feature under `root`, in file order.
+
+    `state` supplies each feature's access and values. After `MAX_LISTING_CPU_S` of CPU time, the
+    remaining features are marked as skipped.
+    """
     listed_categories = {root.name}
     yield from _undeclared_entries(0, root)
     ends_s = time.process_time() + MAX_LISTING_CPU_S
@@ -305,6 +312,10 @@ def _undeclared_entries(depth: int, category: CategoryFeature) -> Iterator[Entry
 
 
 def _entry(depth: int, feature: Feature, state: Callable[[Feature], Entry]) -> Entry:
+    """Describe a feature for the listing, adding the fields that `state(feature)` gives.
+
+    An error in reading the feature is recorded in the entry instead of raised.
+    """
     entry = {
         "name": feature.name,
         "depth": depth,
@@ -325,16 +336,19 @@ def _raise_skipped(feature: Feature) -> Entry:
 
 
 def _declared(feature: Feature) -> Entry:
+    """Return the listing fields for a feature's access and values as the file declares."""
     access = feature.declared_access
     return {"access": access, "conditional": feature.conditional} | _values(feature)
 
 
 def _present(feature: Feature) -> Entry:
+    """Return the listing fields for a feature's current access and values on the camera."""
     access = feature.access
     return {"access": access} | (_values(feature) if access.available else {})
 
 
 def _values(feature: Feature) -> Entry:
+    """Return the listing fields specific to the feature's type, such as value and range."""
     if isinstance(feature, IntegerFeature | FloatFeature):
         return {
             "unit": feature.unit,
@@ -354,6 +368,7 @@ def _values(feature: Feature) -> Entry:
 
 
 def _choice(entry: EnumEntry) -> Entry:
+    """Describe one enumeration entry for the listing: name, code and availability."""
     available = _try_query(lambda: entry.available)
     return {"name": entry.symbol, "code": entry.code, "available": available}
 
@@ -364,6 +379,7 @@ def _finite(value: float | None) -> float | None:
 
 
 def _hexadecimal(feature: RegisterFeature) -> str | None:
+    """Return a register's bytes as hexadecimal text, or None if it is too long to list."""
     return feature.value.hex() if feature.length <= MAX_LISTED_REGISTER_BYTES else None
 
 

@@ -41,7 +41,7 @@ class FormulaNode(Ranged[NumberType]):
     """A node with formulas and the names that they can use."""
 
     def _result(self, tag: str, **given: Number) -> Number:
-        """Evaluate the formula under `tag`, with extra variables from `given`."""
+        """Evaluate the formula in the child element `tag`; keywords give extra variables."""
         return self._evaluate(
             self._require_child(tag).text,
             lambda name: given[name] if name in given else self._lookup(name),
@@ -83,7 +83,11 @@ class FormulaNode(Ranged[NumberType]):
         return self._memoize(f"expression {name}", lambda: self._evaluate(text, self._lookup))
 
     def _variable(self, name: str) -> Number | None:
-        """Resolve a variable, whose property can be in its declared name or in the formula."""
+        """Return the value of a formula variable, or None if it is not declared.
+
+        The name can end in a property of the referenced node, as in `Width.Max`, or in an
+        enumeration entry.
+        """
         variable, _, asked = name.partition(".")
         named = self._variables.get(name, self._variables.get(variable))
         if named is None:
@@ -130,15 +134,17 @@ class Converted(FormulaNode[NumberType]):
         self._delegate.assign(self._result("FormulaTo", FROM=value))
 
     def _bound(self, end: int) -> Number:
-        """Convert the delegate's bounds, falling back to the widest range.
+        """Return the minimum (`end` 0) or maximum (`end` 1) in user-facing units.
 
-        The slope is inferred from the converted ends because files declare it inconsistently. Only
-        Varying makes the ends unusable.
+        The raw node's bounds are converted and sorted, because files declare the slope
+        inconsistently. The type's widest range is used if the slope is `Varying` or a bound cannot
+        be converted.
         """
         ends = [] if self._element.child_text("Slope") == "Varying" else list(self._ends())
         return sorted(ends)[end] if len(ends) == 2 else super()._bound(end)
 
     def _ends(self) -> Iterator[Number]:
+        """Yield the raw node's minimum and maximum after conversion, skipping undefined ones."""
         for bound in self._delegate.bounds():
             try:
                 yield self._shown(bound)
@@ -146,11 +152,15 @@ class Converted(FormulaNode[NumberType]):
                 continue
 
     def _shown(self, raw: Number) -> Number:
+        """Convert a raw camera value to the user-facing value with `FormulaFrom`."""
         return self._result("FormulaFrom", TO=raw)
 
 
 def _entry_number(node: Numeric, asked: str) -> Number | None:
-    """Return the number of an enumeration entry, as in `Entry.On`."""
+    """Return the value of the enumeration entry that a suffix such as `Entry.On` names.
+
+    The result is None if `asked` is not such a suffix or the node has no such entry.
+    """
     symbol = next((asked[len(p) :] for p in ENTRY_PREFIXES if asked.startswith(p)), None)
     if symbol is None or not isinstance(node, EnumerationFeature):
         return None
@@ -203,6 +213,7 @@ class IntReg(RegisterNode, IntegerFeature):
         return self._element.child_text("Sign") == "Signed"
 
     def _data(self) -> bytes:
+        """Return the register's bytes after checking that its length is valid for an integer."""
         self._bits()
         return self._load()
 
@@ -267,6 +278,7 @@ class FloatReg(RegisterNode, FloatFeature):
         return (-MAX_SINGLE, MAX_SINGLE)[end] if single else super()._bound(end)
 
     def _layout(self) -> str:
+        """Return the `struct` format for the register's float width and byte order."""
         if self.length not in LAYOUTS:
             raise FeatureFileError(
                 f"The camera's feature file gives the float {self.name} an invalid length"

@@ -92,7 +92,10 @@ class RegisterCache:
         self._read_by: defaultdict[str, set[RegisterRange]] = defaultdict(set)
 
     def find(self, node: str, span: RegisterRange, polling_s: float | None) -> bytes | None:
-        """Return a range's cached data, unless it is older than the node's polling time."""
+        """Return a register range's cached bytes, or None if absent or `polling_s` old.
+
+        A hit records that `node` read the range, so that invalidating the node drops it.
+        """
         entry = self._entries.get(span)
         if entry is None:
             return None

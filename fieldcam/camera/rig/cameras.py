@@ -87,10 +87,10 @@ class RigCamera:
         return self._camera
 
     def set_up(self, wanted: Sequence[Adjustment]) -> AdjustmentResult:
-        """Apply adjustments to the stopped camera (see `adjust`).
+        """Reset the stopped camera to its power-on defaults, then apply the wanted settings.
 
-        The power-on defaults are loaded first, so that nothing remains from an earlier camera.toml
-        or another program.
+        The reset ensures that nothing remains from an earlier camera.toml or another program. It is
+        skipped if the camera does not support it. See `adjust` for errors.
         """
         with suppress(
             CameraRefusedError, MissingFeatureError, FeatureAccessError, CaptureTimeoutError
@@ -123,7 +123,7 @@ class RigCamera:
         adjust(self.features, [STOPPED])
 
     def clear(self) -> None:
-        """Discard late frames, and sample the camera's clock periodically.
+        """Prepare for a trigger by discarding late frames and periodically sampling the clock.
 
         Flushing takes 10 ms. It is skipped if the last trigger was fully answered and the clock can
         identify stale frames.
@@ -159,10 +159,11 @@ class RigCamera:
     def receive(
         self, blocks: int, fired_ns: int | None, ends_s: float, canceled: Event
     ) -> list[SideFrame]:
-        """Receive the frames of the exposure triggered at the host's monotonic `fired_ns`.
+        """Receive `blocks` frames of one exposure, skipping any that predate the trigger.
 
-        This raises the same errors as `ImageStream.receive`, and CaptureTimeoutError at the
-        monotonic `ends_s` or once `canceled` is set.
+        `fired_ns` is the trigger time on the host's monotonic clock, or None if unknown. This
+        raises the same errors as `ImageStream.receive`, and CaptureTimeoutError at the monotonic
+        time `ends_s` or once `canceled` is set.
         """
         frames: list[SideFrame] = []
         self._in_sync = False
@@ -205,18 +206,23 @@ class RigCamera:
         self._camera.close()
 
     def _to_frame(self, frame: UsbFrame) -> SideFrame:
+        """Decode a USB frame and add its timestamp on the host's clock, if that is known."""
         clock, leader = self.clock, frame.leader
         host_time_ns = None if clock is None else clock.to_host_ns(leader.timestamp_ns)
         return SideFrame(*decode_frame(frame), leader.block_id, leader.timestamp_ns, host_time_ns)
 
     def _is_stale(self, image_frame: SideFrame, fired_ns: int | None) -> bool:
+        """Return whether a frame was exposed clearly before the trigger; False if unknown."""
         if image_frame.host_time_ns is None or fired_ns is None:
             return False
         uncertainty_ns = min(sample.uncertainty_ns for sample in self._samples)
         return image_frame.host_time_ns < fired_ns - STALE_NS - 2 * uncertainty_ns
 
     def _latch(self) -> ClockSample | None:
-        """Latch the clock with the standard register, or else with the feature."""
+        """Read the camera's clock together with the host's, or return None if unsupported.
+
+        The standard timestamp register is tried first, then the `TimestampLatch` feature.
+        """
         with suppress(CameraRefusedError):
             return latch_clock(self._camera.registers)
         if not has_feature(self.features, "TimestampLatch"):

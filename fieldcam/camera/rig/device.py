@@ -144,7 +144,11 @@ def has_flash(mean: float, ambient: float | None) -> bool:
 
 
 def next_exposure_us(exposure_us: float, mean: float) -> float:
-    """Return the exposure that brings the preview to the target level, unless it is close."""
+    """Return the next preview exposure time, given the last one and its mean brightness.
+
+    The exposure moves toward `PREVIEW_TARGET_LEVEL` in limited steps, and is unchanged if it is
+    already close.
+    """
     change = min(max(PREVIEW_TARGET_LEVEL / max(mean, 1.0), 1 / _MAX_STEP), _MAX_STEP)
     if 0.7 < change < 1.4:
         return exposure_us
@@ -282,11 +286,15 @@ class UsbStereoRig:
         self.close()
 
     def _raise_thread_error(self) -> None:
-        """Raise a failure of the button or idle thread, so that the camera is reopened."""
+        """Raise a pending error from the shutter button or idle timer thread, if any.
+
+        The caller is then expected to reopen the camera.
+        """
         if self._thread_errors:
             raise self._thread_errors.pop()
 
     def _wake(self) -> OpenRig:
+        """Return the rig, reopening and starting it if needed, and reset the idle timer."""
         self._idle_timer.reset()
         if self._rig is None:
             self._rig = self._open_cameras()
@@ -318,6 +326,7 @@ class UsbStereoRig:
             watch.close()
 
     def _set_lighting(self, rig: OpenRig, light: Lighting) -> None:
+        """Switch the cameras between flash capture and daylight preview settings."""
         if light is self._light:
             return
         features = rig.leader.features
@@ -339,6 +348,10 @@ class UsbStereoRig:
         return time.monotonic() - self._flashed_s >= self._settings.flash_pause_s
 
     def _expose(self, rig: OpenRig, ends_s: float) -> FramePair:
+        """Trigger and receive one frame pair, logging and resetting the pairing on failure.
+
+        A disconnection as the flash fires is reported as CameraPowerError.
+        """
         fired_before_s = rig.leader.fired_s
         try:
             return acquire_pair(rig, self._pool, ends_s)
@@ -355,7 +368,10 @@ class UsbStereoRig:
                 self._flashed_s = rig.leader.fired_s
 
     def _check_flash(self, pair: FramePair) -> None:
-        """Check both images for the flash, because a hand may cover one lens."""
+        """Raise FlashError if the flash did not light the pair.
+
+        Both images are checked, because a hand may cover one lens.
+        """
         per_us = self._aiming.per_us
         ambient = None if per_us is None else per_us * self._settings.exposure_us
         means = [measure_brightness(frame.image) for frame in (pair.left, pair.right)]
@@ -366,6 +382,7 @@ class UsbStereoRig:
             )
 
     def _adjust_preview_exposure(self, rig: OpenRig, pair: FramePair) -> None:
+        """Record the daylight level from a preview pair and adapt the preview exposure to it."""
         mean, before_us = measure_brightness(pair.left.image), self._aiming.exposure_us
         self._aiming.per_us = mean / before_us
         exposure_us = next_exposure_us(before_us, mean)
@@ -374,6 +391,7 @@ class UsbStereoRig:
             adjust(rig.leader.features, [Adjustment("ExposureTime", exposure_us)])
 
     def _log_condition(self, occasion: str) -> None:
+        """Log each camera's temperature, link errors and frame counts, labeled `occasion`."""
         for camera in () if self._rig is None else self._rig.cameras:
             with suppress(DeviceError):
                 log.info("%s, camera %s: %s", occasion, camera.serial, camera.condition())

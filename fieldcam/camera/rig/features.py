@@ -71,7 +71,7 @@ class AdjustmentResult:
 
 
 def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
-    """Apply adjustments in order and read them back.
+    """Set camera features in order, and return the values read back and any warnings.
 
     A required adjustment that fails raises MissingFeatureError, FeatureAccessError or
     CameraRefusedError.
@@ -112,6 +112,7 @@ def _prefix_entry(wanted: Adjustment, message: str) -> str:
 
 
 def _set(features: NodeMap, wanted: Adjustment) -> Value:
+    """Apply one adjustment, setting its selector first, and return the value read back."""
     if wanted.selector is not None and has_feature(features, wanted.selector[0]):
         features.enumeration(wanted.selector[0]).value = _choose_entry(
             features, wanted, *wanted.selector
@@ -124,6 +125,10 @@ def _set(features: NodeMap, wanted: Adjustment) -> Value:
 
 
 def _choose_entry(features: NodeMap, wanted: Adjustment, selector: str, entry: str) -> str:
+    """Return `entry` or the first alternative that the camera's selector offers.
+
+    If it offers none of them, `entry` is returned.
+    """
     offered = features.enumeration(selector).symbols
     return next((each for each in (entry, *wanted.alternative_entries) if each in offered), entry)
 
@@ -180,7 +185,7 @@ def plan_setup(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
 
 
 def plan_flash(settings: RigSettings) -> list[Adjustment]:
-    """Return the adjustments that make the leader fire the flash on every exposure."""
+    """Return the adjustments that make the leading camera fire the flash on each exposure."""
     return [Adjustment("ExposureTime", settings.exposure_us), *_strobe(settings)]
 
 
@@ -216,6 +221,7 @@ def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[Adjus
 
 
 def _image_format(settings: RigSettings) -> list[Adjustment]:
+    """Return the adjustments for the configured pixel format and USB throughput limit."""
     found = []
     if settings.pixel_format is not None:
         found.append(Adjustment("PixelFormat", settings.pixel_format))
@@ -226,7 +232,10 @@ def _image_format(settings: RigSettings) -> list[Adjustment]:
 
 
 def _exposure(settings: RigSettings) -> list[Adjustment]:
-    """Disable all automatic controls, which would make the two images and sizes differ."""
+    """Return the adjustments that fix exposure, gain and white balance.
+
+    Automatic controls are disabled because they would make the two images and sizes differ.
+    """
     all_gains, ratio = ("GainSelector", "All"), "BalanceRatio"
     others = ("AnalogAll", "Tap1", "DigitalAll")
     found = [
@@ -247,6 +256,7 @@ def _exposure(settings: RigSettings) -> list[Adjustment]:
 
 
 def _trigger(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+    """Return the adjustments that make a camera expose on its role's trigger source."""
     selector, others = ("TriggerSelector", "FrameStart"), ("ExposureStart",)
     source = settings.follower_line if role is CameraRole.FOLLOWER else settings.trigger
     return [
@@ -258,6 +268,7 @@ def _trigger(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
 
 
 def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+    """Return the I/O line adjustments for the flash and for synchronizing two cameras."""
     if role is CameraRole.FOLLOWER:
         return [_line_mode(settings.follower_line, "Input", Need.IF_PRESENT)]
     found = [*_timer(settings), *_strobe(settings)]
@@ -271,12 +282,16 @@ def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
 
 
 def _input_lines(settings: RigSettings) -> list[Adjustment]:
-    """Configure the input lines, so that a nonexistent one causes a warning."""
+    """Return the adjustments that make the shutter and flash-charged lines inputs.
+
+    A configured line that does not exist causes a warning.
+    """
     named = (settings.shutter_line, settings.charged_line)
     return [_line_mode(line, "Input", Need.SHOULD) for line in named if line]
 
 
 def _strobe(settings: RigSettings) -> list[Adjustment]:
+    """Return the adjustments that output the flash signal, if a strobe line is set."""
     line = settings.strobe_line
     if not line:
         return []
@@ -285,6 +300,7 @@ def _strobe(settings: RigSettings) -> list[Adjustment]:
 
 
 def _timer(settings: RigSettings) -> list[Adjustment]:
+    """Return the adjustments for the camera timer that drives the flash, if one is used."""
     if not settings.strobe_line or not settings.strobe_source.startswith("Timer"):
         return []
     selector = ("TimerSelector", settings.strobe_source.removesuffix("Active"))

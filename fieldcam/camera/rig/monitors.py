@@ -54,6 +54,7 @@ class ShutterWatch:
         self._thread.join()
 
     def _run(self) -> None:
+        """Call the press callback for each debounced button press until closed."""
         last_s, failing = float("-inf"), False
         while not self._closing.is_set():
             try:
@@ -73,7 +74,11 @@ class ShutterWatch:
 
 
 def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
-    """Detect presses by camera events, or return None if the line has no event."""
+    """Return a function that waits for a button press event on an input line.
+
+    This enables the line's rising-edge event on the camera and disables the others. The result is
+    None if the camera has no such event.
+    """
     features, name = camera.features, f"{line}RisingEdge"
     if not _has_event(features, name):
         return None
@@ -94,7 +99,11 @@ def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
 def detect_by_polling(
     features: NodeMap, line: str, registers: threading.RLock, closing: threading.Event
 ) -> Pressed:
-    """Detect presses by polling the line's level."""
+    """Return a function that polls an input line once and reports a new button press.
+
+    Each call waits `POLL_EVERY_S`, or until `closing` is set. `registers` is the lock that guards
+    camera access.
+    """
     was_high = True
 
     def went_down() -> bool:
@@ -145,6 +154,7 @@ class IdleTimer:
         self._thread.join()
 
     def _run(self) -> None:
+        """Call the idle callback once after each period of inactivity, until closed."""
         after_s: float | None = self._after_s
         while not self._closing.is_set():
             if self._activity.wait(after_s):

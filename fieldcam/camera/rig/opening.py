@@ -140,7 +140,10 @@ def _find_camera(attached: Sequence[AttachedCamera], unit: Side, serial: str) ->
 
 
 def _detect_layout(settings: RigSettings, units: Sequence[RigCamera]) -> StereoLayout:
-    """Determine the layout after setup, because another program may have left a crop set."""
+    """Determine how the cameras deliver the left and right images.
+
+    Call this after setup, because another program may have left a crop set.
+    """
     if len(units) > 1:
         return StereoLayout.TWO_DEVICES
     looks_like = guess_layout(*_image_geometry(units[0]))
@@ -178,7 +181,11 @@ def _image_geometry(unit: RigCamera) -> tuple[tuple[int, int], int]:
 
 
 def _choose_leader(settings: RigSettings, units: Sequence[RigCamera]) -> RigCamera:
-    """Choose the leader by serial number, so that swapping sides does not move the flash."""
+    """Choose the camera that fires the flash and triggers the other one.
+
+    It is the configured leader, or else the one with the lowest serial number, so that swapping
+    sides does not move the flash.
+    """
     if settings.leader is None:
         return min(units, key=lambda unit: unit.serial)
     for unit in units:

@@ -128,7 +128,11 @@ class AlternatingPairing(Pairing):
         """The last frame, whose partner may still arrive."""
 
     def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
-        """Pair consecutive blocks."""
+        """Pair a left frame with the right one that follows it in the same stream.
+
+        The first frame after a restart counts as left. The last frame is kept for the next call.
+        The result is None if no pair is complete.
+        """
         frames = [*self._last, *received[0]]
         self._last = frames[-1:]
         if self._left_parity is None:

@@ -129,6 +129,8 @@ class _Key:
 
 
 def _number(minimum: float, maximum: float, unit: str = "") -> _Key:
+    """Return a settings key parser that accepts a number within an inclusive range."""
+
     def read(value: object) -> float | None:
         if isinstance(value, bool) or not isinstance(value, int | float):
             return None
@@ -138,6 +140,8 @@ def _number(minimum: float, maximum: float, unit: str = "") -> _Key:
 
 
 def _integer(minimum: int, maximum: int) -> _Key:
+    """Return a settings key parser that accepts an integer within an inclusive range."""
+
     def read(value: object) -> int | None:
         return value if type(value) is int and minimum <= value <= maximum else None
 
@@ -145,6 +149,11 @@ def _integer(minimum: int, maximum: int) -> _Key:
 
 
 def _text(wanted: str, empty: bool = False) -> _Key:
+    """Return a settings key parser for a string, which can be blank only if `empty`.
+
+    `wanted` describes the expected value in error messages.
+    """
+
     def read(value: object) -> str | None:
         return value if isinstance(value, str) and (empty or value) else None
 
@@ -152,6 +161,8 @@ def _text(wanted: str, empty: bool = False) -> _Key:
 
 
 def _one_of(kind: type[StrEnum]) -> _Key:
+    """Return a settings key parser that accepts the values of the enum `kind`."""
+
     def read(value: object) -> StrEnum | None:
         return next((member for member in kind if member == value), None)
 
@@ -186,6 +197,7 @@ _KEYS: Mapping[str, _Key] = {
 
 
 def _validate(settings: RigSettings, name: str) -> RigSettings:
+    """Return the settings, raising CameraSettingsError if they contradict each other."""
     if settings.right is not None and settings.left is None:
         raise _make_settings_error(name, "names the right camera but not the left")
     if settings.left is not None and settings.left == settings.right:

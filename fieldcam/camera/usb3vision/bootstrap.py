@@ -70,7 +70,7 @@ class ClockSample:
 
 
 def read_bootstrap(registers: Registers) -> Bootstrap:
-    """Read the bootstrap registers.
+    """Read the standard USB3 Vision registers that give channel limits and table addresses.
 
     Raises:
         CameraRefusedError: If a mandatory register is missing.
@@ -99,7 +99,10 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
 
 
 def read_sirm(registers: Registers, address: int) -> Sirm:
-    """Read the SIRM, which must be repeated after any change to the image size."""
+    """Read the alignment and transfer sizes from the streaming interface register map.
+
+    Call this again after any change to the image size.
+    """
     alignment_log2 = read_u32(registers, address) >> 24
     if alignment_log2 > _MAX_ALIGNMENT_LOG2:
         raise UnsupportedCameraError(
@@ -114,7 +117,11 @@ def read_sirm(registers: Registers, address: int) -> Sirm:
 
 
 def latch_clock(registers: Registers) -> ClockSample:
-    """Sample both clocks, raising CameraRefusedError if the camera cannot latch its own."""
+    """Read the camera's timestamp register together with the host's monotonic clock.
+
+    Raises:
+        CameraRefusedError: If the camera cannot latch (freeze) its timestamp.
+    """
     return sample_clock(
         lambda: write_u32(registers, _TIMESTAMP_LATCH, 1),
         lambda: read_u64(registers, _TIMESTAMP),
@@ -122,7 +129,10 @@ def latch_clock(registers: Registers) -> ClockSample:
 
 
 def sample_clock(latch: Callable[[], None], read_ns: Callable[[], int]) -> ClockSample:
-    """Sample both clocks using the given functions to latch and read the camera's."""
+    """Return a simultaneous reading of the camera's and host's clocks, with uncertainty.
+
+    `latch` makes the camera freeze its current timestamp, and `read_ns` reads that value.
+    """
     before_ns = time.monotonic_ns()
     latch()
     after_ns = time.monotonic_ns()
@@ -170,10 +180,10 @@ class DeviceClock:
 
 
 def fit_clock(samples: Sequence[ClockSample]) -> DeviceClock:
-    """Fit a clock to one or more samples, weighted by their uncertainty.
+    """Fit the offset and drift that convert camera timestamps to host time.
 
-    If the samples span too little time to improve on a crystal's known drift, only the offset is
-    fitted.
+    The one or more samples are weighted by their uncertainty. If they span too little time to
+    improve on a crystal's known drift, only the offset is fitted.
     """
     weight = np.array([1.0 / (sample.uncertainty_ns + 1_000) ** 2 for sample in samples])
     weight /= weight.sum()
@@ -225,7 +235,7 @@ def parse_manifest_entry(content: bytes) -> ManifestEntry:
 
 
 def read_manifest(registers: Registers, address: int) -> tuple[ManifestEntry, ...]:
-    """Read the camera's one or more manifest entries."""
+    """Read the camera's manifest, the table that lists its one or more feature files."""
     count = read_u64(registers, address)
     if not 1 <= count <= MAX_ENTRIES:
         raise UnsupportedCameraError(

@@ -239,10 +239,11 @@ class ControlChannel:
         return ack.payload
 
     def _transact(self, command: Callable[[int], bytes], ack_bytes: int, attempts: int) -> Ack:
-        """Send a command, repacking it for each attempt, and return the final reply.
+        """Send a command with retries and return the camera's final acknowledgment.
 
-        `attempts` limits only unanswered attempts. A busy camera did not execute the command, so
-        that case is always retried.
+        `command` builds the packet from a new request ID for each attempt. `attempts` limits only
+        unanswered attempts. A busy camera did not execute the command, so that case is always
+        retried.
         """
         faults: list[TransferError] = []
         with self._lock:
@@ -269,6 +270,7 @@ class ControlChannel:
         ) from faults[-1]
 
     def _attempt(self, packet: bytes, ack_bytes: int) -> Ack:
+        """Send one packet and wait for its acknowledgment, longer if the camera asks for time."""
         request_id = self._request_id
         self._out.write(packet, self._limits.response_s)
         start_s = time.monotonic()
@@ -292,6 +294,7 @@ class ControlChannel:
         return parse_ack(window[:count].tobytes())
 
     def _recover(self, fault: TransferError) -> None:
+        """Clear the halt on both control endpoints if the fault was a stall."""
         if isinstance(fault, EndpointStalledError):
             self._out.clear_halt()
             self._in.clear_halt()

@@ -68,10 +68,12 @@ def load_description(
     cache: Path,
     fallback: Path | None = None,
 ) -> Description:
-    """Load the first readable of one or more entries, or else the fallback file.
+    """Load the camera's feature file from the first manifest entry that is readable.
+
+    If there is none, the local file `fallback` is used, if given.
 
     Raises:
-        UnsupportedCameraError: If none is readable, with the first entry's error.
+        UnsupportedCameraError: If nothing is readable, with the first entry's error.
     """
     errors: list[FieldcamError] = []
     for entry in entries:
@@ -88,6 +90,7 @@ def load_description(
 
 
 def _load_fallback(path: Path, first_error: FieldcamError) -> Description:
+    """Load a local feature file after the camera's own failed with `first_error`."""
     try:
         document = load_feature_file(read_untrusted(path, FEATURES))
     except InputError as error:
@@ -100,7 +103,11 @@ def _load_fallback(path: Path, first_error: FieldcamError) -> Description:
 
 
 def fetch_description(registers: Registers, entry: ManifestEntry, cache: Path) -> bytes:
-    """Return an entry's raw file, raising UnsupportedCameraError if its size is implausible."""
+    """Return a manifest entry's feature file from the cache, or download and cache it.
+
+    Raises:
+        UnsupportedCameraError: If its size is implausible.
+    """
     if not 1 <= entry.length <= FEATURES.max_bytes:
         raise UnsupportedCameraError(
             f"The camera reports an implausible description size of {entry.length} bytes."

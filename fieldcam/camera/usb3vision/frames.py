@@ -98,7 +98,7 @@ class Trailer:
 
 
 def parse_leader(transfer: bytes) -> Leader | None:
-    """Parse a transfer as a leader, or return None if it is not one."""
+    """Parse a USB transfer as a leader, the header of a frame, or return None."""
     if len(transfer) < _LEADER.size:
         return None
     prefix, _, size, block_id, _, payload_type, timestamp_ns = _LEADER.unpack_from(transfer)
@@ -113,7 +113,7 @@ def parse_leader(transfer: bytes) -> Leader | None:
 
 
 def parse_trailer(transfer: bytes) -> Trailer | None:
-    """Parse a transfer as a trailer, or return None if it is not one."""
+    """Parse a USB transfer as a trailer, the packet that ends a frame, or return None."""
     if len(transfer) < _TRAILER.size:
         return None
     prefix, _, size, block_id, status, _, valid_bytes = _TRAILER.unpack_from(transfer)
@@ -195,7 +195,13 @@ class TransferPlan:
 
 
 def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> TransferPlan:
-    """Plan a block's transfers, raising UnsupportedCameraError for implausible sizes."""
+    """Choose the sizes of the USB transfers that carry one frame.
+
+    `sirm` holds the sizes and alignment that the camera requires.
+
+    Raises:
+        UnsupportedCameraError: If those sizes are implausible.
+    """
     if not 1 <= sirm.payload_bytes <= MAX_PAYLOAD_BYTES:
         raise UnsupportedCameraError(
             f"The camera reports an unsupported image size of {sirm.payload_bytes} bytes."
@@ -279,7 +285,7 @@ class FrameAssembler:
         return self._block is not None
 
     def window(self) -> Bytes:
-        """Return the nonempty buffer for the next transfer."""
+        """Return the nonempty buffer into which the next USB transfer must be read."""
         if self._resyncing:
             return self._scratch
         if self._block is None or self._block.ended:
@@ -288,7 +294,11 @@ class FrameAssembler:
         return self._block.memory[start : start + self._windows[self._block.transfers]]
 
     def received(self, count: int) -> UsbFrame | IncompleteFrame | None:
-        """Process `count` bytes in the window, and return the frame if they end one."""
+        """Process a transfer of `count` bytes that was read into the buffer from `window`.
+
+        Returns:
+            The complete or incomplete frame that the transfer ends, or None if it ends none.
+        """
         if self._block is None:
             self._on_leader(count)
             return None
@@ -305,6 +315,7 @@ class FrameAssembler:
         return IncompleteFrame(block.leader, reason)
 
     def _on_leader(self, count: int) -> None:
+        """Start a frame if the transfer is a leader, or else keep discarding data."""
         ended = count < len(self.window())
         leader = parse_leader(self._scratch[:count].tobytes()) if self._is_header(count) else None
         self._resyncing = leader is None and not ended
@@ -323,6 +334,7 @@ class FrameAssembler:
         self._block = _Block(leader, self._pool.take())
 
     def _on_data(self, block: _Block, count: int) -> UsbFrame | IncompleteFrame | None:
+        """Add a payload transfer to the frame, and return the frame if the transfer ends it."""
         start = block.received
         full = count == self._windows[block.transfers]
         block.received += count
@@ -348,6 +360,7 @@ class FrameAssembler:
         return self._finish(block, trailer)
 
     def _on_trailer(self, block: _Block, transfer: bytes) -> UsbFrame | IncompleteFrame | None:
+        """Handle the transfer after the payload, finishing the frame if it is its trailer."""
         trailer = parse_trailer(transfer)
         if trailer is not None and trailer.block_id == block.leader.block_id:
             return self._finish(block, trailer)
@@ -360,11 +373,13 @@ class FrameAssembler:
         return self.abandon("has no trailer")
 
     def _cut_off(self, leader: Leader) -> IncompleteFrame | None:
+        """Start a new frame, and return the unfinished previous one as incomplete."""
         incomplete = self.abandon("was cut off by the next one")
         self._begin(leader)
         return incomplete
 
     def _finish(self, block: _Block, trailer: Trailer) -> UsbFrame | IncompleteFrame | None:
+        """End the current frame and return it, as an IncompleteFrame if data is missing."""
         if (fault := _check_complete(block, trailer)) is not None:
             return self.abandon(fault)
         self._block = None

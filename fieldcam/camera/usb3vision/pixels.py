@@ -55,6 +55,7 @@ def decode_frame(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
 
 
 def _rows(payload: Bytes, info: ImageInfo) -> Rows:
+    """Reshape a frame's bytes to (H, bytes per row), dropping the row padding."""
     if not info.size_bytes or info.row_bits % 8:
         raise UnsupportedCameraError(
             f"The camera sends images of {info.width_px} x {info.height_px} pixels, whose"
@@ -76,7 +77,10 @@ def _reversed_channels(rows: Rows) -> Bytes:
 
 
 def _unpacked(bits: int) -> Callable[[Rows], Bytes]:
-    """Return a decoder for little-endian pixels of two bytes each."""
+    """Return a decoder that reduces two-byte pixels with `bits` valid bits to 8 bits.
+
+    The pixels are little-endian.
+    """
 
     def high_bits(rows: Rows) -> Bytes:
         values = np.ascontiguousarray(rows).view("<u2")
@@ -130,7 +134,10 @@ _BAYER = (
 def _family(
     mono: int, bayer: tuple[int, int, int, int], to_8_bits: Callable[[Rows], Bytes]
 ) -> dict[int, Coding]:
-    """Return the codings of the mono format and the GR, RG, GB and BG mosaics."""
+    """Map the pixel format codes of one bit depth to codings that share a decoder.
+
+    `mono` is the monochrome code, and `bayer` holds the GR, RG, GB and BG codes.
+    """
     mosaics = dict(zip(bayer, _BAYER, strict=True))
     return {
         value: Coding(pixel_format, to_8_bits)

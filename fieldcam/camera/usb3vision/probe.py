@@ -155,9 +155,11 @@ class RegisterContent:
 
 
 def read_blocks(registers: Registers) -> Iterator[RegisterContent]:
-    """Read each register of the ABRM, and then of the SBRM, SIRM and EIRM if present.
+    """Yield the content of every standard USB3 Vision register, for diagnostics.
 
-    Registers with side effects, such as the timestamp latch, are not touched.
+    The general bootstrap map (ABRM) comes first, then the USB (SBRM), streaming (SIRM) and event
+    (EIRM) maps if present. Registers with side effects, such as the timestamp latch, are not
+    touched.
 
     Raises:
         CameraUnresponsiveError: If the camera stops responding.
@@ -177,6 +179,7 @@ def read_blocks(registers: Registers) -> Iterator[RegisterContent]:
 def _read_block(
     registers: Registers, block: str, base: int, layout: Layout
 ) -> Iterator[RegisterContent]:
+    """Yield each register of one register map, recording refused reads as problems."""
     for offset, length, name in layout:
         address = base + offset
         try:
@@ -213,6 +216,7 @@ def probe_camera(
 
 
 def _fill_report(channel: ControlChannel, cache: Path, report: CameraReport) -> None:
+    """Add the camera's registers, manifest and feature file to the diagnostic report."""
     for register in read_blocks(channel):
         report.registers.append(register)
     with _record_problems(report):
@@ -233,6 +237,7 @@ def _fill_report(channel: ControlChannel, cache: Path, report: CameraReport) -> 
 
 @contextmanager
 def _record_problems(report: CameraReport) -> Iterator[None]:
+    """Record camera and feature file errors of a `with` block in the report, not raising."""
     try:
         yield
     except (CameraRefusedError, UnsupportedCameraError, FeatureFileError) as error:
@@ -338,7 +343,10 @@ def _pack_descriptor(parsed: object, layout: tuple[str, str]) -> bytes:
 
 
 def _object_store(device: usb.core.Device) -> bytes:
-    """Read the BOS, or return b"" if there is none, as before USB 2.1."""
+    """Read the USB Binary Object Store (BOS) descriptor, which lists device capabilities.
+
+    The result is empty if there is none, as before USB 2.1.
+    """
     try:
         header = _request_store(device, _STORE_BYTES)
         return _request_store(device, int.from_bytes(header[2:4], "little"))
@@ -349,6 +357,7 @@ def _object_store(device: usb.core.Device) -> bytes:
 
 
 def _request_store(device: usb.core.Device, length: int) -> bytes:
+    """Request the first `length` bytes of the USB Binary Object Store descriptor."""
     return bytes(device.ctrl_transfer(_FROM_DEVICE, _GET_DESCRIPTOR, BOS << 8, 0, length))
 
 

@@ -101,6 +101,7 @@ def find_holder(bus: int, address: int, root: Path = _ROOT) -> str | None:
 
 
 def _find_program(node: str, proc: Path) -> str | None:
+    """Name another process that has the device file `node` open, or return None."""
     for process in proc.glob("[0-9]*"):
         try:
             links = [str(link.readlink()) for link in (process / "fd").iterdir()]
@@ -189,6 +190,7 @@ def find_camera_devices(
 
 
 def _devices(backend: IBackend | None) -> Iterator[usb.core.Device]:
+    """Yield all USB devices, each holding a reference that keeps its backend alive."""
     for device in usb.core.find(find_all=True, backend=backend):
         # libusb must outlive its devices. An object's last attribute is released last.
         device.libusb = device.backend
@@ -211,6 +213,7 @@ def _new_libusb_context() -> IBackend | None:
 
 
 def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
+    """Return a device's USB3 Vision interfaces and endpoints, or None if not a camera."""
     for configuration in device:
         by_role = _by_role(configuration)
         control, stream = by_role.get(InterfaceRole.CONTROL), by_role.get(InterfaceRole.STREAM)
@@ -236,7 +239,7 @@ def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
 
 
 def _by_role(configuration: usb.core.Configuration) -> dict[int, usb.core.Interface]:
-    """Return the first interface for each role."""
+    """Map each USB3 Vision role (control, event or stream) to its first interface."""
     return {
         interface.bInterfaceProtocol: interface
         for interface in reversed(configuration.interfaces())
@@ -268,10 +271,12 @@ class _Window(array):  # type: ignore[type-arg] # takes none before Python 3.12
     memory: Bytes
 
     def buffer_info(self) -> tuple[int, int]:
+        """Return the wrapped array's address and size in bytes, which pyusb reads into."""
         return self.memory.ctypes.data, self.memory.nbytes
 
 
 def _window(memory: Bytes) -> _Window:
+    """Wrap a NumPy array so that pyusb reads directly into its memory."""
     window = _Window("B")
     window.memory = memory
     return window
@@ -340,6 +345,7 @@ class UsbLink:
 
 
 def _claim(device: usb.core.Device, interfaces: CameraInterfaces) -> None:
+    """Claim the camera's USB interfaces, detaching any kernel driver from them."""
     try:
         with translate_usb_errors():
             _configure(device)
@@ -364,6 +370,7 @@ def _configure(device: usb.core.Device) -> None:
 
 
 def _describe_busy(device: usb.core.Device, busy: CameraBusyError) -> CameraBusyError:
+    """Return the busy error, naming the program or driver that holds the camera if known."""
     holder = None
     if device.bus is not None and device.address is not None:
         holder = find_holder(device.bus, device.address)

@@ -141,6 +141,10 @@ class ImageStream:
     def _step(
         self, assembler: FrameAssembler, timeout_s: float
     ) -> UsbFrame | IncompleteFrame | None:
+        """Read one USB transfer and return the complete or ruined frame that it ends, if any.
+
+        A transfer error abandons the current frame and triggers recovery.
+        """
         try:
             count = self._pipe.read(assembler.window(), timeout_s)
         except TransferTimeoutError:
@@ -152,7 +156,12 @@ class ImageStream:
         return assembler.received(count)
 
     def _recover(self, fault: TransferError) -> None:
-        """Recover from a fault. Clearing a halt after a bus error can hang (aravis issue 301)."""
+        """Restore the stream after a transfer error, or raise it after `MAX_FAULTS` of them.
+
+        A bus error only prompts a check that the camera responds, because clearing a halt can then
+        hang (aravis issue 301). Otherwise the first fault clears the halt, and later ones rearm the
+        stream.
+        """
         self._faults += 1
         if self._faults > MAX_FAULTS:
             raise fault
@@ -165,6 +174,7 @@ class ImageStream:
             self._rearm(fault)
 
     def _rearm(self, fault: TransferError) -> None:
+        """Restart the stream, keeping its counts and halving the transfer size on overflow."""
         if isinstance(fault, TransferOverflowError):
             halved = self._largest_transfer // 2
             self._largest_transfer = max(halved, _MIN_TRANSFER_BYTES)

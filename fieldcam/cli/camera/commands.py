@@ -36,4 +36,5 @@ def _run_list(arguments: argparse.Namespace) -> None:
 
 
 def _run_rule(arguments: argparse.Namespace) -> None:
+    """Print the udev rule that grants access to the camera."""
     emit(RULE.read_text(encoding="utf-8").rstrip())

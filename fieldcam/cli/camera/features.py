@@ -67,6 +67,7 @@ def _run_features(arguments: argparse.Namespace) -> None:
 
 
 def _read_from_file(path: Path) -> tuple[FeatureFile, list[Entry]]:
+    """Parse a GenICam XML file and return it with the features that it declares."""
     from fieldcam._util.limits import FEATURES, read_untrusted
     from fieldcam.camera.genapi import NoCamera, NodeMap, declared_entries, load_feature_file
 
@@ -75,7 +76,10 @@ def _read_from_file(path: Path) -> tuple[FeatureFile, list[Entry]]:
 
 
 def _read_from_camera(serial: str | None) -> tuple[FeatureFile, list[Entry]]:
-    """Read a camera's features, reporting an invalid XML file as an unsupported camera."""
+    """Return an attached camera's parsed GenICam XML file and its features.
+
+    An invalid XML file is reported as an unsupported camera.
+    """
     from fieldcam.camera.genapi import NodeMap, present_entries
     from fieldcam.camera.usb3vision.devices import get_cache_folder, open_attached
 
@@ -102,6 +106,10 @@ def format_features(
 
 
 def _wrap_row(row: list[str], room: int | None) -> Iterator[list[str]]:
+    """Split a table row into several by wrapping its last cell to `room` characters.
+
+    If `room` is None, the row is not wrapped.
+    """
     *cells, values = row
     for piece in [values] if room is None else wrap(values, room) or [""]:
         yield [*cells, piece]
@@ -119,6 +127,7 @@ def _format_row(entry: Entry, unknown: str) -> list[str]:
 
 
 def _format_values(entry: Entry, unknown: str) -> Iterator[str]:
+    """Yield the parts of a feature's "values" cell: problem, choices, value and range."""
     if "problem" in entry:
         yield entry["problem"]
     if "entries" in entry:
@@ -135,6 +144,7 @@ def _format_values(entry: Entry, unknown: str) -> Iterator[str]:
 
 
 def _is_bounded(entry: Entry) -> bool:
+    """Return whether a feature has limits narrower than the full range of its type."""
     if "min" not in entry:
         return False
     ends = [entry["min"], entry["max"]]
@@ -152,6 +162,7 @@ def _format_range(entry: Entry, unknown: str) -> str:
 
 
 def _format_number(value: object, unknown: str) -> str:
+    """Format a feature value, or return the placeholder `unknown` for None."""
     if value is None:
         return unknown
     return f"{value:.10g}" if isinstance(value, float) else str(value)

@@ -115,6 +115,7 @@ def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
 
 
 def _check_serial(camera: FlashStereoDevice, serial: str | None) -> None:
+    """Raise CameraUnpluggedError if `serial` is given and neither sensor has it."""
     if serial is not None and serial not in camera.serials:
         sides = " and ".join(camera.serials)
         raise CameraUnpluggedError(
@@ -125,6 +126,7 @@ def _check_serial(camera: FlashStereoDevice, serial: str | None) -> None:
 def _build_document(
     taken: Sequence[GrabbedPair], failure: DeviceError | StorageError | None
 ) -> Entry:
+    """Build the JSON output for the captured pairs and any error that ended the run."""
     first = taken[0].raw
     height_px, width_px = first.left.shape[:2]
     return {

@@ -40,6 +40,7 @@ def _run_probe(arguments: argparse.Namespace) -> None:
 
 
 def _probe_all(serial: str | None) -> Findings:
+    """Query the cameras with this serial number, or all for None, and survey the USB bus."""
     from fieldcam.camera.usb3vision.devices import get_cache_folder
     from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera, survey_bus
 

@@ -151,6 +151,7 @@ def _format_summary(survey: Survey) -> str:
 
 
 def _format_manifest_entry(entry: ManifestEntry) -> str:
+    """Format the version, size and address of one GenICam file stored in the camera."""
     version = ".".join(map(str, entry.file_version))
     schema = ".".join(map(str, entry.schema_version))
     return (
@@ -215,6 +216,7 @@ def build_bundle(findings: Findings) -> bytes:
 
 
 def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
+    """Yield the name and content of each file in the camera probe's zip archive."""
     yield "README.txt", README
     yield (
         "versions.txt",

@@ -73,6 +73,10 @@ def select_group(
 
 
 def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Group:
+    """Return the one group of rows that `--block` selects, or raise InputError.
+
+    A file's only group is also chosen if `wanted` does not match, unless a block column names it.
+    """
     matches = groups if wanted is None else _matches(groups, wanted)
     if len(matches) == 1:
         return matches[0]
@@ -93,6 +97,7 @@ def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Grou
 
 
 def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
+    """Return the groups whose label equals `wanted`, or else that contain all its parts."""
     whole = _fold(wanted)
     parts = {_fold(part) for part in wanted.split("/")}
     exact = [group for group in groups if _fold(_label(group) or _UNNAMED) == whole]
@@ -152,7 +157,10 @@ def _row_groups(table: Table, sheet_group: Group, wanted: str | None) -> Iterato
 
 
 def _sheet_groups(tables: Sequence[Table]) -> list[Group]:
-    """Return each sheet's group: its title, unless the sheets are visits or trees of one block."""
+    """Return the group, such as a block or variety, that each sheet's title stands for.
+
+    Titles are not used if the sheets are visits or trees of one block.
+    """
     titles = [_without_date(table.sheet.title or "") for table in tables]
     titles = ["" if _PART_OF_BLOCK.fullmatch(title) else title for title in titles]
     visits: dict[str, set[str]] = {}
@@ -166,6 +174,7 @@ def _sheet_groups(tables: Sequence[Table]) -> list[Group]:
 
 
 def _visit_texts(table: Table) -> set[str]:
+    """Return the visit labels in a table's date column, size headers or sheet title."""
     if (column := table.column(DATE)) is not None:
         return {strip_time(row.cells[column]) for row in table.rows if row.cells[column]}
     return set(visit_columns(table)) or {table.sheet.title or ""}
@@ -191,4 +200,5 @@ def _key(group: Group) -> tuple[str, ...]:
 
 
 def _fold(name: str) -> str:
+    """Normalize a name's case, whitespace and leading zeros for comparison."""
     return normalize_label(normalize_name(name).casefold())

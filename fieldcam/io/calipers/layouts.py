@@ -205,6 +205,7 @@ def _is_size_column(name: str) -> bool:
 
 
 def _parse_visit_label(name: str) -> str | None:
+    """Return the date or visit number in a size column's name, or None if it has none."""
     if name in DIAMETER:
         return None
     match = _WIDE.fullmatch(name)
@@ -297,6 +298,7 @@ def has_dates(table: Table) -> bool:
 
 
 def _fill_rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
+    """Fill empty row, tree, cluster and date cells from above; return rows and a note."""
     whole = [name for name in (table.column(ROW), table.column(TREE), cluster) if name]
     dates = table.column(DATE)
     return fill_down(table, FillRule(whole, [dates] if dates else [], table.column(FRUIT)))
@@ -399,6 +401,7 @@ def _get_row_date(table: Table, row: TableRow) -> DateCell:
 
 
 def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, DateCell]:
+    """Map each size column to the date in its header, rejecting numbered visits."""
     if number := next((name for visit, name in visits.items() if is_visit_number(visit)), None):
         raise InputError(
             f"{table.name}: column {number} has a visit number, but others have dates."
@@ -416,6 +419,7 @@ def _make_date_cell(table: Table, text: str, location: str) -> DateCell:
 def _dates_from_option(
     table: Table, visits: Mapping[str, str], dates: Sequence[date]
 ) -> dict[str, DateCell]:
+    """Map numbered size columns to the dates given with `--dates`, in visit order."""
     columns = [visits[number] for number in sorted(visits, key=int)]
     used = [column for column in columns if any(row.cells[column] for row in table.rows)]
     if not dates:

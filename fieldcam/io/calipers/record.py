@@ -63,14 +63,17 @@ class _Cells:
 
     @property
     def endings(self) -> Counter[Placeholder]:
-        """How many fruitlets end with each kind of cell, counting each one's most explicit cell."""
+        """How many fruitlets have each kind of placeholder after their last size.
+
+        A fruitlet with several kinds counts under the most explicit one.
+        """
         return Counter(max(cells.values()) for cells in self.trailing.values())
 
 
 def interpret(
     name: str, sizes: Sequence[FruitOnDay], blank: BlankMeaning | None
 ) -> Interpretations:
-    """Build the block record of a table.
+    """Build a table's block record, plus those for other readings of its blank cells.
 
     Args:
         name: The name of the block.
@@ -96,6 +99,7 @@ def record_of_sizes(name: str, sizes: Sizes, trees: Mapping[int, str]) -> BlockR
 
 
 def _collect(name: str, sizes: Sequence[FruitOnDay]) -> _Cells:
+    """Index a table's sizes, states and placeholders by fruitlet and day."""
     diameters: dict[Fruit, dict[date, float]] = {}
     states: dict[Fruit, dict[date, Presence]] = {}
     placeholders: dict[tuple[Fruit, date], Placeholder] = {}
@@ -135,7 +139,11 @@ def _plausible_meanings(endings: Counter[Placeholder]) -> list[BlankMeaning]:
 def _meanings(
     endings: Counter[Placeholder], blank: BlankMeaning | None
 ) -> dict[Placeholder, Presence]:
-    """Decide what each kind of cell means when no size follows it."""
+    """Decide whether each kind of placeholder after a fruitlet's last size means fallen.
+
+    `endings` counts the fruitlets that end with each kind. `blank` is the user's choice, or None to
+    infer it.
+    """
     explicit = max(endings, default=Placeholder.EMPTY)
     if blank is not None:
         others_fell = blank is BlankMeaning.FALLEN
@@ -151,6 +159,7 @@ def _meanings(
 
 
 def _build(cells: _Cells, blank: BlankMeaning | None) -> tuple[BlockRecord, tuple[str, ...]]:
+    """Build the block record for one meaning of blank cells, with notes on assumptions."""
     meanings = _meanings(cells.endings, blank)
     empty_means = meanings[Placeholder.EMPTY]
     states = {
@@ -196,6 +205,7 @@ def _visits(visited: Mapping[date, frozenset[int]]) -> tuple[BlockVisit, ...]:
 
 
 def _cluster_days(states: States, presence: Presence) -> Iterator[tuple[int, date]]:
+    """Yield the (cluster, day) of every fruitlet state that equals `presence`."""
     for (cluster, _), by_day in states.items():
         yield from ((cluster, day) for day, state in by_day.items() if state is presence)
 
@@ -227,7 +237,11 @@ def _add_emptied_clusters(
 
 
 def _skipped_clusters(blank: Set[int], bearing: Set[int]) -> set[int]:
-    """Return the blank clusters that are too many, or too close together, to have all emptied."""
+    """Return the clusters without sizes that were probably skipped rather than emptied.
+
+    They are too many, or too close together, to have all lost their fruit. `bearing` holds the
+    clusters that still had fruit before the visit.
+    """
     if len(blank) >= max(MIN_SKIPPED_CLUSTERS, SKIPPED_FRACTION * len(bearing)):
         return set(blank)
     skipped: set[int] = set()
@@ -247,6 +261,10 @@ def _sightings(
     visited: Mapping[date, frozenset[int]],
     empty_means: Presence,
 ) -> dict[date, Sighting]:
+    """Return one fruitlet's sightings by day, inferring its state where it has no size.
+
+    `empty_means` is the state that an empty cell after its last size stands for.
+    """
     fell = min((day for day, state in states.items() if state is Presence.FALLEN), default=None)
     first, last = min(sizes_mm), max(sizes_mm)
     sightings = {}

@@ -91,7 +91,11 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
 
 
 def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputError]:
-    """Yield an error for each size whose date hardly any other size has: it would be a visit."""
+    """Yield an error for each size on a date that very few other sizes have.
+
+    Such a date is probably mistyped and would otherwise count as a visit. Dates next to another
+    measured day are accepted.
+    """
     most = max(map(len, by_day.values()), default=0)
     for day, sized in by_day.items():
         has_neighbor = any(abs((day - other).days) == 1 for other in by_day)
@@ -110,6 +114,7 @@ def _is_possible(size: FruitOnDay) -> bool:
 
 
 def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[InputError]:
+    """Yield errors for one day's impossible sizes, or one if they seem not to be in mm."""
     median_mm = median(each.diameter_mm or 0.0 for each in sized)
     if median_mm < MIN_MEDIAN_MM:
         yield InputError(
@@ -203,6 +208,7 @@ def make_clusters_unique(
 
 
 def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
+    """Make cluster numbers unique with a prefix per tree; return the sizes and a note."""
     order = list(dict.fromkeys(each.tree for each in sizes))
     width = 10 ** len(str(max(each.cluster for each in sizes)))
     numbers = {tree: location * width for location, tree in enumerate(order, start=1)}

@@ -189,6 +189,7 @@ def format_wide_table(record: BlockRecord) -> str:
 
 
 def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
+    """Yield each exported column's heading and the function that formats a fruitlet's cell."""
     yield "tree", lambda each: record.tree_of.get(each.tag_id, "")
     yield "cluster", lambda each: str(each.tag_id)
     yield "fruit", lambda each: each.fruitlet
@@ -229,6 +230,7 @@ def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
 
 
 def _needs_states(record: BlockRecord) -> bool:
+    """Return whether sizes and blanks alone would be read back with different states."""
     sizes = {
         (each.tag_id, each.fruitlet): {
             day: seen.diameter_mm

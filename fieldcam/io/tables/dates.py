@@ -150,7 +150,10 @@ def parse_dates(
 def _add_years(
     days: Sequence[date], dated: Sequence[date], titles: Sequence[str], today: date
 ) -> tuple[list[date], str]:
-    """Put dates that had no year into one season, and say how its year was chosen."""
+    """Give years to dates that had none; return them and a phrase on how it was chosen.
+
+    The year comes from `dated`, the file's complete dates, or else from `titles` or `today`.
+    """
 
     def nearest(anchor: date) -> list[date]:
         # In the southern hemisphere a season may include New Year.
@@ -171,7 +174,11 @@ def _add_years(
 def _infer_order(
     first: Mapping[str, DateCell], parsed: Mapping[str, Candidates], problems: Problems
 ) -> DateOrder:
-    """Return the day order that fits all dates, and record a problem if it is not unique."""
+    """Return the day/month/year order that fits all dates, recording any ambiguity.
+
+    `first` maps each date text to its first cell, and `parsed` maps it to its date in each valid
+    order.
+    """
     possible: Sequence[DateOrder] = [
         order for order in DateOrder if all(order in candidates for candidates in parsed.values())
     ]
@@ -257,6 +264,7 @@ def _reject_swapped(
 def _notes(
     parsed: Mapping[str, Candidates], days: Mapping[str, date], order: DateOrder
 ) -> Iterator[str]:
+    """Yield notes on how ambiguous dates and spreadsheet serial numbers were read."""
     decided = [text for text, candidates in parsed.items() if len(set(candidates.values())) > 1]
     if decided:
         yield f"{decided[0]} was read as {days[decided[0]]} because the other dates have {order}."
@@ -270,7 +278,10 @@ def _notes(
 
 
 def _parse_candidates(text: str) -> Candidates:
-    """Parse text in each valid order. An unambiguous date is the same in all orders."""
+    """Return the date that text means in each day/month/year order in which it is valid.
+
+    An unambiguous date is the same in all orders.
+    """
     written = strip_time(text)
     if _lacks_year(text):
         separator = "" if written.endswith(".") else next((c for c in "/-" if c in written), " ")
@@ -286,6 +297,7 @@ def _parse_candidates(text: str) -> Candidates:
 
 
 def _in_any_order(year: str, month: str, day: str) -> Candidates:
+    """Map every day/month/year order to the same date, or return {} if it is invalid."""
     found = _make_date(year, month, day)
     return {} if found is None else dict.fromkeys(DateOrder, found)
 

@@ -109,7 +109,10 @@ class Table:
 
 
 def find_table(sheet: Sheet, is_heading: IsHeading) -> Table | None:
-    """Return the table of a sheet, or None if no row near its top is such a heading."""
+    """Find a header row near the top of a sheet and return the table below it, or None.
+
+    `is_heading` decides from a row's normalized column names whether it is the header.
+    """
     for start, length, names in _candidates(sheet.rows, is_heading):
         if is_heading([name for name in names if name]):
             return build_table(sheet, start, length, names)
@@ -162,7 +165,10 @@ def _join_header_rows(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
 
 
 def _with_dates(above: Sequence[str], below: Sequence[str]) -> Iterator[str]:
-    """Combine two header rows, extending each upper name rightward as in merged cells."""
+    """Yield column names from two header rows that pair measurement names with dates.
+
+    Each upper name extends rightward, as in merged cells.
+    """
     carried = ""
     for one, two in zip(above, below, strict=True):
         carried = one if one else carried
@@ -236,7 +242,11 @@ class FillRule:
 
 
 def fill_down(table: Table, rule: FillRule) -> tuple[list[TableRow], str]:
-    """Fill empty cells from the row above, and return a note if any were filled."""
+    """Fill empty cells from the row above, as for merged cells, in the rule's columns.
+
+    Returns:
+        The rows, and a note for the user that is empty if nothing was filled.
+    """
     rows = list(_fill_rows(table.rows, rule))
     pairs = zip(table.rows, rows, strict=True)
     changed = [(old, new) for old, new in pairs if old.cells != new.cells]

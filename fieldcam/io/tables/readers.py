@@ -135,6 +135,7 @@ class _ElementCounter:
         self._is_empty_so_far = False
 
     def add(self, content: IO[bytes]) -> None:
+        """Parse one XML part of a workbook, counting its elements against the limits."""
         parser = expat.ParserCreate()
         parser.buffer_text = True
         parser.StartElementHandler = self._start
@@ -145,6 +146,7 @@ class _ElementCounter:
         parser.ParseFile(content)
 
     def _start(self, _tag: str, _attributes: dict[str, str]) -> None:
+        """Count an opening XML tag, raising InputError beyond the count or depth limit."""
         self._elements += 1
         self._depth += 1
         self._is_empty_so_far = True
@@ -158,6 +160,7 @@ class _ElementCounter:
             )
 
     def _end(self, _tag: str) -> None:
+        """Handle a closing XML tag, raising InputError if too many elements were empty."""
         self._depth -= 1
         self._empty += self._is_empty_so_far
         self._is_empty_so_far = False
@@ -168,6 +171,7 @@ class _ElementCounter:
             )
 
     def _text(self, text: str) -> None:
+        """Mark the current XML element as nonempty unless the text is whitespace."""
         self._is_empty_so_far = self._is_empty_so_far and text.isspace()
 
 
@@ -203,6 +207,7 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
 
 
 def _parse_xlsx_sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet) -> Sheet:
+    """Convert an Excel worksheet, given with computed `values` and as `written` formulas."""
     title = values.title.strip()
     name = f"{file}, sheet {title}"
     dates: set[str] = set()
@@ -233,6 +238,10 @@ def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, tuple
 def _xlsx_cell_texts(
     name: str, number: int, values: tuple[object, ...], written: tuple[object, ...], dates: set[str]
 ) -> Iterator[str]:
+    """Yield an Excel row's cells as text, adding true date cells to the set `dates`.
+
+    A formula in `written` that has no computed value raises InputError.
+    """
     for index, (value, formula) in enumerate(zip(values, written, strict=True)):
         if value is None and formula is not None:
             raise InputError(
@@ -310,13 +319,17 @@ class _OdsRows:
         return texts
 
     def _count(self, more: int) -> None:
+        """Add to the sheet's cell count, raising InputError beyond `MAX_CELLS`."""
         self._cells += more
         if self._cells > MAX_CELLS:
             raise make_table_size_error(self.name, f"more than {MAX_CELLS:,} cells")
 
 
 def _ods_cell_text(cell: Element, dates: set[str]) -> str:
-    """Return a cell's underlying value rather than its display text, with ISO 8601 dates."""
+    """Return a cell's underlying value rather than its display text, with ISO 8601 dates.
+
+    A date is also added to the set `dates`.
+    """
     kind = cell.get(f"{_OFFICE}value-type", "")
     if kind == "date" and (day := cell.get(f"{_OFFICE}date-value", "").partition("T")[0]):
         dates.add(day)
@@ -348,6 +361,7 @@ def read_sheets(path: Path) -> list[Sheet]:
 
 
 def _read_zipped(name: str, data: bytes) -> list[Sheet]:
+    """Read the sheets of an Excel or OpenDocument archive after checking its size limits."""
     try:
         with ZipFile(BytesIO(data)) as archive:
             parts = archive.infolist()

@@ -40,6 +40,7 @@ CsvRow = tuple[str, str, str, str, float | int | None]
 
 
 def _csv_rows(document: Json) -> Iterator[CsvRow]:
+    """Flatten the JSON evaluation report into one CSV row per statistic."""
     yield from _measures("calipers", "", "", document["calipers"])
     for each in document["readings"]:
         for day, sizes in each["sizes"].items():
@@ -54,7 +55,11 @@ def _csv_rows(document: Json) -> Iterator[CsvRow]:
 
 
 def _measures(source: str, day: str, association: str, figures: Json) -> Iterator[CsvRow]:
-    """Flatten statistics into rows: scalars first, then nested ones with a prefix."""
+    """Flatten the statistics in `figures` to CSV rows: scalars first, then nested ones.
+
+    Each row starts with `source`, `day` and `association` (the matching method). Nested statistics
+    get their parent's name as a prefix.
+    """
     for measure, value in sorted(figures.items(), key=lambda item: isinstance(item[1], dict)):
         if isinstance(value, dict):
             inner = {f"{measure}_{each}": figure for each, figure in value.items()}
@@ -67,6 +72,10 @@ def _measures(source: str, day: str, association: str, figures: Json) -> Iterato
 
 
 def _result_set(found: ResultSetScore, truth_pct: float | None) -> Json:
+    """Convert one set of camera results to JSON: size errors, forecasts and size pairs.
+
+    `truth_pct` is the fruit set predicted from the caliper sizes.
+    """
     days = {day.isoformat(): _sizing(score) for day, score in found.by_day.items()}
     return {
         "name": found.name,
@@ -81,6 +90,7 @@ def _result_set(found: ResultSetScore, truth_pct: float | None) -> Json:
 
 
 def _sizing(score: SizingScore) -> Json:
+    """Convert camera-versus-caliper size error statistics to JSON."""
     agreed = score.agreement
     limits = None if agreed is None else agreed.limits_mm
     return {
@@ -97,6 +107,10 @@ def _sizing(score: SizingScore) -> Json:
 
 
 def _tracking(run: TrackingScore, truth_pct: float | None) -> Json:
+    """Convert one tracking method's matching accuracy and forecast to JSON.
+
+    `truth_pct` is the fruit set predicted from the caliper sizes.
+    """
     matches, fates = run.association, run.fates
     rates = {
         "precision_pct": round_optional(matches.precision_pct, 2),
@@ -111,10 +125,12 @@ def _tracking(run: TrackingScore, truth_pct: float | None) -> Json:
 
 
 def _scored_forecast(persist_pct: float | None, truth_pct: float | None) -> Json:
+    """Return a forecast as JSON with its error against the caliper forecast `truth_pct`."""
     return _forecast(persist_pct) | {"aapd_pct": round_optional(aapd(persist_pct, truth_pct), 2)}
 
 
 def _forecast(persist_pct: float | None) -> Json:
+    """Return the percentages of fruitlets that persist and that drop as JSON."""
     abscise_pct = None if persist_pct is None else 100.0 - persist_pct
     return {
         "persist_pct": round_optional(persist_pct, 2),
@@ -123,6 +139,7 @@ def _forecast(persist_pct: float | None) -> Json:
 
 
 def _timing(found: Timing) -> Json:
+    """Convert the statistics of time spent per cluster to JSON."""
     return {
         "clusters": found.n,
         "mean_s": round(found.mean_s, 2),
@@ -132,6 +149,7 @@ def _timing(found: Timing) -> Json:
 
 
 def _pair(pair: SizePair) -> Json:
+    """Convert one fruit's camera and caliper sizes on one day to JSON."""
     return _name(pair) | {
         "camera_mm": round_optional(pair.camera_mm, 3),
         "calipers_mm": round_optional(pair.calipers_mm, 3),
@@ -140,4 +158,5 @@ def _pair(pair: SizePair) -> Json:
 
 
 def _name(pair: SizePair) -> Json:
+    """Return the date, tag and fruit name that identify a pair of sizes, as JSON."""
     return {"date": pair.day.isoformat(), "tag": pair.tag_id, "fruit": pair.fruit}

@@ -26,7 +26,7 @@ UNDECIDED = "undecided"
 
 
 def recommendation_document(recommendation: Recommendation) -> Json:
-    """Return the code, the reason in words, and the cause if there is no recommendation."""
+    """Return a thinning recommendation as JSON: its code, reason and any blocking cause."""
     obstacle = recommendation.obstacle
     return {
         "code": recommendation.code,
@@ -36,7 +36,7 @@ def recommendation_document(recommendation: Recommendation) -> Json:
 
 
 def crop_verdict(recommendation: Recommendation) -> str | None:
-    """Return the recommendation as a value of the `verdict` keys; None if there is none."""
+    """Return the JSON `verdict` value for a thinning recommendation, or else None."""
     return _VERDICTS.get(recommendation.code)
 
 
@@ -88,6 +88,7 @@ def tree_properties(tree: TreeForecast) -> Json:
 
 
 def _verdict(tree: TreeForecast) -> str | None:
+    """Return a tree's JSON `verdict` value, or None without a crop load and a target."""
     if tree.crop is None or tree.crop.plan.target_fruit is None:
         return None
     return crop_verdict(tree.recommendation) or UNDECIDED
@@ -104,9 +105,10 @@ def tree_coordinates(tree: TreeForecast) -> list[float] | None:
 def growth_document(
     report: GrowthReport, notes: Sequence[str], trees: Sequence[TreeForecast] = ()
 ) -> Json:
-    """Return a tagged block's document, contract fields first, with dates as YYYY-MM-DD.
+    """Return a tagged block's growth report as JSON, with dates as YYYY-MM-DD.
 
-    `notes` lists the assumptions made while reading the data.
+    The fields of the documented output contract come first. `notes` lists the assumptions made
+    while reading the data.
     """
     forecast = report.forecast
     reference = forecast.reference
@@ -141,7 +143,10 @@ def growth_document(
 
 
 def untagged_document(report: UntaggedReport, notes: Sequence[str]) -> Json:
-    """Return an untagged block's document, which has the same keys but no fruitlets."""
+    """Return an untagged block's growth report as JSON.
+
+    It has the same keys as `growth_document` but no individual fruitlets.
+    """
     forecast, by_sizes = report.forecast, _by_sizes(report)
     shared = ("from", "to", "set_pct_of_initial", "interval90_pct", "warnings")
     return {
@@ -158,7 +163,10 @@ def untagged_document(report: UntaggedReport, notes: Sequence[str]) -> Json:
 
 
 def _by_sizes(report: UntaggedReport) -> Json:
-    """Return the size distribution forecast. The fruit set is None while it is undecided."""
+    """Return as JSON the forecast made from the size distributions of two walks.
+
+    The fruit set is None while the forecast is undecided.
+    """
     forecast = report.forecast
     decided = not forecast.undecided
     return {
@@ -198,6 +206,7 @@ def _interval(interval: Interval | None) -> list[float] | None:
 
 
 def _trend_step(forecast: Forecast) -> Json:
+    """Return one forecast of the trend as JSON: its dates and predicted fruit set."""
     return {
         "from": str(forecast.start.first),
         "to": str(forecast.end.first),
@@ -206,6 +215,7 @@ def _trend_step(forecast: Forecast) -> Json:
 
 
 def _fruit_set(forecast: Forecast) -> Json:
+    """Return the JSON fields for the predicted fruit set and its 90% confidence interval."""
     return {
         "set_pct_of_initial": forecast.set_pct,
         "interval90_pct": _interval(forecast.interval90_pct),
@@ -214,6 +224,7 @@ def _fruit_set(forecast: Forecast) -> Json:
 
 
 def _cluster(cluster: ClusterInfluence) -> Json:
+    """Convert a cluster's fruitlet counts and influence on the forecast to JSON."""
     return {
         "tag": cluster.tag_id,
         "tree": cluster.tree,
@@ -223,6 +234,7 @@ def _cluster(cluster: ClusterInfluence) -> Json:
 
 
 def _fruitlet(each: FruitletForecast) -> Json:
+    """Convert a fruitlet's sizes, growth rate, predicted state and flags to JSON."""
     return {
         "tag": each.fruitlet.tag_id,
         "fruitlet": each.fruitlet.fruitlet,

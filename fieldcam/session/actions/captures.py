@@ -137,7 +137,11 @@ def write_note(view: WalkView, text: str) -> str:
 
 
 def answer_question(view: WalkView, answer: Answer) -> str:
-    """Answer a CONFIRM question and accept the capture, or mark one fruitlet if none is open."""
+    """Record that missing fruitlets are fallen or hidden, and return a status message.
+
+    If the displayed capture has fewer fruitlets than the last visit, the answer applies to the
+    missing ones and the capture is accepted. Otherwise one more fruitlet of the cluster is marked.
+    """
     tag_id, shown = require_tag(view), require_capture(view)
     if fewer := count_missing_now(view, shown):
         return _accept_with_answer(view, answer, tag_id, shown, fewer)
@@ -189,6 +193,10 @@ def _write_acceptance(
     answer: Answer | None = None,
     rows: list[Row] | None = None,
 ) -> None:
+    """Store the acceptance of a capture and its earlier views, along with extra `rows`.
+
+    If `visit` is the current one, the walk then advances to the next cluster.
+    """
     decided = Decision(record.id, Action.ACCEPT, answer)
     view.store.append(decided, *accept_other_views(view, record), *(rows or ()))
     if visit == view.visit:
@@ -208,7 +216,11 @@ def _require_undecided(view: WalkView, capture: EntryId) -> tuple[CaptureRecord,
 def _accept_with_answer(
     view: WalkView, answer: Answer, tag_id: int, shown: DisplayedCapture, fewer: int
 ) -> str:
-    """Accept a capture and mark the missing fruitlets that are not marked yet."""
+    """Accept a capture and mark its missing fruitlets as fallen or hidden, per `answer`.
+
+    `fewer` is the number missing since the last visit. Those that are already marked are not marked
+    again.
+    """
     check_tag(shown)
     before = min(fewer, _count_marked(view, tag_id))
     rows: list[Row] = []

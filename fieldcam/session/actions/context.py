@@ -78,12 +78,12 @@ def check_tag(shown: DisplayedCapture) -> None:
 
 
 def is_learning_route(view: WalkView) -> bool:
-    """Return whether new tags are added to the route in the current tree."""
+    """Return whether unknown tags photographed in the current tree join the route."""
     return is_learning(view.get_route(), view.get_location()[1])
 
 
 def format_nothing_due(view: WalkView) -> str:
-    """Explain why no cluster is due."""
+    """Explain why no cluster is next: list the unfinished ones or say that all are done."""
     return format_unfinished(view.get_route()) or "All clusters are done."
 
 
@@ -100,7 +100,11 @@ def move_to(view: WalkView, tag_id: int | None) -> None:
 
 
 def learn_cluster(view: WalkView, capture: EntryId, result: EncodedResult) -> tuple[Cluster, ...]:
-    """Return the cluster row for a decoded tag that is new to the route, if there is one."""
+    """Return a row that adds the result's tag to the route, or () if none is needed.
+
+    No row is needed if no tag was read, it differs from the capture's tag or it is already on the
+    route.
+    """
     record, tag = find_capture_record(view.store.database, capture), result.parsed.tag
     if tag is None or record is None or record.tag_id not in (None, tag.id):
         return ()

@@ -78,7 +78,7 @@ def match_fruit(view: WalkView, annotation: MatchAnnotation) -> str:
 
 
 def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
-    """Mark one of the target's living fruitlets as the king fruit."""
+    """Mark a living fruitlet of the target cluster as its king (central) fruit."""
     _, result = require_result(view, capture)
     if not any(f.id == fruitlet and f.in_target and f.living for f in result.fruitlets):
         raise CommandRefusedError("Select a fruitlet in the list first.")
@@ -112,6 +112,7 @@ def _check_current(view: WalkView, result: EntryId, fruitlet: int | None) -> Non
 
 
 def _find_free_name(view: WalkView, tag_id: int) -> str:
+    """Return the lowest positive number, as text, not used as a fruit name in a cluster."""
     database, block = view.store.database, view.get_route().block
     used = {size.fruit for size in list_caliper_sizes(database, block) if size.tag_id == tag_id}
     used |= {seen.fruit for seen in list_named_fruitlets(database, block) if seen.tag_id == tag_id}
@@ -133,6 +134,7 @@ def _iter_name_warnings(
 def _iter_size_warnings(
     result: ResultSummary, seen: FruitletSummary, calipers_mm: float | None
 ) -> Iterator[str]:
+    """Yield a warning if a caliper size is implausible or far from the camera's size."""
     camera_mm = seen.diameter_mm
     if calipers_mm is None:
         return

@@ -67,7 +67,12 @@ def go_to_next_tree(view: WalkView) -> str:
 
 
 def plan_shot(view: WalkView, confirmed: bool = False) -> Shot:
-    """Return the capture that is due, raising ConfirmationRequiredError if none is."""
+    """Return the capture request for the operator's current position.
+
+    Raises:
+        ConfirmationRequiredError: If the cluster is already done or none is due, and `confirmed` is
+            false.
+    """
     (tag_id, tree), route = view.get_location(), view.get_route()
     shown = view.get_displayed(tag_id, route)
     if tag_id is None:

@@ -39,6 +39,7 @@ def list_blocks(database: Database) -> tuple[BlockSummary, ...]:
 
 
 def _disambiguate(known: Sequence[BlockSummary]) -> tuple[BlockSummary, ...]:
+    """Return the blocks with distinguishing details appended to any duplicate names."""
     return tuple(
         replace(block, name=", ".join((block.name, *_find_distinguishing_details(block, known))))
         for block in known
@@ -117,6 +118,10 @@ def get_block_name(database: Database, key: EntryId) -> str:
 
 
 def _find_distinguishing_details(block: BlockSummary, known: Sequence[BlockSummary]) -> list[str]:
+    """Return the details that tell a block apart from others of the same name.
+
+    These are the orchard, variety or season, plus the ID if they do not suffice.
+    """
     namesakes = [_get_details(other) for other in known if other.name == block.name]
     details = _get_details(block)
     distinct = [
@@ -128,12 +133,14 @@ def _find_distinguishing_details(block: BlockSummary, known: Sequence[BlockSumma
 
 
 def _list_qualified_names(block: BlockSummary) -> set[str]:
+    """Return every name for a block formed by appending some of its details or its ID."""
     details = (*_get_details(block), block.id)
     chosen = (some for count in range(1, 5) for some in combinations(details, count))
     return {", ".join((block.name, *some)) for some in chosen}
 
 
 def _get_details(block: BlockSummary) -> tuple[str, str, str]:
+    """Return a block's orchard, variety and season as text, with placeholders if unknown."""
     return (
         block.orchard or "unknown orchard",
         block.variety or "unknown variety",

@@ -58,7 +58,10 @@ class KnownPair:
 
     @property
     def is_active(self) -> bool:
-        """Whether it counts for a cluster, which discarded and recovered captures do not."""
+        """Whether the capture is assigned to a cluster and not discarded.
+
+        Captures recovered after a crash have no cluster.
+        """
         return self.tag_expected is not None and not self.discarded
 
     def belongs_to(self, block: EntryId, day: date, tag_id: int) -> bool:
@@ -67,7 +70,7 @@ class KnownPair:
 
 
 def find_known_pairs(database: Database, left: str, right: str) -> tuple[KnownPair, ...]:
-    """Return all captures of these two files, oldest first."""
+    """Return all captures that use these left and right image file names, oldest first."""
     return fetch_as(
         database,
         KnownPair,

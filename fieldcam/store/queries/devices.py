@@ -66,7 +66,7 @@ def get_device_names(database: Database) -> dict[EntryId, str]:
 
 
 def summarize_device(database: Database, device: EntryId) -> DeviceRows:
-    """Summarize a device's rows, regardless of how they arrived."""
+    """Return a device's number of captures and the time of its latest row."""
     sql = (
         "SELECT count(*) FILTER (WHERE kind = 'capture') AS pictures, max(at_utc) AS last_at"
         " FROM entry WHERE device = ?"

@@ -126,6 +126,7 @@ def _build_record(database: Database, row: dict[str, Any]) -> CaptureRecord:
 
 
 def _build_summary(database: Database, row: dict[str, Any]) -> ResultSummary:
+    """Build the summary of a capture row's result, including the operator's marks."""
     sql = "SELECT * FROM current_fruitlet_mark WHERE result = ? ORDER BY logical_time"
     marks = fetch_rows(database, sql, row["result"])
     unseen = (mark for mark in marks if mark["fruitlet"] is None)
@@ -141,6 +142,10 @@ def _build_summary(database: Database, row: dict[str, Any]) -> ResultSummary:
 def _build_fruitlets(
     database: Database, capture: EntryId, marks: Sequence[dict[str, Any]]
 ) -> tuple[FruitletSummary, ...]:
+    """Return summaries of a capture's fruitlets with their marks.
+
+    Only the latest king fruit mark counts.
+    """
     # A cluster has only one king, so the latest mark wins.
     kings = [mark for mark in marks if mark["mark"] == MarkKind.KING]
     marks_by_id: dict[int, list[str]] = {}
@@ -221,6 +226,7 @@ def list_capture_rows(database: Database, block: EntryId) -> list[dict[str, Any]
 def _build_annotation(
     database: Database, row: dict[str, Any], text: str, kind: str
 ) -> ActiveAnnotation:
+    """Build an annotation for display from its row: time, operator, reason and `text`."""
     at = datetime.fromisoformat(row["at_utc"])
     return ActiveAnnotation(
         at=at.astimezone(timezone(timedelta(minutes=row["utc_offset_min"]))),

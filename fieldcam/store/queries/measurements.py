@@ -168,6 +168,7 @@ def match_by_name(database: Database, results: Sequence[EntryId]) -> tuple[Match
 
 
 def _fetch_accepted(database: Database, block: EntryId, tag_id: int | None) -> list[dict[str, Any]]:
+    """Fetch the rows of a block's accepted captures for one tag, or for all if it is None."""
     only = ""
     which: tuple[int, ...] = ()
     if tag_id is not None:
@@ -209,7 +210,7 @@ def _count_cluster_marks(
 def _fetch_missing_answers(
     database: Database, block: EntryId, tag_id: int | None
 ) -> dict[tuple[int, str], list[tuple[FruitletRef, Answer]]]:
-    """Return the answers about missing fruitlets by tag and day."""
+    """Return the operator's fallen-or-hidden answers by (tag ID, ISO date)."""
     found: dict[tuple[int, str], list[tuple[FruitletRef, Answer]]] = {}
     for visit in list_visits(database, block):
         for annotation in list_missing_annotations(database, visit.id, tag_id):
@@ -226,7 +227,11 @@ def _build_stored_visit(
     added: Mapping[EntryId, int],
     answers: Sequence[tuple[FruitletRef, Answer]],
 ) -> StoredVisit:
-    """Build a cluster visit. `added` is the number of fruitlets added by hand per result."""
+    """Build a cluster's visit from its best `MAX_VIEWS` captures and the operator's marks.
+
+    `marks` holds fruitlet counts by kind of mark, `added` the number of fruitlets added by hand per
+    result, and `answers` the fallen-or-hidden answers about missing fruitlets.
+    """
     # Later captures win ties.
     most_first = sorted(reversed(captures), key=lambda p: (-p.area_px, -p.living))
     best = most_first[:MAX_VIEWS]

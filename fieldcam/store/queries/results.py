@@ -82,6 +82,10 @@ def list_captures_as_first_analyzed(
 def _list_capture_results(
     database: Database, block: EntryId | None, condition: str, *parameters: str
 ) -> tuple[CaptureResults, ...]:
+    """Return captures, each with its latest result that meets the SQL `condition`.
+
+    That result's ID is in the `made` field. Without `block`, all blocks are included.
+    """
     return fetch_as(
         database,
         CaptureResults,
@@ -112,7 +116,10 @@ class ResultTotals:
 
 
 def compute_totals(database: Database, results: Iterable[EntryId]) -> ResultTotals:
-    """Compute totals over results, ignoring the operator's annotations."""
+    """Count the verdicts and sized fruitlets of these results and average the diameters.
+
+    The operator's annotations are ignored.
+    """
     (found,) = fetch_as(
         database,
         ResultTotals,
@@ -130,7 +137,7 @@ def compute_totals(database: Database, results: Iterable[EntryId]) -> ResultTota
 
 
 def count_analyzed_differently(database: Database, block: EntryId) -> int:
-    """Count a block's accepted captures that were not analyzed in its most common way.
+    """Count a block's accepted captures analyzed with other than its most common settings.
 
     Networks and methods are compared. Results made without a network, such as the demo season's,
     are ignored.

@@ -76,9 +76,10 @@ def is_planned(database: Database, block: EntryId) -> bool:
 
 
 def get_expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
-    """Return the expectation for a cluster from the last day on which it was accepted.
+    """Return the tag and number of fruitlets that a capture of a cluster should show.
 
-    Fruitlets that were hidden on that day are included, because they were alive.
+    The number comes from the last earlier day on which the cluster was accepted. Fruitlets that
+    were hidden on that day are included, because they were alive.
     """
     current = get_row(database, "current_visit", visit)
     found = fetch_rows(
@@ -100,7 +101,7 @@ def get_expectation(database: Database, visit: EntryId, tag_id: int) -> Expectat
 
 
 def find_retaken_captures(database: Database, visit: EntryId) -> frozenset[EntryId]:
-    """Return the captures of a visit that were rejected with R or replaced by a later one."""
+    """Return the IDs of a visit's captures marked for retake or replaced by a later one."""
     sql = (
         "WITH here AS MATERIALIZED ("
         " SELECT id, logical_time, tag_id, view, action, retake_of,"
@@ -148,6 +149,7 @@ def _order_clusters(database: Database, block: EntryId) -> list[dict[str, Any]]:
 
 
 def _make_treeless_entry(tag_id: int) -> dict[str, Any]:
+    """Return a route entry for a cluster that belongs to no tree."""
     return {"tag_id": tag_id, "tree": None, "label": None}
 
 
@@ -173,6 +175,7 @@ def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list
 
 
 def _get_skip_times(database: Database, visit: EntryId) -> dict[int, int]:
+    """Return the logical time of each cluster's latest skip on a visit, by tag."""
     sql = (
         "SELECT tag_id, max(logical_time) AS logical_time FROM current_skip WHERE visit = ? GROUP"
         " BY tag_id"
@@ -181,7 +184,11 @@ def _get_skip_times(database: Database, visit: EntryId) -> dict[int, int]:
 
 
 def _derive_state(taken: list[dict[str, Any]], skipped_at: int) -> ClusterState:
-    """Return a cluster's state from its last capture or skip, whichever is later."""
+    """Return a cluster's state from its last capture or skip, whichever is later.
+
+    `taken` holds its capture rows in order. `skipped_at` is the logical time of its last skip, or
+    0.
+    """
     if not taken or skipped_at > taken[-1]["logical_time"]:
         return ClusterState.SKIPPED if skipped_at else ClusterState.TODO
     last = taken[-1]
@@ -219,7 +226,10 @@ class PendingCapture:
 
 
 def load_resume_state(database: Database, visit: EntryId | None = None) -> ResumeState | None:
-    """Return the state of the given visit, or of the latest visit that has not ended."""
+    """Return where to resume the given visit, or the latest visit that has not ended.
+
+    Returns None if there is no such visit.
+    """
     where = "visit.id = ?" if visit else f"? IS NULL AND NOT EXISTS ({_ENDED})"
     sql = (
         "SELECT visit.* FROM current_visit AS visit JOIN entry USING (id)"
@@ -429,6 +439,7 @@ def _get_first_shutter_times(database: Database, visit: EntryId) -> dict[int, Mo
 
 
 def _take_first_per_tag(found: list[dict[str, Any]]) -> dict[int, Moment]:
+    """Return the timestamp of the first row for each tag."""
     first: dict[int, Moment] = {}
     for row in found:
         at = from_columns(Moment, {**row, "utc": row["at_utc"]})

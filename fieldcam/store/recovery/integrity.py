@@ -126,6 +126,11 @@ def get_referenced_files(database: Database) -> dict[str, EntryId]:
 def _iter_problems(
     objects: Objects, files: Iterable[dict[str, object]], hashed: set[object]
 ) -> Iterator[FileProblem]:
+    """Yield a problem for each file that is missing or has the wrong size or hash.
+
+    Only the files of the row IDs in `hashed` are hashed. Images that were moved to a remote do not
+    count as missing.
+    """
     for file in files:
         entry, name = str(file["id"]), str(file["name"])
         try:
@@ -141,7 +146,10 @@ def _iter_problems(
 def add_owner_labels(
     database: Database, problems: Iterable[FileProblem]
 ) -> tuple[FileProblem, ...]:
-    """Fill in `belongs_to`, querying the database only if there are problems."""
+    """Return file problems with `belongs_to` set to a label such as "tag 9 on 19 May 2026".
+
+    The database is queried only if there are problems.
+    """
     found = tuple(problems)
     known = get_owner_labels(database) if found else {}
     return tuple(replace(each, belongs_to=known.get(each.entry, each.belongs_to)) for each in found)
@@ -168,6 +176,7 @@ def _format_capture_label(tag_id: int | None, day: str) -> str:
 
 
 def _pragma_check(database: Database, pragma: str) -> None:
+    """Run a SQLite integrity pragma, raising CorruptDatabaseError unless it reports ok."""
     # Check only the pages. Row contents are verified by their checksums.
     database.execute("PRAGMA ignore_check_constraints=ON")
     try:
@@ -179,9 +188,10 @@ def _pragma_check(database: Database, pragma: str) -> None:
 
 
 def check_rows(path: Path) -> None:
-    """Raise MissingRowsError if many images in a data folder have no row.
+    """Raise MissingRowsError if many images in a data folder have no database row.
 
-    If the WAL is present, the database is complete and any orphans come from crashes.
+    If the write-ahead log is present, the database is complete and any unreferenced images come
+    from crashes.
     """
     objects, file = Objects(path), find_database(path)
     check_file(file)
@@ -241,6 +251,7 @@ _HINT = (
 
 
 def _format_missing_rows(path: Path, file: Path, lost: int, images: int) -> str:
+    """Describe a data folder in which `lost` of its `images` have no database row."""
     photos = format_count((images + 1) // 2, "photo")
     log = get_wal_path(file).name
     if not file.is_file():
@@ -300,8 +311,10 @@ def _read_referenced_images(file: Path) -> set[str] | None:
 
 
 def _iter_referenced(database: Database) -> Iterator[dict[str, str]]:
+    """Yield a row with the `name` of each file that the database references."""
     yield from fetch_rows(database, f"{IMAGE_NAMES_SQL} UNION SELECT file FROM object_file")
 
 
 def _iter_all_images(file: Path) -> Iterator[str]:
+    """Yield the names of all stored files in the data folder of the database `file`."""
     return (path.name for path in Objects(file.parent).iter_paths())

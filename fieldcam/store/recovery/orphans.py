@@ -50,7 +50,10 @@ def has_pulled_files(folder: Path) -> bool:
 
 
 def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
-    """Create captures from pairs of orphans, skipping those of unknown pixel format."""
+    """Create captures from pairs of images that no row references, and return their IDs.
+
+    Pairs of unknown pixel format are skipped.
+    """
     adopted: list[EntryId] = []
     for left, right in _iter_pairs(orphans):
         pixel_format = _infer_pixel_format(store, left)
@@ -74,7 +77,7 @@ def adopt_pairs(store: Store, orphans: Iterable[Path]) -> tuple[EntryId, ...]:
 
 
 def register_loose_files(store: Store, orphans: Iterable[Path]) -> tuple[str, ...]:
-    """Register orphans that form no capture, and return the names of the images among them."""
+    """Add rows for unreferenced files that form no capture; return the images' names."""
     images = []
     for path in orphans:
         calibration = path.suffix == CALIBRATION_SUFFIX
@@ -101,6 +104,7 @@ def find_orphans(store: Store) -> tuple[Path, ...]:
 
 
 def _iter_pairs(orphans: Iterable[Path]) -> Iterator[tuple[Path, Path]]:
+    """Yield consecutive files that look like a capture's left and right images."""
     left = None
     for path in orphans:
         if left is not None and _is_pair(left, path):
@@ -111,6 +115,7 @@ def _iter_pairs(orphans: Iterable[Path]) -> Iterator[tuple[Path, Path]]:
 
 
 def _is_pair(left: Path, right: Path) -> bool:
+    """Return whether two files have the same size and type and were written close together."""
     a, b = left.stat(), right.stat()
     near = abs(b.st_mtime_ns - a.st_mtime_ns) <= PAIR_WITHIN_S * 1e9
     return near and a.st_size == b.st_size and left.suffix == right.suffix
@@ -166,6 +171,7 @@ def rebuild_captures(store: Store, found: Iterable[Sidecar]) -> tuple[EntryId, .
 
 
 def _write_capture(store: Store, sidecar: Sidecar) -> None:
+    """Write a capture's row from its sidecar, restoring its block, visit and cluster too."""
     visit = None
     if sidecar.visit is not None and sidecar.block is not None:
         block = _restore_block(store, sidecar.visit.block, sidecar.block)
@@ -201,7 +207,10 @@ def _restore_visit(store: Store, key: EntryId | None, visit: Visit) -> EntryId:
 def _find_or_restore(
     store: Store, key: EntryId, row: Row, where: str, *parameters: str | int
 ) -> EntryId:
-    """Return the row with this ID, else an equivalent row, else create it with this ID."""
+    """Return the ID of the row `key` or of an equivalent row, creating it if needed.
+
+    `where` is the SQL condition that identifies an equivalent row. A created row gets the ID `key`.
+    """
     if _is_known(store, row.table, key):
         return key
     sql = f"SELECT id FROM {row.table} JOIN active_entry USING (id) WHERE {where} LIMIT 1"
@@ -233,6 +242,7 @@ def _is_known(store: Store, table: str, key: EntryId) -> bool:
 
 
 def _has_images(store: Store, capture: Capture) -> bool:
+    """Return whether both of a capture's images exist locally or were moved to a remote."""
     offloaded = read_offloaded_images(store.folder.path)
     names = (capture.left_file, capture.right_file)
     return all(name in offloaded or store.objects.path(name).exists() for name in names)

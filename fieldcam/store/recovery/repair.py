@@ -124,6 +124,7 @@ class Salvage:
         self.target.execute("COMMIT")
 
     def _copy_entry(self, entry: RawRow) -> bool:
+        """Copy one journal entry and its row to the new database; return whether it worked."""
         row = _read_row(self.source, entry)
         if row is None:
             return False
@@ -164,6 +165,7 @@ class Salvage:
             self.target.execute("RELEASE device")
 
     def _has(self, table: str, key: str | None) -> bool:
+        """Return whether the new database has a row with this ID in this table."""
         sql = f"SELECT 1 FROM {table} WHERE id = ?"
         return self.target.execute(sql, [key]).fetchone() is not None
 
@@ -193,6 +195,7 @@ def _read_row(source: Database, entry: RawRow) -> RawRow | None:
 
 
 def _is_intact(row: RawRow) -> bool:
+    """Return whether a salvaged row's text is free of Unicode replacement characters."""
     return all(_REPLACEMENT_CHAR not in value for value in row.values() if isinstance(value, str))
 
 
@@ -263,7 +266,11 @@ def _lock_exclusively(path: Path) -> Iterator[None]:
 
 
 def _repair_database(path: Path, kind: DataKind) -> tuple[RepairCounts | None, str | None]:
-    """Repair the database if needed. Return the counts and the name of the backup."""
+    """Rebuild a corrupted database, or back up one that lacks rows for its images.
+
+    Returns the rebuild's row counts and the backup's file name. Each is None if that step was not
+    needed.
+    """
     file = find_database(path)
     check_file(file)
     if not file.is_file():
@@ -280,7 +287,10 @@ def _repair_database(path: Path, kind: DataKind) -> tuple[RepairCounts | None, s
 
 
 def _rebuild_database(path: Path, kind: DataKind) -> tuple[RepairCounts, str]:
-    """Build a new database, and replace the old one only once it is complete."""
+    """Build a new database from the salvageable rows; return the counts and backup name.
+
+    The old database is replaced only once the new one is complete.
+    """
     file = find_database(path)
     try:
         with TemporaryDirectory(dir=path, prefix=".recovery-") as name:
@@ -302,6 +312,10 @@ def _rebuild_database(path: Path, kind: DataKind) -> tuple[RepairCounts, str]:
 
 
 def _fill_database(store: Store, old: Path, folder: Path) -> RepairCounts:
+    """Fill a new store with the readable rows of the database `old` and from sidecars.
+
+    `folder` is a scratch folder for the copy of the old database.
+    """
     with closing(open_readable_copy(old, folder)) as source:
         salvage = Salvage(source, store.database)
         salvage.copy_all()

@@ -121,6 +121,7 @@ def revoke_corrupt(store: Store) -> tuple[CorruptResult, ...]:
 
 
 def _clean_up(store: Store) -> CrashCleanup:
+    """Delete temporary files and register the unreferenced images that a crash left."""
     try:
         swept = remove_temp_files(store.folder.path)
         found, maybe_pulled = find_orphans(store), has_pulled_files(store.folder.path)
@@ -146,7 +147,7 @@ def _clean_up(store: Store) -> CrashCleanup:
 
 
 def _has_unknown_offloaded(store: Store) -> bool:
-    """Return whether some offloaded images are unknown to the current database."""
+    """Return whether some images moved to a remote have no row in the current database."""
     offloaded = read_offloaded_images(store.folder.path).keys()
     return bool(offloaded) and not offloaded <= get_referenced_files(store.database).keys()
 
@@ -160,6 +161,7 @@ def _get_space_error(store: Store) -> str:
 
 
 def _measure_clock_lag(store: Store, clock: Clock) -> timedelta | None:
+    """Return how far the clock is behind the newest row, or None if within tolerance."""
     newest = fetch_rows(store.database, "SELECT max(at_utc) AS at FROM entry")[0]["at"]
     behind = datetime.fromisoformat(newest) - clock().utc
     return behind if behind > CLOCK_TOLERANCE else None

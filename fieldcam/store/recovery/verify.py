@@ -102,6 +102,10 @@ def _is_intact(objects: Objects, file: Path) -> bool:
 def _check_objects(
     database: Database, objects: Objects, files: Sequence[Path], intact: set[str]
 ) -> Iterator[FileProblem]:
+    """Yield a problem for each stored file that is missing, corrupted or unreferenced.
+
+    `intact` holds the names of the files whose hashes match.
+    """
     named, offloaded = get_referenced_files(database), read_offloaded_images(objects.folder)
     for name, entry in named.items():
         if not objects.path(name).exists() and name not in offloaded:
@@ -143,6 +147,7 @@ def _check_sidecars(database: Database, sidecars: Mapping[str, Sidecar]) -> Iter
 
 
 def _check_tables(database: Database) -> Iterator[str]:
+    """Yield a message for each table that is missing rows and each corrupted result."""
     for table in KIND_BY_TABLE:
         sql = (
             f"SELECT count(*) AS n FROM entry WHERE kind = ? AND id NOT IN (SELECT id FROM {table})"
@@ -155,7 +160,10 @@ def _check_tables(database: Database) -> Iterator[str]:
 
 
 def _check_captures(database: Database, sidecars: Iterable[Sidecar]) -> Iterator[str]:
-    """Compare capture rows with their sidecars, except for links that a rebuild may change."""
+    """Yield a message if capture rows differ from their sidecar files.
+
+    The visit and retake links are not compared, because a rebuild may change them.
+    """
     written = {each.id: replace(each.capture, visit=None, retake_of=None) for each in sidecars}
     changed = []
     for row in fetch_rows(database, "SELECT * FROM capture"):

@@ -31,7 +31,7 @@ class Decision(Row):
     """The answer to a CONFIRM question, if there was one."""
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the decision."""
+        """Return the decision as text for a cluster's list of annotations; `letter` is unused."""
         return self.action.label + (
             "" if self.answer is None else f", missing fruitlets {self.answer}"
         )
@@ -48,7 +48,7 @@ class Skip(Row):
     tag_id: int
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the skip."""
+        """Return "skipped" for a cluster's list of annotations; `letter` is unused."""
         return "skipped"
 
 
@@ -74,7 +74,10 @@ class FruitletMark(Row):
     """The diameter, if it was measured by hand."""
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the mark."""
+        """Return the mark as text for a cluster's list of annotations.
+
+        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter.
+        """
         if self.diameter_mm is not None:
             return f"{self.mark.label}, {self.diameter_mm:.2f} mm"
         if self.fruitlet is None:
@@ -83,7 +86,7 @@ class FruitletMark(Row):
 
     @classmethod
     def on_fruitlet(cls, mark: MarkKind, reading: EntryId, fruitlet: int) -> FruitletMark:
-        """Create a mark on one fruitlet of a result."""
+        """Create a mark on the fruitlet with ID `fruitlet` in the result with ID `reading`."""
         return cls(mark, result=reading, fruitlet=fruitlet)
 
     @classmethod
@@ -106,7 +109,7 @@ class TagCorrection(Row):
     tag_id: int
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the correction."""
+        """Return the corrected tag as text for a list of annotations; `letter` is unused."""
         return f"tag set to {self.tag_id}"
 
 
@@ -122,7 +125,7 @@ class TargetCorrection(Row):
     cluster: int
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the correction."""
+        """Return the chosen target as text for a list of annotations; `letter` is unused."""
         return f"cluster {self.cluster + 1} is the target"
 
 
@@ -137,7 +140,7 @@ class Note(Row):
     subject: EntryId | None = None
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the note."""
+        """Return the note as text for a cluster's list of annotations; `letter` is unused."""
         return f"note: {self.text}"
 
 

@@ -57,7 +57,10 @@ class BlockSubject:
 
 
 def make_capture_subject(column: str = "capture") -> ClusterSubject:
-    """Return the subject of rows whose `column` references a capture."""
+    """Return the SQL fragments that link a row to its cluster through a capture.
+
+    `column` is the row's column that holds the capture ID.
+    """
     return ClusterSubject(
         f"(SELECT tag_id FROM current_capture WHERE id = item.{column})",
         f"item.{column} IN {_CAPTURES_SQL}",
@@ -66,7 +69,10 @@ def make_capture_subject(column: str = "capture") -> ClusterSubject:
 
 
 def make_result_subject(column: str = "result") -> ClusterSubject:
-    """Return the subject of rows whose `column` references a result."""
+    """Return the SQL fragments that link a row to its cluster through a result.
+
+    `column` is the row's column that holds the result ID.
+    """
     return ClusterSubject(
         f"(SELECT tag_id FROM current_capture WHERE result = item.{column})",
         f"item.{column} IN {_RESULTS_SQL}",
@@ -97,7 +103,11 @@ class Row:
     """The SQL condition under which the rows `said` and `other` supersede each other."""
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the row for a cluster's list of annotations."""
+        """Return the row as text for a cluster's list of annotations.
+
+        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter, for use by
+        subclasses.
+        """
         return self.undo_label
 
 
@@ -134,7 +144,7 @@ def new_id() -> EntryId:
 
 
 def match_columns(*names: str) -> str:
-    """Return the key condition for rows that agree in these columns."""
+    """Return a SQL condition that the rows `own` and `other` agree in the named columns."""
     return " AND ".join(f"other.{name} IS own.{name}" for name in names)
 
 

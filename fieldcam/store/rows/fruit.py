@@ -43,7 +43,7 @@ class CaliperSize(Row):
     """The source file, or None if the size was entered in the field."""
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the measurement."""
+        """Return the caliper size as text for a list of annotations; `letter` is unused."""
         return f"{self.fruit} measured {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
 
 
@@ -65,7 +65,10 @@ class CaliperIdentity(Row):
     fruit: str
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the naming."""
+        """Return text stating which name a fruitlet was given, for a list of annotations.
+
+        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter.
+        """
         return f"fruitlet {letter(self.result, self.fruitlet)} is named {self.fruit}"
 
 
@@ -98,14 +101,17 @@ class ManualMatch(Row):
 
     @property
     def annotation(self) -> MatchAnnotation:
-        """The row as a domain value."""
+        """This database row converted to the `MatchAnnotation` that tracking uses."""
         one = FruitletRef(self.one_result, self.one_fruitlet)
         if self.other_fruitlet is None:
             return MatchAnnotation(one, None, self.other_result)
         return MatchAnnotation(one, FruitletRef(self.other_result, self.other_fruitlet))
 
     def describe(self, letter: LetterLookup) -> str:
-        """Describe the match."""
+        """Return the manual match between two photos as text for a list of annotations.
+
+        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter.
+        """
         other = self.other_result, self.other_fruitlet
         partner = "not in" if other[1] is None else f"{letter(other[0], other[1])} in"
         return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another photo"

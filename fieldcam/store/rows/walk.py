@@ -158,6 +158,7 @@ def compute_checksum(values: Iterable[object]) -> str:
 
 
 def _as_bytes(value: object) -> bytes:
+    """Encode a column value for hashing, so that equal ints and floats give equal bytes."""
     if isinstance(value, bytes):
         return value
     if isinstance(value, int | float):

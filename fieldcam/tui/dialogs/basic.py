@@ -147,6 +147,7 @@ class PresetDialog(TextDialog):
                 field.clear()
 
     def on_input_changed(self, event: Input.Changed) -> None:
+        """Close the dialog with a preset's text as soon as its shortcut is typed."""
         if event.value in self._lines:
             self.dismiss(self._lines[event.value])
 
@@ -159,6 +160,7 @@ class LearnKeyDialog(Dialog[str | None]):
         yield PlainText("Press the button on the remote.      Escape: back")
 
     def on_key(self, event: Key) -> None:
+        """Close the dialog with the pressed key, or with None if that key is reserved."""
         event.stop()
         self.dismiss(None if event.key in RESERVED_KEYS else event.key)
 
@@ -201,6 +203,7 @@ class FormDialog(PromptDialog[Answer]):
             yield BigButton("BACK  Esc", action="screen.dismiss")
 
     def on_mount(self) -> None:
+        """Turn off cursor blinking in the input fields."""
         for field in self.query(Input):
             field.cursor_blink = False
 

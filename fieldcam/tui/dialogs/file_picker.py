@@ -74,6 +74,7 @@ class FileDialog(PromptDialog[Answer]):
             yield BigButton("BACK  Esc", action="screen.dismiss")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
+        """Open the typed path in the tree if it is a folder, and otherwise submit it."""
         folder = expand_user(Path(event.value.strip() or "missing"))
         if folder.is_dir():
             self._open(folder)

@@ -51,7 +51,10 @@ class Presets:
 
 
 def load_presets(which: PresetList) -> Presets:
-    """Load a list of presets. It is read each time, so edits apply immediately."""
+    """Load the user's ready-made answers for a dialog, such as notes or skip reasons.
+
+    The file is read each time, so edits apply immediately.
+    """
     name, defaults = which.value
     folder = get_user_folder(UserFolder.CONFIG)
     return (

@@ -73,7 +73,7 @@ class SetupDialogs:
     submit: Callable[[Change], object]
 
     def ask(self, subject: Subject) -> None:
-        """Open the dialog for one line."""
+        """Open the dialog that edits one line of the Set-up screen."""
         {
             Subject.OPERATOR: self.ask_operator,
             Subject.BLOCK: self.ask_block,
@@ -206,7 +206,10 @@ class SetupDialogs:
         self._ask_choice("Trunks", lines, "All trees", ask_for_tree, ask_for_all)
 
     def ask_density(self) -> None:
-        """Ask for the target per cm2 TCSA, which applies if there is no target per tree."""
+        """Ask for the target number of fruit per cm² of trunk cross section.
+
+        It applies if there is no target per tree.
+        """
         usual = "" if self.state.block is None else format_typical_load(self.state.block.variety)
         asked = "Apples per cm\N{SUPERSCRIPT TWO} of trunk cross-section (TCSA)?"
         if usual:
@@ -281,12 +284,14 @@ class SetupDialogs:
         self.app.push_screen(FileDialog(question, change, TABLE_SUFFIXES), self._submit_answer)
 
     def _make_block_change(self, name: str, orchard: str, variety: str, season: str) -> Change:
+        """Validate the new-block form and return a function that creates the block."""
         named = answers.parse_name(name, "The block")
         details = self._parse_details(orchard, variety, season)
         check_new_block(named, self.state.blocks)
         return partial(self.setup.create_block, named, *details)
 
     def _make_details_change(self, orchard: str, variety: str, season: str, reason: str) -> Change:
+        """Validate the block details form and return a function that stores them."""
         details = self._parse_details(orchard, variety, season)
         return partial(self.setup.correct_block, *details, answers.parse_text(reason))
 
@@ -298,6 +303,7 @@ class SetupDialogs:
         )
 
     def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
+        """Validate the spray form and return a function that records the spray."""
         found = answers.parse_name(product, "The product")
         return partial(
             self.setup.add_spray, answers.parse_day(day), found, answers.parse_text(rate)
@@ -320,7 +326,11 @@ class SetupDialogs:
         read: Callable[[str], float] = answers.parse_positive,
         tree: TreeInfo | None = None,
     ) -> None:
-        """Ask for a numeric setting. An empty field clears it."""
+        """Ask for the numeric setting `name` of the block, or of `tree` if it is given.
+
+        `known` is the current value, and `read` parses the entered text. An empty field clears the
+        setting.
+        """
         key: EntryId | None = None if tree is None else tree.id
 
         def change(text: str) -> Change:
@@ -334,6 +344,7 @@ class SetupDialogs:
     def _ask_form(
         self, question: str, fields: Sequence[Field], make: Callable[..., Change]
     ) -> None:
+        """Open a form and submit the change that `make` builds from its field values."""
         self.app.push_screen(FormDialog(question, fields, make), self._submit_answer)
 
     def _submit_answer(self, change: Change | None) -> None:
@@ -348,7 +359,11 @@ class SetupDialogs:
         chosen: Callable[[int], None],
         otherwise: Callable[[], None],
     ) -> None:
-        """Offer a list plus one other option, which is chosen directly if the list is empty."""
+        """Offer the choices `lines` plus a final option labeled `other`.
+
+        `chosen` is called with the index of a chosen line, and `otherwise` for the final option. If
+        `lines` is empty, `otherwise` is called without asking.
+        """
 
         def answered(index: int | None) -> None:
             if index is not None:

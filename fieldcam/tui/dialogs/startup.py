@@ -90,7 +90,11 @@ class MissingImagesPrompt(StartupPrompt[bool]):
 
 
 def offer_demo(no_camera: str) -> StartChoice | None:
-    """Offer the demo or the setup, raising SignalInterrupt on a signal."""
+    """Ask whether to run the demo or the setup, showing the camera error `no_camera`.
+
+    Raises:
+        SignalInterrupt: If a signal ends the prompt.
+    """
     return _run_prompt(DemoPrompt(f"{no_camera}\n\nThere is no data here yet."))
 
 

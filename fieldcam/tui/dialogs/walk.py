@@ -51,7 +51,7 @@ class Confirmations:
 
 
 def _get_subject(state: WalkState | None) -> Subject:
-    """Return the subject of a question asked in this state."""
+    """Return the tag, capture ID and capture stage that a confirmation refers to."""
     if state is None:
         return None, None, None
     if state.shown is None:
@@ -121,7 +121,10 @@ class DatePrompts:
         self._app.push_screen(ConfirmDialog(format_date_question(day)), answered)
 
     def _confirm_date(self) -> None:
-        """Open a visit for today or for the entered date. Every answer opens one."""
+        """Open today's visit, first asking for the right date if the clock is implausible.
+
+        Every answer opens a visit.
+        """
         today = self._setup.today()
 
         def answered(yes: bool | None) -> None:

@@ -95,7 +95,7 @@ class AimScreen(CapturePage):
         self.query_one("#last", PlainText).update("" if last is None else format_last_sizes(last))
 
     def show_preview(self, event: Previewed) -> None:
-        """Show a new preview, and capture if automatic mode is on and the cues are good."""
+        """Show a new preview, and capture if automatic mode is on and the aim is good."""
         if self.state is None:
             return
         self._cue = event.cue
@@ -122,6 +122,7 @@ class AimScreen(CapturePage):
         self.app.pop_screen()
 
     def _update_cues(self, state: WalkState) -> None:
+        """Update the banner and the range, tag and steadiness indicators from the last preview."""
         cue = (
             self._cue if self._cue is not None and self._cue.expected_tag == state.tag_id else None
         )

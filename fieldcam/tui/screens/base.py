@@ -199,7 +199,7 @@ class CapturePage(Page):
         return last if here else None
 
     def show_last(self) -> None:
-        """Update the screen after the last visit has been looked up."""
+        """React to the loading of the cluster's last visit; subclasses override this."""
 
     def _set_last_visit(self, found: LastVisit | None) -> None:
         self._last = found

@@ -78,6 +78,7 @@ class BlockScreen(Page):
             self.app.pop_screen()
 
     def _list_missing(self, missing: Sequence[Stop]) -> None:
+        """Fill the list of clusters that have no accepted capture yet."""
         heading = (
             f"{len(missing)} missing; Enter goes there" if missing else "No clusters are missing."
         )
@@ -106,6 +107,7 @@ def format_count_table(days: Sequence[BlockDay]) -> list[str]:
 
 
 def _format_missing(stop: Stop) -> str:
+    """Format a list line for a cluster that is not accepted yet: tag, tree and state."""
     tree = stop.tree_label or "?"
     return f"{cluster_number(stop.tag_id):4}  tree {tree:8}  {STATE_LABELS[stop.state]}"
 

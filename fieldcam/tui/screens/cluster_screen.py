@@ -265,4 +265,5 @@ class ClusterScreen(ClusterPage):
 
 
 def _parse_measurement(size: str, fruit: str) -> tuple[float | None, str]:
+    """Parse the caliper form into a diameter in mm (None if empty) and a fruit name."""
     return answers.parse_size_mm(size), answers.parse_text(fruit)

@@ -105,6 +105,7 @@ class DeviceScreen(Page):
             self.walk.submit(Refresh())
 
     def _set_equipment(self, state: WalkState, found: Equipment) -> None:
+        """Show the equipment status, and recheck the tag sizes if there are new results."""
         self._never_synced = found.sync.reached_at is None
         self._show_status(state, found)
         if found.results == self._checked:

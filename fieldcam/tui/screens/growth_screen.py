@@ -187,7 +187,7 @@ class GrowthScreen(Page):
         self.query_one("#influence").display = False
 
     def _show_untagged(self, growth: UntaggedReport) -> None:
-        """Show an untagged block's report, which has no rates or cluster list."""
+        """Show an untagged block's report, which has no growth rates or cluster list."""
         self._show_parts(
             {
                 "#heading": [format_untagged_heading(growth)],
@@ -199,6 +199,7 @@ class GrowthScreen(Page):
         self.query_one("#influence").display = False
 
     def _show_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
+        """Set the text of widgets from a mapping of CSS selectors to lines."""
         for part, lines in parts.items():
             self.query_one(part, PlainText).update("\n".join(lines))
 
@@ -232,6 +233,11 @@ class GrowthScreen(Page):
         self._show_parts({"#report-lines": lines})
 
     def _show_list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
+        """Fill the selectable list of clusters or uncertain matches.
+
+        `about` is its caption, `table` the header line followed by the rows, and `tags` each row's
+        tag ID.
+        """
         columns, *lines = table
         self._tags = tuple(tags)
         self.query_one("#without", PlainText).update(about)

@@ -84,9 +84,10 @@ def build_pair_rows(
     annotations: Sequence[MatchAnnotation] = (),
     given: Mapping[FruitletRef, Answer] = NO_ANSWERS,
 ) -> tuple[PairRow, ...]:
-    """Return a row for each fruitlet in either capture, in track order.
+    """Return a table row for each tracked fruitlet in two captures, in track order.
 
-    `annotations` are the manual matches, and `given` holds the answers on the later day.
+    `annotations` are the manual matches, and `given` holds the operator's fallen-or-hidden answers
+    on the later day.
     """
     rows = [row for track in tracks if (row := _build_row(track, pair)) is not None]
     alone = {
@@ -121,9 +122,10 @@ def find_unmatchable(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitle
 def build_match_annotation(
     rows: Sequence[PairRow], chosen: int, number: int, pair: Pair
 ) -> MatchAnnotation | None:
-    """Build the annotation that matches row `chosen` to row `number`, or to nothing for 0.
+    """Build a manual match between the fruitlets with track numbers `chosen` and `number`.
 
-    Returns None if a row does not exist or the two are not from different captures.
+    A `number` of 0 states that the other capture does not show the fruitlet. Returns None if a row
+    does not exist or the two are not from different captures.
     """
     selected = next((row for row in rows if row.number == chosen), None)
     partner = next((row for row in rows if row.number == number), None)
@@ -177,6 +179,7 @@ def format_pair_table(
 
 
 def _build_row(track: Track, pair: Pair) -> PairRow | None:
+    """Return a track's table row for two captures, or None if neither shows the fruitlet."""
     one, other = (_find_ref(track, shown) for shown in pair)
     if one is None and other is None:
         return None
@@ -218,6 +221,7 @@ def _get_visit(track: Track, shown: DisplayedCapture) -> TrackedVisit | None:
 
 
 def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
+    """Return the reference to a track's fruitlet in a capture, or None if it is absent."""
     result, visit = shown.record.result, _get_visit(track, shown)
     if result is None or visit is None:
         return None
@@ -263,6 +267,7 @@ def _format_rate(growth: Growth | None) -> str:
 
 
 def _format_remark(row: PairRow, first_day: str, growth: Growth | None) -> str:
+    """Return a row's remark: implausible growth, a manual or unsure match, or an absence."""
     if row.one is not None and row.other is not None:
         warning = None if growth is None else flag_growth(growth, NOISE[SizeSource.CAMERA])
         if warning in IMPLAUSIBLE_VERBS:
@@ -275,7 +280,7 @@ def _format_remark(row: PairRow, first_day: str, growth: Growth | None) -> str:
 
 
 def _format_question(row: PairRow) -> str:
-    """Describe a missing fruitlet by the operator's answer, or else by the image."""
+    """Describe a missing fruitlet by the operator's answer, or else by how its spot looks."""
     if row.answer is not None:
         return f"{row.answer}, marked by hand"
     empty = row.presences[1] is Presence.FALLEN
@@ -293,6 +298,7 @@ def _find_answer(
 
 
 def _format_absence(row: PairRow, first_day: str) -> str:
+    """Explain why a fruitlet is absent from one of the two captures."""
     annotations = {
         Presence.FALLEN: "fallen",
         Presence.NOT_SEEN: "not seen",
@@ -314,7 +320,11 @@ def collect_refs(annotations: Iterable[MatchAnnotation]) -> frozenset[FruitletRe
 def format_side_effects(
     before: Sequence[Track], after: Sequence[Track], pair: Pair, edited: frozenset[FruitletRef]
 ) -> str:
-    """Describe the side effects of a match on fruitlets not in `edited`, if there are any."""
+    """Describe how a manual match changed fruitlets other than those in `edited`.
+
+    `before` and `after` are the tracks without and with the match. Returns an empty string if
+    nothing else changed.
+    """
     rows = build_pair_rows(before, pair), build_pair_rows(after, pair)
     changes = list(_iter_pair_changes(*rows, pair, edited))
     result_ids = {shown.record.result.id for shown in pair if shown.record.result is not None}
@@ -326,6 +336,7 @@ def format_side_effects(
 def _iter_pair_changes(
     before: Sequence[PairRow], after: Sequence[PairRow], pair: Pair, edited: frozenset[FruitletRef]
 ) -> Iterator[str]:
+    """Yield a description of each row that changed, other than those in `edited`."""
     known = {(row.one, row.other): row for row in before}
     for row in after:
         old = known.get((row.one, row.other))
@@ -347,7 +358,7 @@ def _iter_pair_changes(
 def _group_outside_pair(
     tracks: Sequence[Track], result_ids: set[str]
 ) -> set[frozenset[FruitletRef]]:
-    """Return the grouping into tracks of the fruitlets in all other captures."""
+    """Return each track's set of fruitlets, leaving out those in the results `result_ids`."""
     return {
         frozenset(
             ref

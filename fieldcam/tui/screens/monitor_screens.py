@@ -71,11 +71,11 @@ class MonitorScreen(FullScreen):
         self.query_one("#progress", PlainText).update(text)
 
     async def action_other_screen(self) -> None:
-        """Forward the button's action to the app."""
+        """Switch between the monitor's Walk and Aim screens."""
         await self.run_action("app.other_screen")
 
     async def action_switch_theme(self) -> None:
-        """Forward the button's action to the app."""
+        """Switch between the day and night themes."""
         await self.run_action("app.switch_theme")
 
 

@@ -74,6 +74,7 @@ class PairSketch:
         return Painted(image, (*labels, *self._label_unmatchable(half, second)))
 
     def _label_unmatchable(self, half: Size, second: int) -> Iterator[Label]:
+        """Yield a label such as "A?" for each fruitlet that has no depth and cannot be matched."""
         for shown, fruitlets, x0 in zip(self.pair, self.alone, (0, second), strict=True):
             frame = _crop_target(shown, half)
             if frame is None:
@@ -107,7 +108,7 @@ class PairSketch:
 
 
 def _split_width(size: Size) -> tuple[Size, int]:
-    """Return the size of each half and the x offset of the second."""
+    """Return the size of each of two side-by-side images and the x offset of the second."""
     half = max(1, (size[0] - max(2, size[0] // GAP)) // 2)
     return (half, size[1]), size[0] - half
 
@@ -121,13 +122,21 @@ def _crop_target(shown: DisplayedCapture, half: Size) -> Crop | None:
 def _locate_ends(
     row: PairRow, pair: Pair, half: Size, second: int
 ) -> tuple[tuple[float, float] | None, tuple[float, float] | None]:
-    """Return a fruitlet's position in both halves, in sketch pixels."""
+    """Return a fruitlet's positions in the two side-by-side images, in sketch pixels.
+
+    A position is None if that capture does not show the fruitlet. `half` is the size of one image,
+    and `second` is the x offset of the second.
+    """
     return _locate(pair[0], row.one, half, 0), _locate(pair[1], row.other, half, second)
 
 
 def _locate(
     shown: DisplayedCapture, ref: FruitletRef | None, half: Size, x0: int
 ) -> tuple[float, float] | None:
+    """Return a fruitlet's position in the image of size `half` that starts at x = `x0`.
+
+    Returns None if the capture does not show it.
+    """
     fruitlets = {fruitlet.id: fruitlet for fruitlet in get_target_fruitlets(shown)}
     frame = _crop_target(shown, half)
     if frame is None or ref is None or ref.fruitlet not in fruitlets:

@@ -46,7 +46,7 @@ SHORT_LABELS = {
     ClusterState.SKIPPED: "s",
 }
 """The short labels, used if the full ones do not fit."""
-HINT = "Arrows select a cluster, Enter goes there."
+HINT = "Select a cluster with the arrow keys, then press Enter."
 LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter goes there."
 PADDING = 2
 """The total horizontal padding of a cell."""
@@ -115,6 +115,7 @@ class RouteScreen(Page):
         self.walk.submit(UndoLast())
 
     def _fill(self, table: DataTable[Text], state: WalkState) -> None:
+        """Fill the table with a row of clusters per tree, using short labels if space is tight."""
         trees = _group_stops(state.route)
         table.clear(columns=True)
         self._tags.clear()
@@ -163,6 +164,7 @@ def _group_stops(route: WalkRoute) -> Trees:
 
 
 def _format_stop(stop: Stop, labels: StateLabels, place: str = " ") -> str:
+    """Format a cluster's cell: the prefix `place`, its number and its state's label."""
     return f"{place}{cluster_number(stop.tag_id)} {labels[stop.state]}"
 
 

@@ -200,10 +200,12 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _groups(self) -> tuple[tuple[Pair, ...], ...]:
+        """The capture pairs to compare, grouped by each two consecutive visits."""
         return () if self._comparison is None else self._comparison.groups
 
     @property
     def _pairs(self) -> tuple[Pair, ...]:
+        """The capture pairs of the two visits being shown."""
         return self._groups[self._group] if self._groups else ()
 
     @property
@@ -213,21 +215,24 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _pending_pair(self) -> int:
-        """The index of the latest days' pair that awaits answers, or 0."""
+        """The index of the latest visits' capture pair with unexplained fruitlets, or 0."""
         left = {} if self._comparison is None else self._comparison.unexplained
         pairs = self._groups[-1] if self._groups else ()
         return next((n for n, pair in enumerate(pairs) if pair[1].id in left), 0)
 
     @property
     def _unexplained(self) -> int:
-        """The number of answers that the later capture awaits."""
+        """The number of fruitlets missing from the later capture and not yet explained."""
         if self._comparison is None or (pair := self._captures) is None:
             return 0
         return self._comparison.unexplained.get(pair[1].id, 0)
 
     @property
     def _has_open_row(self) -> bool:
-        """Whether a listed fruitlet awaits an answer. Those without depth are not listed."""
+        """Whether a listed missing fruitlet has yet to be marked as fallen or hidden.
+
+        Fruitlets without depth are not listed.
+        """
         return any(row.is_missing and row.answer is None for row in self._rows)
 
     @property
@@ -274,7 +279,11 @@ class TwoDaysScreen(ClusterPage):
             self._show_side_effects(before, comparison, pair)
 
     def _go_to(self, match: UncertainMatch, comparison: ClusterComparison) -> None:
-        """Show a match's day and the previous one, preferring captures that both show it."""
+        """Select the pair of captures and the row that show an uncertain match.
+
+        The match's day is compared with the previous one, preferring captures that both show the
+        fruitlet.
+        """
         shown = [
             (group, number, row)
             for group, pairs in enumerate(comparison.groups)
@@ -321,6 +330,7 @@ class TwoDaysScreen(ClusterPage):
         self.query_one("#pairs", ScrollPanel).scroll_to(y=self._row - 1, animate=False)
 
     def _fill(self, heading: str, sketch: Sketch | None, lines: Iterable[str], hint: str) -> None:
+        """Set the screen's heading, image, table lines and hint."""
         self.query_one("#heading", PlainText).update(heading)
         self.query_one(CaptureView).draw(sketch)
         self.query_one("#pair-lines", PlainText).update("\n".join(lines))
@@ -328,5 +338,5 @@ class TwoDaysScreen(ClusterPage):
 
 
 def _get_view_key(comparison: ClusterComparison) -> tuple[int, int]:
-    """Return the tag and the number of day pairs."""
+    """Return a comparison's tag and number of day pairs, whose change resets the view."""
     return comparison.rows.tag_id, len(comparison.groups)

@@ -159,6 +159,7 @@ class WalkScreen(CapturePage):
         return replace(headline, message=f"{headline.message} {more}".rstrip())
 
     def _show_sizes(self, state: WalkState) -> None:
+        """List the current capture's sizes and growth, or else the last visit's sizes."""
         sizes, since = self.query_one(SizesView), self._get_comparison(state)
         if state.shown is None and self.last is not None:
             sizes.show(format_last_heading(self.last), self.last.shown.record.result)
@@ -285,6 +286,6 @@ class WalkScreen(CapturePage):
 
 
 def _list_unseen(since: LastVisit) -> tuple[Unseen, ...]:
-    """Return the missing fruitlets to outline in the current capture."""
+    """Return the label and predicted outline of each fruitlet missing since the last visit."""
     outlines = ((format_missing_label(each), each.outline) for each in since.missing)
     return tuple(Unseen(name, outline) for name, outline in outlines if outline is not None)

@@ -81,7 +81,7 @@ def format_automatic(state: WalkState, automatic: AutoCapture) -> str:
 
 
 def _check_cue(cue: Cue) -> Banner | None:
-    """Return a banner for the most important unmet condition, if there is one."""
+    """Return a banner for the most important aiming problem, or None if there is none."""
     if cue.problem:
         return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the photo.")
     if cue.expected_tag is None:
@@ -108,6 +108,7 @@ def _check_new_tag(cue: Cue) -> Banner | None:
 
 
 def _check_position(cue: Cue) -> Banner | None:
+    """Return a banner if the range is unknown or the camera is not positioned well."""
     if cue.zone is None:
         message = "The range is unknown. Is the camera calibrated? Space takes the photo."
         return Banner("RANGE", "query", Tone.ASK, message)
@@ -147,6 +148,7 @@ def _format_motion(cue: Cue) -> str:
 
 
 def _get_bar_glyph(center_mm: float) -> str:
+    """Return the range bar character for a distance: outside, working or best range."""
     if not NEAREST_MM <= center_mm <= FARTHEST_MM:
         return OUTSIDE
     return BEST if BEST_RANGE_MM[0] <= center_mm <= BEST_RANGE_MM[1] else WORKING

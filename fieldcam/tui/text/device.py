@@ -55,7 +55,7 @@ def describe_models(models: Models | None) -> Iterator[StatusLine]:
 
 
 def describe_disk(disk: Disk) -> StatusLine:
-    """Return the free space, reserve and remaining capacity."""
+    """Return the status line for free space, reserved emergency space and photos that fit."""
     left = disk.captures_left
     room = "" if left is None else f", room for {format_count(left, 'photo')}"
     reserve = "no reserve"
@@ -103,7 +103,11 @@ def describe_battery(batteries: Sequence[Battery]) -> StatusLine:
 
 
 def describe_calibration(uncalibrated: str, sizes: TagSizes | None) -> Iterator[StatusLine]:
-    """Yield the comparison of printed and measured tag size. `sizes` is None while loading."""
+    """Yield calibration status lines that compare the printed and measured tag size.
+
+    `uncalibrated` is the reason why there is no usable calibration, or empty. `sizes` is None while
+    loading.
+    """
     if uncalibrated:
         yield StatusLine("calibration", uncalibrated, bad=True)
         return

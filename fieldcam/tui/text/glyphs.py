@@ -89,6 +89,7 @@ def render_shape(name: str, scale: int = 1) -> list[str]:
 
 
 def _join_glyphs(arts: list[str], scale: int) -> list[str]:
+    """Render pixel-art glyphs side by side as lines, with `scale` columns per pixel."""
     rows = zip(*(art.split(" ") for art in arts), strict=True)
     table = str.maketrans({"#": BLOCK * scale, ".": " " * scale})
     return [(" " * scale).join(part.translate(table) for part in row) for row in rows]
@@ -145,7 +146,10 @@ def render_histogram(
 
 
 def _render_bar(count: int, most: int, width: int) -> str:
-    """Render a bar with its count, or blanks for zero."""
+    """Render a histogram bar followed by its count, or blanks for zero.
+
+    `most` is the largest count, whose bar fills `width`.
+    """
     if not count:
         return " " * width
     longest = width - len(f" {most} ") - 1

@@ -65,6 +65,7 @@ def format_annotation(annotation: ActiveAnnotation, numbers: Mapping[EntryId, in
 
 
 def _format_count(day: ClusterDay) -> str:
+    """Format a day's fruitlet count and mean size, or say that it has no accepted photo."""
     if not day.counted:
         return "no accepted photo"
     sizes = day.sizes_mm
@@ -72,7 +73,10 @@ def _format_count(day: ClusterDay) -> str:
 
 
 def _format_growth(before: ClusterDay, day: ClusterDay) -> str:
-    """Format the mean growth, which is approximate if counts differ since small fruit drop."""
+    """Format the daily growth of the mean size between two visits.
+
+    A "~" marks it as approximate if the counts differ, because the small fruit tend to drop.
+    """
     elapsed = (day.day - before.day).days
     if not day.sizes_mm or not elapsed:
         return ""

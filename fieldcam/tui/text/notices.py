@@ -93,6 +93,7 @@ def format_refusal(text: str, alternative: Alternative | None) -> str:
 
 
 def _format_alternative(alternative: Alternative) -> str:
+    """Return the key hint that tells the operator what to do instead of a refused command."""
     return {
         Alternative.ANSWER_OR_RETAKE: f"{get_key_label('F')} fallen, {get_key_label('H')}"
         f" hidden, or {get_key_label('R')} retake",

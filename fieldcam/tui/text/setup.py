@@ -51,7 +51,7 @@ class Line:
 
 
 def build_lines(state: SetupState) -> tuple[Line, ...]:
-    """Return all lines from top to bottom."""
+    """Return the lines of the Set-up screen from top to bottom."""
     values = {
         Subject.OPERATOR: state.operator or UNKNOWN,
         Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,
@@ -112,6 +112,7 @@ def format_tree_girth(tree: TreeInfo) -> str:
 
 
 def _format_density(state: SetupState) -> str:
+    """Format the target fruit per cm² of trunk, noting if a per-tree target overrides it."""
     density = state.get_setting(Setting.TARGET_FRUIT_PER_CM2)
     if density is None or state.get_setting(Setting.TARGET_FRUIT_PER_TREE) is None:
         return _format_number(density)

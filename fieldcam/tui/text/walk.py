@@ -77,7 +77,7 @@ VERDICT_STYLES = {
 
 
 def build_banner(state: WalkState) -> Banner:
-    """Return the banner for the most important thing in a state."""
+    """Return the Walk screen's banner: the verdict, the current activity or the next step."""
     if state.camera is CameraState.EXPOSING:
         what = _format_current_cluster(state).lower()
         message = f"Photographing {what}: hold still. {state.delay_notice}".rstrip()
@@ -149,7 +149,11 @@ def build_not_saved_banner(message: str) -> Banner:
 
 
 def get_lights(shown: DisplayedCapture | None) -> dict[str, bool | None]:
-    """Return whether each quality of a capture is good, from its verdict, or None if unknown."""
+    """Return pass (True), fail (False) or unknown (None) for each capture quality check.
+
+    The keys are the names of the on-screen indicators, and the values come from the verdict's
+    reasons.
+    """
     if shown is None or shown.result is None:
         return dict.fromkeys(LIGHTS)
     found = {reason.code for reason in shown.result.verdict.reasons}
@@ -161,7 +165,10 @@ def get_lights(shown: DisplayedCapture | None) -> dict[str, bool | None]:
 
 
 def _find_unmeasured(found: set[ReasonCode]) -> set[str]:
-    """Return the unknown qualities: depth without a tag, and also sharpness in bad light."""
+    """Return the quality checks that could not be made, given a verdict's reason codes.
+
+    Without a tag, depth is unknown. If the light is also bad, so is sharpness.
+    """
     if ReasonCode.NO_TAG not in found:
         return set()
     return {"depth", "sharpness"} if found.intersection(LIGHTS["light"]) else {"depth"}
@@ -280,6 +287,7 @@ def _iter_next_steps(state: WalkState, result: AnalysisResult) -> Iterator[str]:
 
 
 def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
+    """Return the banner for a capture that has no result because analysis failed or waits."""
     if shown.stage is Stage.FAILED:
         return Banner(
             "NO SIZES",
@@ -380,6 +388,7 @@ def _format_growth(growth: Growth) -> str:
 
 
 def _format_fate(missing: MissingTrack) -> str:
+    """Describe a missing fruitlet by the operator's answer, or else by how its spot looks."""
     if missing.answer is not None:
         return f"{missing.answer}, marked by hand"
     empty = missing.presence is Presence.FALLEN

@@ -87,7 +87,7 @@ class BigButtons(Horizontal):
             yield KeyButton(key)
 
     def show(self, question: bool) -> None:
-        """Show the buttons for a CONFIRM question, or else the normal ones."""
+        """Show the buttons for answering a CONFIRM verdict if `question`, else the normal ones."""
         shown = QUESTION_BUTTONS if question else DEFAULT_BUTTONS
         for key in ALL_BUTTONS:
             self.query_one(f"#do-{key.action}").display = key in shown
@@ -116,6 +116,7 @@ class KeyLine(Static):
         self.tooltip = event.style.meta.get("name")
 
     def on_mouse_down(self, event: MouseDown) -> None:
+        """Simulate the key whose footer entry was clicked."""
         if key := event.style.meta.get("key"):
             self.app.simulate_key(key)
 

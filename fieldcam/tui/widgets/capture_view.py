@@ -98,6 +98,7 @@ class CaptureView(Widget):
     # Without a description, Textual would format the whole result, including its arrays.
     @work(thread=True, exclusive=True, group="picture", exit_on_error=False, description="still")
     def _draw(self, sketch: Sketch, size: tuple[int, int]) -> None:
+        """Paint a sketch in a worker thread, then show it or its error in the UI thread."""
         content: Painted | str
         try:
             content = sketch.paint(size)
@@ -203,12 +204,14 @@ def add_labels(
 
 
 def _make_strip(top: ImageU8, bottom: ImageU8, glyph: str) -> Strip:
+    """Return a row of `glyph` cells colored by `top` (foreground) and `bottom` pixels."""
     pairs = LEVELS[np.concatenate([top, bottom], axis=1)].tolist()
     return Strip([_make_cell(glyph, *pair) for pair in pairs], len(pairs))
 
 
 @lru_cache(8192)
 def _make_cell(glyph: str, *channels: int) -> Segment:
+    """Return a terminal cell from a glyph and six channels: foreground, background RGB."""
     return Segment(glyph, Style.from_color(_make_color(*channels[:3]), _make_color(*channels[3:])))
 
 

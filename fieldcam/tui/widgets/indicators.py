@@ -84,7 +84,7 @@ class LightsView(Horizontal):
             yield PlainText(f"{name} -", id=f"light-{name}")
 
     def show(self, shown: DisplayedCapture | None) -> None:
-        """Display the lights for a capture."""
+        """Display the pass or fail indicators for a capture's quality checks."""
         for name, good in get_lights(shown).items():
             lamp = self.query_one(f"#light-{name}", PlainText)
             lamp.update(f"{name} {LIGHT_LABELS[good]}")
@@ -96,7 +96,7 @@ class CuesView(PlainText):
     """The tag, range, stillness and flash cues of a preview."""
 
     def show(self, cue: Cue | None) -> None:
-        """Display a cue."""
+        """Display the aiming feedback on tag, range, stillness and flash."""
         self.update(Text("\n").join(map(self._format_cue, build_cue_lines(cue))))
 
     def _format_cue(self, line: CueLine) -> Text:
@@ -112,7 +112,7 @@ class RangeView(PlainText):
     _range_mm: float | None = None
 
     def show(self, range_mm: float | None) -> None:
-        """Display a range."""
+        """Display the distance to the tag as a marker on the range bar."""
         self._range_mm = range_mm
         self.update("\n".join(format_range_bar(range_mm, self.content_size.width)))
 

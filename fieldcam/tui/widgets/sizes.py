@@ -50,7 +50,11 @@ class SizesView(PlainText):
         more: Mapping[int, str] | None = None,
         below: Iterable[str] = (),
     ) -> None:
-        """Display a result. `more` extends the sizes by fruitlet ID; `below` follows them."""
+        """List the fruitlet sizes of a result under a heading.
+
+        `more` holds extra text to append to each line, by fruitlet ID. `below` holds lines to show
+        after the list.
+        """
         self._heading, self._result = heading, result
         self._more, self._below = more or {}, tuple(below)
         self._redraw()
@@ -90,6 +94,7 @@ class SizesView(PlainText):
         self.update(Text("\n").join(lines))
 
     def _build_line(self, seen: FruitletSummary, color: str) -> Text:
+        """Return a fruitlet's line with its size and, if there is room, a bar in `color`."""
         text = self._format_fitting(seen)
         if not _is_sized(seen):
             return Text(text, "" if seen.living else "strike")

@@ -156,6 +156,10 @@ def _fit_crop(
     least: float,
     size: tuple[int, int],
 ) -> Crop:
+    """Return a crop centered on the box from `low` to `high` that fits a sketch of `size`.
+
+    The box is enlarged by the factor `margin`, and the crop is at least `least` image pixels wide.
+    """
     (x0, y0), (x1, y1) = low, high
     scale = max((x1 - x0) * margin / size[0], (y1 - y0) * margin / size[1], least / size[0])
     center_x, center_y = (x0 + x1) / 2, (y0 + y1) / 2
@@ -296,7 +300,7 @@ class CaptureSketch:
         )
 
     def _get_crop(self, size: Size) -> Crop:
-        """Return the crop around the known boxes, which makes the image size irrelevant."""
+        """Return the crop around the target cluster, its tag and any missing fruitlets."""
         also = [get_bounding_box(each.outline) for each in self.missing]
         return choose_crop(self.shown.result, (1, 1), size, also)
 
@@ -357,7 +361,10 @@ def find_nearest(shown: DisplayedCapture, frame: Crop, x: float, y: float) -> Fr
 
 
 def burn_in_labels(painted: Painted, scale: int) -> ImageU8:
-    """Return the (h, w, 3) image with its labels drawn in, five `scale`-pixel dots high."""
+    """Return a copy of the (h, w, 3) image with its labels drawn in block letters.
+
+    Letters are five dots high, and each dot is `scale` pixels wide.
+    """
     image = painted.image.copy()
     for label in painted.labels:
         dots = np.array([[letter == BLOCK for letter in line] for line in render_large(label.text)])
