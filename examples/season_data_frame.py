@@ -1,13 +1,20 @@
-"""Load a stored season into a data frame. This needs pandas: `pip install pandas`."""
+"""Load a stored season into a data frame. This needs polars: `pip install polars`.
 
-import pandas as pd
+`pandas.DataFrame` accepts the same records.
+"""
+
+import polars as pl
 
 import fieldcam
 
 with fieldcam.open("season") as data:
     block = data.block("Hollow")
-    table = pd.DataFrame(block.to_records())
+    table = pl.DataFrame(block.to_records(), infer_schema_length=None)
     print(block.forecast())
 
-measured = table[(table.decision == "accept") & table.in_target]
-print(measured.groupby("date").diameter_mm.agg(["count", "mean", "std"]).round(2))
+measured = table.filter(decision="accept", in_target=True)
+diameter = pl.col("diameter_mm")
+summary = measured.group_by("date").agg(
+    count=diameter.count(), mean_mm=diameter.mean().round(2), sd_mm=diameter.std().round(2)
+)
+print(summary.sort("date"))

@@ -44,8 +44,9 @@ from fieldcam.types import (
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.block_report import BlockForecast, Progress
+    from fieldcam.dataset.block_report import Progress
     from fieldcam.io.calipers.tables import CaliperTable
+    from fieldcam.report.block_forecast import BlockForecast
     from fieldcam.store.read_only import ReadOnlyStore
     from fieldcam.vision.pipeline import Pipeline
 
@@ -344,10 +345,10 @@ class Calipers:
             >>> forecast.recommendation.code
             'thin_again'
         """
-        from fieldcam.dataset.block_report import BlockForecast
         from fieldcam.growth.crop import CropPlan, trunk_cm2
         from fieldcam.growth.report import compute_table_report
-        from fieldcam.session.setup import check_load
+        from fieldcam.report.block_forecast import BlockForecast
+        from fieldcam.types.trunks import check_load
 
         bloom = _check_optional("bloom_clusters", bloom_clusters)
         fruit, density = _check_optional("target", target), _check_optional("per_cm2", per_cm2)

@@ -125,7 +125,7 @@ def _run_growth(arguments: argparse.Namespace) -> None:
 
 def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
     """Compute the fruit set forecast from the caliper table given with `--calipers`."""
-    from fieldcam.session.setup import parse_girth_mm
+    from fieldcam.types.trunks import parse_girth_mm
 
     _reject_capture_options(arguments)
     _warn_about_implausible_options(arguments)
@@ -201,9 +201,9 @@ def _reject_capture_options(arguments: argparse.Namespace) -> None:
 
 
 def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:
-    from fieldcam.session.setup import parse_girth_mm
     from fieldcam.types import Setting
     from fieldcam.types.plausibility import SETTING_RANGES
+    from fieldcam.types.trunks import parse_girth_mm
 
     given = {
         Setting.BLOOM_CLUSTERS_PER_TREE: arguments.bloom_clusters,

@@ -1,7 +1,7 @@
 """Choosing a stored block and assembling its forecast, for the API and the command line."""
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable
+from dataclasses import replace
 from datetime import date
 
 from fieldcam.dataset.clusters import load_block_rows
@@ -14,10 +14,9 @@ from fieldcam.dataset.forecast import (
 )
 from fieldcam.dataset.trees import forecast_trees
 from fieldcam.errors import InputError
-from fieldcam.growth.report import GrowthReport, UntaggedReport
 from fieldcam.growth.tracks import Association, SizeRule
-from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.read_only import ReadOnlyStore
 from fieldcam.store.results import format_corrupt_results
@@ -25,19 +24,6 @@ from fieldcam.types import DataKind, EntryId
 
 Progress = Callable[[Iterable[CachedCluster], int], Iterable[CachedCluster]]
 """Passes the clusters through while showing progress; the second argument is their number."""
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class BlockForecast:
-    """A growth report, with everything else that its text, JSON and HTML forms show."""
-
-    report: GrowthReport | UntaggedReport
-    notes: tuple[str, ...]
-    """The assumptions that were made, one sentence each."""
-    simulated: bool = False
-    trees: tuple[TreeForecast, ...] = ()
-    thumbnails: Mapping[int, bytes] | None = None
-    """A JPEG of each cluster by its tag, if they were requested."""
 
 
 def forecast_stored_block(

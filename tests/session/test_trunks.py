@@ -3,7 +3,8 @@
 import pytest
 
 from fieldcam.errors import InputError
-from fieldcam.session.setup import format_typical_load, parse_girth_mm
+from fieldcam.session.setup import format_typical_load
+from fieldcam.types.trunks import parse_girth_mm
 
 
 @pytest.mark.parametrize(

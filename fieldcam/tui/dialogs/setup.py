@@ -15,11 +15,9 @@ from fieldcam.session.setup import (
     SetupState,
     TreeInfo,
     WalkSetup,
-    check_load,
     check_new_block,
     check_trees,
     format_typical_load,
-    parse_girth_mm,
 )
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
@@ -32,6 +30,7 @@ from fieldcam.tui.text.setup import (
     format_visit,
 )
 from fieldcam.types import TAG_SIZE_MM, EntryId, Setting, events
+from fieldcam.types.trunks import check_load, parse_girth_mm
 
 Change = Callable[[], str]
 """A function that writes a change and returns a status message."""

@@ -1,0 +1,20 @@
+"""The input of the text, JSON and HTML forms of a growth report."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.trees import TreeForecast
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class BlockForecast:
+    """A growth report, with everything else that its text, JSON and HTML forms show."""
+
+    report: GrowthReport | UntaggedReport
+    notes: tuple[str, ...]
+    """The assumptions that were made, one sentence each."""
+    simulated: bool = False
+    trees: tuple[TreeForecast, ...] = ()
+    thumbnails: Mapping[int, bytes] | None = None
+    """A JPEG of each cluster by its tag, if they were requested."""
