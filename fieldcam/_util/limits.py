@@ -142,7 +142,7 @@ def open_untrusted(path: Path, limits: FileLimits) -> Iterator[BinaryIO]:
 
 def make_size_error(name: str, limits: FileLimits) -> Exception:
     """Return the error for a file that exceeds its size limit, such as while unpacking."""
-    return limits.make_error(f"{name} is too large for {limits.name_with_article}.")
+    return limits.make_error(f"{name} is too large to be {limits.name_with_article}.")
 
 
 def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:

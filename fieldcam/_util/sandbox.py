@@ -60,13 +60,13 @@ def read_in_subprocess(read: Callable[[Path], Found], path: Path, limits: FileLi
         raise result
     if isinstance(result, MemoryError):
         raise limits.make_error(
-            f"{path} is too large for {limits.name_with_article} when unpacked."
+            f"{path} is too large to be {limits.name_with_article} when unpacked."
         )
     return cast(Found, result)
 
 
 def _make_timeout_error(path: Path, limits: FileLimits) -> Exception:
-    return limits.make_error(f"{path} takes too long to read for {limits.name_with_article}.")
+    return limits.make_error(f"{path} takes too long to read as {limits.name_with_article}.")
 
 
 def _main(module: str, function: str, path: str, *numbers: str) -> None:

@@ -165,7 +165,7 @@ def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
         size_px = pair.size_px
         found.append(detect_board(board, pair))
     if size_px is None:
-        raise CalibrationError("There are no pairs.")
+        raise CalibrationError("There are no image pairs.")
     return BoardDetections(
         tuple(each for each in found if isinstance(each, BoardView)),
         tuple(each for each in found if isinstance(each, FailedDetection)),

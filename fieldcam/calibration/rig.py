@@ -121,7 +121,7 @@ def _suggest_units(length: float) -> str:
         unit for unit in ("m", "cm", "mm") if shortest <= length * MM_PER_UNIT[unit] <= longest
     ]
     squares = (
-        f"If {length:.4g} is in squares of the calibration board, add the square size, as"
+        f"If {length:.4g} is measured in calibration board squares, add the square size, as"
         " in `units: 25 mm`."
     )
     if not fitting:

@@ -317,8 +317,8 @@ def _make_lens(matrix: object, distortion: object, focal_sigma_px: float) -> Len
 
 def _make_solver_error() -> CalibrationError:
     return CalibrationError(
-        "The solver found no camera that fits these views.",
-        "Check the numbers of squares, and tilt the board differently in each view.",
+        "The solver found no camera model that fits these views.",
+        "Check the number of squares per side, and tilt the board differently in each view.",
     )
 
 
@@ -361,7 +361,7 @@ def _explain_outlier(camera: RawStereo, view: BoardView, limit_px: float) -> str
         pose = _require_pose(lens, view.board_mm, corners)
         if _rms_px(lens, view.board_mm, corners, pose) > limit_px:
             return "the corners do not fit a flat board (blurred, occluded or bent)"
-    return "the board moved between the left and right image"
+    return "the board moved between the left and right images"
 
 
 def _require_pose(lens: Lens, board_mm: Pixels, corners_px: Pixels) -> BoardPose:
@@ -431,7 +431,8 @@ def _check_baseline(camera: RawStereo) -> None:
     if abs(x_mm) < max(abs(y_mm), abs(z_mm)):
         raise CalibrationError(
             "The cameras are not side by side in these images.",
-            "Check that left and right come from the same rig and that neither is rotated.",
+            "Check that the left and right images come from the same rig and that neither"
+            " is rotated.",
         )
     if x_mm > 0:
         raise CalibrationError(
@@ -442,7 +443,7 @@ def _check_baseline(camera: RawStereo) -> None:
     if not shortest <= camera.baseline_mm <= longest:
         raise CalibrationError(
             f"The baseline is {camera.baseline_mm:.1f} mm, outside {shortest:g} to {longest:g} mm.",
-            "Measure one square of the board and pass its side with --square-mm.",
+            "Measure one square of the board and pass its side length with --square-mm.",
         )
 
 

@@ -60,14 +60,14 @@ NULL_ISLAND = GeoPoint(0.0, 0.0)
 NULL_ISLAND_RADIUS_M = 10_000.0
 NO_FIX = "The GPS receiver has no fix: it needs a view of the sky."
 INACCURATE = (
-    f"The GPS error is unknown or above {MAX_ERROR_M:g} m: move to where the receiver sees"
-    " more sky."
+    f"The GPS error is unknown or above {MAX_ERROR_M:g} m. Move to a spot with a clearer"
+    " view of the sky."
 )
 AT_NULL_ISLAND = "The GPS receiver reports 0, 0: it has no fix."
-STUCK = "The GPS receiver repeats an old fix: unplug and reconnect it."
-JUMPED = "The GPS position jumped {:.1f} km and is ignored until it is steady."
-SILENT = "The GPS receiver is silent: is it plugged in, and does gpsd know it?"
-LOST = "The GPS receiver stopped responding: retrying."
+STUCK = "The GPS receiver keeps reporting an old fix. Unplug and reconnect it."
+JUMPED = "The GPS position jumped {:.1f} km and will be ignored until it stabilizes."
+SILENT = "No data from the GPS receiver. Check that it is plugged in and that gpsd detects it."
+LOST = "The GPS receiver stopped responding. Retrying."
 NOT_INSTALLED = "To use the GPS receiver, run: pip install 'fieldcam[gps]'."
 SPEEDS = (9_600, 4_800, 38_400, 115_200)
 """Baud rates, most common first. Over USB, most receivers accept any rate."""
@@ -309,7 +309,7 @@ def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
             yield from decoder.decode(sentence)
     speeds.rotate(-1)
     raise GpsError(
-        f"{path} sends no NMEA sentences at {speeds[-1]} baud. Trying another rate.",
+        f"No NMEA sentences were received from {path} at {speeds[-1]} baud. Trying another rate.",
         "Is it a GPS receiver? A receiver in UBX or SiRF binary mode must be set to NMEA.",
     )
 
@@ -376,7 +376,7 @@ class NmeaDecoder:
             yield self._builder.build(*position) if _is_measured(sentence) else None
         elif self._since_fix > MAX_OTHER_SENTENCES:
             raise GpsError(
-                "The GPS receiver sends no GGA sentences.", "Enable them in its settings."
+                "The GPS receiver is not sending GGA sentences.", "Enable them in its settings."
             )
 
     @property
@@ -432,7 +432,7 @@ def gpsd_fixes(host: str, port: int) -> Iterator[Fix | None]:
         raise
     except OSError as error:
         raise GpsError(
-            f"gpsd does not respond at {host}, port {port}.", "Is it running?"
+            f"gpsd is not responding at {host}, port {port}.", "Is it running?"
         ) from error
 
 

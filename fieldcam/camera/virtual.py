@@ -198,7 +198,7 @@ class VirtualCamera:
             disconnected, pending = self._disconnected, self._fire()
         done, _ = wait((disconnected, pending), deadline_s, FIRST_COMPLETED)
         if not done:
-            message = f"The camera delivered no photo within {deadline_s:g} s."
+            message = f"The camera did not deliver a photo within {deadline_s:g} s."
             raise CaptureTimeoutError(message, "Retake the photo.")
         self._flashed_s = monotonic()
         return (disconnected if disconnected in done else pending).result()
@@ -291,7 +291,7 @@ def _sample_indices(length: int, away: float) -> np.ndarray[tuple[int], np.dtype
 
 def _make_unplugged_error() -> CameraUnpluggedError:
     return CameraUnpluggedError(
-        "The camera is unplugged.", "Check its cable. It reconnects automatically."
+        "The camera is unplugged.", "Check its cable. The camera will reconnect automatically."
     )
 
 

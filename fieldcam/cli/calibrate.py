@@ -50,7 +50,8 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
         # Created only now, so that a missing camera leaves no empty folder.
         _create_folder(folder)
         narrate(
-            f"Saving images to {folder}. Ctrl+C stops, and `fieldcam calibrate {folder}` uses them."
+            f"Saving images to {folder}. Press Ctrl+C to stop. You can then run `fieldcam"
+            f" calibrate {folder}` to use them."
         )
         _capture_until_done(camera, folder, board, enough)
 

@@ -126,7 +126,9 @@ def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item
 
 def show_analysis_progress(items: Iterable[Item], total: int) -> Iterator[Item]:
     """Show the progress of analyzing captures, announcing the slow start first."""
-    narrate(f"Analyzing {format_count(total, 'photo')}. The first waits for the networks to load.")
+    narrate(
+        f"Analyzing {format_count(total, 'photo')}. The first takes longer while the networks load."
+    )
     return show_progress(items, total, "photo")
 
 

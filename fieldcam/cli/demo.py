@@ -92,7 +92,7 @@ def _run_demo(arguments: argparse.Namespace) -> None:
     elif arguments.without_tags and not (arguments.headless or arguments.json):
         raise InputError(
             "--without-tags requires --headless.",
-            "In the app, mark a block as untagged in Set-up (E).",
+            "In the app, mark a block as untagged in Setup (E).",
         )
     elif _is_interactive(arguments):
         _run_in_app(arguments)

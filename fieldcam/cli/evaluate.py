@@ -61,7 +61,8 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
         )
     if table.record.source is SizeSource.CAMERA:
         raise InputError(
-            f"{arguments.calipers.name} contains camera sizes from `fieldcam export wide`.",
+            f"{arguments.calipers.name} contains sizes measured by the camera, from"
+            " `fieldcam export wide`.",
             "Specify a table of caliper sizes.",
         )
     with open_data(arguments.data) as store:

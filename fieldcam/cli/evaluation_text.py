@@ -108,6 +108,8 @@ def _format_missing(results: ResultSetScore) -> Iterator[str]:
         if run.fates.cases:
             yield format_fates(run.fates)
     one, other = only_by_calipers(results.pairs), only_by_camera(results.pairs)
-    yield f"Measured by caliper but in no photo of that day: {format_count(len(one), 'size')}."
+    yield (
+        f"Measured by caliper but not in any photo from that day: {format_count(len(one), 'size')}."
+    )
     yield f"Measured by camera but not by caliper: {format_count(len(other), 'size')}."
     yield f"Unnamed in their photo: {format_count(results.unnamed, 'fruitlet')}."

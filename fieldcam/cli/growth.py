@@ -71,7 +71,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _add_crop_options(parser: Parser) -> None:
-    crop = parser.add_argument_group("with --calipers (a stored block uses its Set-up values)")
+    crop = parser.add_argument_group("with --calipers (a stored block uses its Setup values)")
     crop.add_argument(
         "--bloom-clusters",
         type=parse_positive_number,
@@ -166,7 +166,7 @@ def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
 def _reject_table_options(arguments: argparse.Namespace) -> None:
     """Raise InputError if an option that requires `--calipers` was given without it.
 
-    A stored block takes these values from its Set-up screen instead.
+    A stored block takes these values from its Setup screen instead.
     """
     given = {
         "--dates": arguments.dates,
@@ -182,7 +182,7 @@ def _reject_table_options(arguments: argparse.Namespace) -> None:
         if value:
             raise InputError(
                 f"{option} requires --calipers.",
-                "For a stored block, enter it in the app's Set-up (E).",
+                "For a stored block, enter it in the app's Setup (E).",
             )
 
 

@@ -180,7 +180,7 @@ def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Ite
         )
     if counts["repaired"]:
         images = format_count(counts["repaired"], "image")
-        yield f"Repaired {images} whose copy in the data folder was corrupted."
+        yield f"Repaired {images} that had been corrupted in the data folder."
     if counts["unpaired"]:
         yield (
             f"Skipped {format_count(counts['unpaired'], 'image')} without the other half of"

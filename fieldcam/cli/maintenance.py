@@ -128,7 +128,9 @@ def _confirm_recovery(path: Path) -> bool:
         narrate(line)
     if len(lines) > MAX_SHOWN:
         narrate(f"{len(lines) - MAX_SHOWN} more lines. Run `fieldcam verify` to see all.")
-    narrate(f"{RECOVERY_EXPLANATION} If files are still being copied here, wait for them first.")
+    narrate(
+        f"{RECOVERY_EXPLANATION} If files are still being copied here, wait for the copy to finish."
+    )
     return confirm(f"Recover {path}?")
 
 

@@ -72,8 +72,8 @@ def _run_add(arguments: argparse.Namespace) -> None:
     if not (description := get_sidecar_path(arguments.file)).exists():
         narrate(
             f"{description.name} was not found, so the previous network's settings were"
-            " reused. Sizes will be wrong if they do not apply. Add the network again with"
-            " that file next to it."
+            " reused. Sizes will be wrong if those settings do not apply. Add the network"
+            " again with that file next to it."
         )
 
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 def _register_ingest(actions: Subparsers[Parser]) -> None:
     """Register the `office ingest`, `name` and `status` commands."""
     parser = add_command(actions, "ingest", "ingest what the laptops have synced", _run_ingest)
-    parser.add_argument("inbox", metavar="INBOX", help="the folder that they sync to")
+    parser.add_argument("inbox", metavar="INBOX", help="the folder that the laptops sync to")
     add_database(parser)
     parser = add_command(actions, "name", "name a device and admit its data", _run_name)
     parser.add_argument("device", metavar="DEVICE", help="the first characters of its ID")

@@ -45,7 +45,7 @@ def register(commands: Subparsers[Parser]) -> None:
         help="the number of tags (default: %(default)s)",
     )
     add_tag_size(parser)
-    add_block(parser, "the block to use these tags; its tag size is set to match")
+    add_block(parser, "the block that will use these tags; its tag size is set to match")
     add_paper(parser)
     add_json(parser)
 
@@ -105,5 +105,5 @@ def _write_pdf(arguments: argparse.Namespace, last: int, size_mm: float) -> None
     if arguments.block is None and size_mm != TAG_SIZE_MM:
         narrate(
             f"Set the block's tag size to {size_mm:g} mm: print with --block NAME, or enter"
-            " it in the app's Set-up (E)."
+            " it in the app's Setup (E)."
         )

@@ -71,7 +71,7 @@ def register(commands: Subparsers[Parser]) -> None:
     which.add_argument(
         "--back",
         action="store_true",
-        help="analyze nothing, and reactivate the original results",
+        help="reactivate the original results without analyzing anything",
     )
     where = parser.add_mutually_exclusive_group()
     where.add_argument(

@@ -136,7 +136,7 @@ def _pull(data: Path, target: str) -> None:
     kind = read_data_kind(data) or detect_data_kind(transport) or DataKind.FIELD
     if kind is DataKind.SIMULATED and data == find_data_path(None):
         raise InputError(
-            f"The photos on the remote are simulated, but {data} is for real ones.",
+            f"The photos on the remote are simulated, but {data} is for real photos.",
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
     with open_store(data, kind) as store:
@@ -194,7 +194,7 @@ def format_pull_result(found: PullResult) -> Iterator[str]:
     """Format the outcome of a pull."""
     yield f"Received {format_count(found.new, 'record')} and {format_count(found.files, 'image')}."
     if not found.devices:
-        yield "No laptop has synced there. Is this the folder that they sync to?"
+        yield "No laptop has synced there. Is this the folder that the laptops sync to?"
     if found.conflicts:
         rows = format_count(found.conflicts, "record")
         yield f"Skipped {rows} because of conflicts with existing ones."

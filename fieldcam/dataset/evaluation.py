@@ -67,7 +67,7 @@ def evaluate_block(
             f"No fruit in block {block.name} has the same tag, name and date in the photos"
             " and in the caliper table.",
             format_year_hint(set(calipers.visits), set(days))
-            or "On the Cluster screen, give the fruitlets the names that the table uses.",
+            or "On the Cluster screen, give the fruitlets the names used in the table.",
         )
     if by_sgbm is not None:
         again = by_sgbm(iter_named_clusters(database, block.id), len(photographed))

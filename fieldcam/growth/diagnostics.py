@@ -215,21 +215,22 @@ def _warn_small_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
         yield ForecastWarning(
             "few_clusters",
             f"The first visit has only {format_count(clusters, 'cluster')}. Tag at least"
-            f" {RECOMMENDED_CLUSTERS} for a narrower confidence interval.",
+            f" {RECOMMENDED_CLUSTERS} to get a narrower confidence interval.",
         )
     if forecast.reference.n < REFERENCE_COUNT:
         yield ForecastWarning(
             "few_fruitlets",
-            f"A growth rate is known for only {format_count(forecast.reference.n, 'fruitlet')}."
-            f" The reference is the mean of all instead of the {REFERENCE_COUNT} fastest, so the"
-            " cutoff is too low.",
+            "A growth rate is known for only"
+            f" {format_count(forecast.reference.n, 'fruitlet')}. The reference is the mean"
+            f" of all rates instead of the {REFERENCE_COUNT} fastest, so the cutoff is too"
+            " low.",
         )
     if counts.not_seen > MAX_NOT_SEEN * counts.initial:
         yield ForecastWarning(
             "many_not_seen",
             f"Excluded for lack of a size on one of the two visits: {counts.not_seen} of"
-            f" {format_count(counts.initial, 'fruitlet')}. More than {MAX_NOT_SEEN:.0%} makes"
-            " the forecast unreliable.",
+            f" {format_count(counts.initial, 'fruitlet')}. Excluding more than"
+            f" {MAX_NOT_SEEN:.0%} makes the forecast unreliable.",
         )
 
 
@@ -408,8 +409,8 @@ def suspect_tree_warning(tree: str) -> ForecastWarning:
     """Return the warning for a tree that `find_suspect_trees` found."""
     return ForecastWarning(
         "suspect_tree",
-        f"The fruitlets of tree {tree} grew much faster than all others, or not at all. Was the"
-        " caliper zeroed, or were sizes copied from another visit?",
+        f"The fruitlets of tree {tree} grew much faster than all the others, or not at all."
+        " Was the caliper zeroed, or were sizes copied from another visit?",
     )
 
 

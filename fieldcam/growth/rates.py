@@ -260,6 +260,6 @@ def _describe_growth_flag(growth: Growth, day: date, noise: SizingNoise) -> str:
         case GrowthFlag.GROWTH:
             return f"implausible {growth.rate_mm_per_day:.1f} mm/day up to {day}"
         case GrowthFlag.SHRUNK:
-            return f"implausibly shrank {-growth.grown_mm:.1f} mm by {day}"
+            return f"shrank by an implausible {-growth.grown_mm:.1f} mm by {day}"
         case _:
             return ""

@@ -142,7 +142,7 @@ def find_untagged_warnings(found: SizeForecast) -> Iterator[ForecastWarning]:
         yield ForecastWarning(
             "less_than_a_week",
             f"The two walks are {format_count(found.days, 'day')} apart. Sizes alone cannot"
-            " predict fruit set in less than a week.",
+            " predict fruit set from walks less than a week apart.",
         )
     start_mm = float(found.before.diameters_mm.mean())
     if start_mm < MIN_START_MM:

@@ -250,7 +250,9 @@ def check_new_targets(paths: Iterable[Path], suffix: str, reason: str) -> None:
     for path in paths:
         check_new_target(path, suffix, reason)
         if (real := os.path.realpath(path)) in seen:
-            raise InputError(f"{path} is given for two tables.", "Use a separate file for each.")
+            raise InputError(
+                f"{path} was specified for two tables.", "Use a separate file for each."
+            )
         seen.add(real)
 
 

@@ -228,7 +228,11 @@ class PlacedLabel:
 def place_labels(
     requests: Sequence[LabelRequest], frame: Rect, avoid: Sequence[Rect]
 ) -> list[PlacedLabel]:
-    """Place the labels in order, inside `frame` and clear of `avoid`."""
+    """Place each label in turn at its best available position.
+
+    Leaving `frame`, overlapping `avoid` or earlier labels, and crossing leader lines are penalized
+    but not ruled out.
+    """
     taken = [(r.x0, r.y0, r.x1, r.y1) for r in avoid]
     placed: list[PlacedLabel] = []
     for request in requests:

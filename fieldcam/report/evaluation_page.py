@@ -53,8 +53,8 @@ METHOD = (
     " standard deviation is used, or the larger size if that is unknown.",
     f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
     " excluded from all statistics except the percentage sized.",
-    "R² is for a linear fit of camera on caliper sizes, as in the paper. It ignores bias"
-    " and scale, so see the bias and the limits of agreement.",
+    "R² is for a linear fit of camera sizes against caliper sizes, as in the paper. It"
+    " ignores bias and scale, so also check the bias and the limits of agreement.",
     "Association is scored between consecutive visits, for fruitlets sized on both."
     " Precision is the percentage of matches that are correct. Recall is the percentage"
     " of possible matches that were found.",
@@ -115,7 +115,7 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
             figure(plot_size_boxes(sets), "Crosses are means, and bars are medians."),
             figure(
                 plot_size_cdfs(sets),
-                "Cumulative fraction of fruitlets by size. Later days have stronger lines.",
+                "Cumulative fraction of fruitlets by size. Later days have bolder lines.",
             ),
         )
         yield section(
@@ -125,7 +125,7 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
 
 
 def _agreement_figures(name: str, pairs: Sequence[SizePair]) -> Iterator[Html]:
-    caption = f"{name}: the dotted line is equality, and the solid line is the linear fit."
+    caption = f"{name}: the dotted line marks equality, and the solid line is the linear fit."
     yield figure(plot_line_fits(pairs), caption)
     yield figure(
         plot_bland_altman(pairs), f"{name}: Bland-Altman plot of difference against mean size."

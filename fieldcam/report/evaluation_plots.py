@@ -116,7 +116,9 @@ def plot_bland_altman(pairs: Sequence[SizePair]) -> Html:
         axes.set_ylabel("camera minus calipers (mm)")
         figure.legend(loc="outside lower center", ncols=len(_MARKS))
 
-    return render_svg((PAGE_IN, 3.2), draw, "Camera minus caliper size against their mean")
+    return render_svg(
+        (PAGE_IN, 3.2), draw, "Difference between camera and caliper sizes against their mean"
+    )
 
 
 def _panels(figure: Figure, count: int) -> list[Axes]:

@@ -237,8 +237,8 @@ def _cluster_section(report: GrowthReport, thumbnails: Mapping[int, bytes]) -> H
     ]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized", "Points"]
     about = (
-        "The most influential clusters come first. Points is the block's fruit set with"
-        " the cluster minus that without it."
+        "The most influential clusters come first. The Points column is the block's fruit"
+        " set with the cluster minus its fruit set without it."
     )
     columns = "<<>>>>"
     if thumbnails:

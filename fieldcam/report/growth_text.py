@@ -33,11 +33,11 @@ HEADLINES = {
 }
 _OBSTACLES = {
     Cause.NO_BLOOM_COUNT: (
-        "Enter the bloom count (flower clusters per tree) and the target crop load in Set-up, or"
-        " pass --bloom-clusters and --target with a caliper table."
+        "Enter the bloom count (flower clusters per tree) and the target crop load in"
+        " Setup, or pass --bloom-clusters and --target with a caliper table."
     ),
     Cause.NO_TARGET: (
-        "Enter the target crop load (fruit/tree) in Set-up, or pass --target with a caliper table."
+        "Enter the target crop load (fruit/tree) in Setup, or pass --target with a caliper table."
     ),
     Cause.NO_FORECAST: (
         "No fruitlet from the first visit has a size on both of the visits compared. Measure the"
@@ -51,8 +51,8 @@ _OBSTACLES = {
         "Too few clusters were measured on both visits ({value:g}). Measure at least {limit:g}."
     ),
     Cause.TOO_FEW_FRUITLETS: (
-        "The reference growth rate needs {limit:g} fruitlets with a size on both visits, and has"
-        " {value:g}. Measure more clusters."
+        "The reference growth rate needs {limit:g} fruitlets with a size on both visits,"
+        " but has only {value:g}. Measure more clusters."
     ),
     Cause.SHORT_INTERVAL: (
         "The visits are too close together to tell growth from measurement error. Measure again at"
@@ -92,8 +92,8 @@ _OBSTACLES = {
         " the Growth screen (M)."
     ),
     Cause.UNUSUAL_TREE: (
-        "The advice depends on a bloom count or trunk size that is far from the other trees'. Check"
-        " it in Set-up."
+        "The advice depends on a bloom count or trunk size that is far from those of the"
+        " other trees. Check it in Setup."
     ),
 }
 _ASSUMPTIONS = {
@@ -128,8 +128,8 @@ def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
     sprayed_on = evidence.last_sprayed_on
     if obstacle.cause is Cause.SPRAY_PENDING and sprayed_on is not None:
         return (
-            f"The spray of {format_day(sprayed_on)} has not had time to act. Measure again on or"
-            f" after {format_day(sprayed_on + timedelta(SPRAY_ACTS_AFTER_DAYS))}."
+            f"The spray on {format_day(sprayed_on)} has not had time to act. Measure again"
+            f" on or after {format_day(sprayed_on + timedelta(SPRAY_ACTS_AFTER_DAYS))}."
         )
     if obstacle.cause is Cause.SPRAY_IN_OTHER_SEASON:
         return (
@@ -143,7 +143,7 @@ def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
             if evidence.has_time_to_remeasure
             else "There is no time for that before thinners stop working; hand-thin if needed."
         )
-        return f"The confidence interval is too wide to decide; it needs about {more}. {time}"
+        return f"The confidence interval is too wide to decide; you need about {more}. {time}"
     return _OBSTACLES[obstacle.cause].format(value=obstacle.value, limit=obstacle.limit)
 
 

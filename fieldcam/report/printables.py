@@ -111,7 +111,8 @@ def make_tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperS
     """Lay out consecutive tags on as many pages as needed."""
     if layout.tag_size_mm < MIN_TAG_MM or not layout.per_page:
         raise InputError(
-            f"Tags of {layout.tag_size_mm:g} mm cannot be printed on {layout.paper.name.lower()}.",
+            f"Tags of {layout.tag_size_mm:g} mm cannot be printed on"
+            f" {layout.paper.name.lower()} paper.",
             f"Choose a size of at least {MIN_TAG_MM:g} mm that fits the paper's width.",
         )
     ids = range(first, first + count)
@@ -208,7 +209,7 @@ def make_board_sheet(board: Board, paper: Paper) -> PaperSheet:
     if not orientations:
         raise InputError(
             f"A board of {board.columns} x {board.rows} squares of {board.square_mm:g} mm"
-            f" does not fit on {paper.name.lower()}.",
+            f" does not fit on {paper.name.lower()} paper.",
             "Choose fewer or smaller squares.",
         )
     return PaperSheet(

@@ -190,7 +190,7 @@ class GpsTracker:
         found = self._receiver.status()
         if found.position is not None and self._error:
             self._error = ""
-            self._notify(events.Done("The GPS receiver has a position again."))
+            self._notify(events.Done("The GPS receiver has regained its position."))
         elif found.error not in ("", self._error):
             self._error = found.error
             self._notify(events.PositionLost(found.error))

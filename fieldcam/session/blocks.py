@@ -119,7 +119,7 @@ def _match_renamed_trees(
     """Return the removed tree that each new tree replaces, by the new tree's label.
 
     A new tree replaces the one removed tree that its tags come from. Trees that were only
-    numbered in Set-up have no tags; if the route names none of them, they are paired in order.
+    numbered in Setup have no tags; if the route names none of them, they are paired in order.
     """
     is_all_new = len(new_labels) == len(set(new_label_of_tag.values()))
     if is_all_new and removed.keys().isdisjoint(old_tree_of_tag.values()):

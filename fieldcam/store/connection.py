@@ -263,7 +263,7 @@ def _to_storage_error(path: Path, error: sqlite3.DatabaseError) -> StorageError 
     if family in _UNWRITABLE:
         return StorageError(
             f"Cannot write {path}.",
-            "Check the data folder's owner and that its disk is not read-only.",
+            "Check who owns the data folder, and make sure that its disk is not read-only.",
         )
     if family in _BUSY:
         return StorageBusyError(f"Another program has locked {path}.", "Close it and try again.")

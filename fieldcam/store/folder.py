@@ -206,9 +206,9 @@ class FolderLock:
             if error.errno in (errno.EROFS, errno.EACCES, errno.EPERM):
                 raise StorageError(
                     f"Cannot write {path}: {error.strerror}.",
-                    "Check the data folder's owner and that its disk is not read-only."
-                    " `fieldcam monitor`, `growth`, `evaluate` and `export` work without"
-                    " write access.",
+                    "Check who owns the data folder, and make sure that its disk is not"
+                    " read-only. `fieldcam monitor`, `growth`, `evaluate` and `export`"
+                    " work without write access.",
                 ) from error
             raise to_storage_error(path, error) from error
         # An exclusive lock is held for seconds at most.

@@ -286,7 +286,8 @@ def _prepare(connection: Connection, schema: MirrorSchema, kind: DataKind) -> bo
         )
     if int(version) > schema.version:
         raise RemoteError(
-            "The mirror was created by a newer fieldcam.", "Update fieldcam on this machine."
+            "The mirror was created by a newer version of fieldcam.",
+            "Update fieldcam on this machine.",
         )
     if digest == schema.digest:
         return False

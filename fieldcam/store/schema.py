@@ -293,7 +293,7 @@ def check_version(database: Database, path: Path) -> None:
         version = get_schema_version(database)
     if version > SCHEMA_VERSION:
         raise DatabaseVersionError(
-            f"{path} was written by a newer fieldcam (schema version {version};"
+            f"{path} was written by a newer version of fieldcam (schema version {version};"
             f" this one supports up to {SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
         )

@@ -75,7 +75,9 @@ def parse_header(content: bytes) -> LogHeader:
     except _UNREADABLE as error:
         raise InvalidLogError("it is not a log file") from error
     if header.form > LOG_FORMAT or header.schema > SCHEMA_VERSION:
-        raise InvalidLogError("it was written by a newer fieldcam; update fieldcam on this machine")
+        raise InvalidLogError(
+            "it was written by a newer version of fieldcam; update fieldcam on this machine"
+        )
     return header
 
 

@@ -133,7 +133,8 @@ def _make_error(status: int, stderr: str) -> RemoteError | TargetFullError:
     if _AUTH_FAILED.search(stderr):
         return RemoteError(
             "The office denied access to this laptop.",
-            "Send it this laptop's public key, and run `fieldcam office authorize` there.",
+            "Send this laptop's public key to the office, and run `fieldcam office"
+            " authorize` there.",
         )
     if "No space left" in stderr:
         return TargetFullError("The remote is full.", "Free some space there.")

@@ -47,7 +47,7 @@ def read_receipt(path: Path) -> Receipt:
     except (InputError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return Receipt(refused={"": "the office's receipt cannot be read"})
     if receipt.form > RECEIPT_FORMAT:
-        newer = "the office has a newer fieldcam; update fieldcam on this machine"
+        newer = "the office has a newer version of fieldcam; update fieldcam on this machine"
         return Receipt(refused={"": newer})
     return receipt
 

@@ -241,7 +241,7 @@ class FieldcamApp(NavigationApp):
             Binding("v", "cluster", "Cluster", tooltip="Cluster: photos of all days"),
             Binding("b", "block", "Block", tooltip="Block: sizes, missing clusters"),
             Binding("i", "device", "Device", tooltip="Device: camera, disk, networks"),
-            Binding("e", "set_up", "Set-up", show=False, tooltip="Set-up: block, route, sprays"),
+            Binding("e", "set_up", "Set-up", show=False, tooltip="Setup: block, route, sprays"),
             Binding("l", "log", "Log", show=False, tooltip="Log: events of this walk"),
             Binding("d", "switch_theme", "Theme", show=False, tooltip="Theme: day or night colors"),
             Binding(
@@ -344,7 +344,7 @@ class FieldcamApp(NavigationApp):
         return self.walk is not None or action not in WALK_ACTIONS
 
     def action_set_up(self) -> None:
-        """Open the Set-up screen, unless a dialog is open."""
+        """Open the Setup screen, unless a dialog is open."""
         if self._setup is not None and isinstance(self.screen, Page):
             self.back_to_walk()
             self.push_screen(SetUpScreen(self._setup, self._post_walk_event))

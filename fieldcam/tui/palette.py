@@ -10,7 +10,7 @@ from textual.screen import Screen
 from fieldcam.tui.keys import KeyCommand, list_key_commands
 
 FIRST_COMMANDS = (
-    ("Route", "Trees and clusters; go to any", "route"),
+    ("Route", "Go to any tree or cluster", "route"),
     ("Aim", "Live view from the camera", "aim"),
     ("Learn a remote key", "Use your own button as the shutter", "learn_key"),
 )
@@ -21,11 +21,11 @@ OTHER_COMMANDS = (
     ("Block", "Sizes by day, missing clusters", "block"),
     ("Growth", "Predicted fruit set of the block", "growth"),
     ("Device", "Camera, networks, disk, battery, analysis", "device"),
-    ("Set-up", "Operator, block, trees, sprays, route", "set_up"),
+    ("Setup", "Operator, block, trees, sprays, route", "set_up"),
     ("Log", "Events of this walk", "log"),
     ("Help", "Keys on this screen", "help"),
     ("Theme: day or night", "Switch colors", "switch_theme"),
-    ("Restart the analysis", "Use this after it has stopped", "restart_analysis"),
+    ("Restart the analysis", "Use this if the analysis has stopped", "restart_analysis"),
 )
 
 

@@ -42,7 +42,7 @@ SETTING_RANGES = {
         "Trunk girth", 7, 100, "cm", "Check the unit, and write a diameter as d 4 cm.", scale=0.1
     ),
     Setting.BLOOM_CLUSTERS_PER_TREE: PlausibleRange(
-        "Bloom count", 15, 1000, "clusters/tree", "Count all clusters of one tree."
+        "Bloom count", 15, 1000, "clusters/tree", "Count all the clusters on one tree."
     ),
     Setting.TARGET_FRUIT_PER_TREE: PlausibleRange("Target", 15, 600, "fruit/tree"),
     Setting.TARGET_FRUIT_PER_CM2: PlausibleRange(

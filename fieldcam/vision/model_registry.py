@@ -26,7 +26,7 @@ PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 BUNDLED_NETWORKS_NOTICE = (
     "The bundled networks were trained on daylight photos with synthetic masks and flash."
 )
-CUSTOM_NETWORKS_NOTICE = "Sizes come from custom networks."
+CUSTOM_NETWORKS_NOTICE = "Sizes are measured with custom networks."
 
 
 class NetworkRole(StrEnum):

@@ -297,6 +297,7 @@ def _detect_aruco_family(gray: ImageU8) -> str:
 
 @lru_cache(maxsize=1)
 def _other_family_detector() -> SharedDetector:
+    """Return the detector for AprilTag families other than tag36h11."""
     return SharedDetector(" ".join(OTHER_APRILTAG_FAMILIES))
 
 

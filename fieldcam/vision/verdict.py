@@ -104,7 +104,9 @@ def confirm(code: ReasonCode, text: str) -> Finding:
     return Status.CONFIRM, Reason(code, text)
 
 
-NO_DEPTH = retake(ReasonCode.NO_DEPTH, "No depth was measured: wipe both lenses and retake.")
+NO_DEPTH = retake(
+    ReasonCode.NO_DEPTH, "No depth was measured. Wipe both lenses and retake the photo."
+)
 
 
 def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
@@ -219,7 +221,9 @@ SWAPPED = retake(
     ReasonCode.SWAPPED_CAMERAS,
     "Left and right are swapped: check the cables and the names (USB camera: camera.toml).",
 )
-MISPAIRED = retake(ReasonCode.MISPAIRED, "The left and right images are out of sync: retake.")
+MISPAIRED = retake(
+    ReasonCode.MISPAIRED, "The left and right images are out of sync. Retake the photo."
+)
 
 
 def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
@@ -268,7 +272,7 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
     measured_mm = printed_mm * (1 + remove_size_bias(size_error))
     return (
         f"The tag measures {measured_mm:.1f} mm but is set to {printed_mm:g} mm. If its"
-        " printed size differs, correct it in Set-up. Otherwise: "
+        " printed size differs, correct it in Setup. Otherwise: "
     )
 
 
@@ -393,7 +397,7 @@ def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
         return
     if expected is not None and tag.id != expected:
         yield retake(
-            ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}: go to that one."
+            ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}. Go to that tag."
         )
     ids = [t.id for t in evidence.tags_seen]
     if ids.count(tag.id) > 1 or (expected is None and len(set(ids)) > 1):
@@ -407,10 +411,10 @@ def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
 def _explain_missing_tag(evidence: Evidence, degraded: bool) -> str:
     """Return a message that names the likely reason why no tag was detected."""
     if degraded:
-        return "No tag could be detected in it."
+        return "No tag was detected in the photo."
     if evidence.other_family:
         return f"Found a {evidence.other_family} tag, but only tag36h11 works: print new tags."
-    return "No tag found: aim at it, turn it to the camera, clear leaves."
+    return "No tag found. Aim at the tag, turn it toward you, and move leaves away."
 
 
 def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
@@ -439,10 +443,10 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
         return
     counts = f"{format_count(found, 'fruitlet')}, last visit {before}"
     if found < before:
-        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}: dropped, or hidden by a leaf?")
+        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}. Did any drop, or are they hidden?")
     elif found > before:
         yield confirm(
-            ReasonCode.MORE_THAN_BEFORE, f"{counts}: hidden then, or from another cluster?"
+            ReasonCode.MORE_THAN_BEFORE, f"{counts}. Were some hidden, or from another cluster?"
         )
 
 

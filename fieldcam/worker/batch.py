@@ -305,7 +305,7 @@ def dask_pool(setup: WorkerConfig, address: str) -> Iterator[Pool]:
         client = Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False)
     except (OSError, ValueError) as error:
         raise RemoteUnreachableError(
-            f"No Dask scheduler responds at {address}.", "Is it running?"
+            f"No Dask scheduler is responding at {address}.", "Is it running?"
         ) from error
     with client:
         try:

@@ -198,7 +198,8 @@ class WorkQueue:
         """Return the error if the worker is stopped or the pair crashed it too often, or None."""
         if self._crashes[_key(pair)] >= self._tries:
             again = AnalysisError(
-                "This photo crashed the analysis before and is not retried.", PHOTO_SAVED_HINT
+                "This photo previously crashed the analysis and will not be retried.",
+                PHOTO_SAVED_HINT,
             )
             return self._get_stopped_error() or again
         return self._get_stopped_error()

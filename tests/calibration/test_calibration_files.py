@@ -220,8 +220,8 @@ def test_missing_rectification_is_computed(tmp_path: Path, names: str, version: 
     ("changes", "words"),
     [
         ({"T": np.array([-60.0, 0.5, 0.2])}, "`units: cm` or `units: mm`"),
-        ({"T": np.array([-3.34, 0.05, 0.0])}, "is in squares of the calibration board"),
-        ({"T": np.array([-3.34, 0.05, 0.0]), "units": "mm"}, "is in squares of the calibration"),
+        ({"T": np.array([-3.34, 0.05, 0.0])}, "is measured in calibration board"),
+        ({"T": np.array([-3.34, 0.05, 0.0]), "units": "mm"}, "is measured in calibration"),
         ({"camera_model": "fisheye"}, "fisheye lens (camera_model: fisheye)"),
         ({"fisheye_model": 1}, "fisheye lens (fisheye_model)"),
         ({"D1": np.array([0.1, 0.02, 0.0, 0.0])}, "four distortion coefficients"),

@@ -364,7 +364,7 @@ def test_lengths_in_board_squares_get_an_actionable_hint(tmp_path: Path, units: 
         (tmp_path / name).write_text(text + (units if name == "extrinsics.yml" else ""))
     with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(tmp_path, (640, 480))
-    assert refused.value.hint.startswith("If 3.343 is in squares of the calibration board")
+    assert refused.value.hint.startswith("If 3.343 is measured in calibration board")
     assert "`units: mm`" not in refused.value.hint
     (tmp_path / "extrinsics.yml").write_text(
         (CASES / "opencv_board_squares" / "extrinsics.yml").read_text() + "units: 18 mm\n"

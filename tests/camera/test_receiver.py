@@ -64,11 +64,11 @@ def place(point: GeoPoint) -> tuple[float, float]:
         (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "reports 0, 0"),
         (WALK, lambda n: lie(FAR, n), "jumped 4.1 km"),
         (WALK, lambda n: None, "has no fix"),
-        (WALK, lambda n: WALK[-1], "repeats an old fix"),
+        (WALK, lambda n: WALK[-1], "keeps reporting an old fix"),
         ([], lambda n: None, "has no fix"),
         ([], lambda n: replace(lie(FAR, n), accuracy_m=60.0), INACCURATE),
         ([], lambda n: lie(GeoPoint(0.0, 1e-5), n), "reports 0, 0"),
-        ([], lambda n: lie(FAR, "the same"), "repeats an old fix"),
+        ([], lambda n: lie(FAR, "the same"), "keeps reporting an old fix"),
     ],
 )
 def test_implausible_fix_is_never_a_position(
@@ -167,7 +167,7 @@ def test_unplugged_receiver_is_detected(monkeypatch: pytest.MonkeyPatch) -> None
     monkeypatch.setattr("fieldcam.camera.gps.MAX_AGE_S", 0.0)
     gone = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
-    assert gone.position is None and "stopped responding: retrying" in gone.error
+    assert gone.position is None and "stopped responding. Retrying" in gone.error
 
 
 def test_non_nmea_data_is_reported_and_other_bauds_are_tried(
@@ -179,7 +179,7 @@ def test_non_nmea_data_is_reported_and_other_bauds_are_tried(
     found = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
     line.unplug()
-    assert "sends no NMEA sentences at 9600 baud" in found.error
+    assert "No NMEA sentences were received from" in found.error
     assert speeds[0] == SPEEDS[1]
 
 
@@ -192,13 +192,22 @@ def _closed_port() -> int:
 @pytest.mark.parametrize(
     ("source", "trouble"),
     [
-        (lambda: partial(gpsd_fixes, "127.0.0.1", _closed_port()), "gpsd does not respond at 127."),
+        (
+            lambda: partial(gpsd_fixes, "127.0.0.1", _closed_port()),
+            "gpsd is not responding at 127.",
+        ),
         (
             lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd(b"HTTP/1.1\r\n").port),
-            "gpsd does not respond",
+            "gpsd is not responding",
         ),
-        (lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd().port), "is silent"),
-        (lambda: partial(nmea_fixes, EmulatedLine().path, deque(SPEEDS)), "is silent"),
+        (
+            lambda: partial(gpsd_fixes, "127.0.0.1", EmulatedGpsd().port),
+            "No data from the GPS receiver. Check that it is plugged in and that gpsd detects it",
+        ),
+        (
+            lambda: partial(nmea_fixes, EmulatedLine().path, deque(SPEEDS)),
+            "No data from the GPS receiver. Check that it is plugged in and that gpsd detects it",
+        ),
         (lambda: find_receiver({GPS_VARIABLE: "/dev/no-line"}), "/dev/no-line does not exist."),
         (lambda: find_receiver({GPS_VARIABLE: "/dev/null"}), "/dev/null is not a serial port."),
         (lambda: find_receiver({GPS_VARIABLE: "gpsd://127.0.0.1:x"}), "has the invalid value"),
@@ -299,7 +308,7 @@ def test_short_nmea_messages_are_harmless() -> None:
 def test_receiver_without_accuracy_is_reported() -> None:
     line = EmulatedLine(lambda _: build_nmea("GPRMC,120000,A,4807.0,N,01131.0,E,0,0,230526,,") * 20)
     receiver = Receiver(partial(nmea_fixes, line.path, deque(SPEEDS)))
-    assert "no GGA" in next(each.error for each in poll_status(receiver) if each.error)
+    assert "not sending GGA" in next(each.error for each in poll_status(receiver) if each.error)
     receiver.close()
     line.unplug()
 

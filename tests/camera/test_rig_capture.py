@@ -154,7 +154,7 @@ def test_follower_that_misses_a_trigger_is_named_and_resyncs(bench: Bench) -> No
     with bench.opened() as head:
         head.capture(DEADLINE_S)
         bench.cameras[1].faults.arm(Fault.SILENT)
-        with pytest.raises(CaptureTimeoutError, match="The right camera sent no image"):
+        with pytest.raises(CaptureTimeoutError, match="The right camera did not send an image"):
             head.capture(BRIEF_S)
         for _ in range(3):
             assert_pair(head.capture(DEADLINE_S))

@@ -191,7 +191,7 @@ def hide_behind_a_file(data: Path) -> None:
     ("harm", "sentence"),
     [
         (damage, "is corrupted"),
-        (age, "was written by a newer fieldcam"),
+        (age, "was written by a newer version of fieldcam"),
         (make_simulated, "holds simulated captures"),
         (hide_behind_a_file, "in-use.lock: a folder is in the way"),
     ],

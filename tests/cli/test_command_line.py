@@ -89,7 +89,7 @@ def test_size_text_names_training_data(
     assert code == ExitCode.OK
     assert out.startswith("CONFIRM  tag 17 at 440 mm")
     assert "9.13" in out and "hidden" in out and "1 more outside" in out
-    assert "trained" in out or "Sizes come from custom networks" in out
+    assert "trained" in out or "Sizes are measured with custom networks" in out
 
 
 def test_size_writes_the_overlay(

@@ -33,7 +33,7 @@ def test_the_table_gives_the_forecast_of_the_block(
         stored["reference"]["corrected_mm_per_day"], abs=0.01
     )
     assert table["measured_by"] == stored["measured_by"] == "camera"
-    assert "contains camera sizes" in table["notes"][0]
+    assert "contains sizes measured by the camera" in table["notes"][0]
     sizes = [row["diam.2026-05-21"] for row in csv.DictReader(out.read_text().splitlines())]
     assert {len(mm.partition(".")[2]) for mm in sizes} == {2}
 
@@ -45,7 +45,7 @@ def test_camera_table_is_rejected_as_caliper_table(
     run(capsys, "export", "wide", out, "--data", field)
     done = run(capsys, "evaluate", "--data", field, "--block", "North", "--calipers", out)
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
-    assert "contains camera sizes from" in done[2]
+    assert "contains sizes measured by the camera, from" in done[2]
 
 
 def test_the_table_has_a_column_for_each_visit(

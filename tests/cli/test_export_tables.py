@@ -78,7 +78,7 @@ def test_two_tables_cannot_have_same_path(capsys: Capture, tmp_path: Path, optio
     out, same = tmp_path / "n.csv", tmp_path / "sub" / ".." / "n.csv"
     done = run(capsys, "export", "csv", out, option, same)
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
-    assert "is given for two tables" in done[2] and not out.exists()
+    assert "was specified for two tables" in done[2] and not out.exists()
 
 
 def test_red_green_ratio_excludes_saturated_pixels() -> None:

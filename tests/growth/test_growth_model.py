@@ -485,7 +485,7 @@ def test_shrinkage_beyond_measurement_error_is_flagged(
     found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]
     assert (marked.state, marked.flags) == (FruitletState.ABSCISE, (GrowthFlag.SHRUNK,) * shrunk)
-    said = [f"implausibly shrank {-grown_mm:.1f} mm by 2026-05-14"] * shrunk
+    said = [f"shrank by an implausible {-grown_mm:.1f} mm by 2026-05-14"] * shrunk
     assert list(describe_flags(it, [on(0), on(4)], source)) == said
     texts = {each.code: each.text for each in find_warnings(found)}
     assert ("1 fruitlet shrank by more than" in texts.get("odd_growth", "")) is shrunk

@@ -285,8 +285,8 @@ BAD = {
     WIDE.replace("1,17,2", "1,17,"): "gala.csv, line 3: the fruit has no name.",
     WIDE.replace(
         "diam.2026-05-10", "diam.1"
-    ): "gala.csv: column diam.1 has a visit number, but others",
-    WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2"): "gala.csv numbers its visits",
+    ): "gala.csv: column diam.1 has a visit number, but other columns",
+    WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2"): "gala.csv has numbered visits",
     LONG.replace(
         "diameter_mm", "diameter_cm"
     ): "gala.csv: column diameter_cm appears to be in cent",
@@ -370,7 +370,7 @@ NOTED = {
         "date,cluster,fruit,diameter_mm\n2026-05-10,17,,7.0\n2026-05-10,17,,8.5\n"
         "2026-05-14,17,,11.0\n2026-05-10,18,,9.1\n2026-05-14,18,,12\n",
         "The fruit have no names, so they were matched by size order within each cluster."
-        " This cannot detect one fruit outgrowing another",
+        " This method cannot detect one fruit outgrowing another",
     ),
 }
 
@@ -387,7 +387,7 @@ def test_cluster_numbers_may_restart_on_each_tree(tmp_path: Path) -> None:
     found = read(tmp_path, WIDE.splitlines()[0] + "\n" + "\n".join(rows))
     assert [each.tag_id for each in found.record.fruitlets] == [11, 12, 13, 21, 22, 23]
     assert found.notes == (
-        "gala.csv restarts the cluster numbers on each tree, so cluster 1 of tree 1 was"
+        "In gala.csv, the cluster numbers restart on each tree, so cluster 1 of tree 1 was"
         " renamed 11, and so on.",
     )
 
@@ -633,7 +633,7 @@ def test_fruitlets_not_seen_by_the_camera_round_trip(tmp_path: Path, seed: int) 
     found = read(tmp_path, format_wide_table(record))
     again = found.record
     assert again.source is SizeSource.CAMERA
-    assert found.notes[0].startswith("gala.csv contains camera sizes, so")
+    assert found.notes[0].startswith("gala.csv contains sizes measured by the camera, so")
     for one, other in zip(again.fruitlets, record.fruitlets, strict=True):
         assert [s.presence for s in one.sightings.values()] == [
             s.presence for s in other.sightings.values()
@@ -711,7 +711,7 @@ def test_implausibly_many_fruit_are_rejected(
     monkeypatch.setattr("fieldcam.io.calipers.sizes.MAX_FRUITS", 1_000)
     rows = "".join(f"{tag},{fruit},8.0,9.0\n" for tag in range(20) for fruit in range(51))
     with pytest.raises(
-        InputError, match="has more than 1,000 fruits, which is too large for a table"
+        InputError, match="has more than 1,000 fruits, which exceeds the limit for one block"
     ):
         read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + rows)
 

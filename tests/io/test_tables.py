@@ -96,7 +96,7 @@ def test_date_order_is_inferred_from_all_dates(
         (
             ("5/2/2026", "5/6/2026"),
             "line 2: '5/2/2026' could be 2026-02-05 (the day first) or 2026-05-02 (the"
-            " month first), and no other date resolves it.",
+            " month first), and no other date resolves the ambiguity.",
         ),
         (
             ("5/14/2026", "14/5/2026"),
@@ -106,7 +106,7 @@ def test_date_order_is_inferred_from_all_dates(
         (
             ("5/10",),
             "line 2: '5/10' could be October 5 (the day first) or May 10 (the month"
-            " first), and no other date resolves it.",
+            " first), and no other date resolves the ambiguity.",
         ),
         (("2026-02-30",), "line 2: '2026-02-30' is not a date."),
         (("13/13/2026",), "line 2: '13/13/2026' is not a date."),
@@ -178,7 +178,7 @@ def test_slashed_dates_are_read_right_or_refused(days: list[date], form: str) ->
     try:
         assert read(*(day.strftime(form) for day in days)) == days
     except InputError as refused:
-        assert "no other date resolves it" in refused.message
+        assert "no other date resolves the ambiguity" in refused.message
         assert all(day.day <= 12 for day in days)
 
 

@@ -32,7 +32,7 @@ def test_a_file_is_read_whole(tmp_path: Path) -> None:
 def test_oversized_file_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"0123456789a")
-    with pytest.raises(InputError, match="too large for a note"):
+    with pytest.raises(InputError, match="too large to be a note"):
         read_untrusted(path, SMALL)
 
 
@@ -88,7 +88,7 @@ def test_subprocess_returns_the_readers_result(tmp_path: Path) -> None:
     ("reader", "sentence"),
     [
         (never_ends, "too long to read"),
-        (hoards, "is too large for"),
+        (hoards, "too large to be"),
         (breaks, "corrupted: the parser crashed"),
     ],
 )

@@ -140,7 +140,9 @@ def test_repeated_camera_error_is_reported_once(
 
 TROUBLES: dict[str, FieldcamError] = {
     "unplugged": CameraUnpluggedError("The camera is unplugged.", "Check its cable."),
-    "slow": CaptureTimeoutError("The camera delivered no photo within 5 s.", "Retake the photo."),
+    "slow": CaptureTimeoutError(
+        "The camera did not deliver a photo within 5 s.", "Retake the photo."
+    ),
 }
 
 

@@ -337,7 +337,7 @@ def test_each_missing_fruitlet_has_an_answer_of_its_own(later: WalkHarness) -> N
     assert done.message == "Tag 11 accepted: all missing fruitlets are marked."
     assert state.tag_id == 12
     refused, _ = later.after(tell(2, Answer.HIDDEN), Refused)
-    assert refused == Refused("This photo is already decided.", Alternative.UNDO_DECISION)
+    assert refused == Refused("This photo already has a decision.", Alternative.UNDO_DECISION)
     (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
     assert (visit.fallen, visit.hidden) == (1, 1)
     assert [(place.fruitlet, answer) for place, answer in visit.answers] == [
@@ -451,7 +451,7 @@ def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     state = walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.shown is not None and state.shown.wrong_tag == 12
     refused, _ = walk.after(Accept(), Refused)
-    assert refused == Refused("Found tag 12, expected 11.", Alternative.RETAKE_OR_SET_TAG)
+    assert refused == Refused("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG)
     walk.analysis.outcomes.append(make_walk_result(12))
     _, state = walk.after(CorrectTag(12), VerdictReady)
     assert walk.analysis.asked[-1][1] == Expectation(12)

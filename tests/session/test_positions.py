@@ -67,7 +67,7 @@ def test_gps_recovery_is_reported(tmp_path: Path) -> None:
         state = walk.start(find_gps=lambda: below_a_roof)
         assert "no position" in format_progress(state) or walk.heard.next(PositionLost)
         sky.set()
-        assert walk.heard.next(Done).message == "The GPS receiver has a position again."
+        assert walk.heard.next(Done).message == "The GPS receiver has regained its position."
         assert "no position" not in format_progress(walk.heard.next(Changed).state)
 
 

@@ -17,22 +17,22 @@ SENTENCES = {
         "No fruitlet is missing: F and H are for fruitlets that no photo shows."
     ),
     ("2 fruitlets missing.", Alternative.COMPARE_DAYS): (
-        "2 fruitlets missing: T compares the days, then press F or H."
+        "2 fruitlets missing: press T to compare the days, then F or H."
     ),
     ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
         "This photo's tag is not known yet: T sets it, R retakes."
     ),
-    ("Found tag 12, expected 11.", Alternative.RETAKE_OR_SET_TAG): (
-        "Found tag 12, expected 11: R retakes, T sets the tag."
+    ("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG): (
+        "Found tag 12 but expected 11: R retakes, T sets the tag."
     ),
     ("That fruitlet is already marked.", Alternative.UNDO_ANSWER): (
         "That fruitlet is already marked: U on Walk undoes the last answer."
     ),
-    ("This photo is already decided.", Alternative.UNDO_DECISION): (
-        "This photo is already decided: U on Walk undoes that."
+    ("This photo already has a decision.", Alternative.UNDO_DECISION): (
+        "This photo already has a decision: U on Walk undoes that."
     ),
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
-        "These tags are not assigned to trees: import a CSV file in Set-up (E, Route)."
+        "These tags are not assigned to trees: import a CSV file in Setup (E, Route)."
     ),
     ("The note is empty.", None): "The note is empty.",
 }

@@ -1,4 +1,4 @@
-"""Every Set-up change is stored as a row and restored at the next start."""
+"""Every Setup change is stored as a row and restored at the next start."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -24,14 +24,14 @@ BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
 class DatedSetup:
-    """A Set-up fixture whose current date can be changed."""
+    """A Setup fixture whose current date can be changed."""
 
     def __init__(self, store: Store) -> None:
         self.store, self.day = store, FIRST_DAY
         self.setup = WalkSetup(store, lambda: self.day)
 
     def reload(self) -> WalkSetup:
-        """Return the Set-up as the app would load it at its next start."""
+        """Return the Setup as the app would load it at its next start."""
         self.store.operator = None
         self.setup = WalkSetup(self.store, lambda: self.day)
         self.setup.resume()

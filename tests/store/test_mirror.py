@@ -146,7 +146,7 @@ def test_a_mirror_of_a_newer_version_is_left_alone(walk: StoredWalk, address: st
     run_mirror(walk, address)
     with psycopg.connect(address) as connection:
         connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '999 field x'".encode())
-    with pytest.raises(RemoteError, match="newer fieldcam"):
+    with pytest.raises(RemoteError, match="newer version of fieldcam"):
         run_mirror(walk, address)
 
 

@@ -199,7 +199,7 @@ def test_a_database_of_a_newer_version_is_refused(tmp_path: Path) -> None:
     with sqlite3.connect(tmp_path / "fieldcam.db") as connection:
         connection.execute(f"PRAGMA user_version={SCHEMA_VERSION + 1}")
     connection.close()
-    with pytest.raises(DatabaseVersionError, match="newer fieldcam"):
+    with pytest.raises(DatabaseVersionError, match="newer version of fieldcam"):
         small_store(tmp_path)
 
 

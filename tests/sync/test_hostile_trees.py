@@ -29,7 +29,7 @@ def edit_first_row_of(kind: str, **values: object) -> Callable[[Lines], object]:
 
 
 WHOLE: dict[str, tuple[Callable[[Lines], object], str]] = {
-    "newer form": (edit_row(0, schema=99), "newer fieldcam"),
+    "newer form": (edit_row(0, schema=99), "newer version of fieldcam"),
     "simulated images": (edit_row(0, data="simulated"), "cannot be mixed with"),
     "another device's rows": (edit_row(0, device="0" * 8), "not match its file name"),
     "a path for a file": (

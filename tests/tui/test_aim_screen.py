@@ -111,9 +111,9 @@ def test_new_cluster_gets_same_cues_as_known_one(sentence: str) -> None:
 
 STATES: dict[str, WalkState] = {
     "Photographing a new tag: hold still.": replace(LEARNING, camera=CameraState.EXPOSING),
-    "Check its cable; it reconnects automatically.": replace(AIM, camera=CameraState.LOST),
+    "Check its cable. It will reconnect automatically.": replace(AIM, camera=CameraState.LOST),
     "Photographing tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
-    "Skipped: tag 22. O goes there.": replace(AIM, tag_id=None, next_tag=None),
+    "Skipped: tag 22. Press O to go there.": replace(AIM, tag_id=None, next_tag=None),
 }
 
 
@@ -210,10 +210,10 @@ def test_auto_capture_fires_when_enabled() -> None:
         await driven.tell(*[make_preview(GOOD)] * 3)
         assert not driven.walk.asked
         await driven.press("g")
-        assert "Automatic ON: fires when all is good." in driven.text
+        assert "Automatic ON: fires when ready." in driven.text
         await driven.tell(*[make_preview(GOOD)] * 5)
         assert driven.walk.asked == [Shoot()]
-        assert "Automatic ON, but already taken: Space." in driven.text
+        assert "Automatic ON, but already taken. Press Space." in driven.text
         await driven.press("g")
         assert "Automatic off" in driven.text
 

@@ -237,7 +237,7 @@ def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatc
             assert "Tracking fruitlets across visits, 2 of 4." in driven.text
             # Keys still respond in the meantime.
             await driven.pilot.press("question_mark")
-            assert "Any key closes this page." in driven.text
+            assert "Press any key to close this page." in driven.text
         finally:
             go_on.set()
         await driven.press("escape")

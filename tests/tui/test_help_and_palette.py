@@ -28,9 +28,9 @@ OPENED = {
         "T      Two days",
     ),
     "Two days": (
-        "1-9    Match the selected (>) to it",
-        "F      Mark the selected as fallen",
-        "H      Mark the selected as hidden",
+        "1-9    Match the selection (>) to it",
+        "F      Mark the selection as fallen",
+        "H      Mark the selection as hidden",
     ),
     "Block": ("G      Growth",),
     "Growth": ("R      Growth rates and what-ifs  ", "PgDn   Scroll down"),
@@ -59,7 +59,7 @@ def test_help_explains_the_screen_that_it_is_pressed_on(title: str) -> None:
         assert any(line.strip().startswith(f"{title}:") for line in lines)
         for told in OPENED[title]:
             assert told in driven.text
-        assert "Any key closes this page." in driven.text
+        assert "Press any key to close this page." in driven.text
         assert ("S      Add a second view" in driven.text) is (title == "Walk")
         assert len(lines) <= MIN_SIZE[1]
 

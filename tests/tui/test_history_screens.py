@@ -145,7 +145,7 @@ def test_undecided_capture_is_decided_on_walk_screen(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v", "enter")
-        assert "This photo is already decided" in driven.text
+        assert "This photo already has a decision" in driven.text
         await driven.tell(replace(past.state, tag_id=22))
         assert "undecided: Enter goes to Walk" in driven.text
         await driven.press("enter")

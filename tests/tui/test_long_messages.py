@@ -22,7 +22,7 @@ FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
 EVENTS: list[LiveEvent] = [
     CameraFailed(FORBIDDEN),
     CameraReady(
-        "The camera sent no image in time.",
+        "The camera did not send an image in time.",
         (
             "Using SN-40512345 as the left camera and SN-40512346 as the right, because"
             " camera.toml names neither.",

@@ -106,7 +106,7 @@ def test_route_screen(size: tuple[int, int]) -> None:
 @SIZES
 def test_help_screen(size: tuple[int, int]) -> None:
     text = screen_of(size, AIM, keys="question_mark")
-    assert "Any key closes this page." in text and "SIMULATED" in text
+    assert "Press any key to close this page." in text and "SIMULATED" in text
 
 
 @SIZES
@@ -123,9 +123,11 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
         "Tag 12: aim and press Space. It had 5 fruitlets on the last visit.": AIM,
         "Photographing tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
         "The camera is not responding": replace(AIM, camera=CameraState.LOST),
-        "Skipped: tag 22. O goes there": replace(AIM, tag_id=None, next_tag=None, progress=None),
+        "Skipped: tag 22. Press O to go there": replace(
+            AIM, tag_id=None, next_tag=None, progress=None
+        ),
         "Saved and being analyzed": saved,
-        "The analysis has stopped. I then R restarts it. It died.": replace(
+        "The analysis has stopped. Press I, then R to restart it. It died.": replace(
             saved, analysis=AnalysisStatus(AnalysisState.STOPPED, last_error="It died.")
         ),
         "Saved. It will be analyzed after a restart. You can move on": replace(
@@ -135,7 +137,7 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
             AIM, waiting=1, analysis=AnalysisStatus(AnalysisState.STOPPED)
         ),
         "1 skipped  1 failed  next 21": replace(AIM, failed=1),
-        "Analysis failed: It hung. I then R tries again.": replace(
+        "Analysis failed: It hung. Press I, then R to try again.": replace(
             AIM, shown=shown_with(tmp_path, failure="It hung.")
         ),
         "Tag 12 was accepted.": decided(tmp_path, Action.ACCEPT),
@@ -163,7 +165,9 @@ def test_all_done_only_if_nothing_was_skipped(size: tuple[int, int]) -> None:
         make_finished_state(*[done] * 4),
         make_finished_state(skipped, undecided, skipped, done),
     )
-    assert "Skipped: tag 12. O goes there." in left_out and "3/4 taken, 1 skipped" in left_out
+    assert (
+        "Skipped: tag 12. Press O to go there." in left_out and "3/4 taken, 1 skipped" in left_out
+    )
     assert "No cluster on this route needs a photo." in kept and "4/4 taken" in kept
     assert "skipped" not in kept
     assert "Skipped: tags 11, 21. Undecided: tag 12." in not_decided
@@ -443,7 +447,7 @@ def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(make_finished_state(*[ClusterState.ACCEPTED] * 4))
         await driven.press("o", "enter", "o", "down", "enter", "o", "left", "enter")
-        assert "There is no cluster here. Select one with the arrows." in driven.text
+        assert "There is no cluster here. Select one with the arrow keys." in driven.text
         assert "cluster 1" in driven.text
 
     assert drive(SMALL, script).walk.asked == [GoTo(11), GoTo(21)]

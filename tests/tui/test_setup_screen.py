@@ -1,4 +1,4 @@
-"""The Set-up screen: editing every line by keyboard and mouse, and starting the walk."""
+"""The Setup screen: editing every line by keyboard and mouse, and starting the walk."""
 
 from collections.abc import Callable, Iterator
 from datetime import date, timedelta
@@ -62,7 +62,7 @@ def setup(store: Store, clock: Clock) -> WalkSetup:
 
 @pytest.fixture
 def north(setup: WalkSetup) -> WalkSetup:
-    """A Set-up in which Ana walks block North today."""
+    """A Setup in which Ana walks block North today."""
     setup.sign_in("Ana")
     setup.create_block("North", "Home", "Gala", 2026)
     setup.open_visit(FIRST_DAY)
@@ -427,7 +427,7 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
             await driven.press("e")
             assert "aim and press Space" in driven.text
         await driven.press("e", "o")
-        assert "Enter goes there." in driven.text
+        assert "Select a cluster with the arrow keys" in driven.text
         await driven.press("escape", "n", "e")
         assert "Note on this visit" in driven.text
 
@@ -528,12 +528,12 @@ def test_walk_past_its_date_needs_confirmation(
         driven.app.check_calendar()
         await driven.settle()
         question = (
-            "This walk is dated 21 May 2026, but today is 25 May 2026. Start a new visit for"
-            " 25 May 2026? N continues the visit of 21 May 2026."
+            "This walk is dated 21 May 2026, but today is 25 May 2026. Start a new visit"
+            " for 25 May 2026? Press N to continue the visit of 21 May 2026."
         )
         assert question in " ".join(driven.text.split())
         await driven.press("enter", "space", "n")
-        assert "Continuing the visit. You can correct visit dates in Set-up (E)." in driven.text
+        assert "Continuing the visit. You can correct visit dates in Setup (E)." in driven.text
         driven.app.check_calendar()
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)

@@ -42,10 +42,10 @@ def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
 def test_summary_lists_all_counts() -> None:
     assert format_summary(SUMMARY) == (
         "Taken 8, retaken 1, skipped 2; missing: 3 fallen, 1 hidden;"
-        " kept against the verdict: tags 9, 10."
+        " kept despite the verdict: tags 9, 10."
     )
     assert format_summary(replace(SUMMARY, overridden_tags=())).endswith("no verdicts overridden.")
-    assert "shows the fruit set" in format_next_step(SUMMARY)
+    assert "to see the fruit set" in format_next_step(SUMMARY)
     assert "again in three or more days" in format_next_step(replace(SUMMARY, visited_before=False))
 
 

@@ -223,7 +223,7 @@ def test_fields_missing_in_older_versions_are_empty() -> None:
 def test_newer_format_version_is_rejected() -> None:
     document = document_of(make_sample_result())
     document["schema"] = RESULT_SCHEMA_VERSION + 1
-    with pytest.raises(InvalidResultError, match="newer fieldcam"):
+    with pytest.raises(InvalidResultError, match="newer version of fieldcam"):
         read_document(document)
 
 

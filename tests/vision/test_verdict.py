@@ -112,10 +112,10 @@ def test_low_resolution_is_reported() -> None:
 @pytest.mark.parametrize(
     ("changes", "words"),
     [
-        ({}, "aim at it, turn it to the camera, clear leaves"),
-        ({"edge_blur_px": 9.0}, "No tag could be detected in it."),
+        ({}, "Aim at the tag, turn it toward you, and move leaves"),
+        ({"edge_blur_px": 9.0}, "No tag was detected in the photo."),
         ({"other_family": "tag25h9"}, "Found a tag25h9 tag, but"),
-        ({"other_family": "tag25h9", "edge_blur_px": 9.0}, "No tag could be detected in it."),
+        ({"other_family": "tag25h9", "edge_blur_px": 9.0}, "No tag was detected in the photo."),
     ],
 )
 def test_undetected_tag_is_reported_with_its_cause(changes: dict[str, Any], words: str) -> None:

@@ -110,7 +110,7 @@ def test_capture_that_crashed_twice_is_retried_only_on_request(watch: Watch) -> 
     watched = watch()
     watched.error("segfault")
     assert watched.wait_for(AnalysisState.RESTARTING, 2).restarts == 2
-    assert "not retried" in watched.error("segfault").message
+    assert "not be retried" in watched.error("segfault").message
     asked = watched.submit(pair("segfault"), Expectation(), again=True)
     watched.wait_for(AnalysisState.RESTARTING, 3)
     watched.supervisor.close()

@@ -148,7 +148,7 @@ def test_worker_with_another_version_is_rejected(tmp_path: Path) -> None:
 def test_unreachable_cluster_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batch, "CONNECT_TIMEOUT_S", 0.3)
     with (
-        pytest.raises(RemoteUnreachableError, match="No Dask scheduler responds at"),
+        pytest.raises(RemoteUnreachableError, match="No Dask scheduler is responding at"),
         dask_pool(WorkerConfig(None), "tcp://127.0.0.1:9"),
     ):
         pass

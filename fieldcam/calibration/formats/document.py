@@ -127,7 +127,7 @@ class CalibrationDocument:
         known = MM_PER_UNIT.get(unit, math.nan) * float(count or 1)
         if not (math.isfinite(known) and known > 0):
             raise self.make_error(
-                f"has the unknown units {units[:40]!r}.",
+                f"has unknown units {units[:40]!r}.",
                 "Use m, cm, mm or the length of one unit, such as 25 mm.",
             )
         return known

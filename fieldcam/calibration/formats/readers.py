@@ -106,8 +106,9 @@ def check_image_size(
         return
     (width, height), (window_width, window_height) = size_px, window.size_px
     raise document.make_error(
-        f"specifies {window.binning_x} x {window.binning_y} binning or a roi that gives images"
-        f" of {window_width} x {window_height}, but this image has the full {width} x {height}.",
+        f"specifies {window.binning_x} x {window.binning_y} binning or a roi that gives"
+        f" images of {window_width} x {window_height}, but this image is the full {width} x"
+        f" {height}.",
         "If the file's width, height, K and P already describe this image, remove"
         " binning_x, binning_y and roi.",
     )

@@ -53,7 +53,7 @@ UTF16_BOMS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 UTF16_PROBE_BYTES = 64
 """The number of leading bytes whose zeros are checked to detect UTF-16."""
 AS_YAML = "Save the calibration as .yml."
-AS_OPENCV = "Save M1, D1, M2, D2, R and T as OpenCV's .yml."
+AS_OPENCV = "Save M1, D1, M2, D2, R and T in OpenCV's .yml format."
 UNSUPPORTED_FORMATS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
     (b"<", "XML", AS_YAML),
     (b"PK\x03\x04", "a zip archive (such as NumPy's .npz)", AS_OPENCV),

@@ -254,7 +254,7 @@ class RegisterNode(Feature):
             data = self._registers().read(span.address, span.length)
             if len(data) != span.length:
                 raise FeatureAccessError(
-                    f"The camera returned {len(data)} instead of {span.length} bytes for"
+                    f"The camera returned {len(data)} bytes instead of {span.length} for"
                     f" {self.name}."
                 )
             self._scope.cache.store(self.name, span, data)

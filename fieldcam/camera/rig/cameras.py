@@ -235,7 +235,7 @@ class RigCamera:
 
 def _make_timeout_error(received: int, wanted: int) -> CaptureTimeoutError:
     if received == 0:
-        return CaptureTimeoutError("The camera sent no image in time.", "Retake the photo.")
+        return CaptureTimeoutError("The camera did not send an image in time.", "Retake the photo.")
     return CaptureTimeoutError(
         f"The camera sent only {received} of {wanted} images in time.",
         "Retake the photo. If this happens every time, check `layout` in camera.toml.",

@@ -112,7 +112,7 @@ def _collect_frames(waiting: Sequence[Future[Received]]) -> list[Received]:
             if future.exception() is worst
         )
         raise CaptureTimeoutError(
-            f"The {silent} camera sent no image in time.",
+            f"The {silent} camera did not send an image in time.",
             "Check its cable and the sync wire between the cameras, and retake the photo.",
         ) from worst
     raise worst

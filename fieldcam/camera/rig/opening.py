@@ -158,7 +158,7 @@ def _detect_layout(settings: RigSettings, units: Sequence[RigCamera]) -> StereoL
         )
     if settings.layout is None and alone:
         raise UnsupportedCameraError(
-            "Only one camera responds, and its image is not a stereo pair.",
+            "Only one camera is responding, and its image is not a stereo pair.",
             "Check the other camera's cable. A rig with a single cable needs `layout` in"
             " camera.toml.",
         )

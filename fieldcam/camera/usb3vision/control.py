@@ -242,8 +242,8 @@ class ControlChannel:
         """Send a command with retries and return the camera's final acknowledgment.
 
         `command` builds the packet from a new request ID for each attempt. `attempts` limits only
-        unanswered attempts. A busy camera did not execute the command, so that case is always
-        retried.
+        unanswered attempts. A busy camera did not execute the command, so that case is retried
+        up to `ATTEMPTS` times.
         """
         faults: list[TransferError] = []
         with self._lock:

@@ -56,7 +56,8 @@ _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
     errno.ENODEV: (
         CameraUnpluggedError,
         "The camera was disconnected.",
-        "Check its cable at both ends. If this happened at a flash, check its power supply.",
+        "Check its cable at both ends. If this happened when the flash fired, check its"
+        " power supply.",
     ),
     errno.EACCES: (
         CameraPermissionError,
@@ -74,7 +75,7 @@ _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
         "The kernel's memory limit for USB transfers was reached.",
         f"Run: echo 256 | sudo tee {_USBFS_MEMORY}",
     ),
-    errno.ETIMEDOUT: (TransferTimeoutError, "The camera sent nothing in time.", ""),
+    errno.ETIMEDOUT: (TransferTimeoutError, "The camera did not send any data in time.", ""),
     errno.EPIPE: (EndpointStalledError, "The camera halted a transfer.", "Retake the photo."),
     errno.EOVERFLOW: (
         TransferOverflowError,

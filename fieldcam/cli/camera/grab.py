@@ -106,7 +106,7 @@ def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
     from fieldcam.store.folder import find_data_path
 
     if (warning := format_clock_warning(to_visit_date(now()), ())) is not None:
-        narrate(f"{warning} The output folder is named after this date.")
+        narrate(f"{warning} This date is used in the name of the output folder.")
     with open_camera(find_data_path(arguments.data)) as camera:
         _check_serial(camera, arguments.serial)
         for note in camera.notes:

@@ -404,7 +404,7 @@ def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, Da
     """Map each size column to the date in its header, rejecting numbered visits."""
     if number := next((name for visit, name in visits.items() if is_visit_number(visit)), None):
         raise InputError(
-            f"{table.name}: column {number} has a visit number, but others have dates."
+            f"{table.name}: column {number} has a visit number, but other columns have dates."
         )
     return {
         column: _make_date_cell(table, visit, table.heading_location(column))
@@ -424,7 +424,8 @@ def _dates_from_option(
     used = [column for column in columns if any(row.cells[column] for row in table.rows)]
     if not dates:
         raise InputError(
-            f"{table.name} numbers its visits ({', '.join(columns)}), but their dates are missing.",
+            f"{table.name} has numbered visits ({', '.join(columns)}), but their dates are"
+            " missing.",
             "Specify them with --dates 2026-05-21,2026-05-25 and so on.",
         )
     if list(dates) != sorted(set(dates)):

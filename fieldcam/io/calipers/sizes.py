@@ -214,8 +214,9 @@ def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[Fru
     numbers = {tree: location * width for location, tree in enumerate(order, start=1)}
     first = sizes[0]
     note = (
-        f"{name} restarts the cluster numbers on each tree, so cluster {first.cluster} of"
-        f" tree {first.tree} was renamed {numbers[first.tree] + first.cluster}, and so on."
+        f"In {name}, the cluster numbers restart on each tree, so cluster {first.cluster}"
+        f" of tree {first.tree} was renamed {numbers[first.tree] + first.cluster}, and so"
+        " on."
     )
     return [replace(each, cluster=numbers[each.tree] + each.cluster) for each in sizes], note
 

@@ -106,7 +106,7 @@ def read_calipers(
         )
     problems.raise_if_any()
     notes = (
-        f"Read the rows of {group}." if block and group and group != block else "",
+        f"Only the rows for {group} were read." if block and group and group != block else "",
         *sheet_notes,
         *calendar.notes,
         tree_note,
@@ -154,11 +154,13 @@ def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     if comma := next((each for each in sizes if "," in each.text), None):
         yield (f"{name} uses decimal commas: {comma.text} was read as {comma.diameter_mm} mm.")
     if any(each.source is SizeSource.CAMERA for each in sizes):
-        yield f"{name} contains camera sizes, so the camera's error model is used."
+        yield (
+            f"{name} contains sizes measured by the camera, so the camera's error model is used."
+        )
     if any(not each.fruit for each in sizes):
         yield (
             "The fruit have no names, so they were matched by size order within each"
-            " cluster. This cannot detect one fruit outgrowing another."
+            " cluster. This method cannot detect one fruit outgrowing another."
         )
     sized = {each.day for each in sizes if each.diameter_mm is not None}
     if unused := sorted({each.day for each in sizes} - sized):
@@ -230,7 +232,7 @@ def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
 
 
 def _needs_states(record: BlockRecord) -> bool:
-    """Return whether sizes and blanks alone would be read back with different states."""
+    """Return whether fallen or unseen fruitlets cannot be inferred from sizes and blank cells."""
     sizes = {
         (each.tag_id, each.fruitlet): {
             day: seen.diameter_mm

@@ -192,7 +192,8 @@ def _infer_order(
             form = "%B %-d" if _lacks_year(text) else "%Y-%m-%d"
             both = " or ".join(f"{candidates[order]:{form}} ({order})" for order in possible)
             message = (
-                f"{first[text].location}: {text!r} could be {both}, and no other date resolves it."
+                f"{first[text].location}: {text!r} could be {both}, and no other date"
+                " resolves the ambiguity."
             )
             problems.add(InputError(message, DATE_FORMAT_HINT))
             break
@@ -202,7 +203,10 @@ def _infer_order(
 def _filter_single_season(
     orders: Sequence[DateOrder], parsed: Mapping[str, Candidates]
 ) -> Sequence[DateOrder]:
-    """Prefer the orders that put all dates in one season, since two-digit years fit most."""
+    """Return the date orders that put all dates in one season, or all orders if none does.
+
+    A date with a two-digit year, such as 05/06/24, is often valid in several orders.
+    """
     near = [
         order
         for order in orders
@@ -273,7 +277,7 @@ def _notes(
     if utc := next((text for text in parsed if _UTC.fullmatch(_get_time_zone(text))), None):
         yield (
             f"{utc} is a UTC time and was read as {days[utc]}. West of Greenwich, an"
-            " evening counts as the next day."
+            " evening time may fall on the next day in UTC."
         )
 
 

@@ -69,7 +69,7 @@ def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[
 
 def make_table_size_error(name: str, excess: str) -> InputError:
     """Return the error for a table that has `excess`, such as "more than 5 rows"."""
-    return InputError(f"{name} has {excess}, which is too large for a table of one block.")
+    return InputError(f"{name} has {excess}, which exceeds the limit for one block.")
 
 
 def parse_whole_number(text: str) -> int | None:

@@ -110,7 +110,7 @@ def switch_target(view: WalkView) -> str:
     now = next((f.cluster for f in shown.result.fruitlets if f.id in ids), None)
     chosen = found[(found.index(now) + 1) % len(found)] if now in found else found[0]
     view.store.append(TargetCorrection(shown.record.result.id, chosen))
-    return f"Target is cluster {found.index(chosen) + 1} of {len(found)}."
+    return f"The target is cluster {found.index(chosen) + 1} of {len(found)}."
 
 
 def exclude_fruitlet(view: WalkView, fruitlet: int) -> str:
@@ -209,7 +209,7 @@ def _require_undecided(view: WalkView, capture: EntryId) -> tuple[CaptureRecord,
     if record is None or record.visit is None or record.tag_id is None:
         raise CommandRefusedError("This photo's cluster is not known yet.")
     if record.action is not None:
-        raise CommandRefusedError("This photo is already decided.", Alternative.UNDO_DECISION)
+        raise CommandRefusedError("This photo already has a decision.", Alternative.UNDO_DECISION)
     return record, record.visit, record.tag_id
 
 

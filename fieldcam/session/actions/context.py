@@ -73,7 +73,7 @@ def check_tag(shown: DisplayedCapture) -> None:
     decoded, expected = shown.wrong_tag, shown.record.tag_id
     if decoded is not None:
         raise CommandRefusedError(
-            f"Found tag {decoded}, expected {expected}.", Alternative.RETAKE_OR_SET_TAG
+            f"Found tag {decoded} but expected {expected}.", Alternative.RETAKE_OR_SET_TAG
         )
 
 

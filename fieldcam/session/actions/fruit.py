@@ -108,7 +108,7 @@ def _check_current(view: WalkView, result: EntryId, fruitlet: int | None) -> Non
     _, now = require_result(view, find_capture_of_result(view.store.database, result) or "")
     ids = [None, *(seen.id for seen in now.fruitlets)]
     if now.id != result or fruitlet not in ids:
-        raise CommandRefusedError("The photo has been analyzed again. Check it again.")
+        raise CommandRefusedError("The photo has been reanalyzed. Check it again.")
 
 
 def _find_free_name(view: WalkView, tag_id: int) -> str:

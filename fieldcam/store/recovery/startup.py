@@ -196,7 +196,10 @@ def _iter_messages(report: StartupReport) -> Iterator[str]:
         yield f"The disk is full. {images} left by a crash will be recovered once there is space."
     if report.clock_behind is not None:
         hours = report.clock_behind.total_seconds() / 3600
-        yield f"The clock is {hours:.1f} h behind the newest photo. Set it before the walk."
+        yield (
+            f"The clock is {hours:.1f} h behind the time of the newest photo. Set the clock"
+            " before the walk."
+        )
     if report.in_use:
         yield "Another fieldcam process has this data folder open."
     if report.space_error:

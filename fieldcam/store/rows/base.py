@@ -51,7 +51,7 @@ class ClusterSubject:
 
 @dataclass(frozen=True, slots=True)
 class BlockSubject:
-    """The subject of a block setup change, which the Set-up screen can undo."""
+    """The subject of a block setup change, which the Setup screen can undo."""
 
     block: str = "item.block"
 

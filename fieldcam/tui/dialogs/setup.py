@@ -1,4 +1,4 @@
-"""The dialog for each line of the Set-up screen, and the change that its answer makes."""
+"""The dialog for each line of the Setup screen, and the change that its answer makes."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -72,7 +72,7 @@ class SetupDialogs:
     submit: Callable[[Change], object]
 
     def ask(self, subject: Subject) -> None:
-        """Open the dialog that edits one line of the Set-up screen."""
+        """Open the dialog that edits one line of the Setup screen."""
         {
             Subject.OPERATOR: self.ask_operator,
             Subject.BLOCK: self.ask_block,
@@ -264,7 +264,7 @@ class SetupDialogs:
                 Field("Date", visit.day.isoformat(), answers.parse_day),
                 Field("Reason (optional)"),
             ]
-            self._ask_form(f"Correct date of the visit of {visit.day}:", fields, change)
+            self._ask_form(f"Correct date for the visit on {visit.day}:", fields, change)
 
         lines = [format_visit(visit, current.get(visit.id)) for visit in known]
         self.app.push_screen(ChoiceDialog("Which visit has the wrong date?", lines), chosen)

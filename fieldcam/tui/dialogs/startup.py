@@ -82,7 +82,7 @@ class MissingImagesPrompt(StartupPrompt[bool]):
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Continue")]
     buttons = (("QUIT  Q", "quit", "-good"), ("GO ON  G", "go_on", "-busy"))
-    footnote = "If the images are lost, go on. The measured sizes are kept."
+    footnote = "If the images are lost, continue. The measured sizes are kept."
 
     def action_go_on(self) -> None:
         """Exit with consent to continue."""

@@ -63,13 +63,13 @@ def format_date_question(day: DateChange) -> str:
     """Return the question to ask when the date changes during a visit."""
     visit_date, now = format_day(day.visit_date), format_day(day.now)
     return (
-        f"This walk is dated {visit_date}, but today is {now}. Start a new visit for {now}? N"
-        f" continues the visit of {visit_date}."
+        f"This walk is dated {visit_date}, but today is {now}. Start a new visit for {now}?"
+        f" Press N to continue the visit of {visit_date}."
     )
 
 
 def _format_correction_hint() -> str:
-    return f"You can correct visit dates in Set-up ({get_key_label('E')})."
+    return f"You can correct visit dates in Setup ({get_key_label('E')})."
 
 
 class DatePrompts:

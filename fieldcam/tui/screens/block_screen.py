@@ -48,7 +48,7 @@ class BlockScreen(Page):
 
     CSS_PATH = "block_screen.tcss"
     TITLE = "Block"
-    about = "Block: sizes by day, times and missing clusters. Enter goes to one."
+    about = "Block: sizes by day, times and missing clusters. Press Enter to go to one."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,b", "app.pop_screen", "Back", tooltip="Back"),
         Binding("g", "app.growth", "Growth", tooltip="Growth: predicted fruit set"),
@@ -80,7 +80,7 @@ class BlockScreen(Page):
     def _list_missing(self, missing: Sequence[Stop]) -> None:
         """Fill the list of clusters that have no accepted capture yet."""
         heading = (
-            f"{len(missing)} missing; Enter goes there" if missing else "No clusters are missing."
+            f"{len(missing)} missing; Enter opens one" if missing else "No clusters are missing."
         )
         self.query_one("#missing-heading", PlainText).update(heading)
         options = self.query_one("#missing", OptionList)

@@ -44,7 +44,7 @@ from fieldcam.types.state import DisplayedCapture, WalkState
 
 NO_PHOTO = "This cluster has no photo yet."
 NO_OTHER_PHOTO = "This cluster has no other photo."
-ALREADY_DECIDED = "This photo is already decided."
+ALREADY_DECIDED = "This photo already has a decision."
 NO_FRUITLET = "No fruitlets of this cluster were found in this photo."
 
 

@@ -39,7 +39,8 @@ from fieldcam.vision.model_registry import Models
 GPS_REFRESH_S = 2.0
 MEDIA_FOLDERS = (Path("/run/media"), Path("/media"))
 REMOTE_QUESTION = (
-    "Sync to where? Choose a folder, such as a USB drive, HOST:FOLDER or s3://BUCKET/FOLDER."
+    "Where do you want to sync? Choose a folder, such as a USB drive, HOST:FOLDER or"
+    " s3://BUCKET/FOLDER."
 )
 
 

@@ -48,7 +48,7 @@ class GrowthScreen(Page):
 
     CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
-    about = "Growth: predicted fruit set. Up, Down and Enter show a cluster's photos."
+    about = "Growth: predicted fruit set. Select a cluster and press Enter for its photos."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
         Binding("r", "rates", "Rates", tooltip="Growth rates and what-ifs"),

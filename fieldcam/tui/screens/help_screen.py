@@ -11,7 +11,7 @@ from fieldcam.tui.keys import KeyCommand
 from fieldcam.tui.widgets.basic import PlainText
 
 KEY_WIDTH, COLUMN = 7, 38
-CLOSE_HINT = "Any key closes this page."
+CLOSE_HINT = "Press any key to close this page."
 
 
 class HelpScreen(InfoDialog):

@@ -47,7 +47,7 @@ SHORT_LABELS = {
 }
 """The short labels, used if the full ones do not fit."""
 HINT = "Select a cluster with the arrow keys, then press Enter."
-LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter goes there."
+LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter: open"
 PADDING = 2
 """The total horizontal padding of a cell."""
 UNTAGGED_PER_ROW = 8
@@ -59,7 +59,7 @@ class RouteScreen(Page):
 
     CSS_PATH = "route_screen.tcss"
     TITLE = "Route"
-    about = "Route: all trees and clusters. Arrows select one, Enter goes there."
+    about = "Route: all trees and clusters. Select one with the arrow keys and press Enter."
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,o", "app.pop_screen", "Back to the walk", tooltip="Back to the walk"),
@@ -105,7 +105,7 @@ class RouteScreen(Page):
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
         tag_id = self._tags.get(event.coordinate)
         if tag_id is None:
-            self.show_notice(Notice("There is no cluster here. Select one with the arrows."))
+            self.show_notice(Notice("There is no cluster here. Select one with the arrow keys."))
             return
         self.walk.submit(GoTo(tag_id))
         self.app.pop_screen()

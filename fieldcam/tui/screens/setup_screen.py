@@ -1,4 +1,4 @@
-"""The Set-up screen, with the operator, the block and its settings."""
+"""The Setup screen, with the operator, the block and its settings."""
 
 from typing import ClassVar
 
@@ -16,15 +16,15 @@ from fieldcam.tui.text.setup import Subject, build_lines
 from fieldcam.tui.widgets.basic import BigButton, PlainText
 from fieldcam.types.events import Listener
 
-HINT = "Arrows select a line, Enter changes it. Only the block is required."
+HINT = "Select a line and press Enter to change it. Only the block is required."
 
 
 class SetUpScreen(FullScreen):
     """A list of settings, each of which is edited in its own dialog."""
 
     CSS_PATH = "setup_screen.tcss"
-    TITLE = "Set-up"
-    about = f"Set-up: {HINT[0].lower()}{HINT[1:]}"
+    TITLE = "Setup"
+    about = f"Setup: {HINT[0].lower()}{HINT[1:]}"
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,e", "app.walk", "To the walk", key_display="Esc", tooltip="To the walk"),

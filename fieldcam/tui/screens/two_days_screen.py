@@ -38,7 +38,7 @@ from fieldcam.types.state import WalkState
 
 LOADING = "Matching fruitlets across days."
 TOO_FEW = "This cluster does not have two accepted photos to compare yet."
-HINT = "1-9: match the selected one (>) to this one on the other side; 0: no match."
+HINT = "1-9: match the selection (>) to that number on the other side; 0: no match."
 QUESTION = "Selected one (>): F fallen, H hidden."
 UNLISTED_QUESTION = "An unlisted fruitlet without depth is missing: F fallen, H hidden."
 NO_OTHER_DAYS = "This cluster has no photos from other days."
@@ -66,16 +66,22 @@ class TwoDaysScreen(ClusterPage):
         *CLUSTER_BINDINGS,
         Binding("s", "other_views", "Views", tooltip="Other photos of these days"),
         *FRUITLET_BINDINGS,
-        Binding("1", "match(1)", "Same", key_display="1-9", tooltip="Match the selected (>) to it"),
+        Binding(
+            "1", "match(1)", "Same", key_display="1-9", tooltip="Match the selection (>) to it"
+        ),
         *(
             Binding(
                 str(n), f"match({n})", f"Match the selected fruitlet with fruitlet {n}", show=False
             )
             for n in range(2, 10)
         ),
-        Binding("0", "match(0)", "No match", tooltip="The selected has no match"),
-        Binding("f", "tell('fallen')", "Fallen", show=False, tooltip="Mark the selected as fallen"),
-        Binding("h", "tell('hidden')", "Hidden", show=False, tooltip="Mark the selected as hidden"),
+        Binding("0", "match(0)", "No match", tooltip="The selection has no match"),
+        Binding(
+            "f", "tell('fallen')", "Fallen", show=False, tooltip="Mark the selection as fallen"
+        ),
+        Binding(
+            "h", "tell('hidden')", "Hidden", show=False, tooltip="Mark the selection as hidden"
+        ),
         Binding("u", "undo", "Undo", tooltip="Undo the last match or answer"),
         # These do not fit in the footer.
         Binding("o", "app.route", "Route", show=False),

@@ -59,8 +59,8 @@ class WalkScreen(CapturePage):
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
     about = (
-        "Walk: one cluster. Space takes the photo. Move on once it is saved.\n"
-        "CONFIRM asks whether missing fruitlets fell or are hidden. Two days helps."
+        "Walk: one cluster. Space takes the photo. Move on once it is saved.\nCONFIRM asks"
+        " whether missing fruitlets fell or are hidden. See Two days."
     )
     DATA_ACTIONS = frozenset(
         {
@@ -89,7 +89,7 @@ class WalkScreen(CapturePage):
             ),
             Binding("t", "correct_tag", "Tag", tooltip="Set the photo's tag"),
             Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
-            Binding("x", "strike", "Strike", show=False, tooltip="Strike out the selected (>)"),
+            Binding("x", "strike", "Strike", show=False, tooltip="Strike out the selection (>)"),
             Binding("n", "note", "Note", tooltip="Add a note to the photo"),
             Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
             Binding("u", "undo", "Undo", tooltip="Undo the last decision"),

@@ -31,7 +31,7 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
             "TAKING", "dots", Tone.BUSY, f"Photographing {cluster_name(state.tag_id)}: hold still."
         )
     if state.camera is CameraState.LOST:
-        default = "The camera is not responding. Check its cable; it reconnects automatically."
+        default = "The camera is not responding. Check its cable. It will reconnect automatically."
         message = state.camera_error or default
         return Banner("CAMERA", "cross", Tone.BAD, message)
     if state.route.without_tags:
@@ -74,10 +74,10 @@ def format_automatic(state: WalkState, automatic: AutoCapture) -> str:
     if not automatic.on:
         return "Automatic off: press Space."
     if state.tag_id is None:
-        return "Automatic ON, but not for new tags: Space."
+        return "Automatic ON, but not for new tags. Press Space."
     if not automatic.is_eligible(state):
-        return "Automatic ON, but already taken: Space."
-    return "Automatic ON: fires when all is good."
+        return "Automatic ON, but already taken. Press Space."
+    return "Automatic ON: fires when ready."
 
 
 def _check_cue(cue: Cue) -> Banner | None:
@@ -127,7 +127,7 @@ def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
     if state.tag_id is None:
         return f"Tag {cue.visible_tags[0]}: Space takes the photo and adds it to the route."
     if automatic.on and automatic.is_eligible(state):
-        return f"Tag {state.tag_id}: hold still, it fires automatically."
+        return f"Tag {state.tag_id}: hold still for the automatic photo."
     return f"Tag {state.tag_id}: Space takes the photo."
 
 

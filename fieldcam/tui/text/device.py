@@ -123,7 +123,7 @@ def describe_calibration(uncalibrated: str, sizes: TagSizes | None) -> Iterator[
     if sizes.drifted:
         text = (
             f"DRIFT: sizes are off by about {sizes.drift:+.1%}; check the tag size in"
-            " Set-up, then run `fieldcam calibrate`"
+            " Setup, then run `fieldcam calibrate`"
         )
         yield StatusLine("", text, bad=True)
     else:

@@ -21,7 +21,7 @@ MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
 CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "without")
 MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
-MATCHES_HINT = "Uncertain matches. Enter shows both days, to correct the match."
+MATCHES_HINT = "Uncertain matches. Press Enter to see both days and correct them."
 CLUSTERS_HINT = "without: the forecast without that tag. Enter shows its photos."
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
 LABEL_WIDTH = 8

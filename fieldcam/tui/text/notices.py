@@ -99,14 +99,14 @@ def _format_alternative(alternative: Alternative) -> str:
         f" hidden, or {get_key_label('R')} retake",
         Alternative.MARK_UNSEEN: f"{get_key_label('F')} and {get_key_label('H')} are for fruitlets"
         " that no photo shows",
-        Alternative.COMPARE_DAYS: "T compares the days, then press F or H",
+        Alternative.COMPARE_DAYS: "press T to compare the days, then F or H",
         Alternative.SET_TAG_OR_RETAKE: f"{get_key_label('T')} sets it, {get_key_label('R')}"
         " retakes",
         Alternative.RETAKE_OR_SET_TAG: f"{get_key_label('R')} retakes, {get_key_label('T')} sets"
         " the tag",
         Alternative.UNDO_ANSWER: f"{get_key_label('U')} on Walk undoes the last answer",
         Alternative.UNDO_DECISION: f"{get_key_label('U')} on Walk undoes that",
-        Alternative.ASSIGN_TREES: f"import a CSV file in Set-up ({get_key_label('E')}, Route)",
+        Alternative.ASSIGN_TREES: f"import a CSV file in Setup ({get_key_label('E')}, Route)",
     }[alternative]
 
 

@@ -1,4 +1,4 @@
-"""The lines of the Set-up screen."""
+"""The lines of the Setup screen."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -51,7 +51,7 @@ class Line:
 
 
 def build_lines(state: SetupState) -> tuple[Line, ...]:
-    """Return the lines of the Set-up screen from top to bottom."""
+    """Return the lines of the Setup screen from top to bottom."""
     values = {
         Subject.OPERATOR: state.operator or UNKNOWN,
         Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,

@@ -101,7 +101,7 @@ def build_done_banner(state: WalkState) -> Banner:
     summary = "" if state.summary is None else format_summary(state.summary)
     if rest := format_unfinished(state.route):
         parts = (
-            f"{rest} {get_key_label('O')} goes there.",
+            f"{rest} Press {get_key_label('O')} to go there.",
             summary,
             "Q quits.",
             state.completion_hint,
@@ -116,7 +116,7 @@ def build_done_banner(state: WalkState) -> Banner:
 def format_summary(summary: WalkSummary) -> str:
     """Format the counts of taken, retaken and skipped clusters and of missing fruitlets."""
     overridden = (
-        f"kept against the verdict: {format_tags(summary.overridden_tags)}"
+        f"kept despite the verdict: {format_tags(summary.overridden_tags)}"
         if summary.overridden_tags
         else "no verdicts overridden"
     )
@@ -128,9 +128,9 @@ def format_summary(summary: WalkSummary) -> str:
 def format_next_step(summary: WalkSummary) -> str:
     """Return the next step, which depends on whether there are two visits for a forecast."""
     if summary.visited_before:
-        return f"{get_key_label('B')}, then G shows the fruit set and whether to thin again."
+        return f"Press {get_key_label('B')}, then G to see the fruit set and whether to thin again."
     again = "Walk again in three or more days"
-    return f"{again}. Then {get_key_label('B')} and G show the fruit set."
+    return f"{again}. Then press {get_key_label('B')} and G to see the fruit set."
 
 
 def format_untagged_hint(route: WalkRoute) -> str:
@@ -263,7 +263,7 @@ def _build_verdict_banner(state: WalkState, result: AnalysisResult) -> Banner:
     message = " ".join((*reasons, *state.warnings, *_iter_next_steps(state, result)))
     shape, tone = VERDICT_STYLES[verdict.status]
     if not message and verdict.status is Status.ACCEPT:
-        message = f"Good photo. {get_key_label('Enter')} accepts it."
+        message = f"Good photo. Press {get_key_label('Enter')} to accept it."
     return Banner(verdict.status.upper(), shape, tone, message)
 
 
@@ -293,13 +293,14 @@ def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
             "NO SIZES",
             "query",
             Tone.ASK,
-            f"Analysis failed: {shown.record.failure} {get_key_label('I')} then R tries again.",
+            f"Analysis failed: {shown.record.failure} Press {get_key_label('I')}, then R to"
+            " try again.",
         )
     if state.uncalibrated:
         return Banner("SAVED", "dots", Tone.ASK, state.uncalibrated)
     if state.analysis.state is AnalysisState.STOPPED:
         message = (
-            f"The analysis has stopped. {get_key_label('I')} then R restarts it."
+            f"The analysis has stopped. Press {get_key_label('I')}, then R to restart it."
             f" {state.analysis.last_error}"
         )
         return Banner("SAVED", "dots", Tone.ASK, message.rstrip())

@@ -27,7 +27,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.state import DisplayedCapture
 
-RESTORE_HINT = "Restore it from a backup of the data folder. Its sizes are kept."
+RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
 _Coordinates = TypeVar("_Coordinates", float, Floats)
 RgbColor = tuple[int, int, int]
 Box = tuple[float, float, float, float]
