@@ -582,7 +582,7 @@ def _load_pair(
 
 
 def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
-    """Return the image's file, or its argument name for an array, and its RGB pixels."""
+    """Return an image's path and RGB pixels. For an array, the path is `name`."""
     from fieldcam._util.pixels import as_rgb
     from fieldcam.io.images import read_image
 

@@ -249,6 +249,7 @@ def _score_absence(predicted: Presence, true: Presence) -> FateScore:
 
 
 def _sized_names(cluster: NamedCluster, day: date) -> set[str]:
+    """Return the names of the fruitlets with a measured diameter on `day`."""
     shown = cluster.seen_on(day)
     return {name for name, seen in shown.items() if any(s.diameter_mm is not None for s in seen)}
 

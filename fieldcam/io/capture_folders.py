@@ -403,6 +403,7 @@ def _get_pair_name(naming: Naming, path: Path, side: str) -> str:
 
 
 def _list_images(folder: Path) -> list[Path]:
+    """List the folder's images or, if it has none, those in `IMAGE_SUBFOLDER`."""
     inner = folder / IMAGE_SUBFOLDER
     found = [path for path in list_visible(folder) if is_image(path)]
     return found or (

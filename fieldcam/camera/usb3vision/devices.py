@@ -204,6 +204,7 @@ def list_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
 
 
 def _inspect_camera(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedCamera:
+    """Read a camera's names, USB location, speed and power requirement."""
     names, error = read_strings(device, _name_indices(device, interfaces))
     return AttachedCamera(
         CameraNames(*names),
@@ -245,7 +246,7 @@ class OpenCamera:
         return ImageStream(self._link.stream_in, self.registers, self._bootstrap.sirm_address)
 
     def events(self) -> EventChannel | None:
-        """Return the camera's disabled event channel, or None if it has none."""
+        """Create an event channel, not yet enabled, or return None if there is none."""
         address = self._bootstrap.eirm_address
         if not address or self._link.event_in is None:
             return None

@@ -212,6 +212,7 @@ class ClusterScreen(ClusterPage):
 
     @property
     def _displayed(self) -> DisplayedCapture | None:
+        """The capture on screen, or None if there is none."""
         return None if self._history is None else self._history.shown
 
     def _load_history(self) -> None:

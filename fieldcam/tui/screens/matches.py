@@ -291,7 +291,7 @@ def _format_question(row: PairRow) -> str:
 def _find_answer(
     row: PairRow, tracks: Sequence[Track], answers: Mapping[FruitletRef, Answer]
 ) -> Answer | None:
-    """Return the answer given for any earlier capture of the row's track."""
+    """Return the first fallen-or-hidden answer recorded for this row's track, or None."""
     track = next(track for track in tracks if track.number == row.number)
     refs = (ref for visit in track.visits.values() for ref in visit.refs)
     return next((answers[ref] for ref in refs if ref in answers), None)
