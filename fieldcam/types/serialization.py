@@ -421,7 +421,7 @@ def _check_version(text: str) -> None:
         raise InvalidResultError("The stored result is corrupted: it is not valid JSON.") from error
     if schema > RESULT_SCHEMA_VERSION:
         raise InvalidResultError(
-            f"The result was stored by a newer fieldcam (format version {schema}; this one"
-            f" supports up to {RESULT_SCHEMA_VERSION}).",
+            f"The result was stored by a newer version of fieldcam (format version {schema};"
+            f" this one supports up to {RESULT_SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
         )

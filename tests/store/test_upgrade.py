@@ -59,7 +59,11 @@ def test_upgrading_keeps_a_copy_and_the_forecast(old: Path) -> None:
     database = old / "laptop" / "fieldcam.db"
     entries = query(database, "SELECT id, turn FROM entry ORDER BY id")
     small_store(old / "laptop").close()
-    assert query(database, "SELECT id, logical_time FROM entry ORDER BY id") == entries
+    upgraded = set(query(database, "SELECT id, logical_time FROM entry"))
+    assert set(entries) <= upgraded
+    # On any machine but the one that wrote the sample, the folder registers a new device.
+    devices = {device for (device,) in query(database, "SELECT id FROM device")}
+    assert {entry for entry, _ in upgraded - set(entries)} <= devices
     copy = database.with_name("fieldcam.db.0.1.0")
     assert query(copy, "SELECT id, turn FROM entry ORDER BY id") == entries
     assert_same_forecast(old, old / "laptop")
