@@ -7,6 +7,7 @@ import shlex
 import socket
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import cached_property
 from importlib.resources import files
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
@@ -48,10 +49,16 @@ _LIBRARY_LOGGERS = ("aiohttp", "asyncio", "textual")
 class BrowserApp(AppService):
     """The app process for one browser, which is guaranteed to exit when stopped."""
 
+    @cached_property
+    def _stop_lock(self) -> asyncio.Lock:
+        return asyncio.Lock()
+
     async def stop(self) -> None:
         """Ask the app to exit, and kill it if it does not, as when its output is blocked."""
-        with suppress(TimeoutError):
-            await asyncio.wait_for(super().stop(), STOP_TIMEOUT_S)
+        # The base class fails if a departing browser and a shutdown stop it at the same time.
+        async with self._stop_lock:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(super().stop(), STOP_TIMEOUT_S)
         if self._process is None:
             return
         try:

@@ -10,8 +10,13 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from time import monotonic
 from typing import TypeAlias
+from unittest.mock import AsyncMock
 
 import pytest
+from textual_serve.app_service import AppService
+from textual_serve.download_manager import DownloadManager
+
+from fieldcam.web.server import BrowserApp
 
 pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse, WSServerHandshakeError, web
@@ -414,3 +419,27 @@ def test_missing_extra_gives_one_line_error(
     monkeypatch.setitem(sys.modules, "aiohttp", None)
     assert main(["serve"]) == ExitCode.BAD_INPUT
     assert "Install it with `pip install 'fieldcam[serve]'`." in capsys.readouterr().err
+
+
+def test_simultaneous_stops_do_not_overlap(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A browser can leave while the server shuts down, and both stop its app."""
+    steps: list[str] = []
+
+    async def stop(self: AppService) -> None:
+        steps.append("begin")
+        await asyncio.sleep(0)
+        steps.append("end")
+
+    async def stop_twice() -> None:
+        app = BrowserApp(
+            "true",
+            write_bytes=AsyncMock(),
+            write_str=AsyncMock(),
+            close=AsyncMock(),
+            download_manager=DownloadManager(),
+        )
+        await asyncio.gather(app.stop(), app.stop())
+
+    monkeypatch.setattr(AppService, "stop", stop)
+    asyncio.run(stop_twice())
+    assert steps == ["begin", "end", "begin", "end"]
