@@ -61,8 +61,8 @@ def test_fixed_input_size_is_reported(capsys: Capture, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("element", "shape", "operator", "told"),
     [
-        ("UINT8", [3, "h", "w"], "Identity", "takes image as tensor(uint8) of 3 x h x w"),
-        ("FLOAT", [1, 3, "h", "w"], "Identity", "takes image as tensor(float) of 1 x 3 x h x w"),
+        ("UINT8", [3, "h", "w"], "Identity", "image is tensor(uint8) of shape 3 x h x w"),
+        ("FLOAT", [1, 3, "h", "w"], "Identity", "image is tensor(float) of shape 1 x 3 x h x w"),
         ("FLOAT", [1, "h", "w"], "Identity", "not tensor(float) of shape 3 x h x w"),
         ("FLOAT", [3, "h", "w"], "Special", "needs operators"),
     ],
