@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam._util.processes import detect_cpu_class
+from fieldcam._util.cpu import detect_cpu_class
 from fieldcam.vision import model_registry
 from fieldcam.vision.model_registry import Precision, select_precision
 

@@ -4,7 +4,7 @@ import threading
 from pathlib import Path
 from typing import Protocol
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam.errors import FieldcamError
 from fieldcam.types import Expectation, SavedCapture
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits

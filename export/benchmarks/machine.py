@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from fieldcam._util.processes import CPU_CLASSES
+from fieldcam._util.cpu import CPU_CLASSES
 
 LABELS = {"AVX-512": "avx512f", "AVX-512 VNNI": "avx512_vnni", "AVX-VNNI": "avx_vnni",
           "AMX": "amx_tile"}  # fmt: skip

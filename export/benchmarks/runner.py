@@ -28,7 +28,7 @@ from export.benchmarks.tables import (
     format_rows,
     format_times,
 )
-from fieldcam._util.processes import FAST_INT8_CPU_CLASSES
+from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.vision.model_registry import Precision
 

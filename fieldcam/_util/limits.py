@@ -1,22 +1,30 @@
 """Resource limits for untrusted files, and readers that enforce them."""
 
 import os
+import resource
+import signal
 import stat
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, TypeVar
 
+from fieldcam._util.subprocesses import SubprocessExitedError, limit_memory, run_task
 from fieldcam.errors import (
     CalibrationError,
     CameraSettingsError,
     FeatureFileError,
+    FieldcamError,
     ImageReadError,
     InputError,
 )
 
+Parsed = TypeVar("Parsed")
+
 MIB = 2**20
+WAIT_PER_CPU_S = 6
+"""Wall-clock seconds that a parser gets per CPU second, because the machine may be busy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,3 +164,36 @@ def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:
 
 def _make_folder_error(path: Path, limits: FileLimits) -> Exception:
     return limits.make_error(f"{path} is a folder, not {limits.name_with_article}.")
+
+
+def read_in_subprocess(read: Callable[[Path], Parsed], path: Path, limits: FileLimits) -> Parsed:
+    """Call the module-level function `read` on a file in a subprocess with CPU and memory limits.
+
+    This is for libraries that cannot enforce limits themselves, such as those that unpack a whole
+    archive at once. A FieldcamError from `read` is raised again. The limits' error is raised if the
+    subprocess takes too long, uses too much memory or crashes.
+    """
+    too_slow = f"{path} takes too long to read as {limits.name_with_article}."
+    crashed = f"{path} is corrupted: the parser crashed."
+    try:
+        timeout_s = limits.max_cpu_s * WAIT_PER_CPU_S
+        return run_task(_read_within_limits, read, path, limits, timeout_s=timeout_s)
+    except FieldcamError:
+        raise
+    except TimeoutError as error:
+        raise limits.make_error(too_slow) from error
+    except MemoryError as error:
+        too_large = f"{path} is too large to be {limits.name_with_article} when unpacked."
+        raise limits.make_error(too_large) from error
+    except SubprocessExitedError as error:
+        out_of_cpu = error.status in (-signal.SIGXCPU, -signal.SIGKILL)
+        raise limits.make_error(too_slow if out_of_cpu else crashed) from error
+    except Exception as error:  # A hostile file can make a parser raise anything.
+        raise limits.make_error(crashed) from error
+
+
+def _read_within_limits(read: Callable[[Path], Parsed], path: Path, limits: FileLimits) -> Parsed:
+    """Apply the CPU and memory limits to this process, then call `read` on the file."""
+    resource.setrlimit(resource.RLIMIT_CPU, (limits.max_cpu_s, limits.max_cpu_s + 1))
+    limit_memory(limits.max_memory_bytes)
+    return read(path)

@@ -1,6 +1,6 @@
 """Replay of a recorded folder's pairs through a virtual camera."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
 from fieldcam.io.capture_folders import CaptureFile
@@ -8,17 +8,10 @@ from fieldcam.types import Calibration, PixelFormat, RawPair
 from fieldcam.types.images import REPLAY_SERIALS
 
 
-class ReplayProcess(CaptureProcess[None]):
-    """A subprocess that decodes recorded pairs."""
-
-    def __init__(self) -> None:
-        super().__init__(_prepare)
-
-
 class RecordedDay:
     """The capture source for one recorded day, which cycles through each tag's views."""
 
-    def __init__(self, process: CaptureProcess[None], captures: Sequence[CaptureFile]) -> None:
+    def __init__(self, process: CaptureProcess, captures: Sequence[CaptureFile]) -> None:
         """Use the day's `captures`, which are sorted by tag and view."""
         self._process = process
         self._views: dict[int, list[CaptureFile]] = {}
@@ -43,12 +36,7 @@ class RecordedDay:
     def make(self, request: CaptureRequest) -> RawPair:
         """Load a recorded pair of the requested tag, cycling through its recorded views."""
         views = self._views[request.tag_id]
-        return self._process.request_capture(views[request.view % len(views)])
-
-
-def _prepare() -> tuple[None, Callable[[CaptureFile], RawPair]]:
-    """Set up the replay subprocess, returning no metadata and the pair-loading function."""
-    return None, read_recorded
+        return self._process.capture(read_recorded, views[request.view % len(views)])
 
 
 def read_recorded(capture: CaptureFile) -> RawPair:

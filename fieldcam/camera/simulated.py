@@ -160,13 +160,21 @@ class SimulatedRow:
     first_day: date
 
 
-class OrchardProcess(CaptureProcess[SimulatedRow]):
+class OrchardProcess(CaptureProcess):
     """A subprocess that plans a block and renders its captures one at a time."""
 
     def __init__(self, plan: Callable[[], BlockPlan]) -> None:
-        """Start the subprocess, which calls `plan`."""
-        super().__init__(_prepare, plan)
-        self.row = self.metadata
+        """Start the subprocess and wait until it has called `plan`, raising any error from it."""
+        super().__init__()
+        try:
+            self.row = self.call(_plan_process_block, plan)
+        except BaseException:
+            self.close()
+            raise
+
+    def render(self, visit: SimulatedVisit) -> RawPair:
+        """Render one capture of the block, blocking until it is ready."""
+        return self.capture(_render_process_block, visit)
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,18 +203,22 @@ class OrchardDay:
         """Render the requested capture."""
         index = self.tag_ids.index(request.tag_id)
         fault = "none" if request.fault is None else request.fault.value
-        return self.orchard.request_capture(SimulatedVisit(index, self.day, request.view, fault))
+        return self.orchard.render(SimulatedVisit(index, self.day, request.view, fault))
 
 
-def _prepare(
-    plan: Callable[[], BlockPlan],
-) -> tuple[SimulatedRow, Callable[[SimulatedVisit], RawPair]]:
-    """Plan the simulated block in the subprocess; return its description and a renderer.
+_process_blocks: list[BlockPlan] = []
+"""Inside an `OrchardProcess`, the one block that it renders."""
 
-    The renderer takes one simulated visit to a cluster and returns its raw image pair.
-    """
-    block = plan()
-    return describe_block(block), lambda visit: _render(block, visit).raw
+
+def _plan_process_block(plan: Callable[[], BlockPlan]) -> SimulatedRow:
+    """Plan the block that this subprocess will render, and return its description."""
+    _process_blocks[:] = [plan()]
+    return describe_block(_process_blocks[0])
+
+
+def _render_process_block(visit: SimulatedVisit) -> RawPair:
+    """Render one capture of the block that this subprocess planned."""
+    return _render(_process_blocks[0], visit).raw
 
 
 def describe_block(block: BlockPlan) -> SimulatedRow:

@@ -5,25 +5,20 @@ subprocess so that the UI process loads no imaging library.
 """
 
 import os
-import signal
 import threading
 from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
-from multiprocessing import get_context
-from multiprocessing.connection import Connection
 from time import monotonic
-from typing import Any, Generic, Protocol, Self, TypeVar, cast
+from typing import Protocol, Self, TypeVar, TypeVarTuple
 
 import numpy as np
 
-from fieldcam._util.processes import exit_with_parent
-from fieldcam._util.safe_path import enable_safe_path
+from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.camera.interface import Preview
-from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, FieldcamError
+from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
 from fieldcam.types import Calibration, ImageU8, RawPair
 
 SLOW_S = 5.0
@@ -39,10 +34,8 @@ NICENESS = 5
 
 The operator may be waiting for it, and its priority cannot be raised again.
 """
-About = TypeVar("About")
-Make = Callable[[Any], RawPair]
-Prepare = Callable[..., tuple[About, Make]]
-"""A function, run once in the subprocess, that returns metadata and a capture function."""
+Result = TypeVar("Result")
+Arguments = TypeVarTuple("Arguments")
 
 
 class CameraFault(StrEnum):
@@ -295,76 +288,32 @@ def _make_unplugged_error() -> CameraUnpluggedError:
     )
 
 
-class CaptureProcess(Generic[About]):
+class CaptureProcess:
     """A subprocess that produces captures one at a time. Any thread may call it."""
 
-    def __init__(self, prepare: Prepare[About], *arguments: object) -> None:
-        """Start the subprocess and wait until it is ready, raising any error from `prepare`."""
-        enable_safe_path()
-        context = get_context("spawn")
-        self._connection, child_end = context.Pipe()
-        self._lock = threading.Lock()
-        self._process = context.Process(
-            target=_serve, args=(child_end, os.getpid(), prepare, *arguments), daemon=True
-        )
-        self._process.start()
-        child_end.close()
-        self.metadata = cast(About, self._receive())
+    def __init__(self) -> None:
+        self._process = FunctionProcess()
+        self._has_captured = False
 
-    def request_capture(self, request: object) -> RawPair:
-        """Produce a capture, blocking until it is ready."""
-        with self._lock:
-            try:
-                self._connection.send(request)
-            except OSError as error:
-                raise CameraUnpluggedError("The camera process has exited.") from error
-            return cast(RawPair, self._receive())
+    def call(self, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
+        """Call a module-level function in the subprocess and return its result.
+
+        Raises:
+            CameraUnpluggedError: If the subprocess has exited.
+        """
+        try:
+            return self._process.call(function, *arguments)
+        except SubprocessExitedError as error:
+            raise CameraUnpluggedError("The camera process has exited.") from error
+
+    def capture(self, make: Callable[[*Arguments], RawPair], *arguments: *Arguments) -> RawPair:
+        """Produce a capture by calling `make`. Captures after the first run at lower priority."""
+        pair = self.call(make, *arguments)
+        if not self._has_captured:
+            self._has_captured = True
+            self.call(os.nice, NICENESS)
+        return pair
 
     def close(self) -> None:
         """Kill the subprocess, even in the middle of a capture."""
-        self._process.kill()
-        self._process.join()
-
-    def _receive(self) -> object:
-        """Receive a reply from the trusted subprocess, raising it if it is an error."""
-        try:
-            answer: object = self._connection.recv()
-        except (EOFError, OSError) as error:
-            raise CameraUnpluggedError("The camera process has exited.") from error
-        if isinstance(answer, FieldcamError):
-            raise answer
-        return answer
-
-
-def _serve(
-    connection: Connection, parent_pid: int, prepare: Prepare[Any], *arguments: object
-) -> None:
-    """Answer capture requests over the connection, as the subprocess's main function.
-
-    `prepare` returns metadata, which is sent first, and the function that produces each capture.
-    The subprocess exits whenever the app does.
-    """
-    exit_with_parent(parent_pid)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
-    devnull = os.open(os.devnull, os.O_RDWR)
-    for stream in (1, 2):
-        os.dup2(devnull, stream)  # The terminal belongs to the app.
-    try:
-        metadata, make = prepare(*arguments)
-    except FieldcamError as error:
-        connection.send(error)
-        return
-    connection.send(metadata)
-    with suppress(EOFError):
-        connection.send(_make_or_error(make, connection.recv()))
-        os.nice(NICENESS)
-        while True:
-            connection.send(_make_or_error(make, connection.recv()))
-
-
-def _make_or_error(make: Make, request: object) -> RawPair | FieldcamError:
-    """Produce the requested capture, returning a FieldcamError instead of raising it."""
-    try:
-        return make(request)
-    except FieldcamError as error:
-        return error
+        self._process.close()

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from types import FrameType
 
-from fieldcam._util.processes import exit_with_parent
+from fieldcam._util.subprocesses import exit_with_parent
 from fieldcam.cli.arguments import Parser
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import is_terminal

@@ -6,7 +6,7 @@ import argparse
 import os
 from pathlib import Path
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, parse_port
 from fieldcam.cli.console import is_terminal, narrate
 from fieldcam.errors import FieldcamError, InputError, MissingExtraError

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.systemd import (
     RULES,
     UNITS,

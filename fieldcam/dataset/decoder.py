@@ -1,18 +1,15 @@
 """Loading of stored images, with PNG and JPEG decoded in a subprocess.
 
-The subprocess is `python -m fieldcam.dataset.decoder FILE`. It loads OpenCV, which the UI process
-must not, and writes a PPM image to stdout.
+Decoding loads OpenCV, which the UI process must not.
 """
 
 import os
-import subprocess
-import sys
 from functools import lru_cache
 from pathlib import Path
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import ImageReadError
-from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw, encode_raw
+from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw
 from fieldcam.store.objects import check_not_offloaded
 from fieldcam.types import ImageU8
 
@@ -40,29 +37,17 @@ def load_stored_image(path: Path) -> ImageU8:
 @lru_cache(maxsize=2)
 def _decode_in_subprocess(path: Path) -> ImageU8:
     """Decode a file in a subprocess. Caching is safe because files are content-addressed."""
-    command = [*PYTHON, "-m", "fieldcam.dataset.decoder", str(path)]
     try:
-        done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_S, check=False
-        )
-    except subprocess.TimeoutExpired as error:
+        return run_task(_decode, path, timeout_s=TIMEOUT_S)
+    except TimeoutError as error:
         raise ImageReadError(f"Decoding {path.name} timed out.") from error
-    if done.returncode:
-        raise ImageReadError(f"Cannot decode {path.name}.")
-    return decode_raw(done.stdout, path.name)
+    except SubprocessExitedError as error:
+        raise ImageReadError(f"Cannot decode {path.name}.") from error
 
 
-def _decode_to_stdout(path: Path) -> None:
-    """Decode an image at low priority and write it to stdout in the raw image format.
-
-    This is the subprocess side of `_decode_in_subprocess`.
-    """
-    # Imported here because it loads OpenCV.
+def _decode(path: Path) -> ImageU8:
+    """Lower this process's priority and decode an image with OpenCV."""
+    os.nice(NICENESS)
     from fieldcam.io.images import read_image
 
-    os.nice(NICENESS)
-    sys.stdout.buffer.write(encode_raw(read_image(path)))
-
-
-if __name__ == "__main__":
-    _decode_to_stdout(Path(sys.argv[1]))
+    return read_image(path)

@@ -5,22 +5,20 @@ The virtual camera follows the operator along the route and can simulate faults 
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack, closing
 from dataclasses import dataclass, replace
 from datetime import date, timedelta
 from functools import partial
 from itertools import groupby
-from multiprocessing import get_context
 from pathlib import Path
 from shutil import rmtree
 
-from fieldcam._util.safe_path import enable_safe_path
+from fieldcam._util.subprocesses import run_task
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import GPS_VARIABLE
-from fieldcam.camera.replay import RecordedDay, ReplayProcess
+from fieldcam.camera.replay import RecordedDay
 from fieldcam.camera.simulated import OrchardDay, OrchardProcess, plan_block, plan_season
-from fieldcam.camera.virtual import CONNECTION_FAULTS, CameraFault, VirtualCamera
+from fieldcam.camera.virtual import CONNECTION_FAULTS, CameraFault, CaptureProcess, VirtualCamera
 from fieldcam.errors import InputError
 from fieldcam.io.atomic import fsync_folder, make_temp_path
 from fieldcam.io.capture_folders import CaptureFile, read_capture_folder
@@ -254,7 +252,7 @@ def run_replay(data: Path | None, folder: Path) -> None:
     )
     with ExitStack() as stack:
         store = stack.enter_context(open_store(path, DataKind.FIELD))
-        process = stack.enter_context(closing(ReplayProcess()))
+        process = stack.enter_context(closing(CaptureProcess()))
         found = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
         store.sign_in("replay")
         day, visit = choose_visit(store, folder.resolve().name, days)
@@ -312,7 +310,7 @@ def ensure_season(path: Path) -> None:
     print_notice("Generating a season of 50 clusters, which takes a few seconds …")
     temp_path = make_temp_path(path)
     try:
-        _write_in_subprocess(temp_path)
+        run_task(_write_season, temp_path)  # Rendering loads OpenCV, which the UI must not.
         temp_path.replace(path)
         fsync_folder(path.parent)
     finally:
@@ -329,13 +327,6 @@ def run_season(data: Path | None) -> None:
         block = list_blocks(store.database)[0]
         last = list_visits(store.database, block.id)[-1]
         run_simulated_visit(store, orchard, OrchardWalk(block.id, last.id, last.day), data)
-
-
-def _write_in_subprocess(path: Path) -> None:
-    """Write the season in a subprocess, because rendering loads OpenCV."""
-    enable_safe_path()
-    with ProcessPoolExecutor(1, get_context("spawn")) as process:
-        process.submit(_write_season, path).result()
 
 
 def _write_season(path: Path) -> None:

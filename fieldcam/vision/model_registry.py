@@ -15,7 +15,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from fieldcam._util.processes import FAST_INT8_CPU_CLASSES, detect_cpu_class
+from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
 from fieldcam.errors import InputError, ModelError
 from fieldcam.io.atomic import write_durably
 

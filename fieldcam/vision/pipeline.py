@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Self
 import numpy as np
 
 from fieldcam import __version__
+from fieldcam._util.cpu import detect_cpu_class
 from fieldcam._util.pixels import check_size
-from fieldcam._util.processes import detect_cpu_class
 from fieldcam.errors import CalibrationError
 from fieldcam.types import (
     AnalysisResult,

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, Self, TypeVar
 
 from fieldcam import __version__
 from fieldcam._util.limits import CALIBRATION, read_untrusted
-from fieldcam._util.processes import exit_with_parent
+from fieldcam._util.subprocesses import describe_exit, open_log
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -40,8 +40,7 @@ from fieldcam.types import AnalysisResult, Calibration, Expectation, SavedCaptur
 from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
-from fieldcam.worker.main import limit_resources
-from fieldcam.worker.process import describe_exit, open_log
+from fieldcam.worker.main import prepare_worker
 
 if TYPE_CHECKING:
     from fieldcam.worker.analyzer import VisionBackend
@@ -269,11 +268,10 @@ class _PebbleExecutor(Executor):
 
 def _init_process(parent_pid: int, log: Path) -> None:
     """Tie a pool process to its parent, redirect its output and limit its resources."""
-    exit_with_parent(parent_pid)
+    prepare_worker(parent_pid)
     with open_log(log) as output:
         for descriptor in (1, 2):
             os.dup2(output.fileno(), descriptor)
-    limit_resources()
 
 
 def _explain_local_error(error: BaseException) -> FieldcamError:

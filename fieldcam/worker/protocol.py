@@ -1,21 +1,20 @@
 """The request and reply protocol between the app and its worker process.
 
-Each request gets one reply before the next is sent. Requests are pickled because they come from the
-app itself. Replies may come from a corrupted process, so they are JSON with a declared schema,
-preceded by a four-byte length. A result in a reply is the exact text that is stored.
+Requests are pickled because they come from the app itself. Replies may come from a corrupted
+process, so they are JSON with a declared schema. A result in a reply is the exact text that is
+stored.
 """
 
-import pickle
-import struct
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO, Protocol
+from typing import Protocol
 
 import msgspec
 
 from fieldcam import errors
+from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, TagPose
 from fieldcam.types.serialization import (
@@ -26,10 +25,6 @@ from fieldcam.types.serialization import (
     parse_result,
 )
 from fieldcam.types.state import WorkerConfig
-
-_LENGTH = struct.Struct(">I")
-MAX_BYTES = 64 << 20
-"""A result takes about 1 MB, so a longer frame is invalid."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,24 +68,6 @@ Reply = EncodedResult | Tags | FieldcamError | None
 """An answer as the app receives it."""
 
 
-class ProtocolError(Exception):
-    """The worker sent data that is not a valid reply."""
-
-
-def encode_request(request: Request) -> bytes:
-    """Serialize a request."""
-    return pickle.dumps(request)
-
-
-def read_requests(stream: BinaryIO) -> Iterator[Request]:
-    """Yield the app's requests until it closes the stream."""
-    try:
-        while True:
-            yield pickle.load(stream)
-    except (EOFError, pickle.UnpicklingError):
-        return
-
-
 class _Reply(msgspec.Struct, tag_field="is", frozen=True):
     """The JSON schema of a reply."""
 
@@ -99,8 +76,8 @@ class _DoneReply(_Reply, tag="done", frozen=True):
     pass
 
 
-class _ResultReply(_Reply, tag="reading", frozen=True):
-    reading: msgspec.Raw
+class _ResultReply(_Reply, tag="result", frozen=True):
+    result: msgspec.Raw
 
 
 class _TagsReply(_Reply, tag="tags", frozen=True):
@@ -137,8 +114,8 @@ def decode_reply(document: bytes) -> Reply:
     """Parse a reply, raising ProtocolError if it is invalid."""
     try:
         match _decode(document):
-            case _ResultReply(reading):
-                return parse_result(bytes(reading).decode())
+            case _ResultReply(result):
+                return parse_result(bytes(result).decode())
             case _TagsReply(tags):
                 return tuple(tag.to_value() for tag in tags)
             case _ErrorReply(name, message, hint):
@@ -160,37 +137,6 @@ def _error_class(name: str) -> type[FieldcamError]:
     if isinstance(found, type) and issubclass(found, FieldcamError):
         return found
     return AnalysisError
-
-
-def encode_frame(document: bytes) -> bytes:
-    """Prefix a document with its length."""
-    if not 0 < len(document) <= MAX_BYTES:
-        raise ProtocolError(f"Invalid reply length: {len(document)} bytes.")
-    return _LENGTH.pack(len(document)) + document
-
-
-class FrameDecoder:
-    """A decoder of length-prefixed documents from chunks of any size."""
-
-    def __init__(self) -> None:
-        self._buffer = bytearray()
-
-    def feed(self, chunk: bytes) -> Iterator[bytes]:
-        """Yield the documents that a chunk completes, or raise ProtocolError."""
-        self._buffer += chunk
-        while (end := self._frame_end()) <= len(self._buffer):
-            document = bytes(self._buffer[_LENGTH.size : end])
-            del self._buffer[:end]
-            yield document
-
-    def _frame_end(self) -> int:
-        """Return the number of bytes that the first frame is known to need."""
-        if len(self._buffer) < _LENGTH.size:
-            return _LENGTH.size + 1
-        length: int = _LENGTH.unpack_from(self._buffer)[0]
-        if not 0 < length <= MAX_BYTES:
-            raise ProtocolError(f"Invalid frame length: {length} bytes.")
-        return _LENGTH.size + length
 
 
 class Backend(Protocol):
@@ -215,16 +161,16 @@ class Service:
         self._backend: Backend | None = None
 
     def answer(self, request: Request) -> bytes:
-        """Return the reply frame for a request. Every exception becomes an error reply."""
+        """Return the encoded reply to a request. Every exception becomes an error reply."""
         try:
-            return encode_frame(encode_reply(self._dispatch(request)))
+            return encode_reply(self._dispatch(request))
         except FieldcamError as error:
-            return encode_frame(encode_reply(error))
+            return encode_reply(error)
         except Exception as error:  # This is the process boundary, so no caller could report it.
             traceback.print_exc()
             message = f"The analysis failed: {type(error).__name__}: {error}."
             hint = "The photo is saved. Please report this with the analysis log."
-            return encode_frame(encode_reply(AnalysisError(message, hint)))
+            return encode_reply(AnalysisError(message, hint))
 
     def _dispatch(self, request: Request) -> Answer:
         match request:

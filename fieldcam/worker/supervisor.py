@@ -6,26 +6,44 @@ the process, so the kernel kills the process when the thread ends.
 
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from time import monotonic
 from typing import Generic, Self, TypeVar
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import (
+    PYTHON,
+    ProtocolError,
+    ShutdownError,
+    Subprocess,
+    SubprocessExitedError,
+    Wakeup,
+)
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.types import Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
-from fieldcam.worker.process import INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT, Wakeup, WorkerProcess
-from fieldcam.worker.protocol import Analyze, FindTags, Ping, Tags, WarmUp
+from fieldcam.worker.protocol import (
+    Analyze,
+    FindTags,
+    Ping,
+    Reply,
+    Request,
+    Tags,
+    WarmUp,
+    decode_reply,
+)
 
 Listener = Callable[[AnalysisStatus], None]
 Asked = TypeVar("Asked", Analyze, FindTags)
 Outcome = TypeVar("Outcome", EncodedResult, Tags)
 WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
+PHOTO_SAVED_HINT = "The photo is saved."
+INVALID_REPLY_MESSAGE = "The analysis sent an invalid reply."
 DEFAULT_LIMITS = WorkerLimits()
 INTERNAL_ERROR = WorkerStoppedError(
     "The analysis stopped because of an internal error.", PHOTO_SAVED_HINT
@@ -221,6 +239,57 @@ def _ignore_status(status: AnalysisStatus) -> None:
     """Ignore the event."""
 
 
+class WorkerProcess:
+    """A running worker process, whose failures are raised as errors for the operator.
+
+    Every method raises AnalysisError once the process has died, and WorkerStoppedError on shutdown.
+    """
+
+    def __init__(self, command: Sequence[str], log: Path | None, wakeup: Wakeup) -> None:
+        try:
+            self.subprocess = Subprocess(command, log, wakeup)
+        except OSError as error:
+            message = f"Cannot start the analysis: {error.strerror}."
+            raise AnalysisError(message, PHOTO_SAVED_HINT) from error
+
+    def ask(self, request: Request, deadline_s: float) -> Reply:
+        """Send a request and return its reply. After a timeout, the process must be closed."""
+        try:
+            with _translate_errors(idle=False):
+                return decode_reply(self.subprocess.request(request, deadline_s))
+        except TimeoutError as error:
+            message = f"The analysis took longer than {deadline_s:g} s and was stopped."
+            raise AnalysisTimeoutError(message, PHOTO_SAVED_HINT) from error
+
+    def wait_idle(self, timeout_s: float) -> bool:
+        """Watch the idle process until new work arrives, returning False on timeout."""
+        with _translate_errors(idle=True):
+            return self.subprocess.wait_idle(timeout_s)
+
+    def close(self) -> None:
+        """Kill the process, which has no state to lose."""
+        self.subprocess.close()
+
+
+@contextmanager
+def _translate_errors(idle: bool) -> Iterator[None]:
+    """Raise subprocess failures as analysis errors.
+
+    An `idle` process that exits with status 0 was told to stop, so it is not restarted.
+    """
+    try:
+        yield
+    except ShutdownError as error:
+        raise WorkerStoppedError("The analysis was closed.", PHOTO_SAVED_HINT) from error
+    except ProtocolError as error:
+        raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT) from error
+    except SubprocessExitedError as error:
+        if idle and error.status == 0:
+            message = "The analysis exited unexpectedly."
+            raise WorkerStoppedError(message, PHOTO_SAVED_HINT) from error
+        raise AnalysisError(f"The analysis crashed ({error}).", PHOTO_SAVED_HINT) from error
+
+
 class Supervisor:
     """The owner of the worker process, which runs from construction until `close`."""
 
@@ -285,7 +354,7 @@ class Supervisor:
         if process is None or self.status.state is AnalysisState.STOPPED:
             return True
         longest_s = self._limits.first_pair_s + self._limits.ping_every_s
-        return monotonic() - process.last_output_s <= longest_s
+        return monotonic() - process.subprocess.last_output_s <= longest_s
 
     def restart(self) -> None:
         """Restart a stopped worker with its crash counts reset. Otherwise do nothing."""
@@ -306,7 +375,7 @@ class Supervisor:
         if not self._thread.is_alive():
             self._wakeup.dispose()
         elif self._process is not None:
-            self._process.kill()
+            self._process.subprocess.kill()
 
     def __enter__(self) -> Self:
         return self
@@ -338,7 +407,7 @@ class Supervisor:
     def _run_process(self) -> WorkerStoppedError | None:
         """Run one process until it ends. Return the reason to stop, or None to restart."""
         try:
-            with WorkerProcess(self._command, self._log, self._wakeup) as process:
+            with closing(WorkerProcess(self._command, self._log, self._wakeup)) as process:
                 self._process = process
                 self._serve(process)
         except WorkerStoppedError as stopped:
@@ -354,7 +423,7 @@ class Supervisor:
         if isinstance(reply, FieldcamError):
             self._queue.record_error(reply.message)
         while True:
-            process.check()
+            process.wait_idle(0)  # An exit since the last request is not the next pair's fault.
             if (preview := self._queue.take_preview()) is not None:
                 self._run_preview(process, preview, deadline_s)
                 continue  # Work that arrived in the meantime triggers another wakeup.

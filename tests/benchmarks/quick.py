@@ -5,7 +5,7 @@ from pathlib import Path
 
 from walks.live import make_walk_result
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
 from fieldcam.worker.main import serve
 from fieldcam.worker.protocol import Tags

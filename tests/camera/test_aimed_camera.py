@@ -227,7 +227,7 @@ def test_orchard_process_plans_the_same_block_and_can_be_stopped() -> None:
     assert orchard.row.tag_ids == OrchardDay(orchard, 2).tag_ids == tags
     orchard.close()
     with pytest.raises(CameraUnpluggedError):
-        orchard.request_capture(SimulatedVisit(0, 0))
+        orchard.render(SimulatedVisit(0, 0))
 
 
 def test_simulated_day_passes_on_the_fault() -> None:
@@ -236,7 +236,7 @@ def test_simulated_day_passes_on_the_fault() -> None:
     class Asked:
         row = type("Row", (), {"tag_ids": (8, 9), "calibration": None})
 
-        def request_capture(self, visit: SimulatedVisit) -> RawPair:
+        def render(self, visit: SimulatedVisit) -> RawPair:
             asked.append(visit)
             return raw_pair(1)
 

@@ -1,6 +1,6 @@
 """Replaying a recorded folder as a camera, day by day."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from datetime import date
@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 from walks.stored import small_store
 
-from fieldcam.camera.replay import RecordedDay, ReplayProcess, read_recorded
+from fieldcam.camera.replay import RecordedDay, read_recorded
 from fieldcam.camera.virtual import CaptureProcess, CaptureRequest, VirtualCamera
 from fieldcam.cli import demo, main
 from fieldcam.errors import CameraUnpluggedError, ExitCode, ImageReadError
@@ -45,13 +45,13 @@ def captures(recording: Path) -> tuple[CaptureFile, ...]:
 class InProcessDecoder:
     """An in-process decoder."""
 
-    def request_capture(self, request: CaptureFile) -> RawPair:
-        return read_recorded(request)
+    def capture(self, read: Callable[[CaptureFile], RawPair], file: CaptureFile) -> RawPair:
+        return read(file)
 
 
 def recorded(captures: tuple[CaptureFile, ...]) -> Iterator[RecordedDay]:
     for taken in group_by_day(captures).values():
-        yield RecordedDay(cast(CaptureProcess[None], InProcessDecoder()), taken)
+        yield RecordedDay(cast(CaptureProcess, InProcessDecoder()), taken)
 
 
 def test_views_of_a_tag_repeat_in_order(
@@ -80,14 +80,14 @@ def test_camera_captures_the_current_tag(captures: tuple[CaptureFile, ...]) -> N
 
 
 def test_pairs_are_decoded_in_a_subprocess(captures: tuple[CaptureFile, ...]) -> None:
-    with closing(ReplayProcess()) as process:
-        assert process.request_capture(captures[0]).left[0, 0, 0] == 10
+    with closing(CaptureProcess()) as process:
+        assert process.capture(read_recorded, captures[0]).left[0, 0, 0] == 10
         captures[1].right.unlink()
         with pytest.raises(ImageReadError):
-            process.request_capture(captures[1])
-        assert process.request_capture(captures[2]).left[0, 0, 0] == 60
+            process.capture(read_recorded, captures[1])
+        assert process.capture(read_recorded, captures[2]).left[0, 0, 0] == 60
     with pytest.raises(CameraUnpluggedError):
-        process.request_capture(captures[0])
+        process.capture(read_recorded, captures[0])
 
 
 def test_uncalibrated_days_are_skipped_if_others_are_calibrated(

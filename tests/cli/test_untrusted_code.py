@@ -7,27 +7,21 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import PYTHON
 
 ROOT = Path(__file__).resolve().parents[2]
 TRAP = "from pathlib import Path\nPath({marker!r}).write_text(__name__)\n"
 NAMES = ("pickle", "json", "secrets", "selectors", "signal", "argparse", "struct", "cv2", "numpy")
-PICTURES = """
-from fieldcam.camera.virtual import CaptureProcess
-from fieldcam.errors import FieldcamError
+SCRIPT = """
+import os
+from fieldcam._util.subprocesses import run_task
 
-def prepare():
-    return "ready", None
-
-if __name__ == "__main__":
-    process = CaptureProcess(prepare)
-    print(process.metadata)
-    process.close()
+assert run_task(os.getpid) != os.getpid()
 """
 COMMANDS = {
     "command": ["-m", "fieldcam", "tags-print", "--help"],
     "networks": ["-m", "fieldcam", "models", "list"],
-    "pictures": ["pictures.py"],
+    "script": ["script.py"],
 }
 
 
@@ -37,8 +31,8 @@ def test_modules_in_working_directory_never_run(tmp_path: Path, command: list[st
     card.mkdir()
     for name in NAMES:
         (card / f"{name}.py").write_text(TRAP.format(marker=str(marker)))
-    script = tmp_path / "pictures.py"
-    script.write_text(PICTURES)
+    script = tmp_path / "script.py"
+    script.write_text(SCRIPT)
     argv = [str(script) if part == script.name else part for part in command]
     kept = {k: v for k, v in os.environ.items() if k != "PYTHONSAFEPATH"}
     done = subprocess.run(
@@ -59,6 +53,6 @@ def test_subprocesses_use_safe_path() -> None:
     bare = [
         path
         for path in package.rglob("*.py")
-        if "sys.executable" in path.read_text() and path.name != "processes.py"
+        if "sys.executable" in path.read_text() and path.name != "subprocesses.py"
     ]
     assert bare == []

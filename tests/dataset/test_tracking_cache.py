@@ -1,8 +1,8 @@
 """Tracking is slow, so its results are cached between app starts."""
 
-from collections.abc import Sequence
+import threading
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from multiprocessing import Pipe
 from pathlib import Path
 
 import pytest
@@ -13,7 +13,7 @@ from walks.stored import StoredWalk, small_store
 from fieldcam.dataset import forecast
 from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
-from fieldcam.dataset.precompute import Precomputer, process_requests
+from fieldcam.dataset.precompute import Precomputer
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.session.view import VisitView
@@ -65,18 +65,28 @@ def test_accepted_cluster_is_tracked_in_advance(
     tmp_path: Path, followed: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The work that the other process would do runs in this process."""
-    theirs, orders = Pipe(duplex=False)
-    monkeypatch.setattr(Precomputer, "_start", lambda ahead: setattr(ahead, "_requests", orders))
+    done = threading.Semaphore(0)
+
+    class InProcess:
+        def call(self, function: Callable[..., None], *arguments: object) -> None:
+            function(*arguments)
+            done.release()
+
+        def close(self) -> None:
+            pass
+
+    monkeypatch.setattr("fieldcam.dataset.precompute.FunctionProcess", InProcess)
+    monkeypatch.setattr("os.setpriority", lambda *_: None)
     with small_store(grown_field(tmp_path)) as store:
         made = StoredWalk(store)
         after = VisitView(store, made.visit(LATER_DAYS)).build_state()
         stops = (replace(stop, state=ClusterState.TODO) for stop in after.route.stops)
         before = replace(after, route=replace(after.route, stops=tuple(stops)))
-        hear = Precomputer().wrap(lambda event: None)
-        for state in (before, after, after):
-            hear(Changed(state))
-        orders.close()
-        process_requests(theirs)
+        with Precomputer() as precomputer:
+            listener = precomputer.wrap(lambda event: None)
+            for state in (before, after, after):
+                listener(Changed(state))
+            assert done.acquire(timeout=120) and done.acquire(timeout=120)
         assert followed == [11, 11, 12, 12]
         assert sorted(forecast.load_cache(made.block)) == [11, 12]
 

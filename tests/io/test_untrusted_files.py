@@ -7,8 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from fieldcam._util.limits import CALIBRATION, MIB, FileLimits, read_untrusted
-from fieldcam._util.sandbox import read_in_subprocess
+from fieldcam._util.limits import CALIBRATION, MIB, FileLimits, read_in_subprocess, read_untrusted
 from fieldcam.errors import CalibrationError, InputError
 
 SMALL = FileLimits("note", 10)
@@ -96,7 +95,7 @@ def test_reader_that_exceeds_its_limits_is_killed(
     reader: Callable[[Path], int], sentence: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Only the CPU limit may end the reader: the wall-clock limit depends on machine load.
-    monkeypatch.setattr("fieldcam._util.sandbox.WAIT_PER_CPU_S", 300)
+    monkeypatch.setattr("fieldcam._util.limits.WAIT_PER_CPU_S", 300)
     with pytest.raises(InputError, match=sentence):
         read_in_subprocess(reader, tmp_path / "note", TIGHT)
 

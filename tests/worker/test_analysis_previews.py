@@ -9,19 +9,21 @@ from factories.results import CAMERA
 from synthetic_tags import IMAGE_CORNERS, draw_tag
 from watched_analysis import LONG_S, Watch, pair
 
+from fieldcam._util.subprocesses import (
+    FrameDecoder,
+    ProtocolError,
+    Wakeup,
+    encode_frame,
+)
 from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.types import Calibration, Expectation
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig
 from fieldcam.vision.tags import detect_tags
 from fieldcam.worker.analyzer import VisionBackend
-from fieldcam.worker.process import Wakeup
 from fieldcam.worker.protocol import (
     FindTags,
-    FrameDecoder,
-    ProtocolError,
     decode_reply,
-    encode_frame,
     encode_reply,
 )
 from fieldcam.worker.supervisor import PreviewJob, WorkQueue

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pickle
 import struct
 from dataclasses import replace
 from io import BytesIO
@@ -14,24 +15,25 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fieldcam import errors
+from fieldcam._util.subprocesses import (
+    MAX_REPLY_BYTES,
+    FrameDecoder,
+    ProtocolError,
+    encode_frame,
+    read_requests,
+)
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
 from fieldcam.types.serialization import EncodedResult, dump_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.protocol import (
-    MAX_BYTES,
     Analyze,
     FindTags,
-    FrameDecoder,
     Ping,
-    ProtocolError,
     Request,
     WarmUp,
     decode_reply,
-    encode_frame,
     encode_reply,
-    encode_request,
-    read_requests,
 )
 from fieldcam.worker.supervisor import RestartWindow
 
@@ -74,7 +76,7 @@ json_values = st.recursive(
 
 @given(st.lists(requests, max_size=3))
 def test_requests_round_trip(sent: list[Request]) -> None:
-    stream = b"".join(map(encode_request, sent))
+    stream = b"".join(map(pickle.dumps, sent))
     assert list(read_requests(BytesIO(stream))) == sent
     assert list(read_requests(BytesIO(stream[:-1]))) == sent[:-1]
 
@@ -114,7 +116,7 @@ def test_invalid_result_is_rejected(reading: object) -> None:
         decode_reply(json.dumps({"is": "reading", "reading": reading}).encode())
 
 
-@pytest.mark.parametrize("length", [0, MAX_BYTES + 1, 2**32 - 1])
+@pytest.mark.parametrize("length", [0, MAX_REPLY_BYTES + 1, 2**32 - 1])
 def test_implausible_length_is_rejected_immediately(length: int) -> None:
     with pytest.raises(ProtocolError):
         list(FrameDecoder().feed(struct.pack(">I", length)))

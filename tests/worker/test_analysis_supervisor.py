@@ -36,9 +36,8 @@ from fieldcam.types import Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.worker import supervisor as supervising
-from fieldcam.worker.process import WorkerProcess
 from fieldcam.worker.protocol import Ping, Reply, Request, WarmUp
-from fieldcam.worker.supervisor import Supervisor
+from fieldcam.worker.supervisor import Supervisor, WorkerProcess
 
 
 def ends_within(pid: int, seconds: float) -> float | None:
@@ -315,7 +314,7 @@ import sys
 from pathlib import Path
 from fieldcam.worker.protocol import WorkerConfig
 from fieldcam.worker.supervisor import Supervisor
-from fieldcam._util.processes import PYTHON
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam.store.captures import SavedCapture
 from fieldcam.types import Calibration, Expectation
 

@@ -4,8 +4,7 @@ import tarfile
 import zlib
 from pathlib import Path, PurePosixPath
 
-from fieldcam._util.limits import CALIBRATION, TARBALL
-from fieldcam._util.sandbox import read_in_subprocess
+from fieldcam._util.limits import CALIBRATION, TARBALL, read_in_subprocess
 from fieldcam.errors import CalibrationError
 
 STEMS = ("intrinsics", "extrinsics", "left", "right", "ost", "camchain")

@@ -1,0 +1,382 @@
+"""Python subprocesses that answer requests over a pair of pipes.
+
+fieldcam uses subprocesses to keep native libraries out of the UI process, to survive their crashes,
+and to limit what an untrusted file can cost. `Subprocess` is the parent's side and `serve` is the
+child's. Requests are pickled. Each gets one reply, which is preceded by its four-byte length.
+
+`FunctionProcess` and `run_task` build on these to call ordinary functions. They do not use
+multiprocessing, because it would import the script of whoever calls fieldcam's API a second time.
+"""
+
+import ctypes
+import os
+import pickle
+import resource
+import select
+import signal
+import struct
+import sys
+import threading
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from queue import SimpleQueue
+from subprocess import PIPE, Popen, TimeoutExpired
+from time import monotonic
+from typing import IO, Any, BinaryIO, Self, TypeVar, TypeVarTuple, cast
+
+Result = TypeVar("Result")
+Arguments = TypeVarTuple("Arguments")
+
+PYTHON = (sys.executable, "-P")
+"""The prefix of every command that runs Python. `-P` keeps the working directory off its path."""
+MAX_REPLY_BYTES = 256 << 20
+"""Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
+_LENGTH = struct.Struct(">I")
+_CHUNK_BYTES = 1 << 20
+_MAX_LOG_BYTES = 1 << 20
+_EXIT_TIMEOUT_S = 0.9
+"""A process that has not exited this long after SIGKILL is abandoned."""
+_PR_SET_PDEATHSIG = 1
+
+
+class ProtocolError(Exception):
+    """A subprocess sent data that is not a valid reply."""
+
+
+class SubprocessExitedError(Exception):
+    """A subprocess exited or crashed. The message gives the cause."""
+
+    def __init__(self, status: int | None) -> None:
+        """Record the exit status, which is None if the process only closed its pipe."""
+        super().__init__("it closed its pipe" if status is None else describe_exit(status))
+        self.status = status
+
+
+class ShutdownError(Exception):
+    """A wait for a subprocess ended because its `Wakeup` was closed."""
+
+
+def describe_exit(status: int) -> str:
+    """Describe a process's exit status, or the signal that killed it if the status is negative."""
+    return f"exit status {status}" if status >= 0 else str(signal.strsignal(-status)).lower()
+
+
+def open_log(path: Path | None) -> IO[bytes]:
+    """Open a subprocess's log for appending, or the null device if the log is not writable.
+
+    A log that has grown past 1 MiB is truncated first.
+    """
+    if path is not None:
+        with suppress(OSError):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            too_long = path.exists() and path.stat().st_size > _MAX_LOG_BYTES
+            return path.open("wb" if too_long else "ab")
+    return Path(os.devnull).open("wb")
+
+
+def encode_frame(reply: bytes) -> bytes:
+    """Prefix a reply with its length."""
+    if not 0 < len(reply) <= MAX_REPLY_BYTES:
+        raise ProtocolError(f"Invalid reply length: {len(reply)} bytes.")
+    return _LENGTH.pack(len(reply)) + reply
+
+
+class FrameDecoder:
+    """A decoder of length-prefixed replies from chunks of any size."""
+
+    def __init__(self) -> None:
+        self._buffer = bytearray()
+
+    def feed(self, chunk: bytes) -> Iterator[bytes]:
+        """Yield the replies that a chunk completes, or raise ProtocolError."""
+        self._buffer += chunk
+        while (end := self._frame_end()) <= len(self._buffer):
+            reply = bytes(self._buffer[_LENGTH.size : end])
+            del self._buffer[:end]
+            yield reply
+
+    def _frame_end(self) -> int:
+        """Return the number of bytes that the first frame is known to need."""
+        if len(self._buffer) < _LENGTH.size:
+            return _LENGTH.size + 1
+        length: int = _LENGTH.unpack_from(self._buffer)[0]
+        if not 0 < length <= MAX_REPLY_BYTES:
+            raise ProtocolError(f"Invalid frame length: {length} bytes.")
+        return _LENGTH.size + length
+
+
+class Wakeup:
+    """An event that interrupts a thread's wait for a subprocess, for new work or for shutdown."""
+
+    def __init__(self) -> None:
+        self._descriptor = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self.closing = threading.Event()
+
+    def fileno(self) -> int:
+        """Return the descriptor to poll."""
+        return self._descriptor
+
+    def wake(self) -> None:
+        """Wake the waiting thread."""
+        os.eventfd_write(self._descriptor, 1)
+
+    def clear(self) -> None:
+        """Reset the event. Call this only after being woken by it."""
+        os.eventfd_read(self._descriptor)
+
+    def close(self) -> None:
+        """Signal shutdown and wake the waiting thread."""
+        self.closing.set()
+        self.wake()
+
+    def dispose(self) -> None:
+        """Close the descriptor. No thread may still be waiting on it."""
+        os.close(self._descriptor)
+
+
+class Subprocess:
+    """A running subprocess that answers one request at a time.
+
+    The kernel kills the process when the thread that started it ends. Methods that wait raise
+    SubprocessExitedError if the process has died, ProtocolError if its output is invalid, and
+    ShutdownError once the wakeup is closed.
+    """
+
+    def __init__(
+        self, command: Sequence[str], log: Path | None = None, wakeup: Wakeup | None = None
+    ) -> None:
+        """Start a command that calls `serve`, appending this process's ID to its arguments.
+
+        Raises:
+            OSError: If the process cannot be started.
+        """
+        with open_log(log) as output:
+            self._process = Popen(
+                [*command, str(os.getpid())], stdin=PIPE, stdout=PIPE, stderr=output
+            )
+        assert self._process.stdin and self._process.stdout  # Both are pipes.
+        self._requests, self._replies = self._process.stdin, self._process.stdout
+        self._frames = FrameDecoder()
+        self.last_output_s = monotonic()
+        """The time of the last output from the process, or of its start."""
+        self._wakeup, self._woken = wakeup, False
+        self._poll = select.poll()
+        self._poll.register(self._replies, select.POLLIN)
+        if wakeup is not None:
+            self._poll.register(wakeup, select.POLLIN)
+
+    def request(self, request: object, timeout_s: float | None = None) -> bytes:
+        """Send a picklable request and return the reply.
+
+        Raises:
+            TimeoutError: If there is no reply in time. The process must then be killed.
+        """
+        until_s = None if timeout_s is None else monotonic() + timeout_s
+        try:
+            self._requests.write(pickle.dumps(request))
+            self._requests.flush()
+        except OSError as error:
+            raise self._make_exit_error() from error
+        while (left_s := None if until_s is None else until_s - monotonic()) is None or left_s > 0:
+            if self._poll_output(left_s) and (reply := self._read_reply()) is not None:
+                return reply
+        raise TimeoutError
+
+    def wait_idle(self, timeout_s: float) -> bool:
+        """Watch the process between requests until the wakeup fires, returning False on timeout.
+
+        A timeout of zero only checks that the process is alive and has sent nothing.
+        """
+        until_s = monotonic() + timeout_s
+        while True:
+            if self._poll_output(max(0.0, until_s - monotonic())):
+                self._read_reply()
+                raise ProtocolError("The process sent a reply without a request.")
+            if self._woken or monotonic() >= until_s:
+                return self._woken
+
+    def kill(self) -> None:
+        """Kill the process. Any thread may call this, even during a request."""
+        self._process.kill()
+
+    def close(self) -> None:
+        """Kill the process and close its pipes. No request may be in progress."""
+        self._process.kill()
+        with suppress(TimeoutExpired):
+            self._process.wait(_EXIT_TIMEOUT_S)
+        for pipe in (self._requests, self._replies):
+            with suppress(OSError):  # A request that was never read may still be buffered.
+                pipe.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _read_reply(self) -> bytes | None:
+        """Read the available output and return the reply that it completes, if any."""
+        chunk = os.read(self._replies.fileno(), _CHUNK_BYTES)
+        if not chunk:
+            raise self._make_exit_error()
+        self.last_output_s = monotonic()
+        replies = list(self._frames.feed(chunk))
+        if len(replies) > 1:
+            raise ProtocolError("The process sent more than one reply.")
+        return replies[0] if replies else None
+
+    def _poll_output(self, timeout_s: float | None) -> bool:
+        """Wait for output or a wakeup, and return whether there is output."""
+        timeout_ms = None if timeout_s is None else timeout_s * 1000
+        ready = {descriptor for descriptor, _ in self._poll.poll(timeout_ms)}
+        if self._wakeup is not None:
+            self._woken = self._wakeup.fileno() in ready
+            if self._woken:
+                self._wakeup.clear()
+            if self._wakeup.closing.is_set():
+                raise ShutdownError
+        return self._replies.fileno() in ready
+
+    def _make_exit_error(self) -> SubprocessExitedError:
+        try:
+            return SubprocessExitedError(self._process.wait(_EXIT_TIMEOUT_S))
+        except TimeoutExpired:
+            return SubprocessExitedError(None)
+
+
+class FunctionProcess:
+    """A long-lived subprocess that calls module-level functions. Any thread may use it.
+
+    Its output is discarded, because the terminal belongs to the app.
+    """
+
+    def __init__(self) -> None:
+        self._process = Subprocess((*PYTHON, "-m", __name__))
+        self._lock = threading.Lock()
+        self._closed = False
+
+    def call(
+        self,
+        function: Callable[[*Arguments], Result],
+        *arguments: *Arguments,
+        timeout_s: float | None = None,
+    ) -> Result:
+        """Call a function in the subprocess, and return its result or raise its exception.
+
+        Raises:
+            SubprocessExitedError: If the process crashes or is closed.
+            TimeoutError: If the call takes too long. The process is then killed.
+        """
+        with self._lock:
+            if self._closed:
+                raise SubprocessExitedError(-signal.SIGKILL)
+            try:
+                reply = self._process.request((function, arguments), timeout_s)
+            except TimeoutError:
+                self._process.kill()
+                raise
+        result, error = pickle.loads(reply)  # The subprocess runs our own code.
+        if error is not None:
+            raise error
+        return cast(Result, result)
+
+    def close(self) -> None:
+        """Kill the subprocess, even in the middle of a call."""
+        self._process.kill()
+        with self._lock:
+            self._closed = True
+            self._process.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+def run_task(
+    function: Callable[[*Arguments], Result], *arguments: *Arguments, timeout_s: float | None = None
+) -> Result:
+    """Call one module-level function in a new subprocess, as `FunctionProcess.call` does."""
+    with FunctionProcess() as process:
+        return process.call(function, *arguments, timeout_s=timeout_s)
+
+
+# The remaining functions run in the subprocess.
+
+
+def exit_with_parent(parent_pid: int, number: int = signal.SIGKILL) -> None:
+    """Have the kernel send a signal when the parent dies, or exit if it already has.
+
+    The parent is the thread that started this process. End-of-file on a pipe is not enough, because
+    it goes unnoticed while a native library holds the interpreter.
+    """
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, number)
+    if os.getppid() != parent_pid:
+        os._exit(1)
+
+
+def prepare_child(parent_pid: int) -> None:
+    """Make this process die with its parent, ignore Ctrl+C and write no core dumps."""
+    exit_with_parent(parent_pid)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+
+
+def limit_memory(max_bytes: int) -> None:
+    """Limit this process's heap, unless a lower limit is already in force."""
+    hard = resource.getrlimit(resource.RLIMIT_DATA)[1]
+    if hard == resource.RLIM_INFINITY or hard > max_bytes:
+        resource.setrlimit(resource.RLIMIT_DATA, (max_bytes, hard))
+
+
+def serve(answer: Callable[[Any], bytes]) -> None:
+    """Answer the parent's requests until it closes the pipe. Call `prepare_child` first.
+
+    The pipes are moved off stdin and stdout, so that what a library prints goes to the log.
+    """
+    requests, replies = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    with Path(os.devnull).open("rb") as empty:
+        os.dup2(empty.fileno(), 0)
+    os.dup2(2, 1)
+    waiting: SimpleQueue[object] = SimpleQueue()
+
+    def queue_requests() -> None:
+        # Reading on a thread ends the process when the parent is gone, even during a request.
+        status = 1
+        try:
+            for request in read_requests(requests):
+                waiting.put(request)
+            status = 0
+        except Exception:  # A request can fail to unpickle, and the parent must not wait for it.
+            traceback.print_exc()
+        os._exit(status)
+
+    threading.Thread(target=queue_requests, daemon=True).start()
+    while True:
+        replies.write(encode_frame(answer(waiting.get())))
+        replies.flush()
+
+
+def read_requests(stream: BinaryIO) -> Iterator[object]:
+    """Yield the parent's requests until it closes the stream."""
+    with suppress(EOFError, pickle.UnpicklingError):
+        while True:
+            yield pickle.load(stream)
+
+
+def _call_function(request: tuple[Callable[..., object], tuple[object, ...]]) -> bytes:
+    """Call a function with its arguments, and return the pickled (result, exception) pair."""
+    function, arguments = request
+    try:
+        return pickle.dumps((function(*arguments), None))
+    except Exception as error:  # The parent raises it again.
+        error.add_note(f"In the subprocess:\n{traceback.format_exc()}")
+        return pickle.dumps((None, error))
+
+
+if __name__ == "__main__":
+    prepare_child(int(sys.argv[1]))
+    serve(_call_function)
