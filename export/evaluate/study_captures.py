@@ -38,8 +38,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.serialization import dump_result
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.regions import REGION_MM
+from fieldcam.vision.pipeline import REGION_MM, Pipeline
 
 MARGIN_PX = 64
 """Allows for error in the detected tag position and the wider crop of the right image."""

@@ -19,7 +19,8 @@ from scipy.optimize import minimize
 from export.data.render_orchard import TUNING, iter_pair_folders
 from export.evaluate.ablation import ObservedPipeline, analyze_pair
 from fieldcam.types import Settings
-from fieldcam.vision.model_registry import Uncertainty, find_models
+from fieldcam.types.results import Uncertainty
+from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 
 Floats = npt.NDArray[np.float64]

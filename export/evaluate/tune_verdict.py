@@ -19,7 +19,6 @@ import numpy as np
 
 from export.data.render_orchard import TUNING, iter_pair_folders
 from export.data.rendered import PixelTruth, RenderedPair, read_truth
-from fieldcam._util.color import as_gray
 from fieldcam.calibration.drift import (
     DRIFT_SIZE,
     compute_excess_size_error,
@@ -27,6 +26,7 @@ from fieldcam.calibration.drift import (
     row_disagreement_px,
     tag_disparity_px,
 )
+from fieldcam.calibration.rectification import as_gray
 from fieldcam.io.images import read_image
 from fieldcam.types import (
     FARTHEST_MM,
@@ -39,7 +39,7 @@ from fieldcam.types import (
 )
 from fieldcam.vision import verdict
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.pipeline import Pipeline, get_tag_region
 from fieldcam.vision.quality import (
     LIT,
     get_central_region,
@@ -49,7 +49,6 @@ from fieldcam.vision.quality import (
     measure_tag_blur_px,
     measure_white_level,
 )
-from fieldcam.vision.regions import get_tag_region
 from fieldcam.vision.tags import choose_tag, detect_tags, find_in_right
 
 PHOTOGRAPHS = Path("../shared/real")

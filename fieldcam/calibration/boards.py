@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam._util.color import as_gray
+from fieldcam.calibration.rectification import as_gray
 from fieldcam.errors import InputError
 from fieldcam.types import ImageU8
 

@@ -1,4 +1,4 @@
-"""Demosaicing and rectification of raw stereo pairs."""
+"""Preparation of raw stereo pairs: demosaicing, grayscale conversion and rectification."""
 
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -109,3 +109,8 @@ def load_calibrated_camera(
 def load_cached_camera(calibration: Path, size_px: tuple[int, int]) -> CalibratedCamera:
     """Load a calibrated camera from a file that never changes, caching the result."""
     return load_calibrated_camera(calibration, size_px)
+
+
+def as_gray(image: ImageU8) -> ImageU8:
+    """Convert an (H, W, 3) RGB image to (H, W) luminance. Grayscale is returned unchanged."""
+    return image if image.ndim == 2 else np.asarray(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY))

@@ -81,7 +81,7 @@ def _measure_brightness(image: ImageU8) -> Brightness:
 
 def _check_pairing(pair: StereoPair) -> ReasonCode | None:
     """Return the reason code if the images look swapped or do not match, or else None."""
-    from fieldcam._util.color import as_gray
+    from fieldcam.calibration.rectification import as_gray
     from fieldcam.vision.quality import get_central_region, match_patches
     from fieldcam.vision.verdict import judge_pairing
 

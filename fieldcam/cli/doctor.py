@@ -97,7 +97,7 @@ def _check_machine() -> Check:
 def check_clock() -> Check:
     """Check that the system date is plausible."""
     from fieldcam.session.setup import format_clock_warning, to_visit_date
-    from fieldcam.store.clock import now
+    from fieldcam.store.rows.base import now
 
     day = to_visit_date(now())
     warning = format_clock_warning(day, ())

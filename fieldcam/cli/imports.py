@@ -82,7 +82,7 @@ def _run_import(arguments: argparse.Namespace) -> None:
 def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[ImportOutcome]:
     """Import the folder's stereo pairs into the block, yielding each pair's outcome."""
     from fieldcam.dataset.importer import ImportOptions, import_pairs
-    from fieldcam.session.wiring import start_analysis
+    from fieldcam.session.walk import start_analysis
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.rows.orchard import Block
     from fieldcam.store.store import open_store

@@ -137,7 +137,7 @@ def _confirm_recovery(path: Path) -> bool:
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
     from fieldcam.dataset.backlog import analyze_backlog, find_simulated_calibration
-    from fieldcam.session.wiring import start_analysis
+    from fieldcam.session.walk import start_analysis
     from fieldcam.store.queries.walks import list_pending_captures
     from fieldcam.store.store import open_unchecked
     from fieldcam.sync.state import list_remotes

@@ -27,7 +27,7 @@ from fieldcam.types import Settings
 
 if TYPE_CHECKING:
     from fieldcam.dataset.reprocess import Activation, ReprocessOutcome
-    from fieldcam.store.queries.results import AnalysisConfig, CaptureResults, ResultTotals
+    from fieldcam.store.queries.captures import AnalysisConfig, CaptureResults, ResultTotals
     from fieldcam.store.store import Store
     from fieldcam.types import EntryId
     from fieldcam.types.state import WorkerConfig
@@ -119,7 +119,7 @@ def _run_reprocess(arguments: argparse.Namespace) -> None:
 def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
     """Make each capture's original analysis result active again and print what changed."""
     from fieldcam.dataset.reprocess import activate_results
-    from fieldcam.store.queries.results import list_captures_as_first_analyzed
+    from fieldcam.store.queries.captures import list_captures_as_first_analyzed
 
     activation = activate_results(store, list_captures_as_first_analyzed(store.database, block))
     if arguments.json:
@@ -137,7 +137,7 @@ def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) 
 
 def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
     """Reanalyze stored captures with the chosen networks and settings; print a summary."""
-    from fieldcam.store.queries.results import AnalysisConfig
+    from fieldcam.store.queries.captures import AnalysisConfig
 
     models = load_verified_models(arguments.data, arguments.models)
     config = AnalysisConfig(models.hashes, Settings(arguments.method, arguments.stereo))
@@ -157,7 +157,7 @@ def _process(
     The new results are also made the active ones if the arguments ask for it.
     """
     from fieldcam.dataset.reprocess import activate_results
-    from fieldcam.store.queries.results import compute_totals, list_captures_by_config
+    from fieldcam.store.queries.captures import compute_totals, list_captures_by_config
 
     pending = [
         each for each in list_captures_by_config(store.database, config, block) if each.made is None

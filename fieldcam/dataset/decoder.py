@@ -10,7 +10,7 @@ from pathlib import Path
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import ImageReadError
 from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw
-from fieldcam.store.objects import check_not_offloaded
+from fieldcam.store.folder import check_not_offloaded
 from fieldcam.types import ImageU8
 
 TIMEOUT_S = 20.0

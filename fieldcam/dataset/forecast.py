@@ -53,9 +53,9 @@ from fieldcam.store.queries.blocks import (
     list_sprays,
     list_visits,
 )
+from fieldcam.store.queries.captures import count_analyzed_differently
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
-from fieldcam.store.queries.results import count_analyzed_differently
 from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId
 
 COMPARED = (Association.GEOMETRY, Association.SIZE_ORDER)

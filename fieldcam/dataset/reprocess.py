@@ -19,8 +19,8 @@ from fieldcam.session.actions.context import learn_cluster
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import store_inactive_result
 from fieldcam.session.view import WalkView, find_expectation
-from fieldcam.store.objects import check_not_offloaded
-from fieldcam.store.queries.results import (
+from fieldcam.store.folder import check_not_offloaded
+from fieldcam.store.queries.captures import (
     CaptureResults,
     get_referenced_results,
     iter_result_annotations,

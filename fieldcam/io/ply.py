@@ -7,7 +7,7 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam.types import DisparityWindow, ImageU8, ReviewedCapture
-from fieldcam.vision.clouds import CloudParameters, back_project, find_depth_edges
+from fieldcam.vision.clustering import CloudParameters, back_project, find_depth_edges
 
 NO_FRUITLET = -1
 VERTEX = np.dtype(

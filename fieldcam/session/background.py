@@ -21,8 +21,7 @@ from fieldcam.camera.gps import Receiver, Source
 from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.store.connection import connect_read_only
-from fieldcam.store.folder import DataFolder, find_database
-from fieldcam.store.objects import Objects, get_objects
+from fieldcam.store.folder import DataFolder, Objects, find_database, get_objects
 from fieldcam.store.recovery.integrity import FileProblem, rehash_old
 from fieldcam.sync.push import push_folder
 from fieldcam.sync.remotes import open_remote

@@ -8,8 +8,7 @@ from sqlite_utils import Database
 
 from fieldcam.calibration.drift import TagSizes, collect_tag_sizes
 from fieldcam.session.background import SyncSummary, summarize_sync
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.objects import get_objects
+from fieldcam.store.folder import DiskSpace, get_objects
 from fieldcam.store.queries.captures import (
     estimate_bytes_per_capture,
     find_last_camera,

@@ -18,7 +18,6 @@ from fieldcam.growth.warnings import MAX_SEASON
 from fieldcam.io.capture_folders import recording_day
 from fieldcam.session.blocks import import_route
 from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
-from fieldcam.store.clock import Moment, now
 from fieldcam.store.journal import get_logical_time
 from fieldcam.store.queries.blocks import (
     find_block,
@@ -41,6 +40,7 @@ from fieldcam.store.queries.walks import (
     load_resume_state,
 )
 from fieldcam.store.rows.annotations import Undo
+from fieldcam.store.rows.base import Moment, now
 from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Spray, Tree
 from fieldcam.store.rows.walk import Event, EventKind, VisitDay
 from fieldcam.store.store import Store

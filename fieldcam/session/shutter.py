@@ -17,7 +17,7 @@ from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
 from fieldcam.session.aiming import Aiming
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.view import Location
-from fieldcam.store.clock import Moment, now
+from fieldcam.store.rows.base import Moment, now
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, Expectation, Position, RawPair, SavedCapture, cluster_name

@@ -15,8 +15,7 @@ from fieldcam._util.text import format_count
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedRow, SimulatedVisit, describe_block
 from fieldcam.session.blocks import import_route
 from fieldcam.session.calibration import store_fixed_calibration
-from fieldcam.session.walk import LiveWalk
-from fieldcam.session.wiring import WalkConfig
+from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.walks import is_planned

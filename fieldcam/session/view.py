@@ -6,8 +6,8 @@ from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.store.folder import get_objects
 from fieldcam.store.journal import get_change_token
-from fieldcam.store.objects import get_objects
 from fieldcam.store.queries.blocks import get_trees, list_visits
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.history import (

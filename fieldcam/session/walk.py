@@ -1,4 +1,4 @@
-"""The live walk, which any screen or test can drive.
+"""The live walk, which any screen or test can drive, and its assembly from a camera and a worker.
 
 The camera thread takes and saves captures (`Shutter`), and the walk's thread handles everything
 else, so neither a slow exposure nor a slow analysis delays a decision. Commands return immediately.
@@ -8,9 +8,12 @@ them.
 
 import threading
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
 from queue import SimpleQueue
+
+from sqlite_utils import Database
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Source
@@ -23,14 +26,18 @@ from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsT
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
+from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import Shot, Shutter
 from fieldcam.session.view import WalkView
+from fieldcam.store.queries.blocks import get_tag_size_mm
+from fieldcam.store.queries.captures import get_row
 from fieldcam.store.results import CORRUPT_REASON
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, events
 from fieldcam.types import commands as c
-from fieldcam.types.events import DateChange
-from fieldcam.types.state import AnalysisStatus, CameraState
+from fieldcam.types.events import DateChange, Listener
+from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
+from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
 
 _QueuedCommand = (
     c.Shoot | c.SecondView | c.RestartAnalysis | c.StartSync | c.Refresh | c.WriteCommand
@@ -296,3 +303,56 @@ class LiveWalk:
         self._notify(event)
         if shot is not None and isinstance(event, events.Saved):
             self._results.submit(event.capture, shot.expectation, urgent=True)
+
+
+def _ignore_status(status: AnalysisStatus) -> None:
+    """Ignore a status change."""
+
+
+def start_analysis(
+    setup: WorkerConfig,
+    data: Path,
+    changed: Callable[[AnalysisStatus], None] = _ignore_status,
+    limits: WorkerLimits = DEFAULT_LIMITS,
+) -> Supervisor:
+    """Start the analysis worker, logging its output in the data folder."""
+    return Supervisor(setup, data / "logs" / "analysis.log", changed, limits)
+
+
+@dataclass(frozen=True, slots=True)
+class WalkConfig:
+    """The camera and worker configuration for a walk."""
+
+    open_camera: Callable[[], FlashStereoDevice]
+    """Opens the camera or raises CameraUnpluggedError. It is called again after a loss."""
+    config: WorkerConfig
+    limits: WorkerLimits = DEFAULT_LIMITS
+    deadline_s: float = CAPTURE_TIMEOUT_S
+    """The time limit for receiving a pair."""
+    calibration: CameraCalibration | None = None
+    """The calibration stored with each capture, or None if `config` describes the camera."""
+    find_gps: Callable[[], Source | None] = lambda: None
+    """Finds a GPS receiver, which may be plugged in later."""
+
+    def start_walk(
+        self, store: Store, visit: EntryId, listener: Listener, setup: WalkSetup | None = None
+    ) -> LiveWalk:
+        """Start a walk of this visit. With `setup`, the date is checked before each capture."""
+        analysis = with_block_tag_size(self.config, store.database, visit)
+        return LiveWalk(
+            store,
+            visit,
+            self.open_camera,
+            lambda changed: start_analysis(analysis, store.folder.path, changed, self.limits),
+            listener,
+            self.deadline_s,
+            self.calibration,
+            **({} if setup is None else {"another_day": setup.check_date}),
+            find_gps=self.find_gps,
+        )
+
+
+def with_block_tag_size(setup: WorkerConfig, database: Database, visit: EntryId) -> WorkerConfig:
+    """Return a worker configuration with the block's tag size, which previews use too."""
+    size_mm = get_tag_size_mm(database, get_row(database, "visit", visit)["block"])
+    return replace(setup, settings=replace(setup.settings, tag_size_mm=size_mm))

@@ -19,12 +19,10 @@ from sqlite_utils import Database
 
 from fieldcam.errors import ImageReadError, StorageError
 from fieldcam.io.images_raw import decode_raw, encode_raw, raw_suffix
-from fieldcam.store.clock import Moment, format_utc
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.folder import DataFolder
-from fieldcam.store.objects import SIDECAR_SUFFIX, Objects, check_not_offloaded
+from fieldcam.store.folder import SIDECAR_SUFFIX, DataFolder, Objects, check_not_offloaded
 from fieldcam.store.queries.captures import read_capture_row
-from fieldcam.store.rows.base import from_columns, to_columns
+from fieldcam.store.rows.base import Moment, format_utc, from_columns, to_columns
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.rows.walk import Capture, Visit
 from fieldcam.types import DataKind, EntryId, ImageU8, Position, RawPair, SavedCapture

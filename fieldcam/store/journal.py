@@ -15,7 +15,6 @@ from typing import Any
 import msgspec
 from sqlite_utils import Database
 
-from fieldcam.store.clock import Moment, format_utc, get_machine_id, now
 from fieldcam.store.connection import (
     fetch_rows,
     get_database_path,
@@ -23,7 +22,16 @@ from fieldcam.store.connection import (
     translate_sqlite_errors,
     write_transaction,
 )
-from fieldcam.store.rows.base import Draft, Row, new_id, to_columns
+from fieldcam.store.rows.base import (
+    Draft,
+    Moment,
+    Row,
+    format_utc,
+    get_machine_id,
+    new_id,
+    now,
+    to_columns,
+)
 from fieldcam.store.rows.orchard import Device
 from fieldcam.types import EntryId
 

@@ -15,8 +15,13 @@ from sqlite_utils import Database
 
 from fieldcam.errors import CorruptDatabaseError, DatabaseVersionError, StorageError
 from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.folder import DataFolder, DiskSpace, find_database, open_existing_folder
-from fieldcam.store.objects import Objects
+from fieldcam.store.folder import (
+    DataFolder,
+    DiskSpace,
+    Objects,
+    find_database,
+    open_existing_folder,
+)
 from fieldcam.store.recovery.integrity import check_rows
 from fieldcam.store.results import CorruptResult, find_corrupt_results
 from fieldcam.store.schema import check_version, get_schema_version, is_schema_current

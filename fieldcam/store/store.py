@@ -24,24 +24,26 @@ from fieldcam.store.captures import (
     get_camera_metadata,
     save_image,
 )
-from fieldcam.store.clock import Moment, now
 from fieldcam.store.connection import connect, fetch_rows, write_transaction
 from fieldcam.store.folder import (
+    CALIBRATION_SUFFIX,
+    SIDECAR_SUFFIX,
     DataFolder,
     DiskSpace,
     FolderLock,
+    Objects,
     check_marker,
     find_database,
+    locate_capture,
     open_data_folder,
     open_existing_folder,
 )
 from fieldcam.store.journal import Clock, Identity, append, identify
-from fieldcam.store.objects import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, Objects, locate_capture
 from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.captures import has_calibration
 from fieldcam.store.recovery.integrity import check_rows
 from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.base import Draft, Row, new_id, to_columns
+from fieldcam.store.rows.base import Draft, Moment, Row, new_id, now, to_columns
 from fieldcam.store.rows.orchard import Block, Operator, Tree
 from fieldcam.store.rows.walk import (
     Capture,

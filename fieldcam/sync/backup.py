@@ -8,8 +8,7 @@ from sqlite_utils import Database
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError
-from fieldcam.store.folder import DataFolder
-from fieldcam.store.objects import read_offloaded_images
+from fieldcam.store.folder import DataFolder, read_offloaded_images
 from fieldcam.store.recovery.integrity import get_owner_labels, get_referenced_files
 from fieldcam.sync.layout import LOG_FOLDER, get_object_path, is_intact
 from fieldcam.sync.push import push_folder

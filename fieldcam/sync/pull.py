@@ -23,10 +23,9 @@ from fieldcam.io.atomic import (
     to_storage_error,
     write_durably,
 )
-from fieldcam.store.folder import FolderLock
+from fieldcam.store.folder import FolderLock, Objects, read_offloaded_images
 from fieldcam.store.ingest import IngestResult, RowBatch, RowOutcome, ingest_rows
 from fieldcam.store.journal import STAGING_FOLDER, SYNC_STATE_FOLDER
-from fieldcam.store.objects import Objects, read_offloaded_images
 from fieldcam.store.queries.devices import StoredObject, get_ingested_logs, list_stored_objects
 from fieldcam.store.recovery.integrity import FileFault, FileProblem
 from fieldcam.store.recovery.orphans import has_pulled_files

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from sqlite_utils import Database
 
+from fieldcam.store.folder import Objects, read_offloaded_images
 from fieldcam.store.ingest import derive_clone_ids
-from fieldcam.store.objects import Objects, read_offloaded_images
 from fieldcam.store.queries.devices import StoredCapture, get_local_device, list_stored_captures
 from fieldcam.sync.layout import LogName, SeqRanges
 from fieldcam.sync.remotes import identify_disk, identify_office_disk

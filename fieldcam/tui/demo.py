@@ -31,8 +31,7 @@ from fieldcam.session.simulation import (
     ensure_tagged_block,
 )
 from fieldcam.session.view import VisitView
-from fieldcam.session.walk import LiveWalk
-from fieldcam.session.wiring import WalkConfig
+from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.folder import find_database, resolve_data_path
 from fieldcam.store.queries.blocks import list_blocks, list_visits
 from fieldcam.store.queries.walks import load_route

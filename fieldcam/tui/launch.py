@@ -17,8 +17,7 @@ from fieldcam.errors import (
 )
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import LiveWalk
-from fieldcam.session.wiring import WalkConfig
+from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.folder import find_database
 from fieldcam.store.recovery.integrity import check_images, check_rows
 from fieldcam.store.recovery.repair import format_recovery, recover

@@ -1,5 +1,6 @@
 """The analysis result of one stereo pair, and its verdict."""
 
+import math
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -252,3 +253,29 @@ class AnalysisResult:
     def target(self) -> tuple[Fruitlet, ...]:
         """The fruitlets of the tagged cluster."""
         return tuple(f for f in self.fruitlets if f.in_target)
+
+
+@dataclass(frozen=True, slots=True)
+class Uncertainty:
+    """The error model of a diameter, fitted to true errors by `export.evaluate.tune_uncertainty`.
+
+    The components are independent. The outline's standard deviation alone is too small, because the
+    errors of its points are correlated and the depth has an error too.
+    """
+
+    of_outline: float = 2.53
+    """The factor on the outline's standard deviation."""
+    of_width: float = 0.0
+    """The factor on the network's predicted width error, if there is one."""
+    least_mm: float = 0.0
+    of_diameter: float = 0.0051
+
+    def sd_mm(self, diameter_mm: float, outline_sd_mm: float, width_sd: float | None) -> float:
+        """Return a diameter's standard deviation. `width_sd` is relative to the diameter."""
+        parts = (
+            self.of_outline * outline_sd_mm,
+            self.of_width * (width_sd or 0.0) * diameter_mm,
+            self.least_mm,
+            self.of_diameter * diameter_mm,
+        )
+        return math.hypot(*parts)

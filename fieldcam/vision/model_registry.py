@@ -18,6 +18,7 @@ from typing import Any
 from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
 from fieldcam.errors import InputError, ModelError
 from fieldcam.io.atomic import write_durably
+from fieldcam.types.results import Uncertainty
 
 MANIFEST_NAME = "manifest.json"
 MANIFEST_SCHEMA = 1
@@ -66,32 +67,6 @@ class ModelFile:
     origin: Origin
     metadata: Mapping[str, Any]
     """The whole manifest entry, including the training setup, seeds, data and measured accuracy."""
-
-
-@dataclass(frozen=True, slots=True)
-class Uncertainty:
-    """The error model of a diameter, fitted to true errors by `export.evaluate.tune_uncertainty`.
-
-    The components are independent. The outline's standard deviation alone is too small, because the
-    errors of its points are correlated and the depth has an error too.
-    """
-
-    of_outline: float = 2.53
-    """The factor on the outline's standard deviation."""
-    of_width: float = 0.0
-    """The factor on the network's predicted width error, if there is one."""
-    least_mm: float = 0.0
-    of_diameter: float = 0.0051
-
-    def sd_mm(self, diameter_mm: float, outline_sd_mm: float, width_sd: float | None) -> float:
-        """Return a diameter's standard deviation. `width_sd` is relative to the diameter."""
-        parts = (
-            self.of_outline * outline_sd_mm,
-            self.of_width * (width_sd or 0.0) * diameter_mm,
-            self.least_mm,
-            self.of_diameter * diameter_mm,
-        )
-        return math.hypot(*parts)
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,7 +23,7 @@ from fieldcam.types import (
     Mask,
     Region,
 )
-from fieldcam.vision.clouds import FruitletCloud
+from fieldcam.vision.clustering import FruitletCloud
 from fieldcam.vision.segmentation import is_cut
 
 MIN_COMPONENT_FRACTION = 0.05

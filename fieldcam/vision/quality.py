@@ -19,8 +19,8 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam._util.color import as_gray
 from fieldcam.calibration.drift import compute_tag_size_error
+from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import (
     Calibration,
     DisparityWindow,

@@ -14,7 +14,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam._util.color import as_gray
+from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import BoolMask, DisparityWindow, FloatMap, ImageU8, Region, StereoPair
 from fieldcam.vision.model_registry import StereoModel
 from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input

@@ -17,8 +17,8 @@ import cv2
 import numpy as np
 from pupil_apriltags import Detection, Detector
 
-from fieldcam._util.color import as_gray
 from fieldcam.calibration.boards import count_markers
+from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import TAG_SIZE_MM, Calibration, FloatMap, Floats, ImageU8, Region, TagPose
 
 REACH_PX = 3.0

@@ -34,7 +34,7 @@ from fieldcam.errors import (
     RemoteUnreachableError,
 )
 from fieldcam.store.captures import CaptureContent, read_capture
-from fieldcam.store.objects import CALIBRATION_SUFFIX
+from fieldcam.store.folder import CALIBRATION_SUFFIX
 from fieldcam.store.queries.captures import read_tag_size_mm
 from fieldcam.types import AnalysisResult, Calibration, Expectation, SavedCapture, Settings
 from fieldcam.types.serialization import EncodedResult, dump_result, parse_result

@@ -20,8 +20,7 @@ from synced_folders import Laptop, Office
 from walks.stored import StoredWalk
 
 from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.folder import find_database
-from fieldcam.store.objects import Objects
+from fieldcam.store.folder import Objects, find_database
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.base import Draft, new_id
 from fieldcam.store.rows.walk import Capture, Event, EventKind

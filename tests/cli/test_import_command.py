@@ -42,7 +42,7 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
         assert setup == WorkerConfig(None, data=data)
         yield ImmediateAnalyzer(fake)
 
-    monkeypatch.setattr("fieldcam.session.wiring.start_analysis", start_fake)
+    monkeypatch.setattr("fieldcam.session.walk.start_analysis", start_fake)
     return fake
 
 

@@ -16,15 +16,15 @@ from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.queries.history import list_cluster_captures
-from fieldcam.store.queries.measurements import list_named_fruitlets
-from fieldcam.store.queries.results import (
+from fieldcam.store.queries.captures import (
     CaptureResults,
     compute_totals,
     count_analyzed_differently,
     list_captures_as_first_analyzed,
     list_captures_by_config,
 )
+from fieldcam.store.queries.history import list_cluster_captures
+from fieldcam.store.queries.measurements import list_named_fruitlets
 from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.fruit import ManualMatch

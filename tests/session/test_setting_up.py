@@ -12,9 +12,9 @@ from fieldcam.errors import InputError, StorageFullError
 from fieldcam.io.route_table import read_route
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import SetupState, WalkSetup, to_visit_date
-from fieldcam.store.clock import Moment
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.walks import load_route
+from fieldcam.store.rows.base import Moment
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
 from fieldcam.types import Setting

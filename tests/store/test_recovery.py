@@ -29,7 +29,6 @@ from fieldcam.errors import (
 )
 from fieldcam.io.capture_folders import read_capture_folder
 from fieldcam.store.captures import Sidecar, dump_sidecar, load_sidecar
-from fieldcam.store.clock import Moment
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME
 from fieldcam.store.read_only import open_read_only
@@ -37,6 +36,7 @@ from fieldcam.store.recovery.integrity import full_check, rehash
 from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.base import Moment
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.rows.walk import Capture
 from fieldcam.store.store import open_store

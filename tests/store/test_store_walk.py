@@ -10,12 +10,12 @@ from factories.results import TAG, encoded, make_analysis_result
 from walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.store.queries.blocks import get_settings, list_blocks, list_sprays, list_visits
+from fieldcam.store.queries.captures import CaptureResults
 from fieldcam.store.queries.history import (
     find_capture_record,
     list_cluster_captures,
     list_cluster_marks,
 )
-from fieldcam.store.queries.results import CaptureResults
 from fieldcam.store.queries.walks import (
     compute_visit_times,
     get_expectation,

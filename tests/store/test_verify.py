@@ -13,8 +13,7 @@ from walks.stored import SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME
-from fieldcam.store.objects import SIDECAR_SUFFIX, Objects
+from fieldcam.store.folder import DATABASE_NAME, MARKER_NAME, SIDECAR_SUFFIX, Objects
 from fieldcam.store.recovery.verify import verify_folder
 
 Capture = pytest.CaptureFixture[str]

@@ -18,8 +18,7 @@ from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, ImageOffloadedError
 from fieldcam.store.captures import read_capture
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.objects import OFFLOADED_FOLDER
+from fieldcam.store.folder import DATABASE_NAME, OFFLOADED_FOLDER
 from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.store.recovery.integrity import check_images
 from fieldcam.store.recovery.repair import recover

@@ -160,7 +160,7 @@ FLAWS: dict[str, dict[str, Callable[..., object]]] = {
     "images": {"fieldcam.io.atomic.os.fsync": _nothing},
     "names": {
         "fieldcam.io.atomic.fsync_folder": _nothing,
-        "fieldcam.store.objects.fsync_folder": _nothing,
+        "fieldcam.store.folder.fsync_folder": _nothing,
     },
 }
 """For each flaw, the functions that are replaced so that something is not made durable."""

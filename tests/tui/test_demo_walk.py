@@ -28,8 +28,7 @@ from fieldcam.errors import (
 )
 from fieldcam.simulator import BlockPlan, Faults
 from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.folder import DATABASE_NAME, DiskSpace
-from fieldcam.store.objects import Objects
+from fieldcam.store.folder import DATABASE_NAME, DiskSpace, Objects
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -145,7 +144,7 @@ def pipeline(
         direct = CaptureAnalyzer(cast(Pipeline, fake), setup.camera, Settings())
         return InlineAnalysis(Encoding(direct), fake)
 
-    monkeypatch.setattr("fieldcam.session.wiring.start_analysis", start)
+    monkeypatch.setattr("fieldcam.session.walk.start_analysis", start)
     monkeypatch.setattr("fieldcam.simulator.render_capture", fake_capture)
     return fake
 

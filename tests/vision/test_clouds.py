@@ -5,7 +5,7 @@ import pytest
 from synthetic_fruit import CAMERA, Fruit, draw
 
 from fieldcam.types import Calibration, DisparityWindow, Mask, Region
-from fieldcam.vision.clouds import (
+from fieldcam.vision.clustering import (
     PAPER_CLOUDS,
     CloudParameters,
     back_project,

@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 
 from fieldcam.types import FloatMap, Floats, Instance, Mask
-from fieldcam.vision.ellipse import EllipseFit, fit_ellipse
 from fieldcam.vision.outline import (
     find_occluded_arc,
     find_true_edge,
     trace_pixel_outline,
     trace_zero_contour,
 )
+from fieldcam.vision.sizing import EllipseFit, fit_ellipse
 
 SIDE = 120
 ROWS, COLUMNS = np.mgrid[0:SIDE, 0:SIDE].astype(np.float64)

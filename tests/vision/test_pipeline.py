@@ -32,8 +32,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.regions import compute_search_radius_px, get_tag_region
+from fieldcam.vision.pipeline import Pipeline, compute_search_radius_px, get_tag_region
 from fieldcam.vision.segmentation import Detections
 from fieldcam.vision.stereo import RaftMatcher, match_region
 

@@ -9,7 +9,7 @@ from export.benchmarks.tables import CANDIDATES, PAPER
 from export.evaluate.ablation import DEFAULT, LABELS, build_sizing_variants, format_table
 from export.evaluate.sizes import Outcome
 from fieldcam.types import Region
-from fieldcam.vision.clouds import compute_cloud
+from fieldcam.vision.clustering import compute_cloud
 from fieldcam.vision.outline import build_observations
 from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 

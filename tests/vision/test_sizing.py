@@ -8,8 +8,8 @@ import pytest
 from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 
 from fieldcam.types import DisparityWindow, Flag, Region
-from fieldcam.vision.clouds import compute_cloud
-from fieldcam.vision.model_registry import Uncertainty
+from fieldcam.types.results import Uncertainty
+from fieldcam.vision.clustering import compute_cloud
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.sizing import (
     Corrections,

@@ -11,10 +11,10 @@ from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from sqlite_utils import Database
 
 from fieldcam.store.captures import Sidecar
-from fieldcam.store.clock import Moment
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision
+from fieldcam.store.rows.base import Moment
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.rows.walk import Capture
 from fieldcam.store.store import Store, open_store

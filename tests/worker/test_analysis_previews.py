@@ -9,23 +9,14 @@ from factories.results import CAMERA
 from synthetic_tags import IMAGE_CORNERS, draw_tag
 from watched_analysis import LONG_S, Watch, pair
 
-from fieldcam._util.subprocesses import (
-    FrameDecoder,
-    ProtocolError,
-    Wakeup,
-    encode_frame,
-)
+from fieldcam._util.subprocesses import FrameDecoder, ProtocolError, Wakeup, encode_frame
 from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.types import Calibration, Expectation
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig
 from fieldcam.vision.tags import detect_tags
 from fieldcam.worker.analyzer import VisionBackend
-from fieldcam.worker.protocol import (
-    FindTags,
-    decode_reply,
-    encode_reply,
-)
+from fieldcam.worker.protocol import FindTags, decode_reply, encode_reply
 from fieldcam.worker.supervisor import PreviewJob, WorkQueue
 
 RANGE_MM = 440.0

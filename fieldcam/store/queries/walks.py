@@ -9,12 +9,11 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam._util.text import normalize_name
-from fieldcam.store.clock import Moment, seconds_between
 from fieldcam.store.connection import fetch_rows, get_database_path
-from fieldcam.store.objects import locate_capture
+from fieldcam.store.folder import locate_capture
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.captures import get_row
-from fieldcam.store.rows.base import from_columns
+from fieldcam.store.rows.base import Moment, from_columns, seconds_between
 from fieldcam.store.rows.walk import EventKind
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,

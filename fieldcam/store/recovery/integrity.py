@@ -26,11 +26,11 @@ from fieldcam.store.connection import (
     get_wal_path,
     make_corruption_error,
 )
-from fieldcam.store.folder import find_database
-from fieldcam.store.objects import (
+from fieldcam.store.folder import (
     CALIBRATION_SUFFIX,
     SIDECAR_SUFFIX,
     Objects,
+    find_database,
     read_offloaded_images,
 )
 from fieldcam.store.temp_copy import open_pristine

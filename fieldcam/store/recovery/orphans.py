@@ -14,8 +14,8 @@ from typing import Any
 from fieldcam.io.atomic import TEMP_FILE_GLOB
 from fieldcam.store.captures import Sidecar
 from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, read_offloaded_images
 from fieldcam.store.journal import STAGING_FOLDER
-from fieldcam.store.objects import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, read_offloaded_images
 from fieldcam.store.queries.blocks import SAME_BLOCK
 from fieldcam.store.queries.captures import has_cluster
 from fieldcam.store.rows.base import Draft, EntryReason, Row, new_id

@@ -27,11 +27,11 @@ from fieldcam.store.folder import (
     DataFolder,
     DiskSpace,
     FolderLock,
+    Objects,
     find_database,
     read_data_kind,
 )
 from fieldcam.store.journal import insert
-from fieldcam.store.objects import Objects
 from fieldcam.store.recovery.integrity import (
     FileProblem,
     check_file,

@@ -10,10 +10,9 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import StorageFullError
 from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.captures import iter_sidecars
-from fieldcam.store.clock import now
 from fieldcam.store.connection import fetch_rows
+from fieldcam.store.folder import read_offloaded_images
 from fieldcam.store.journal import Clock, Identity
-from fieldcam.store.objects import read_offloaded_images
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,
@@ -35,6 +34,7 @@ from fieldcam.store.results import (
     format_corrupt_results,
     revoke_corrupt_results,
 )
+from fieldcam.store.rows.base import now
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId
 

@@ -15,8 +15,13 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, MissingRowsError
 from fieldcam.store.captures import Sidecar, load_sidecar
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.folder import find_database, open_existing_folder
-from fieldcam.store.objects import SIDECAR_SUFFIX, Objects, read_offloaded_images
+from fieldcam.store.folder import (
+    SIDECAR_SUFFIX,
+    Objects,
+    find_database,
+    open_existing_folder,
+    read_offloaded_images,
+)
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,

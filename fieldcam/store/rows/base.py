@@ -1,27 +1,32 @@
-"""The base class of rows, and conversion between rows and columns.
+"""The base class of rows, their timestamps, and conversion between rows and columns.
 
 A row is a frozen dataclass whose fields are its table's columns. Its ID, author, time and reason
 are added when it is appended. Class attributes declare the rest: the label for undo messages, the
 subject, and the key under which later rows supersede earlier ones.
 
-Subjects are SQL expressions in which the row has the alias `word`.
+Subjects are SQL expressions in which the row has the alias `item`.
 """
 
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
-from datetime import date
+from datetime import UTC, date, datetime
 from enum import Enum, StrEnum
 from functools import cache, partial
+from hashlib import sha256
+from pathlib import Path
+from socket import gethostname
 from types import NoneType
 from typing import Any, ClassVar, TypeVar, get_args, get_origin, get_type_hints
 from uuid import uuid4
 
-from fieldcam.store.clock import Moment
 from fieldcam.types import EntryId
 
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+_MACHINE_IDS = (Path("/etc/machine-id"), Path("/var/lib/dbus/machine-id"))
 _CAPTURES_SQL = "(SELECT value FROM json_each(here.captures))"
 _RESULTS_SQL = f"(SELECT id FROM result WHERE capture IN {_CAPTURES_SQL})"
 _DataclassT = TypeVar("_DataclassT")
@@ -29,6 +34,66 @@ LetterLookup = Callable[[EntryId, int], str]
 """A function that returns the display letter of a fruitlet in a result."""
 _ColumnReader = Callable[[Any], object]
 """A function that converts a column value to its field's type."""
+
+
+@dataclass(frozen=True, slots=True)
+class Moment:
+    """A point in time."""
+
+    utc: datetime
+    """The timezone-aware wall-clock time."""
+    utc_offset_min: int
+    """Local time minus UTC."""
+    boot: str
+    """The kernel's boot ID."""
+    boot_ns: int
+    """The monotonic time since boot, including suspend."""
+
+
+def now() -> Moment:
+    """Return the current UTC time with the local offset, boot ID and time since boot."""
+    local = datetime.now().astimezone()
+    offset = local.utcoffset()
+    minutes = 0 if offset is None else round(offset.total_seconds() / 60)
+    boot_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+    return Moment(local.astimezone(UTC), minutes, _read_boot_id(), boot_ns)
+
+
+def seconds_between(earlier: Moment, later: Moment) -> float | None:
+    """Return the seconds between two moments, using the boot clock if they share a boot.
+
+    Otherwise the wall clock is used, and None is returned if it ran backward.
+    """
+    if earlier.boot == later.boot:
+        return (later.boot_ns - earlier.boot_ns) / 1e9
+    seconds = (later.utc - earlier.utc).total_seconds()
+    return seconds if seconds >= 0 else None
+
+
+def format_utc(when: datetime) -> str:
+    """Format a time as fixed-width UTC text that sorts chronologically."""
+    return when.astimezone(UTC).isoformat(timespec="microseconds")
+
+
+@cache
+def get_machine_id() -> str:
+    """Return a hash of the machine ID, which itself must stay confidential."""
+    for path in _MACHINE_IDS:
+        try:
+            identifier = path.read_text(encoding="ascii").strip()
+        except (OSError, UnicodeDecodeError):
+            continue
+        if identifier:
+            return sha256(f"fieldcam {identifier}".encode()).hexdigest()
+    return sha256(f"fieldcam {gethostname()}".encode()).hexdigest()
+
+
+@cache
+def _read_boot_id() -> str:
+    try:
+        return _BOOT_ID.read_text(encoding="ascii").strip()
+    except OSError:
+        return ""
 
 
 @dataclass(frozen=True, slots=True)
