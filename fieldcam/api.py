@@ -583,8 +583,8 @@ def _load_pair(
 
 def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
     """Return an image's path and RGB pixels. For an array, the path is `name`."""
-    from fieldcam._util.pixels import as_rgb
     from fieldcam.io.images import read_image
+    from fieldcam.types.images import as_rgb
 
     if not isinstance(source, np.ndarray):
         path = _check_path(name, source, "a path or a NumPy array")

@@ -7,11 +7,11 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam._util.pixels import check_size
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.types import Calibration, FloatMap, ImageU8, PixelFormat, RawPair, StereoPair
+from fieldcam.types.images import check_size
 
 DEMOSAIC = {
     PixelFormat.MONO8: cv2.COLOR_GRAY2RGB,

@@ -52,9 +52,9 @@ def choose_block(database: Database, wanted: str | None, visits: int = 0) -> Blo
 @contextmanager
 def open_data(data: Path | None) -> Iterator[ReadOnlyStore]:
     """Open the `--data` folder read-only, warning on stderr about corrupted results."""
+    from fieldcam.store.captures import format_corrupt_results
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only
-    from fieldcam.store.results import format_corrupt_results
 
     with closing(open_read_only(resolve_data_path(data))) as store:
         if store.corrupt:

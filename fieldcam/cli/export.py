@@ -17,7 +17,6 @@ from fieldcam.errors import FieldcamError, InputError
 if TYPE_CHECKING:
     from sqlite_utils import Database
 
-    from fieldcam._util.pixels import ColorRatio
     from fieldcam.dataset.export import ColorLookup
     from fieldcam.io.block_tables import TableRow
     from fieldcam.store.read_only import ReadOnlyStore
@@ -29,6 +28,7 @@ if TYPE_CHECKING:
         ImageU8,
         ReviewedCapture,
     )
+    from fieldcam.types.images import ColorRatio
     from fieldcam.types.serialization import ResultSchema
 
     FileBuilder = Callable[[Iterable[tuple[ReviewedCapture, ImageU8]]], Iterator[tuple[str, bytes]]]

@@ -8,9 +8,9 @@ from fieldcam.errors import CorruptResultError
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import CaptureAnalyzer, ResultRecorder
 from fieldcam.session.view import WalkView, find_expectation
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.captures import list_active_results
 from fieldcam.store.queries.walks import list_pending_captures
-from fieldcam.store.results import fetch_result
 from fieldcam.store.store import Store
 from fieldcam.types import Calibration, DataKind
 from fieldcam.types.events import AnalysisFailed

@@ -17,9 +17,9 @@ from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.store.captures import format_corrupt_results
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.read_only import ReadOnlyStore
-from fieldcam.store.results import format_corrupt_results
 from fieldcam.types import DataKind, EntryId
 
 Progress = Callable[[Iterable[CachedCluster], int], Iterable[CachedCluster]]

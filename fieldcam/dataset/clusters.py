@@ -8,6 +8,7 @@ from itertools import groupby
 from sqlite_utils import Database
 
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track, View
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import get_tag_size_mm
 from fieldcam.store.queries.history import find_corrected_target, list_cluster_captures
 from fieldcam.store.queries.measurements import (
@@ -17,7 +18,6 @@ from fieldcam.store.queries.measurements import (
     list_match_annotations,
     match_by_name,
 )
-from fieldcam.store.results import fetch_result
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,

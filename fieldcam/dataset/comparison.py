@@ -18,9 +18,9 @@ from fieldcam.dataset.history import choose_tag, list_block_tags
 from fieldcam.growth.rates import NOISE, Growth, compute_growth, flag_growth, is_uncertain_match
 from fieldcam.growth.tracks import ClusterVisit, Track
 from fieldcam.session.view import build_displayed_capture, count_unexplained
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.measurements import StoredVisit
-from fieldcam.store.results import fetch_result
 from fieldcam.types import Answer, Ellipse, EntryId, FruitletRef, Presence, SizeSource
 from fieldcam.types.state import DisplayedCapture, WalkState
 

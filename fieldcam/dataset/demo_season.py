@@ -23,8 +23,8 @@ from fieldcam.simulator.sketch import (
     downsample_calibration,
     sketch_visits,
 )
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.queries.blocks import get_trees
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision, Note, TagCorrection
 from fieldcam.store.rows.base import Moment, Row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize

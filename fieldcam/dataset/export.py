@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from sqlite_utils import Database
 
-from fieldcam._util.pixels import ColorRatio
 from fieldcam.io.block_tables import BlockRows, TableRow
+from fieldcam.store.captures import fetch_result, fetch_verified_document
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
 from fieldcam.store.queries.history import (
     list_annotations,
@@ -16,8 +16,8 @@ from fieldcam.store.queries.history import (
     list_visit_captures,
 )
 from fieldcam.store.queries.measurements import get_fruit_names, list_caliper_sizes
-from fieldcam.store.results import fetch_result, fetch_verified_document
 from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
+from fieldcam.types.images import ColorRatio
 from fieldcam.types.serialization import ResultSchema, parse_result
 
 

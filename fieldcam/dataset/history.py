@@ -20,6 +20,7 @@ from fieldcam.dataset.clusters import (
 )
 from fieldcam.growth.agreement import Agreement, compute_agreement
 from fieldcam.session.view import build_displayed_capture
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.history import (
     list_annotations,
@@ -35,7 +36,6 @@ from fieldcam.store.queries.measurements import (
     pair_measurements,
 )
 from fieldcam.store.queries.walks import compute_visit_times, find_retaken_captures, load_route
-from fieldcam.store.results import fetch_result
 from fieldcam.store.rows.fruit import CaliperSize
 from fieldcam.types import (
     Action,

@@ -8,17 +8,15 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam._util.pixels import ColorRatio, compute_red_green_ratio
 from fieldcam.calibration.rectification import CalibratedCamera, demosaic_pair, load_cached_camera
 from fieldcam.dataset.forecast import CachedCluster
 from fieldcam.errors import CalibrationError, ImageReadError, StorageError
 from fieldcam.growth.tracks import TrackedCluster
 from fieldcam.report.overlay import render_thumbnail
 from fieldcam.store.calibrations import find_current_calibration
-from fieldcam.store.captures import load_raw
+from fieldcam.store.captures import fetch_result, load_raw
 from fieldcam.store.queries.measurements import AcceptedCapture
 from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.store.results import fetch_result
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -28,6 +26,7 @@ from fieldcam.types import (
     SavedCapture,
     StereoPair,
 )
+from fieldcam.types.images import ColorRatio, compute_red_green_ratio
 from fieldcam.types.serialization import ResultSchema
 from fieldcam.worker.analyzer import decode_stored
 

@@ -19,6 +19,7 @@ from fieldcam.session.actions.context import learn_cluster
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import store_inactive_result
 from fieldcam.session.view import WalkView, find_expectation
+from fieldcam.store.captures import fetch_result, fetch_verified_document
 from fieldcam.store.folder import check_not_offloaded
 from fieldcam.store.queries.captures import (
     CaptureResults,
@@ -27,7 +28,6 @@ from fieldcam.store.queries.captures import (
     list_results,
 )
 from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.store.results import fetch_result, fetch_verified_document
 from fieldcam.store.rows.annotations import FruitletMark, TargetCorrection, Undo
 from fieldcam.store.rows.base import Row, to_columns
 from fieldcam.store.rows.fruit import ManualMatch

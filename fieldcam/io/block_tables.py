@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from datetime import date
 from typing import Any
 
-from fieldcam._util.pixels import ColorRatio
 from fieldcam.io.output import round_optional
 from fieldcam.types import (
     ActiveAnnotation,
@@ -18,6 +17,7 @@ from fieldcam.types import (
     SizeSource,
     is_untagged,
 )
+from fieldcam.types.images import ColorRatio
 from fieldcam.types.serialization import FruitletSchema, ResultSchema
 
 FRUITLET_COLUMNS = (

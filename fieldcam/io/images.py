@@ -12,7 +12,6 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam._util.pixels import as_rgb, check_size
 from fieldcam.errors import ImageReadError
 from fieldcam.io.atomic import check_target, write_target
 from fieldcam.io.images_raw import (
@@ -24,6 +23,7 @@ from fieldcam.io.images_raw import (
     validate_image,
 )
 from fieldcam.types import BoolMask, Calibration, ImageU8
+from fieldcam.types.images import as_rgb, check_size
 
 Values = npt.NDArray[np.uint8]
 Run = tuple[int, int]

@@ -7,7 +7,6 @@ from statistics import median
 import cv2
 import numpy as np
 
-from fieldcam._util.pixels import as_rgb
 from fieldcam.report.drawing import (
     Canvas,
     Color,
@@ -21,6 +20,7 @@ from fieldcam.report.drawing import (
     to_point,
 )
 from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, ReasonCode, Status, TagPose
+from fieldcam.types.images import as_rgb
 from fieldcam.vision.outline import trace_pixel_outline
 
 NEIGHBOR_COLORS: tuple[Color, ...] = ((86, 180, 233), (204, 121, 167), (213, 94, 0), (0, 158, 115))

@@ -8,13 +8,13 @@ from sqlite_utils import Database
 
 from fieldcam.calibration.drift import TagSizes, collect_tag_sizes
 from fieldcam.session.background import SyncSummary, summarize_sync
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.folder import DiskSpace, get_objects
 from fieldcam.store.queries.captures import (
     estimate_bytes_per_capture,
     find_last_camera,
     list_recent_results,
 )
-from fieldcam.store.results import fetch_result
 from fieldcam.types import EntryId, LastCamera
 
 MAX_CHECKED_RESULTS = 10

@@ -12,8 +12,8 @@ from fieldcam.session.actions.context import learn_cluster
 from fieldcam.session.aiming import PreviewDetector
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.view import WalkView
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.queries.captures import has_same_failure, may_receive_result
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision, Undo
 from fieldcam.store.rows.base import MIN_LOGICAL_TIME, Draft, EntryReason, new_id
 from fieldcam.store.rows.walk import AnalysisFailure

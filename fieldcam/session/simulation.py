@@ -16,10 +16,10 @@ from fieldcam.camera.simulated import SimulatedCamera, SimulatedRow, SimulatedVi
 from fieldcam.session.blocks import import_route
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.walks import is_planned
-from fieldcam.store.results import fetch_result
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store
 from fieldcam.types import (

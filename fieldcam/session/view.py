@@ -6,6 +6,7 @@ from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.folder import get_objects
 from fieldcam.store.journal import get_change_token
 from fieldcam.store.queries.blocks import get_trees, list_visits
@@ -30,7 +31,6 @@ from fieldcam.store.queries.walks import (
     load_route,
 )
 from fieldcam.store.read_only import ReadOnlyStore
-from fieldcam.store.results import fetch_result
 from fieldcam.store.store import Store
 from fieldcam.types import (
     Action,

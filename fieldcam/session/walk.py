@@ -29,9 +29,9 @@ from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import Shot, Shutter
 from fieldcam.session.view import WalkView
+from fieldcam.store.captures import CORRUPT_REASON
 from fieldcam.store.queries.blocks import get_tag_size_mm
 from fieldcam.store.queries.captures import get_row
-from fieldcam.store.results import CORRUPT_REASON
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, events
 from fieldcam.types import commands as c

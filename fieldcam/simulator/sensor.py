@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 import cv2
 import numpy as np
 
-from fieldcam._util.pixels import to_bayer
 from fieldcam.simulator.meshes import F32
 from fieldcam.types import ImageU8, PixelFormat
+from fieldcam.types.images import to_bayer
 
 
 @dataclass(frozen=True, slots=True)

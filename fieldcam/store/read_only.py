@@ -14,6 +14,7 @@ from typing import TypeVar
 from sqlite_utils import Database
 
 from fieldcam.errors import CorruptDatabaseError, DatabaseVersionError, StorageError
+from fieldcam.store.captures import CorruptResult, find_corrupt_results
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import (
     DataFolder,
@@ -23,7 +24,6 @@ from fieldcam.store.folder import (
     open_existing_folder,
 )
 from fieldcam.store.recovery.integrity import check_rows
-from fieldcam.store.results import CorruptResult, find_corrupt_results
 from fieldcam.store.schema import check_version, get_schema_version, is_schema_current
 from fieldcam.store.temp_copy import TempCopy, compute_fingerprint
 

@@ -13,9 +13,9 @@ from tempfile import TemporaryDirectory
 from sqlite_utils import Database
 
 from fieldcam.io.atomic import translate_disk_errors
+from fieldcam.store.captures import CorruptResult, revoke_corrupt_results
 from fieldcam.store.connection import connect, connect_pristine, get_wal_index_path, get_wal_path
 from fieldcam.store.queries.devices import get_local_device
-from fieldcam.store.results import CorruptResult, revoke_corrupt_results
 from fieldcam.store.schema import is_schema_current, migrate
 
 _SIBLING_FOLDERS = ("objects", "elsewhere", "calibrations")

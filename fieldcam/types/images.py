@@ -1,4 +1,4 @@
-"""Stereo images, the rectified camera model, and regions and masks within an image.
+"""Images, stereo pairs and calibrations, with NumPy-only pixel helpers for the UI process.
 
 Images are RGB uint8 arrays of shape (H, W, 3), with pixel centers at integer coordinates. The
 camera frame is that of the rectified left camera: x right, y down, z forward, in millimeters.
@@ -9,6 +9,7 @@ disparity.
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
@@ -17,6 +18,8 @@ from typing import Any, Self, TypeVar
 
 import numpy as np
 import numpy.typing as npt
+
+from fieldcam.errors import PairMismatchError
 
 ImageU8 = npt.NDArray[np.uint8]
 """(H, W, 3) uint8 RGB, or (H, W) uint8 for one channel."""
@@ -41,6 +44,19 @@ class PixelFormat(StrEnum):
     BAYER_BG8 = "bayer_bg8"
 
 
+Cell = tuple[int, int]
+"""A row and column in a 2 x 2 Bayer cell."""
+BAYER_CELLS: Mapping[PixelFormat, tuple[Cell, Cell, Cell, Cell]] = {
+    PixelFormat.BAYER_RG8: ((0, 0), (0, 1), (1, 0), (1, 1)),
+    PixelFormat.BAYER_GR8: ((0, 1), (0, 0), (1, 1), (1, 0)),
+    PixelFormat.BAYER_GB8: ((1, 0), (0, 0), (1, 1), (0, 1)),
+    PixelFormat.BAYER_BG8: ((1, 1), (0, 1), (1, 0), (0, 0)),
+}
+"""The positions of red, the two greens and blue in each cell."""
+CLIPPED = 250
+"""The level at which a channel may be saturated."""
+MIN_PIXELS = 20
+"""The minimum number of pixels for a meaningful color ratio."""
 REPLAY_SERIALS = ("replay-left", "replay-right")
 """Placeholders for a replayed recording, whose cameras are unknown."""
 
@@ -292,3 +308,53 @@ class DisparityWindow:
         shared = wanted.intersect(self.region)
         found[shared.slices_in(wanted)] = self.disparity_px[shared.slices_in(self.region)]
         return found
+
+
+def as_rgb(image: ImageU8) -> ImageU8:
+    """Expand an (H, W) image to (H, W, 3). An RGB image is returned unchanged."""
+    return image if image.ndim == 3 else np.repeat(image[..., None], 3, axis=2)
+
+
+def to_bayer(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
+    """Sample an (H, W, 3) RGB image through a Bayer filter, returning (H, W)."""
+    kept = np.empty(image.shape[:2], np.uint8)
+    for (row, column), channel in zip(BAYER_CELLS[pixel_format], (0, 1, 1, 2), strict=True):
+        kept[row::2, column::2] = image[row::2, column::2, channel]
+    return kept
+
+
+def check_size(size_px: tuple[int, int], calibrated_px: tuple[int, int]) -> None:
+    """Raise PairMismatchError if an image's size differs from that of its calibration."""
+    if size_px != calibrated_px:
+        actual, expected = (f"{width} x {height}" for width, height in (size_px, calibrated_px))
+        raise PairMismatchError(
+            f"The image is {actual} pixels, but the calibration is for {expected}.",
+            "Use the calibration of the camera that took the image.",
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class ColorRatio:
+    """Statistics of the per-pixel ratio of red to green.
+
+    The ratio depends on the flash, the sensor's filters and the white balance. It is comparable
+    only for one camera at one setting, and does not measure ripeness.
+    """
+
+    median: float
+    spread: float
+    """The interquartile range."""
+
+
+def compute_red_green_ratio(pixels: npt.NDArray[np.uint8]) -> ColorRatio | None:
+    """Compute the red/green ratio of (N, 3) RGB pixels, ignoring saturated and black ones.
+
+    Returns:
+        The ratio, or None if too few pixels remain or the image is monochrome.
+    """
+    red, green = pixels[:, 0].astype(np.float64), pixels[:, 1].astype(np.float64)
+    known = (red < CLIPPED) & (green < CLIPPED) & (green > 0)
+    if known.sum() < MIN_PIXELS or (pixels == pixels[:, :1]).all():
+        return None
+    low, median, high = np.percentile(red[known] / green[known], (25, 50, 75))
+    return ColorRatio(float(median), float(high - low))

@@ -21,9 +21,9 @@ from onnxruntime.capi.onnxruntime_pybind11_state import (
     NotImplemented as OperatorMissing,
 )
 
-from fieldcam._util.pixels import as_rgb
 from fieldcam.errors import ModelError
 from fieldcam.types import ImageU8
+from fieldcam.types.images import as_rgb
 
 THREADS = 2
 """The number of cores on the field laptop. More threads than cores slow down every run."""

@@ -17,7 +17,6 @@ import numpy as np
 
 from fieldcam import __version__
 from fieldcam._util.cpu import detect_cpu_class
-from fieldcam._util.pixels import check_size
 from fieldcam.errors import CalibrationError
 from fieldcam.types import (
     BEST_RANGE_MM,
@@ -38,6 +37,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
+from fieldcam.types.images import check_size
 from fieldcam.vision.clustering import (
     PAPER_CLOUDS,
     PAPER_CLUSTERS,

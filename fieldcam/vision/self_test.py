@@ -6,9 +6,9 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam._util.pixels import as_rgb
 from fieldcam.errors import ModelError
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, StereoPair
+from fieldcam.types.images import as_rgb
 from fieldcam.vision import segmentation, stereo
 from fieldcam.vision.model_registry import ModelFile, NetworkRole, StereoModel
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input

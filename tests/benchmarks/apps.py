@@ -12,13 +12,13 @@ from terminals import ESCAPE, Terminal
 from torture.rowed_walk import open_row
 from walks.live import ScriptedCamera
 
-from fieldcam._util.pixels import to_bayer
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit, plan_block
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import Store
 from fieldcam.tui.runner import run_app
 from fieldcam.types import Calibration, EntryId, PixelFormat, RawPair
 from fieldcam.types.events import AnalysisFailed, Changed, Listener, LiveEvent, Saved, VerdictReady
+from fieldcam.types.images import to_bayer
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.supervisor import WORKER_COMMAND, Supervisor
 

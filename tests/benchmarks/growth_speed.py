@@ -16,8 +16,7 @@ from fieldcam.dataset.forecast import forecast_block_cached
 from fieldcam.simulator.capture import FIRST_DAY
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.simulator.sketch import SketchedVisit, sketch_visits
-from fieldcam.store.captures import get_camera_metadata
-from fieldcam.store.results import build_result_row
+from fieldcam.store.captures import build_result_row, get_camera_metadata
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.base import Draft, new_id
 from fieldcam.store.rows.orchard import Block, Cluster

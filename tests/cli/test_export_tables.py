@@ -10,9 +10,9 @@ from walks.grown import grown_field
 from walks.stored import StoredWalk, small_store
 from walks.untagged import untagged_field
 
-from fieldcam._util.pixels import compute_red_green_ratio
 from fieldcam.errors import ExitCode
 from fieldcam.store.rows.annotations import Note
+from fieldcam.types.images import compute_red_green_ratio
 
 
 @pytest.fixture

@@ -62,7 +62,7 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def reanalyze_capture(store: ReadOnlyStore, key: str) -> AnalysisResult:
-    from fieldcam.store.results import fetch_result
+    from fieldcam.store.captures import fetch_result
 
     return fetch_result(store.database, key)
 

@@ -18,6 +18,7 @@ from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.history import load_cluster_days
 from fieldcam.growth.tracks import SizeRule, combine_views
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.measurements import (
@@ -25,7 +26,6 @@ from fieldcam.store.queries.measurements import (
     list_named_fruitlets,
     pair_measurements,
 )
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.types import Action, EntryId, Fruitlet
@@ -87,7 +87,7 @@ def test_old_database_has_unknown_sds(walk: StoredWalk, monkeypatch: pytest.Monk
         return {"id": fruitlet.id, "in_target": fruitlet.in_target, "diameter_mm": 9.0}
 
     with monkeypatch.context() as patch:
-        patch.setattr("fieldcam.store.results._summarize_fruitlet", without)
+        patch.setattr("fieldcam.store.captures._summarize_fruitlet", without)
         capture, _ = read(walk, walk.visit(), [(9.0, 0.1), (9.0, 0.2)])
     found = fetch_rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM current_fruitlet")
     assert found == [{"diameter_mm": 9.0, "sd_mm": None}] * 2

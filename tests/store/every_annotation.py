@@ -5,8 +5,8 @@ from datetime import date
 from factories.results import encoded, make_analysis_result
 from walks.stored import FIRST_DAY, StoredWalk
 
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import (
     FruitletMark,
     Note,

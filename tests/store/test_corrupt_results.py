@@ -15,12 +15,12 @@ from walks.stored import StoredWalk, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import CorruptResultError, ExitCode
+from fieldcam.store.captures import build_result_row, fetch_result, find_corrupt_results
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.queries.walks import list_pending_captures
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.results import build_result_row, fetch_result, find_corrupt_results
 from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, compute_checksum
 from fieldcam.types.commands import Accept, GoTo
 from fieldcam.types.events import CorruptionFound, Done

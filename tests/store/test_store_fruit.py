@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import load_block_rows, load_cluster_rows, load_visits
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import identify, insert
 from fieldcam.store.queries.history import list_annotations
@@ -25,7 +26,6 @@ from fieldcam.store.queries.measurements import (
     list_named_fruitlets,
     pair_measurements,
 )
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision, FruitletMark, TargetCorrection
 from fieldcam.store.rows.base import get_machine_id
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch

@@ -9,6 +9,7 @@ import pytest
 from factories.results import TAG, encoded, make_analysis_result
 from walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
+from fieldcam.store.captures import build_result_row, fetch_result
 from fieldcam.store.queries.blocks import get_settings, list_blocks, list_sprays, list_visits
 from fieldcam.store.queries.captures import CaptureResults
 from fieldcam.store.queries.history import (
@@ -23,7 +24,6 @@ from fieldcam.store.queries.walks import (
     load_resume_state,
     load_route,
 )
-from fieldcam.store.results import build_result_row, fetch_result
 from fieldcam.store.rows.annotations import (
     Decision,
     FruitletMark,

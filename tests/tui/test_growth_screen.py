@@ -19,8 +19,8 @@ from fieldcam.dataset.clusters import ClusterRows, load_block_rows
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.session.view import WalkView
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
 from fieldcam.tui.appearance import Appearance, ImageStyle

@@ -5,8 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam._util.pixels import BAYER_CELLS, to_bayer
 from fieldcam.types import Calibration, DisparityWindow, Ellipse, Mask, PixelFormat, Region
+from fieldcam.types.images import BAYER_CELLS, to_bayer
 
 WHOLE = Region.whole(12, 9)
 CAMERA = Calibration(1440, 1080, 1700.0, 720.0, 540.0, 60.0)

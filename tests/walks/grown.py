@@ -7,7 +7,7 @@ from pathlib import Path
 from factories.clusters import made_view, ring
 from factories.results import encoded
 
-from fieldcam.store.results import build_result_row
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.fruit import CaliperIdentity
 from fieldcam.types import Action, TagPose

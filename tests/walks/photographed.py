@@ -8,7 +8,7 @@ import numpy as np
 from factories.results import CAMERA, TAG, encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.store.results import build_result_row
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.types import (

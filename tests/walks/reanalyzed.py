@@ -12,9 +12,9 @@ from fieldcam import __version__
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.errors import AnalysisError, FieldcamError
 from fieldcam.store.calibrations import get_next_calibration_path
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.captures import AnalysisConfig
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.results import fetch_result
 from fieldcam.types import Expectation, SavedCapture, Settings
 from fieldcam.types.serialization import dump_result
 from fieldcam.vision.model_registry import find_models

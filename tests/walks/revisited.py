@@ -10,7 +10,7 @@ from factories.results import encoded
 
 from fieldcam.dataset.comparison import LastVisit, load_last_visit
 from fieldcam.session.view import VisitView
-from fieldcam.store.results import build_result_row
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.types import Action, EntryId
 from fieldcam.types.state import WalkState

@@ -10,9 +10,8 @@ import numpy as np
 from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from sqlite_utils import Database
 
-from fieldcam.store.captures import Sidecar
+from fieldcam.store.captures import Sidecar, build_result_row
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.results import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.base import Moment
 from fieldcam.store.rows.orchard import Block, Cluster

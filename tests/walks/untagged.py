@@ -9,7 +9,7 @@ from factories.results import encoded, made_fruitlet, make_analysis_result
 
 from fieldcam.growth.untagged import SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.store.results import build_result_row
+from fieldcam.store.captures import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block, BlockSetting
 from fieldcam.store.store import Store

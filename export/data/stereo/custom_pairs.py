@@ -24,10 +24,10 @@ from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.io.capture_folders import NAMINGS, Naming, read_pair_folder
 from fieldcam.io.images import read_pair
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.folder import MARKER_NAME
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.results import fetch_result
 from fieldcam.types import EntryId, FloatMap, StereoPair
 
 SUFFIXES = (".png", ".pfm")

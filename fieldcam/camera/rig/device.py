@@ -16,7 +16,6 @@ from typing import Self
 
 import numpy as np
 
-from fieldcam._util.pixels import BAYER_CELLS
 from fieldcam.camera.interface import Preview
 from fieldcam.camera.rig.cameras import RigCamera
 from fieldcam.camera.rig.features import Adjustment, adjust, plan_flash, plan_preview
@@ -36,6 +35,7 @@ from fieldcam.errors import (
     MissingFeatureError,
 )
 from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
+from fieldcam.types.images import BAYER_CELLS
 
 Received = list[SideFrame]
 PREVIEW_WIDTH_PX = 720

@@ -9,7 +9,13 @@ from pathlib import Path
 from fieldcam._util.text import format_count
 from fieldcam.errors import StorageFullError
 from fieldcam.io.atomic import to_storage_error
-from fieldcam.store.captures import iter_sidecars
+from fieldcam.store.captures import (
+    CorruptResult,
+    find_corrupt_results,
+    format_corrupt_results,
+    iter_sidecars,
+    revoke_corrupt_results,
+)
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import read_offloaded_images
 from fieldcam.store.journal import Clock, Identity
@@ -27,12 +33,6 @@ from fieldcam.store.recovery.orphans import (
     rebuild_captures,
     register_loose_files,
     remove_temp_files,
-)
-from fieldcam.store.results import (
-    CorruptResult,
-    find_corrupt_results,
-    format_corrupt_results,
-    revoke_corrupt_results,
 )
 from fieldcam.store.rows.base import now
 from fieldcam.store.store import Store

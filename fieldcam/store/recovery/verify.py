@@ -13,7 +13,7 @@ from sqlite_utils import Database
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, MissingRowsError
-from fieldcam.store.captures import Sidecar, load_sidecar
+from fieldcam.store.captures import Sidecar, find_corrupt_results, load_sidecar
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import (
     SIDECAR_SUFFIX,
@@ -31,7 +31,6 @@ from fieldcam.store.recovery.integrity import (
     get_owner_labels,
     get_referenced_files,
 )
-from fieldcam.store.results import find_corrupt_results
 from fieldcam.store.rows.base import EntryReason, from_columns
 from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.rows.walk import Capture

@@ -18,7 +18,6 @@ from textual.strip import Strip
 from textual.widget import Widget
 from textual.worker import get_current_worker
 
-from fieldcam._util.pixels import as_rgb
 from fieldcam.errors import ImageReadError
 from fieldcam.tui.appearance import ImageStyle
 from fieldcam.tui.widgets.sketch import (
@@ -34,6 +33,7 @@ from fieldcam.tui.widgets.sketch import (
 )
 from fieldcam.types import AnalysisResult, FruitletRef, ImageU8
 from fieldcam.types.events import Previewed
+from fieldcam.types.images import as_rgb
 from fieldcam.types.state import DisplayedCapture, Zone
 
 HALF_BLOCK = "▀"

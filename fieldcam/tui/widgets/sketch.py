@@ -12,7 +12,6 @@ from typing import Protocol, TypeVar
 
 import numpy as np
 
-from fieldcam._util.pixels import BAYER_CELLS, as_rgb
 from fieldcam.dataset.decoder import load_stored_image
 from fieldcam.errors import ImageOffloadedError, ImageReadError
 from fieldcam.tui.text.glyphs import BLOCK, render_large
@@ -25,6 +24,7 @@ from fieldcam.types import (
     ImageU8,
     PixelFormat,
 )
+from fieldcam.types.images import BAYER_CELLS, as_rgb
 from fieldcam.types.state import DisplayedCapture
 
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
