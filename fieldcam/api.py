@@ -270,10 +270,11 @@ class Forecast:
 
     def _repr_html_(self) -> str:
         from fieldcam.report.growth_text import figure_lines, format_recommendation
+        from fieldcam.report.growth_warnings import format_warnings
 
         report = self.details.report
         figures = "<br>".join(map(escape, figure_lines(report)))
-        warnings = "".join(f"<li>{escape(each.text)}</li>" for each in report.warnings)
+        warnings = "".join(f"<li>{escape(text)}</li>" for text in format_warnings(report.warnings))
         headline = escape(format_recommendation(report.recommendation))
         return f"<p><strong>{headline}</strong><br>{figures}</p><ul>{warnings}</ul>"
 

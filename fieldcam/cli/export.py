@@ -134,7 +134,7 @@ def _make_color_lookup(store: ReadOnlyStore) -> ColorLookup:
 def _run_wide(arguments: argparse.Namespace) -> None:
     """Export a block's tracked fruitlet sizes as a CSV in the wide caliper table layout."""
     from fieldcam.io.atomic import check_new_target, write_target
-    from fieldcam.io.calipers.tables import format_wide_table
+    from fieldcam.report.wide_table import format_wide_table
 
     check_new_target(arguments.out, ".csv", CSV_REASON)
     with open_data(arguments.data) as store:

@@ -13,6 +13,7 @@ from fieldcam.report.growth_text import (
     trend_lines,
     untagged_lines,
 )
+from fieldcam.report.growth_warnings import format_warnings
 
 
 def format_growth(growth: GrowthReport, notes: Sequence[str]) -> Iterator[str]:
@@ -25,11 +26,9 @@ def format_growth(growth: GrowthReport, notes: Sequence[str]) -> Iterator[str]:
     if growth.days_since_spray is not None:
         since = format_count(growth.days_since_spray, "day")
         yield f"The visit on {found.end} was {since} after the last spray."
-    yield from _format_section("Warnings", [each.text for each in growth.warnings])
+    yield from _format_section("Warnings", format_warnings(growth.warnings))
     if growth.untagged is not None:
-        yield from _format_section(
-            "From sizes alone", [each.text for each in growth.untagged.warnings]
-        )
+        yield from _format_section("From sizes alone", format_warnings(growth.untagged.warnings))
     yield from _format_section("Assumptions", notes)
     yield from _format_section("Visit by visit", [*trend_lines(growth)])
     if not growth.clusters:
@@ -49,7 +48,7 @@ def format_untagged_growth(growth: UntaggedReport, notes: Sequence[str]) -> Iter
     yield format_recommendation(growth.recommendation)
     yield from _add_periods(figure_lines(growth))
     yield from _add_periods(untagged_lines(growth))
-    yield from _format_section("Warnings", [each.text for each in growth.warnings])
+    yield from _format_section("Warnings", format_warnings(growth.warnings))
     yield from _format_section("Assumptions", notes)
 
 

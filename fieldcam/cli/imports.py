@@ -106,14 +106,15 @@ def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
     Also warns about implausible dates among the captures in `found` and the block's existing
     visits.
     """
-    from fieldcam.growth.warnings import warn_implausible_dates
+    from fieldcam.growth.diagnostics import warn_implausible_dates
+    from fieldcam.report.growth_warnings import format_warning
     from fieldcam.session.blocks import check_season, get_visit_days
 
     taken = {capture.day for capture in found.captures}
     check_season(database, name, taken)
     days = taken | get_visit_days(database, name)
     for warning in warn_implausible_dates(sorted(days), date.today()):
-        narrate(warning.text)
+        narrate(format_warning(warning))
 
 
 def _collect_problems(

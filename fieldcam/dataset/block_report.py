@@ -15,7 +15,7 @@ from fieldcam.dataset.forecast import (
 from fieldcam.dataset.trees import forecast_trees
 from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
-from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.growth.warnings import CorruptResults
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
 from fieldcam.store.queries.blocks import is_untagged_block
@@ -69,10 +69,7 @@ def forecast_stored_block(
     clusters = tuple(tracking if progress is None else progress(tracking, len(rows)))
     report = build_block_report(database, block, clusters, method, between, today)
     if store.corrupt:
-        remedy = "Run `fieldcam recover` to analyze their captures again."
-        warning = ForecastWarning(
-            "corrupt_results", f"{format_corrupt_results(store.corrupt)} {remedy}"
-        )
+        warning = CorruptResults(format_corrupt_results(store.corrupt))
         report = replace(report, warnings=(warning, *report.warnings))
     thumbnails = None
     if with_thumbnails:

@@ -8,13 +8,8 @@ from sqlite_utils import Database
 
 from fieldcam.dataset.clusters import load_block_rows, load_visits
 from fieldcam.errors import InputError
-from fieldcam.growth.agreement import (
-    MIN_CLUSTERS,
-    explain_unmatched_days,
-    explain_withheld_forecasts,
-    explain_withheld_sizes,
-)
-from fieldcam.growth.diagnostics import typo_warnings
+from fieldcam.growth.agreement import MIN_CLUSTERS
+from fieldcam.growth.diagnostics import typo_warnings, warn_implausible_dates
 from fieldcam.growth.evaluation import (
     Evaluation,
     NamedCluster,
@@ -26,8 +21,14 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.tracks import Association
 from fieldcam.growth.typos import find_typos, without_typos
 from fieldcam.growth.visits import select_interval
-from fieldcam.growth.warnings import format_year_hint, warn_implausible_dates
 from fieldcam.io.calipers.tables import CaliperTable
+from fieldcam.report.evaluation_notes import (
+    explain_unmatched_days,
+    explain_withheld_forecasts,
+    explain_withheld_sizes,
+    format_year_hint,
+)
+from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.measurements import list_caliper_sizes, list_named_fruitlets
 from fieldcam.store.queries.walks import compute_visit_times
@@ -74,12 +75,9 @@ def evaluate_block(
         name, methods = "reanalyzed with SGBM", (Association.GEOMETRY,)
         scores.append(score_results(name, again, calipers, forecasts.predict_set_pct, methods))
     notes = (
-        *(
-            date_warning.text
-            for date_warning in warn_implausible_dates(calipers.visits, date.today())
-        ),
+        *format_warnings(warn_implausible_dates(calipers.visits, date.today())),
         *table.notes,
-        *(warning.text for warning in typo_warnings(typos, table.cells)),
+        *format_warnings(typo_warnings(typos, table.cells)),
         _describe_unshared_tags(photographed, measured),
         _describe_entered_sizes(database, block.id, calipers),
         *forecasts.reasons,

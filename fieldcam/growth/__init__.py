@@ -1,4 +1,5 @@
 """The Fruitlet Growth Model: tracking, growth rates, predicted fruit set and advice.
 
-This package contains only pure functions.
+This package contains only pure functions. They return numbers and codes, which `fieldcam.report`
+formats; the only text here is in the messages of exceptions.
 """

@@ -6,7 +6,6 @@ from datetime import date
 
 import numpy as np
 
-from fieldcam._util.text import format_count
 from fieldcam.growth.intervals import find_outliers
 from fieldcam.types import Floats, FruitletRecord, Presence
 
@@ -195,36 +194,11 @@ def _mark_outliers(pairs: Sequence[SizePair]) -> tuple[SizePair, ...]:
     return tuple(replace(pair, outlier=pair in odd) for pair in pairs)
 
 
-def explain_withheld_sizes(score: SizingScore) -> Iterator[str]:
-    """Yield a note for each overall sizing statistic that is withheld for lack of data."""
-    n = 0 if score.agreement is None else score.agreement.n
-    shared = f"the camera and calipers have {format_count(n, 'size')} in common"
-    if n < MIN_CASES:
-        yield f"Errors and bias are not reported: {shared}, and {MIN_CASES} are needed."
-    if n < MIN_PAIRS_FOR_LIMITS:
-        yield (
-            f"The 95% limits of agreement are not reported: {shared}, and {MIN_PAIRS_FOR_LIMITS}"
-            " are needed."
-        )
-
-
-def explain_withheld_forecasts(clusters: int) -> Iterator[str]:
-    """Yield a note if the camera and calipers share too few clusters to compare forecasts."""
-    if clusters < MIN_CLUSTERS:
-        yield (
-            "The camera and caliper forecasts are not compared: they have"
-            f" {format_count(clusters, 'cluster')} in common, and {MIN_CLUSTERS} are needed."
-        )
-
-
-def explain_unmatched_days(
+def find_nearby_days(
     by_calipers: Collection[date], photographed: Collection[date]
-) -> Iterator[str]:
-    """Yield a note for each caliper day without photos that is near a day with photos."""
+) -> Iterator[tuple[date, date]]:
+    """Yield each caliper day without captures with the nearest capture day, if that is close."""
     for day in sorted(set(by_calipers) - set(photographed)):
         near = min(photographed, key=lambda other: abs(other - day), default=day)
         if 0 < abs((near - day).days) <= NEARBY_DAYS:
-            yield (
-                f"The caliper sizes from {day} are not compared with the photos from"
-                f" {near}, because fruitlets grow from day to day."
-            )
+            yield day, near

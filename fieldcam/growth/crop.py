@@ -9,7 +9,7 @@ from typing import Self
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.untagged import SizeForecast
-from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.growth.warnings import ForecastWarning, OddBloom, OddTrunk
 from fieldcam.types import Setting
 
 FRUITLETS_PER_BLOOM_CLUSTER = 5
@@ -74,14 +74,9 @@ class CropPlan:
 def warn_unusual_trees(trees: Sequence[TreeSettings]) -> Iterator[ForecastWarning]:
     """Yield a warning for each trunk girth or bloom count that is far from the other trees'."""
     for girth_mm, usual in _find_unusual(trees, Setting.TRUNK_GIRTH_MM).items():
-        message = (
-            f"One trunk girth is {girth_mm / 10:.1f} cm, but the median is {usual / 10:.1f} cm"
-        )
-        yield ForecastWarning("odd_trunk", f"{message}. Is that right?")
+        yield OddTrunk(girth_mm, usual)
     if bloom := _find_unusual(trees, Setting.BLOOM_CLUSTERS_PER_TREE):
-        count, usual = max(bloom.items())
-        message = f"One tree has {count:g} flower clusters, but the median is {usual:g}"
-        yield ForecastWarning("odd_bloom", f"{message}. Is that right?")
+        yield OddBloom(*max(bloom.items()))
 
 
 def _values(trees: Sequence[TreeSettings], setting: Setting) -> list[float]:

@@ -238,28 +238,29 @@ def is_reference_eligible(flags: Iterable[GrowthFlag]) -> bool:
     return all(flag is GrowthFlag.SHRUNK for flag in flags)
 
 
-def describe_flags(
+@dataclass(frozen=True, slots=True)
+class FlaggedSize:
+    """A suspicious size of a fruitlet."""
+
+    flag: GrowthFlag
+    day: date
+    value: float
+    """The match confidence (0 to 1), the growth in mm/day or the shrinkage in mm, by flag."""
+
+
+def find_flagged_sizes(
     fruitlet: FruitletRecord, days: Sequence[date], source: SizeSource = SizeSource.CAMERA
-) -> Iterator[str]:
-    """Yield a note for each suspicious size, such as "53% sure on 2026-05-14"."""
+) -> Iterator[FlaggedSize]:
+    """Yield the flags of a fruitlet's sizes on some days, comparing each with the previous one."""
     seen_on = [(day, seen) for day in days if (seen := fruitlet.sightings.get(day)) is not None]
     before: Measured | None = None
     for day, seen in seen_on:
         if seen.diameter_mm is None:
             continue
         if is_uncertain_match(seen):
-            yield f"{seen.confidence * 100:.0f}% sure on {day}"
+            yield FlaggedSize(GrowthFlag.MATCH, day, seen.confidence)
         growth = compute_growth(before, (day, seen))
-        if growth is not None and (note := _describe_growth_flag(growth, day, NOISE[source])):
-            yield note
+        if growth is not None and (flag := flag_growth(growth, NOISE[source])):
+            value = growth.rate_mm_per_day if flag is GrowthFlag.GROWTH else -growth.grown_mm
+            yield FlaggedSize(flag, day, value)
         before = day, seen
-
-
-def _describe_growth_flag(growth: Growth, day: date, noise: SizingNoise) -> str:
-    match flag_growth(growth, noise):
-        case GrowthFlag.GROWTH:
-            return f"implausible {growth.rate_mm_per_day:.1f} mm/day up to {day}"
-        case GrowthFlag.SHRUNK:
-            return f"shrank by an implausible {-growth.grown_mm:.1f} mm by {day}"
-        case _:
-            return ""

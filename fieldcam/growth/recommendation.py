@@ -32,8 +32,7 @@ from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState, 
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
 from fieldcam.growth.untagged import SizeForecast
-from fieldcam.growth.visits import MIN_DAYS
-from fieldcam.growth.warnings import MAX_SEASON
+from fieldcam.growth.visits import MAX_SEASON, MIN_DAYS
 from fieldcam.types import SizeSource, SprayRecord
 
 MIN_CLUSTERS = 30

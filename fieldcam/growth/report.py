@@ -4,24 +4,24 @@ Stored captures and caliper tables are both turned into these reports. The text,
 output and the screens all format them.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 
-from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.diagnostics import (
     blank_warnings,
+    find_last_spray,
+    find_untagged_warnings,
     find_warnings,
     spray_warnings,
-    suspect_tree_warning,
     typo_warnings,
+    warn_implausible_dates,
 )
 from fieldcam.growth.forecast import Forecast, compute_forecast, compute_trend
 from fieldcam.growth.recommendation import (
-    MIN_START_MM,
     Alternative,
     Cause,
     Obstacle,
@@ -42,18 +42,14 @@ from fieldcam.growth.typos import (
 )
 from fieldcam.growth.untagged import (
     MIN_WALK_GAP_DAYS,
-    RECOMMENDED_CLUSTERS,
     SizeForecast,
     SizeSample,
     compute_size_forecast,
     sample_tagged_visit,
 )
 from fieldcam.growth.visits import BlockVisit, group_visits, rank_by_size, select_interval
-from fieldcam.growth.warnings import ForecastWarning, find_last_spray, warn_implausible_dates
+from fieldcam.growth.warnings import ForecastWarning, SuspectTree
 from fieldcam.types import BlankMeaning, BlockRecord, SizeSource, SprayRecord
-
-MIN_GROUP_FRACTION = 0.05
-"""A group with a smaller fraction of the second walk's fruitlets counts as absent."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -128,48 +124,6 @@ def compute_untagged_comparison(block: BlockRecord, end: BlockVisit) -> Untagged
     return UntaggedReport(block.name, by_sizes, tuple(find_untagged_warnings(by_sizes)), no_advice)
 
 
-def find_untagged_warnings(found: SizeForecast) -> Iterator[ForecastWarning]:
-    """Yield warnings about the reliability of the size distribution method."""
-    few = [each for each in (found.before, found.after) if each.sized < RECOMMENDED_CLUSTERS]
-    if few:
-        counts = " and ".join(f"{each.sized} on {each.day}" for each in few)
-        yield ForecastWarning(
-            "few_clusters_by_sizes",
-            f"A forecast from sizes alone needs about {RECOMMENDED_CLUSTERS} clusters per walk,"
-            f" but there were {counts}.",
-        )
-    if found.days < MIN_WALK_GAP_DAYS:
-        yield ForecastWarning(
-            "less_than_a_week",
-            f"The two walks are {format_count(found.days, 'day')} apart. Sizes alone cannot"
-            " predict fruit set from walks less than a week apart.",
-        )
-    start_mm = float(found.before.diameters_mm.mean())
-    if start_mm < MIN_START_MM:
-        yield ForecastWarning(
-            "small_at_first_walk",
-            f"The fruitlets averaged {start_mm:.1f} mm on the first walk. The method needs"
-            f" at least {MIN_START_MM:.0f} mm.",
-        )
-    if found.slow_fraction > 1 - MIN_GROUP_FRACTION:
-        yield ForecastWarning(
-            "no_fast_group",
-            "Almost no fruitlets grew. Either nearly all will drop, or it was too cold to tell.",
-        )
-    elif found.slow_fraction < MIN_GROUP_FRACTION:
-        yield ForecastWarning(
-            "no_slow_group",
-            "No group of fruitlets has stopped growing. Either none will drop, or it is"
-            " too early to tell.",
-        )
-    elif found.undecided and found.days >= MIN_WALK_GAP_DAYS:
-        yield ForecastWarning(
-            "groups_not_apart",
-            "The growing and stalled fruitlets cannot be told apart yet. Walk the block"
-            " again in a few days.",
-        )
-
-
 def _select_walks(
     block: str, walks: Sequence[SizeSample], between: tuple[date | None, date | None]
 ) -> tuple[SizeSample, SizeSample]:
@@ -177,7 +131,7 @@ def _select_walks(
     start, end = (None if day is None else _find_walk(block, walks, day) for day in between)
     if len(walks) < 2:
         raise InputError(
-            f"Block {block} has {format_count(len(walks), 'walk')} with sizes, but a forecast"
+            f"Block {block} has {'1 walk' if walks else '0 walks'} with sizes, but a forecast"
             " needs two.",
             "Walk it again after about a week." if walks else "Walk it twice, about a week apart.",
         )
@@ -330,7 +284,7 @@ def compute_table_report(
         recommendation=recommend(evidence, alternatives),
         warnings=(
             *blank_warnings(forecast, by_blank),
-            *map(suspect_tree_warning, trees),
+            *map(SuspectTree, trees),
             *typo_warnings(typos, cells),
             *result.warnings,
         ),

@@ -22,7 +22,6 @@ from typing import Self
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.growth.bootstrap import RESAMPLES, Interval, draw_cluster_weights, interval90
 from fieldcam.growth.visits import BlockVisit
@@ -352,9 +351,9 @@ def compute_size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast
     for sample in (before, after):
         if sample.sized < MIN_CLUSTERS:
             raise InputError(
-                f"The walk on {sample.day} has sizes for"
-                f" {format_count(sample.sized, 'cluster')}. A forecast without tags needs at"
-                f" least {MIN_CLUSTERS}, and {RECOMMENDED_CLUSTERS} are recommended."
+                f"The walk on {sample.day} has too few clusters with sizes ({sample.sized}). A"
+                f" forecast without tags needs at least {MIN_CLUSTERS}, and {RECOMMENDED_CLUSTERS}"
+                " are recommended."
             )
     rng = np.random.default_rng(_SEED)
     weights = _draw_weights(rng, before, after)

@@ -1,10 +1,9 @@
 """Grouping of a block's measurement days into visits, and choice of the two to compare."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from datetime import date, timedelta
 
-from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
@@ -12,6 +11,12 @@ MIN_DAYS = 3
 """Growth over a shorter interval is within caliper error (paper, Data Collection)."""
 MAX_REPEATED = 0.5
 """If this fraction of clusters or more is measured again the next day, it is a new visit."""
+EARLIEST_YEAR = 1990
+"""An earlier year comes from a typo or a two-digit year."""
+MAX_INTERVAL = timedelta(days=60)
+"""The longest plausible gap between visits. Thinning and drop end within weeks of bloom."""
+MAX_SEASON = timedelta(days=150)
+"""A longer gap between visits means that they are in different seasons."""
 _PRESENCE_ORDER = (Presence.SIZED, Presence.SEEN, Presence.NOT_SEEN, Presence.FALLEN)
 """The sort order within a cluster: sized fruitlets first and fallen ones last."""
 
@@ -109,10 +114,17 @@ def select_interval(
 
 def _format_pending_hint(block: BlockRecord) -> str:
     """Return a hint on how stored captures could add a visit, or an empty string."""
-    if unanalyzed := describe_unanalyzed(block):
-        return f"{unanalyzed} Run `fieldcam recover` to analyze them."
-    if undecided := describe_undecided(block):
-        return f"{undecided} Review them on the app's Cluster and Two days screens."
+    if block.unanalyzed:
+        return (
+            f"Some clusters have photos that are not analyzed ({_format_counts(block.unanalyzed)})."
+            " Run `fieldcam recover` to analyze them."
+        )
+    if block.undecided:
+        return (
+            "Some clusters have photos that are analyzed but not accepted"
+            f" ({_format_counts(block.undecided)}). Review them on the app's Cluster and Two days"
+            " screens."
+        )
     return ""
 
 
@@ -126,28 +138,16 @@ def find_visit(block: BlockRecord, day: date) -> BlockVisit:
     raise InputError(f"Block {block.name} was not measured on {day}.", f"Visits: {days}.")
 
 
-def describe_unanalyzed(block: BlockRecord) -> str | None:
-    """Describe the captures that are not yet analyzed, or return None if there are none."""
-    if not block.unanalyzed:
-        return None
-    return (
-        f"{_format_capture_counts(block.unanalyzed, 'not analyzed')}, so their sizes are unknown."
-    )
+def find_days_in_other_year(days: Set[date], others: Set[date]) -> list[date]:
+    """Return the days that match one of `others` except for the year, unless any matches fully."""
+    if days & others:
+        return []
+    without_year = {(day.month, day.day) for day in others}
+    return sorted(day for day in days if (day.month, day.day) in without_year)
 
 
-def describe_undecided(block: BlockRecord) -> str | None:
-    """Describe the analyzed captures that are not accepted, or return None if there are none."""
-    if not block.undecided:
-        return None
-    return (
-        f"{_format_capture_counts(block.undecided, 'analyzed but not accepted')}, so they are"
-        " excluded."
-    )
-
-
-def _format_capture_counts(clusters: Mapping[date, int], state: str) -> str:
-    days = ", ".join(f"{count} on {day}" for day, count in sorted(clusters.items()))
-    return f"Photos of {format_count(sum(clusters.values()), 'cluster')} are {state} ({days})"
+def _format_counts(clusters_by_day: Mapping[date, int]) -> str:
+    return ", ".join(f"{count} on {day}" for day, count in sorted(clusters_by_day.items()))
 
 
 def _format_next_step(visits: Sequence[BlockVisit]) -> str:

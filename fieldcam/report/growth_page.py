@@ -21,8 +21,8 @@ from fieldcam.growth.rates import (
     REFERENCE_COUNT,
     GrowthFlag,
     Measured,
-    describe_flags,
     find_endpoints,
+    find_flagged_sizes,
     is_present,
 )
 from fieldcam.growth.recommendation import RecommendationCode
@@ -40,6 +40,7 @@ from fieldcam.report.growth_text import (
     format_window,
     sensitivity_lines,
 )
+from fieldcam.report.growth_warnings import format_flag, format_warnings
 from fieldcam.report.page import (
     Html,
     bullet_list,
@@ -116,7 +117,7 @@ def render_growth_page(
         element("h1", title),
         element("p", _format_subtitle(report), "quiet"),
         recommendation_box(report),
-        bullet_list([each.text for each in report.warnings], "warnings"),
+        bullet_list(format_warnings(report.warnings), "warnings"),
         side_by_side(
             column(section("Counts", _counts_table(report)), _trend_section(report)),
             column(
@@ -300,7 +301,8 @@ def _format_flags(
     `began` and `ended` are (day, sighting) pairs, or None.
     """
     days = [known[0] for known in (began, ended) if known is not None]
-    return "; ".join(describe_flags(each.fruitlet, days, forecast.block.source))
+    flagged = find_flagged_sizes(each.fruitlet, days, forecast.block.source)
+    return "; ".join(map(format_flag, flagged))
 
 
 def _lines(lines: Iterable[str]) -> Html:
@@ -366,7 +368,7 @@ def render_untagged_page(
         element("h1", title),
         element("p", subtitle, "quiet"),
         recommendation_box(report),
-        bullet_list([each.text for each in report.warnings], "warnings"),
+        bullet_list(format_warnings(report.warnings), "warnings"),
         section("Sizes on the two walks", figure(_plot_size_histogram(forecast), distribution)),
         section("Walks", _walks_table(forecast)),
         section("Method", bullet_list([*UNTAGGED_METHOD, *notes])),

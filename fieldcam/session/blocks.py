@@ -8,7 +8,7 @@ from sqlite_utils import Database
 
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
-from fieldcam.growth.warnings import MAX_SEASON
+from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.store.queries.blocks import (
     find_block,

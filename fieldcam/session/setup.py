@@ -14,8 +14,9 @@ from fieldcam import EARLIEST_DAY
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import StorageFullError
 from fieldcam.growth.crop import warn_unusual_trees
-from fieldcam.growth.warnings import MAX_SEASON
+from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.io.capture_folders import recording_day
+from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.session.blocks import import_route
 from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
 from fieldcam.store.journal import get_logical_time
@@ -252,7 +253,7 @@ class WalkSetup:
         odd = warn_unusual_trees(
             [get_settings(database, block, each) for each in get_trees(database, block)]
         )
-        return " ".join(("Saved.", *(each.text for each in odd)))
+        return " ".join(("Saved.", *format_warnings(odd)))
 
     def set_untagged(self, wanted: bool) -> str:
         """Switch between untagged and tagged sampling. A block with tags must stay tagged."""

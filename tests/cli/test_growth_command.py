@@ -9,7 +9,7 @@ from called_commands import Capture, assert_one_line_error, run
 from factories.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
-from fieldcam.io.calipers.tables import format_wide_table
+from fieldcam.report.wide_table import format_wide_table
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import SizeSource
 

@@ -15,7 +15,7 @@ from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.io.calipers.tables import format_wide_table
+from fieldcam.report.wide_table import format_wide_table
 from fieldcam.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.queries.blocks import list_blocks

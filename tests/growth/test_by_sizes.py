@@ -94,7 +94,7 @@ def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
         (30, [0, 8], (None, day_date(3)), f"not measured on {day_date(3)}"),
         (30, [0, 8], (None, day_date(0)), f"no walk before {day_date(0)}"),
         (30, [0, 8], (day_date(8), day_date(8)), "is not later than"),
-        (19, [0, 8], (None, None), "sizes for 19 clusters"),
+        (19, [0, 8], (None, None), r"too few clusters with sizes \(19\)"),
     ],
 )
 def test_unusable_walks_give_a_one_line_error(

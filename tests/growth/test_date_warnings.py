@@ -8,7 +8,8 @@ import pytest
 from called_commands import Capture, run
 from walks.grown import DAYS, GROWN, START, grown_field
 
-from fieldcam.growth.warnings import format_year_hint, warn_implausible_dates
+from fieldcam.growth.diagnostics import warn_implausible_dates
+from fieldcam.growth.visits import find_days_in_other_year
 
 TODAY = date(2026, 5, 30)
 SIZES = ((8.8, 10.5, 12.2), (6.4, 7.4, 8.3), (7.7, 8.8, 8.9), (7.5, 10.1, 12.6))
@@ -34,7 +35,7 @@ def days(*texts: str) -> list[date]:
     ],
 )
 def test_each_date_warning_has_its_code(visits: tuple[str, ...], codes: list[str]) -> None:
-    assert [doubt.code for doubt in warn_implausible_dates(days(*visits), TODAY)] == codes
+    assert [each.code for each in warn_implausible_dates(days(*visits), TODAY)] == codes
 
 
 def test_simulated_dates_give_no_future_warning() -> None:
@@ -90,6 +91,8 @@ def test_table_from_the_same_year_is_accepted(tmp_path: Path, capsys: Capture) -
 
 def test_other_months_do_not_count_as_another_year() -> None:
     here = set(days("2026-05-10"))
-    assert format_year_hint(here, set(days("2026-05-10"))) == ""
-    assert format_year_hint(here, set(days("2025-05-11"))) == ""
-    assert format_year_hint(here, {day - timedelta(days=365) for day in here}) != ""
+    assert find_days_in_other_year(here, set(days("2026-05-10"))) == []
+    assert find_days_in_other_year(here, set(days("2025-05-11"))) == []
+    assert find_days_in_other_year(here, {day - timedelta(days=365) for day in here}) == days(
+        "2026-05-10"
+    )

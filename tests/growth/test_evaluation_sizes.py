@@ -10,9 +10,7 @@ from hypothesis import strategies as st
 
 from fieldcam.growth.agreement import (
     SizePair,
-    explain_unmatched_days,
-    explain_withheld_forecasts,
-    explain_withheld_sizes,
+    find_nearby_days,
     get_paired_sizes,
     line_r2,
     only_by_calipers,
@@ -150,28 +148,13 @@ def test_walks_on_adjacent_days_are_not_mixed() -> None:
     assert score_sizes(pair_sizes(camera, calipers)).sized == 0
 
 
-@pytest.mark.parametrize(
-    ("sizes", "refused"),
-    [(9, ["Errors and bias", "95% limits"]), (10, ["95% limits"]), (20, [])],
-)
-def test_bias_and_limits_are_withheld_for_few_sizes(sizes: int, refused: list[str]) -> None:
+@pytest.mark.parametrize(("sizes", "has_bias"), [(9, False), (10, True)])
+def test_bias_is_withheld_for_few_sizes(sizes: int, has_bias: bool) -> None:
     score = score_sizes(pairs_of([(9.0 + k / 10, 9.1 + k / 10) for k in range(sizes)]))
-    told = list(explain_withheld_sizes(score))
-    assert len(told) == len(refused)
-    assert all(what in message for what, message in zip(refused, told, strict=True))
     assert score.agreement is not None
-    assert (score.agreement.reportable_bias_mm is None) == (len(refused) == 2)
+    assert (score.agreement.reportable_bias_mm is not None) is has_bias
 
 
-def test_calipers_of_another_day_are_not_compared() -> None:
-    told = list(explain_unmatched_days([day(0), day(5), day(20)], [day(0), day(4), day(8)]))
-    assert told == [
-        f"The caliper sizes from {day(5)} are not compared with the photos from {day(4)},"
-        " because fruitlets grow from day to day."
-    ]
-
-
-def test_forecast_comparison_is_withheld_for_few_clusters() -> None:
-    assert not list(explain_withheld_forecasts(10))
-    (sentence,) = explain_withheld_forecasts(1)
-    assert "they have 1 cluster in common, and 10 are needed" in sentence
+def test_caliper_day_near_a_walk_is_found() -> None:
+    found = find_nearby_days([day(0), day(5), day(20)], [day(0), day(4), day(8)])
+    assert list(found) == [(day(5), day(4))]

@@ -21,10 +21,11 @@ from fieldcam.growth.forecast import (
     compute_trend,
     count_states,
 )
-from fieldcam.growth.rates import GrowthFlag, describe_flags
+from fieldcam.growth.rates import GrowthFlag, find_flagged_sizes
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.sensitivity import compute_influences
 from fieldcam.growth.visits import BlockVisit, group_visits, rank_by_size, select_interval
+from fieldcam.growth.warnings import OddGrowth, UncertainMatches
 from fieldcam.report.growth_text import figure_lines
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
@@ -321,7 +322,7 @@ def test_hint_mentions_unanalyzed_captures_first() -> None:
     ):
         with pytest.raises(InputError) as refused:
             select_interval(one)
-        assert "Photos of 2 clusters are" in refused.value.hint
+        assert "(2 on 2026-05-14)" in refused.value.hint
         assert hint in refused.value.hint
 
 
@@ -426,10 +427,7 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     doubts = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
     assert doubts["fast"] == (GrowthFlag.MATCH,)
     assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
-    (warning,) = (each for each in find_warnings(found) if each.code == "uncertain_matches")
-    assert warning.text.startswith(
-        "The match confidence is below 90% for 1 fruitlet: fruitlet fast of cluster 2."
-    )
+    assert UncertainMatches((with_match_confidence(fast, 4, 0.53),)) in find_warnings(found)
     of_two = next(each for each in compute_influences(found) if each.tag_id == 2)
     without = compute_forecast(made_block(others, source), on(0), on(4))
     assert of_two.set_without_pct == pytest.approx(without.set_pct)
@@ -451,7 +449,9 @@ def test_implausible_growth_is_flagged() -> None:
     found = compute_forecast(made_block([*fast_ones(days=1), leaf]), on(0), on(1))
     marked = next(each for each in found.fruitlets if each.fruitlet == leaf)
     assert (marked.state, marked.flags) == (FruitletState.IGNORED, (GrowthFlag.GROWTH,))
-    assert list(describe_flags(leaf, [on(0), on(1)])) == ["implausible 4.0 mm/day up to 2026-05-11"]
+    (flagged,) = find_flagged_sizes(leaf, [on(0), on(1)])
+    assert (flagged.flag, flagged.day) == (GrowthFlag.GROWTH, on(1))
+    assert flagged.value == pytest.approx(4.0)
 
 
 def with_size_sds(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> FruitletRecord:
@@ -485,10 +485,10 @@ def test_shrinkage_beyond_measurement_error_is_flagged(
     found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]
     assert (marked.state, marked.flags) == (FruitletState.ABSCISE, (GrowthFlag.SHRUNK,) * shrunk)
-    said = [f"shrank by an implausible {-grown_mm:.1f} mm by 2026-05-14"] * shrunk
-    assert list(describe_flags(it, [on(0), on(4)], source)) == said
-    texts = {each.code: each.text for each in find_warnings(found)}
-    assert ("1 fruitlet shrank by more than" in texts.get("odd_growth", "")) is shrunk
+    flagged = list(find_flagged_sizes(it, [on(0), on(4)], source))
+    assert [each.flag for each in flagged] == [GrowthFlag.SHRUNK] * shrunk
+    assert [each.value for each in flagged] == pytest.approx([-grown_mm] * shrunk)
+    assert (OddGrowth(too_fast=(), shrunk=(it,)) in find_warnings(found)) is shrunk
 
 
 def test_shrunken_fruitlet_stays_in_a_small_reference() -> None:

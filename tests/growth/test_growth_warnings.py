@@ -1,11 +1,13 @@
 """Warnings in the growth report."""
 
 from dataclasses import replace
+from typing import TypeVar
 
 import pytest
 from made_records import FALLEN, NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 
 from fieldcam.errors import InputError
+from fieldcam.growth import warnings
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.diagnostics import find_warnings
 from fieldcam.growth.forecast import compute_forecast
@@ -13,6 +15,8 @@ from fieldcam.growth.recommendation import ThinningWindow
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import select_interval
 from fieldcam.types import BlockRecord, FruitletRecord, Setting, SizeSource, SprayRecord
+
+Kind = TypeVar("Kind")
 
 
 def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> list[FruitletRecord]:
@@ -34,6 +38,17 @@ def many_clusters(first_mm: float = 8.0, rate: float = 0.8, days: int = 4) -> li
 
 def codes(block: BlockRecord, start: int, end: int) -> set[str]:
     return {warning.code for warning in find_warnings(compute_forecast(block, on(start), on(end)))}
+
+
+def find(kind: type[Kind], block: BlockRecord) -> Kind | None:
+    """Return the warning of one kind for the interval from day 4 to day 8, if there is one."""
+    found = find_warnings(compute_forecast(block, on(4), on(8)))
+    return next((each for each in found if isinstance(each, kind)), None)
+
+
+def block_with(*fruitlets: FruitletRecord) -> BlockRecord:
+    """Return a block that has no warnings, with these fruitlets added."""
+    return made_block([*many_clusters(), *fruitlets])
 
 
 @pytest.mark.parametrize(
@@ -89,38 +104,27 @@ def test_each_warning_has_its_code(block: BlockRecord, start: int, end: int, cod
     assert code in codes(block, start, end)
 
 
-@pytest.mark.parametrize(("hidden", "said"), [(11, False), (12, True)])
-def test_warns_if_more_than_a_tenth_is_not_seen(hidden: int, said: bool) -> None:
+@pytest.mark.parametrize(("hidden", "warns"), [(11, False), (12, True)])
+def test_warns_if_more_than_a_tenth_is_not_seen(hidden: int, warns: bool) -> None:
     lost = [made_fruitlet(60, str(i), {0: 8.0, 4: 11.0, 8: NOT_SEEN}) for i in range(hidden)]
     block = made_block([*many_clusters(), *lost])
-    assert ("many_not_seen" in codes(block, 4, 8)) is said
+    assert ("many_not_seen" in codes(block, 4, 8)) is warns
 
 
 @pytest.mark.parametrize(
-    ("end_mm", "said"),
-    [
-        (9.9, "counted as dropping, but"),
-        (10.5, ""),
-        (20.9, ""),
-        (21.1, "excluded"),
-        (95.0, "excluded"),
-    ],
+    ("end_mm", "too_fast", "shrunk"),
+    [(9.9, 0, 1), (10.5, 0, 0), (20.9, 0, 0), (21.1, 1, 0), (95.0, 1, 0)],
 )
-def test_warns_about_implausible_growth(end_mm: float, said: str) -> None:
-    told = collect_warning_texts(
-        [*many_clusters(), made_fruitlet(1, "odd", {0: 8.0, 4: 11.0, 8: end_mm})]
-    )
-    assert said in told.get("odd_growth", "") and ("odd_growth" in told) is bool(said)
-    assert not said or told["odd_growth"].endswith("fruitlet odd of cluster 1.")
+def test_warns_about_implausible_growth(end_mm: float, too_fast: int, shrunk: int) -> None:
+    odd = made_fruitlet(1, "odd", {0: 8.0, 4: 11.0, 8: end_mm})
+    expected = warnings.OddGrowth((odd,) * too_fast, (odd,) * shrunk)
+    assert find(warnings.OddGrowth, block_with(odd)) == (expected if too_fast or shrunk else None)
 
 
-def test_each_implausible_growth_is_listed_with_its_value() -> None:
-    odd = [made_fruitlet(1, str(mm), {0: 8.0, 4: 11.0, 8: mm}) for mm in (6.0, 95.0)]
-    first, second = collect_warning_texts([*many_clusters(), *odd])["odd_growth"].split(
-        " 1 fruitlet "
-    )
-    assert "excluded" in first and "fruitlet 95.0" in first
-    assert "dropping" in second and "fruitlet 6.0" in second
+def test_fast_and_shrunken_fruitlets_share_one_warning() -> None:
+    shrunk, fast = (made_fruitlet(1, str(mm), {0: 8.0, 4: 11.0, 8: mm}) for mm in (6.0, 95.0))
+    found = find(warnings.OddGrowth, block_with(shrunk, fast))
+    assert found == warnings.OddGrowth((fast,), (shrunk,))
 
 
 def test_warns_about_a_visit_with_half_the_clusters() -> None:
@@ -130,10 +134,9 @@ def test_warns_about_a_visit_with_half_the_clusters() -> None:
         else each
         for each in many_clusters()
     ]
-    found = compute_forecast(made_block(half), on(4), on(8))
-    texts = {warning.code: warning.text for warning in find_warnings(found)}
-    assert "25 on 2026-05-18" in texts["clusters_missed"]
-    assert ": 50 of 100 fruitlets." in texts["many_not_seen"]
+    found = find(warnings.ClustersMissed, made_block(half))
+    assert found and {visit.first: count for visit, count in found.missed.items()} == {on(8): 25}
+    assert find(warnings.ManyNotSeen, made_block(half)) == warnings.ManyNotSeen(50, 100)
 
 
 @pytest.mark.parametrize("source", SizeSource)
@@ -141,18 +144,17 @@ def test_warns_about_an_empty_first_cell(source: SizeSource) -> None:
     late = [made_fruitlet(1, name, {4: 11.0, 8: 14.0}) for name in ("late", "later")]
     other = made_fruitlet(60, "a", {4: 11.0, 8: 14.0})
     block = made_block([*many_clusters(), *late, other], source)
-    told = {w.code: w.text for w in find_warnings(compute_forecast(block, on(4), on(8)))}
+    found = find(warnings.NoFirstSize, block)
     if source is SizeSource.CAMERA:
-        assert "no_first_size" not in told
+        assert found is None
     else:
-        assert "2 fruitlets (fruitlet late of cluster 1, fruitlet later" in told["no_first_size"]
+        assert found and found.fruitlets == tuple(late)
 
 
 def test_unanalyzed_captures_are_not_missing_measurements() -> None:
     block = replace(made_block(many_clusters()), unanalyzed={on(8): 1, on(12): 6})
-    found = compute_forecast(block, on(4), on(8))
-    text = {each.code: each.text for each in find_warnings(found)}["unanalyzed_captures"]
-    assert "Photos of 7 clusters are not analyzed (1 on 2026-05-18" in text
+    found = find(warnings.UnanalyzedCaptures, block)
+    assert found and found.clusters_by_day == {on(8): 1, on(12): 6}
     with pytest.raises(InputError) as refused:
         select_interval(replace(block, visits=block.visits[:1]))
     assert "6 on 2026-05-22" in str(refused.value.hint)
@@ -160,9 +162,7 @@ def test_unanalyzed_captures_are_not_missing_measurements() -> None:
 
 def test_shrunken_cluster_may_be_mixed_up() -> None:
     swapped = [made_fruitlet(60, name, {0: 12.0, 4: 15.0, 8: 11.0}) for name in "abc"]
-    assert collect_warning_texts([*many_clusters(), *swapped])["mixed_up_clusters"].endswith(
-        "tag 60."
-    )
+    assert find(warnings.MixedUpClusters, block_with(*swapped)) == warnings.MixedUpClusters((60,))
     one = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: 14.0}) for name in "ab"]
     assert "mixed_up_clusters" not in codes(
         made_block([*many_clusters(), *one, *swapped[:1]]), 4, 8
@@ -178,40 +178,41 @@ def test_two_of_four_shrunken_fruitlets_suggest_a_mix_up() -> None:
 
 def test_suddenly_empty_cluster_may_be_unmeasured() -> None:
     gone = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: FALLEN}) for name in "abc"]
-    told = collect_warning_texts([*many_clusters(), *gone])
-    assert "1 cluster" in told["emptied_clusters"] and told["emptied_clusters"].endswith("tag 60.")
-    assert "tags_changed" not in told
+    found = find(warnings.EmptiedClusters, block_with(*gone))
+    assert found and found.tags == (60,)
+    assert "tags_changed" not in codes(block_with(*gone), 4, 8)
     left = made_fruitlet(60, "d", {0: 8.0, 4: 11.0, 8: 14.0})
-    assert "emptied_clusters" not in collect_warning_texts([*many_clusters(), *gone, left])
+    assert "emptied_clusters" not in codes(block_with(*gone, left), 4, 8)
     before = [made_fruitlet(60, name, {0: 8.0, 4: FALLEN, 8: FALLEN}) for name in "abc"]
-    assert "emptied_clusters" not in collect_warning_texts([*many_clusters(), *before])
+    assert "emptied_clusters" not in codes(block_with(*before), 4, 8)
 
 
 @pytest.mark.parametrize(
-    ("shown", "said"),
+    ("shown", "odd_days"),
     [
-        ({0: "abcd", 4: "abcd", 8: "wxyz"}, ["61 on 2026-05-18"]),
-        ({0: "abcd", 4: "wxyz", 8: "abcd"}, ["61 on 2026-05-14"]),
-        ({0: "wxyz", 4: "abcd", 8: "abcd"}, ["61 on 2026-05-10"]),
-        ({0: "abcd", 8: "awxyz"}, ["61 on 2026-05-18"]),
+        ({0: "abcd", 4: "abcd", 8: "wxyz"}, [8]),
+        ({0: "abcd", 4: "wxyz", 8: "abcd"}, [4]),
+        ({0: "wxyz", 4: "abcd", 8: "abcd"}, [0]),
+        ({0: "abcd", 8: "awxyz"}, [8]),
         ({0: "abcd", 8: "abwxyz"}, []),
         ({0: "abcd", 4: "abcd", 8: "x"}, []),
-        ({0: "ab", 4: "ab", 8: "xy"}, ["61 on 2026-05-18"]),
+        ({0: "ab", 4: "ab", 8: "xy"}, [8]),
         ({0: "abcd", 4: "ab", 8: "b"}, []),
         ({0: "", 4: "abcd", 8: "abcd", 12: "wxyz"}, []),
     ],
 )
-def test_warns_about_captures_of_another_cluster(shown: dict[int, str], said: list[str]) -> None:
+def test_warns_about_captures_of_another_cluster(
+    shown: dict[int, str], odd_days: list[int]
+) -> None:
     mm = {0: 8.0, 4: 11.0, 8: 14.0, 12: 17.0}
     odd = [
         made_fruitlet(61, name, {day: mm[day] for day, names in shown.items() if name in names})
         for name in "abcdwxyz"
     ]
     block = made_block([*many_clusters(), *(each for each in odd if each.sightings)])
-    found = compute_forecast(replace(block, source=SizeSource.CAMERA), on(4), on(8))
-    texts = {warning.code: warning.text for warning in find_warnings(found)}
-    text = texts.get("other_clusters", "")
-    assert all(words in text for words in said) and text.count(" on 2026") == len(said)
+    found = find(warnings.OtherClusters, replace(block, source=SizeSource.CAMERA))
+    visits = [(tag, visit.first) for tag, visit in found.visits] if found else []
+    assert visits == [(61, on(day)) for day in odd_days]
     named = compute_forecast(block, on(4), on(8))
     assert "other_clusters" not in {each.code for each in find_warnings(named)}
 
@@ -219,38 +220,33 @@ def test_warns_about_captures_of_another_cluster(shown: dict[int, str], said: li
 def test_new_tag_after_a_lost_one_may_be_a_replacement() -> None:
     gone = [made_fruitlet(60, name, {0: 8.0, 4: 11.0, 8: FALLEN}) for name in "abc"]
     new = [made_fruitlet(61, name, {8: 14.0}) for name in "abc"]
-    assert "Tag 61" in collect_warning_texts([*many_clusters(), *gone, *new])["tags_changed"]
-    assert "tags_changed" not in collect_warning_texts([*many_clusters(), *new])
-
-
-def collect_warning_texts(fruitlets: list[FruitletRecord]) -> dict[str, str]:
-    found = compute_forecast(made_block(fruitlets), on(4), on(8))
-    return {warning.code: warning.text for warning in find_warnings(found)}
+    found = find(warnings.TagsChanged, block_with(*gone, *new))
+    assert found and (found.begun, found.ended) == ((61,), (60,))
+    assert "tags_changed" not in codes(block_with(*new), 4, 8)
 
 
 @pytest.mark.parametrize(
-    ("days", "said"), [((), False), ((-2,), False), ((0,), True), ((9,), False)]
+    ("days", "warns"), [((), False), ((-2,), False), ((0,), True), ((9,), False)]
 )
-def test_warns_if_too_soon_after_a_spray(days: tuple[int, ...], said: bool) -> None:
+def test_warns_if_too_soon_after_a_spray(days: tuple[int, ...], warns: bool) -> None:
     found = compute_forecast(made_block(many_clusters()), on(4), on(8))
-    told = {each.code for each in find_warnings(found, [SprayRecord(on(day)) for day in days])}
-    assert ("soon_after_spray" in told) is said
+    reported = {each.code for each in find_warnings(found, [SprayRecord(on(day)) for day in days])}
+    assert ("soon_after_spray" in reported) is warns
 
 
-@pytest.mark.parametrize(("day", "said"), [(8, False), (9, True)])
-def test_warns_about_a_spray_after_the_visits(day: int, said: bool) -> None:
+@pytest.mark.parametrize(("day", "warns"), [(8, False), (9, True)])
+def test_warns_about_a_spray_after_the_visits(day: int, warns: bool) -> None:
     found = compute_forecast(made_block(many_clusters()), on(4), on(8))
-    told = {each.code: each.text for each in find_warnings(found, [SprayRecord(on(day))])}
-    assert ("sprayed_since" in told) is said
-    assert str(on(day)) in told.get("sprayed_since", "") or not said
+    all_found = find_warnings(found, [SprayRecord(on(day))])
+    assert (warnings.SprayedSince((on(day),), found.end) in all_found) is warns
 
 
-@pytest.mark.parametrize(("fallen", "said"), [(3, False), (4, True)])
-def test_warns_if_the_size_order_forecast_differs(fallen: int, said: bool) -> None:
+@pytest.mark.parametrize(("fallen", "warns"), [(3, False), (4, True)])
+def test_warns_if_the_size_order_forecast_differs(fallen: int, warns: bool) -> None:
     block = made_block(fast_ones(100))
     other = [
         made_fruitlet(1, str(i), {0: 8.0, 4: FALLEN if i < fallen else 12.0}) for i in range(100)
     ]
     one, by_size = (compute_forecast(b, on(0), on(4)) for b in (block, made_block(other)))
-    told = {warning.code for warning in find_warnings(one, by_size_order=by_size)}
-    assert ("size_order_differs" in told) is said
+    reported = {warning.code for warning in find_warnings(one, by_size_order=by_size)}
+    assert ("size_order_differs" in reported) is warns

@@ -18,7 +18,8 @@ from openpyxl import Workbook
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.visits import group_visits, select_interval
-from fieldcam.io.calipers.tables import CaliperTable, format_wide_table, read_calipers
+from fieldcam.io.calipers.tables import CaliperTable, read_calipers
+from fieldcam.report.wide_table import format_wide_table
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlankMeaning, BlockRecord, Presence, Sighting, SizeSource
 

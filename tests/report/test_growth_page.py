@@ -16,6 +16,7 @@ from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.growth.visits import rank_by_size
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.report.growth_text import format_reason
+from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.report.overlay import THUMBNAIL_PX, render_thumbnail
 from fieldcam.report.plots import compute_bin_edges
 from fieldcam.simulator.plan import BlockPlan
@@ -58,7 +59,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     assert f"{crop.fruit:.0f} fruit/tree" in text
     assert f"NO RECOMMENDATION {format_reason(growth.recommendation)}" in text
     assert f"Predicted fruit set: {found.set_pct:.0f}%" in text
-    assert all(warning.text in text for warning in growth.warnings)
+    assert all(warning in text for warning in format_warnings(growth.warnings))
     assert "Somebody guessed." in text and "Simulated data" in text
     assert "The last spray was 6 days before 18 May 2026." in text
     assert "spray 12 May" in text and "target 1" in text

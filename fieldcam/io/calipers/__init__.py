@@ -1,1 +1,1 @@
-"""Import and export of caliper measurements as spreadsheet tables."""
+"""Import of caliper measurements from spreadsheet tables."""

@@ -1,33 +1,24 @@
-"""Reading of caliper tables in all common layouts, and writing of the wide layout.
+"""Reading of caliper tables in all common layouts.
 
 Every assumption made while reading is reported in a note. Ambiguous input is rejected.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
-from functools import partial
-from math import floor
 from pathlib import Path
 
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.errors import InputError
-from fieldcam.growth.diagnostics import describe_typo
-from fieldcam.growth.rates import describe_flags, is_uncertain_match
 from fieldcam.growth.typos import SizeKey, find_typos
 from fieldcam.io.calipers.groups import select_group
 from fieldcam.io.calipers.layouts import (
-    CERTAINTY,
-    DIAM,
-    FLAGS_COLUMN,
     LAYOUTS_HINT,
-    MEASURED_BY,
-    STATE,
     find_caliper_table,
     has_dates,
     parse_cells,
 )
-from fieldcam.io.calipers.record import interpret, record_of_sizes
+from fieldcam.io.calipers.record import interpret
 from fieldcam.io.calipers.sizes import (
     FruitOnDay,
     check_sizes,
@@ -35,14 +26,12 @@ from fieldcam.io.calipers.sizes import (
     name_by_size_rank,
     resolve_cells,
 )
-from fieldcam.io.output import format_csv
+from fieldcam.io.calipers.typos import format_typo
 from fieldcam.io.tables.dates import parse_dates
 from fieldcam.io.tables.headers import Table
 from fieldcam.io.tables.readers import read_sheets
 from fieldcam.io.tables.sheets import Problems, Sheet
-from fieldcam.types import BlankMeaning, BlockRecord, FruitletRecord, Presence, SizeSource
-
-Cell = Callable[[FruitletRecord], str]
+from fieldcam.types import BlankMeaning, BlockRecord, SizeSource
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,9 +90,8 @@ def read_calipers(
     locations = {(each.cluster, each.fruit, each.day): each.location for each in named}
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
-        problems.add(
-            *(InputError(describe_typo(each, locations)) for each in find_typos(interpreted.record))
-        )
+        typos = find_typos(interpreted.record)
+        problems.add(*(InputError(format_typo(each, locations[each.size.key])) for each in typos))
     problems.raise_if_any()
     notes = (
         f"Only the rows for {group} were read." if block and group and group != block else "",
@@ -175,78 +163,3 @@ def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
     if days != sorted(days):
         yield f"The dates in {name} were out of order and have been sorted."
-
-
-def format_wide_table(record: BlockRecord) -> str:
-    """Format a block as CSV `tree,cluster,fruit,diam.<date>...`, one row per fruitlet.
-
-    `state.<date>` columns are added if empty cells would be ambiguous, such as for a fruitlet that
-    the camera could not see. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
-    of uncertain matches, and `doubt` describes those and any implausible growth. Sizes are rounded
-    to 0.01 mm.
-    """
-    columns = dict(_wide_columns(record))
-    rows = ([cell(each) for cell in columns.values()] for each in record.fruitlets)
-    return format_csv([list(columns), *rows])
-
-
-def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
-    """Yield each exported column's heading and the function that formats a fruitlet's cell."""
-    yield "tree", lambda each: record.tree_of.get(each.tag_id, "")
-    yield "cluster", lambda each: str(each.tag_id)
-    yield "fruit", lambda each: each.fruitlet
-    for day in record.visits:
-        yield f"{DIAM}{day}", partial(_format_size, day)
-    if _needs_states(record):
-        for day in record.visits:
-            yield f"{STATE}{day}", partial(_format_state, day)
-    for day in record.visits:
-        if any(_format_confidence(day, each) for each in record.fruitlets):
-            yield f"{CERTAINTY}{day}", partial(_format_confidence, day)
-    if record.source is SizeSource.CAMERA:
-        yield MEASURED_BY, lambda each: record.source
-    if any(_format_flags(record, each) for each in record.fruitlets):
-        yield FLAGS_COLUMN, partial(_format_flags, record)
-
-
-def _format_size(day: date, fruitlet: FruitletRecord) -> str:
-    seen = fruitlet.sightings.get(day)
-    return "" if seen is None or seen.diameter_mm is None else f"{seen.diameter_mm:.2f}"
-
-
-def _format_state(day: date, fruitlet: FruitletRecord) -> str:
-    seen = fruitlet.sightings.get(day)
-    return "" if seen is None else str(seen.presence)
-
-
-def _format_confidence(day: date, fruitlet: FruitletRecord) -> str:
-    """Format an uncertain match's confidence, rounding down so that it stays uncertain."""
-    seen = fruitlet.sightings.get(day)
-    if seen is None or not is_uncertain_match(seen):
-        return ""
-    return f"{floor(100 * seen.confidence) / 100:.2f}"
-
-
-def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
-    return ", ".join(describe_flags(fruitlet, record.visits, record.source))
-
-
-def _needs_states(record: BlockRecord) -> bool:
-    """Return whether fallen or unseen fruitlets cannot be inferred from sizes and blank cells."""
-    sizes = {
-        (each.tag_id, each.fruitlet): {
-            day: seen.diameter_mm
-            for day, seen in each.sightings.items()
-            if seen.diameter_mm is not None
-        }
-        for each in record.fruitlets
-    }
-    assumed = record_of_sizes(record.name, sizes, record.tree_of)
-    return _presences(assumed) != _presences(record)
-
-
-def _presences(record: BlockRecord) -> dict[tuple[int, str], dict[date, Presence]]:
-    return {
-        (each.tag_id, each.fruitlet): {day: seen.presence for day, seen in each.sightings.items()}
-        for each in record.fruitlets
-    }

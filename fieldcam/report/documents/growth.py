@@ -12,6 +12,7 @@ from fieldcam.growth.sensitivity import ClusterInfluence
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.io.output import Json, round_optional
 from fieldcam.report.growth_text import format_reason
+from fieldcam.report.growth_warnings import format_warning
 from fieldcam.types import SizeSource
 
 _VERDICTS = {
@@ -122,7 +123,7 @@ def growth_document(
         "cutoff_mm_per_day": reference.cutoff_mm_per_day,
         **asdict(forecast.counts),
         **_fruit_set(forecast),
-        "warnings": [{"code": each.code, "text": each.text} for each in report.warnings],
+        "warnings": _warnings(report),
         "notes": list(notes),
         "measured_by": forecast.block.source,
         "from_days": [str(day) for day in forecast.start.days],
@@ -180,8 +181,12 @@ def _by_sizes(report: UntaggedReport) -> Json:
         "fast_mm_per_day": forecast.fast_mm_per_day,
         "slow_mm_per_day": forecast.slow_mm_per_day,
         "set_by_half_pct": forecast.set_by_half_pct,
-        "warnings": [{"code": each.code, "text": each.text} for each in report.warnings],
+        "warnings": _warnings(report),
     }
+
+
+def _warnings(report: GrowthReport | UntaggedReport) -> list[Json]:
+    return [{"code": each.code, "text": format_warning(each)} for each in report.warnings]
 
 
 def _crop(recommendation: Recommendation) -> Json | None:

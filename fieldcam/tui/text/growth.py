@@ -15,6 +15,7 @@ from fieldcam.report.growth_text import (
     sensitivity_lines,
     trend_lines,
 )
+from fieldcam.report.growth_warnings import format_warning
 from fieldcam.tui.text.glyphs import BLOCK
 
 MAX_TREE_CHARS = 6
@@ -59,10 +60,10 @@ def format_details(growth: GrowthReport) -> Iterator[str]:
     if trend := [*trend_lines(growth)]:
         yield "Visit by visit"
         yield from (f"  {line}" for line in trend)
-    yield from (f"! {each.text}" for each in growth.warnings)
+    yield from (f"! {format_warning(each)}" for each in growth.warnings)
     if growth.untagged is not None and growth.untagged.warnings:
         yield "From sizes alone"
-        yield from (f"! {each.text}" for each in growth.untagged.warnings)
+        yield from (f"! {format_warning(each)}" for each in growth.untagged.warnings)
 
 
 def format_cluster_table(growth: GrowthReport) -> Iterator[str]:
@@ -180,4 +181,4 @@ def format_untagged_heading(growth: UntaggedReport) -> str:
 
 def format_untagged_warnings(growth: UntaggedReport) -> Iterator[str]:
     """Yield the warnings of an untagged block's report."""
-    yield from (f"! {each.text}" for each in growth.warnings)
+    yield from (f"! {format_warning(each)}" for each in growth.warnings)

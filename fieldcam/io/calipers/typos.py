@@ -1,0 +1,12 @@
+"""The message about a mistyped cell, shared by read errors and forecast warnings."""
+
+from fieldcam.growth.typos import Typo
+
+
+def format_typo(typo: Typo, cell: str) -> str:
+    """Return a sentence that names a suspect size, its cell, and the size it disagrees with."""
+    size, other = typo.size, typo.neighbor
+    return (
+        f"{cell}: {size.diameter_mm:g} mm looks like a typo; fruitlet {size.fruitlet} of"
+        f" cluster {size.tag_id} measured {other.diameter_mm:g} mm on {other.day}."
+    )

@@ -1,0 +1,316 @@
+"""The wording of forecast warnings and fruitlet flags, for text, screens, JSON and HTML."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import date
+
+from fieldcam._util.text import format_count
+from fieldcam.growth import warnings
+from fieldcam.growth.rates import (
+    MAX_MM_PER_DAY,
+    MIN_MATCH_CONFIDENCE,
+    PLAUSIBLE_MM_PER_DAY,
+    REFERENCE_COUNT,
+    FlaggedSize,
+    GrowthFlag,
+)
+from fieldcam.growth.recommendation import MAX_NOT_SEEN, MIN_START_MM, SPRAY_ACTS_AFTER_DAYS
+from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.io.calipers.typos import format_typo
+from fieldcam.types import FruitletRecord, SizeSource
+
+MAX_LISTED = 5
+"""A longer list of tags or fruitlets is cut off."""
+
+
+def format_warning(warning: warnings.ForecastWarning) -> str:
+    """Return a warning as full sentences for the grower."""
+    if isinstance(warning, warnings.DateWarning):
+        text = _format_date_warning(warning)
+    elif isinstance(warning, warnings.TimingWarning):
+        text = _format_timing_warning(warning)
+    elif isinstance(warning, warnings.SampleWarning):
+        text = _format_sample_warning(warning)
+    elif isinstance(warning, warnings.CaptureWarning):
+        text = _format_capture_warning(warning)
+    elif isinstance(warning, warnings.GrowthWarning):
+        text = _format_growth_warning(warning)
+    elif isinstance(warning, warnings.TagWarning):
+        text = _format_tag_warning(warning)
+    elif isinstance(warning, warnings.EntryWarning):
+        text = _format_entry_warning(warning)
+    else:
+        text = _format_untagged_warning(warning)
+    return text
+
+
+def format_warnings(found: Iterable[warnings.ForecastWarning]) -> list[str]:
+    """Return the text of each warning."""
+    return [format_warning(each) for each in found]
+
+
+def format_flag(flagged: FlaggedSize) -> str:
+    """Return a short note on a suspicious size, such as "53% sure on 2026-05-14"."""
+    match flagged.flag:
+        case GrowthFlag.MATCH:
+            return f"{flagged.value * 100:.0f}% sure on {flagged.day}"
+        case GrowthFlag.GROWTH:
+            return f"implausible {flagged.value:.1f} mm/day up to {flagged.day}"
+        case GrowthFlag.SHRUNK:
+            return f"shrank by an implausible {flagged.value:.1f} mm by {flagged.day}"
+
+
+def _format_date_warning(warning: warnings.DateWarning) -> str:
+    match warning:
+        case warnings.FutureDates(days, today):
+            return (
+                f"{_format_dates(days)} {'is' if len(days) == 1 else 'are'} in the future (this"
+                f" computer's date is {today}). Is the year right?"
+            )
+        case warnings.OddYear(days):
+            return (
+                f"{_format_dates(days)} {'is' if len(days) == 1 else 'are'} far in the past. Is the"
+                " year right?"
+            )
+        case warnings.TwoSeasons(before, after):
+            return f"{_format_gap(before, after)}, but a block covers one season. Is a year wrong?"
+        case warnings.LongInterval(before, after):
+            return (
+                f"{_format_gap(before, after)}, but fruitlets drop within weeks. Is a date wrong?"
+            )
+
+
+def _format_timing_warning(warning: warnings.TimingWarning) -> str:
+    match warning:
+        case warnings.ShortInterval(days):
+            return (
+                f"The two visits are {format_count(round(days), 'day')} apart. Growth over"
+                f" less than {MIN_DAYS} days is within measurement error."
+            )
+        case warnings.SmallFruitlets(mean_mm):
+            return (
+                f"The fruitlets averaged {mean_mm:.1f} mm on the earlier visit. The model"
+                f" needs at least {MIN_START_MM:.0f} mm."
+            )
+        case warnings.FirstInterval():
+            return (
+                "This is the block's first interval, and early growth can be misleading."
+                " Measure once more before deciding."
+            )
+        case warnings.SoonAfterSpray(elapsed, visit):
+            return (
+                f"The last spray was {format_count(elapsed, 'day')} before the visit on {visit}."
+                f" Its effect takes about {SPRAY_ACTS_AFTER_DAYS} days to show."
+            )
+        case warnings.SprayedSince(sprayed_on, visit):
+            return (
+                f"The block was sprayed on {_format_dates(sprayed_on)}, after the visit on"
+                f" {visit}, so the forecast does not include that spray. Is the date right?"
+            )
+
+
+def _format_sample_warning(warning: warnings.SampleWarning) -> str:
+    match warning:
+        case warnings.FewClusters(clusters, recommended):
+            return (
+                f"The first visit has only {format_count(clusters, 'cluster')}. Tag at least"
+                f" {recommended} to get a narrower confidence interval."
+            )
+        case warnings.FewFruitlets(count):
+            return (
+                f"A growth rate is known for only {format_count(count, 'fruitlet')}. The reference"
+                f" is the mean of all rates instead of the {REFERENCE_COUNT} fastest, so the cutoff"
+                " is too low."
+            )
+        case warnings.ManyNotSeen(not_seen, initial):
+            return (
+                f"Excluded for lack of a size on one of the two visits: {not_seen} of"
+                f" {format_count(initial, 'fruitlet')}. Excluding more than"
+                f" {MAX_NOT_SEEN:.0%} makes the forecast unreliable."
+            )
+        case warnings.ClustersMissed(initial, missed):
+            counts = ", ".join(f"{count} on {visit}" for visit, count in missed.items())
+            return (
+                f"Of the {format_count(initial, 'cluster')} from the first visit, some"
+                f" were not measured ({counts}). Their fruitlets count as not seen."
+            )
+        case warnings.ClustersAdded(clusters):
+            return (
+                f"Added after the first visit: {format_count(clusters, 'cluster')}, whose"
+                " fruitlets count as new and are excluded."
+            )
+        case warnings.NoFirstSize(visit, fruitlets):
+            return (
+                f"Excluded for lack of a size on the first visit ({visit}):"
+                f" {format_count(len(fruitlets), 'fruitlet')} ({_format_fruitlets(fruitlets)})."
+            )
+
+
+def _format_capture_warning(warning: warnings.CaptureWarning) -> str:
+    match warning:
+        case warnings.UnanalyzedCaptures(clusters):
+            return f"{_format_captures(clusters, 'not analyzed')}, so their sizes are unknown."
+        case warnings.UndecidedCaptures(clusters):
+            state = "analyzed but not accepted"
+            return f"{_format_captures(clusters, state)}, so they are excluded."
+        case warnings.AnalyzedDifferently(captures):
+            return (
+                f"A different network or method was used for {format_count(captures, 'photo')}, so"
+                " sizes may differ by more than the fruitlets grew. Run `fieldcam reprocess --use`"
+                " to analyze all photos the same way."
+            )
+        case warnings.CorruptResults(summary):
+            return f"{summary} Run `fieldcam recover` to analyze their captures again."
+
+
+def _format_growth_warning(warning: warnings.GrowthWarning) -> str:
+    match warning:
+        case warnings.OddReference(rate):
+            low, high = PLAUSIBLE_MM_PER_DAY
+            return (
+                f"The fastest fruitlets grew {rate:.2f} mm/day, but {low}–{high} is typical."
+                " Check that the sizes are in mm and the dates are right."
+            )
+        case warnings.OddGrowth():
+            return " ".join(_format_odd_growth(warning))
+        case warnings.UncertainMatches(fruitlets):
+            return (
+                f"The match confidence is below {MIN_MATCH_CONFIDENCE * 100:.0f}% for"
+                f" {format_count(len(fruitlets), 'fruitlet')}: {_format_fruitlets(fruitlets)}."
+                " Uncertain matches are excluded from the reference. If they affect the"
+                " recommendation, review them on the Two days screen."
+            )
+        case warnings.SizeOrderDiffers(set_pct, other_pct):
+            return (
+                f"Matching by size order predicts {other_pct:.0f}% fruit set, a difference of"
+                f" {abs(set_pct - other_pct):.0f} points. Size order is wrong where fruitlets"
+                " dropped or were hidden, and the forecast is wrong where they were mismatched."
+            )
+
+
+def _format_odd_growth(warning: warnings.OddGrowth) -> Iterator[str]:
+    if too_fast := warning.too_fast:
+        yield (
+            f"{format_count(len(too_fast), 'fruitlet')} grew more than {MAX_MM_PER_DAY} mm/day,"
+            " which is implausible (excluded because a size must be wrong):"
+            f" {_format_fruitlets(too_fast)}."
+        )
+    if shrunk := warning.shrunk:
+        yield (
+            f"{format_count(len(shrunk), 'fruitlet')} shrank by more than the measurement error,"
+            " which is implausible (counted as dropping, but a size or the match may be wrong):"
+            f" {_format_fruitlets(shrunk)}."
+        )
+
+
+def _format_tag_warning(warning: warnings.TagWarning) -> str:
+    match warning:
+        case warnings.MixedUpClusters(tags):
+            return (
+                f"Fruitlets in {format_count(len(tags), 'cluster')} shrank by more than any"
+                f" measurement error. Was a tag moved or swapped? See tag {_format_list(tags)}."
+            )
+        case warnings.EmptiedClusters(tags, start, end, source):
+            by_hand = source is SizeSource.CALIPERS
+            question = "Were they measured" if by_hand else "Was the right cluster photographed"
+            return (
+                f"All fruitlets in {format_count(len(tags), 'cluster')} count as dropped since"
+                f" {start}. {question} on {end}? See tag {_format_list(tags)}."
+            )
+        case warnings.OtherClusters(visits):
+            listed = _format_list([f"{tag} on {visit}" for tag, visit in visits])
+            return (
+                "Almost no fruitlets match the cluster's other visits. Were photos of another"
+                f" cluster stored under tag {listed}?"
+            )
+        case warnings.TagsChanged(begun, ended, visit):
+            return (
+                f"Tag {_format_list(begun)} was first measured on {visit}, when tag"
+                f" {_format_list(ended)} had no fruitlets left. If a cluster was retagged, its"
+                " fruit is wrongly counted as dropped or not seen."
+            )
+
+
+def _format_entry_warning(warning: warnings.EntryWarning) -> str:
+    match warning:
+        case warnings.AmbiguousBlanks(set_pct, meaning, other_pct):
+            return (
+                "Blank cells in this table could mean fallen or not measured. With --blank"
+                f" {meaning} the predicted fruit set is {other_pct:.0f}% instead of {set_pct:.0f}%."
+            )
+        case warnings.SuspectedTypo(typo, cell):
+            return f"{format_typo(typo, cell)} It was excluded."
+        case warnings.SuspectTree(tree):
+            return (
+                f"The fruitlets of tree {tree} grew much faster than all the others, or not at all."
+                " Was the caliper zeroed, or were sizes copied from another visit?"
+            )
+        case warnings.OddTrunk(girth_mm, median_mm):
+            return (
+                f"One trunk girth is {girth_mm / 10:.1f} cm, but the median is"
+                f" {median_mm / 10:.1f} cm. Is that right?"
+            )
+        case warnings.OddBloom(clusters, median):
+            return (
+                f"One tree has {clusters:g} flower clusters, but the median is {median:g}."
+                " Is that right?"
+            )
+
+
+def _format_untagged_warning(warning: warnings.UntaggedWarning) -> str:
+    match warning:
+        case warnings.FewClustersBySizes(clusters, recommended):
+            counts = " and ".join(f"{count} on {day}" for day, count in clusters.items())
+            return (
+                f"A forecast from sizes alone needs about {recommended} clusters per walk,"
+                f" but there were {counts}."
+            )
+        case warnings.LessThanAWeek(days):
+            return (
+                f"The two walks are {format_count(days, 'day')} apart. Sizes alone cannot"
+                " predict fruit set from walks less than a week apart."
+            )
+        case warnings.SmallAtFirstWalk(mean_mm):
+            return (
+                f"The fruitlets averaged {mean_mm:.1f} mm on the first walk. The method needs"
+                f" at least {MIN_START_MM:.0f} mm."
+            )
+        case warnings.NoFastGroup():
+            return (
+                "Almost no fruitlets grew. Either nearly all will drop, or it was too cold to tell."
+            )
+        case warnings.NoSlowGroup():
+            return (
+                "No group of fruitlets has stopped growing. Either none will drop, or it is"
+                " too early to tell."
+            )
+        case warnings.GroupsNotApart():
+            return (
+                "The growing and stalled fruitlets cannot be told apart yet. Walk the block"
+                " again in a few days."
+            )
+
+
+def _format_list(items: Sequence[object]) -> str:
+    """List the first few items, followed by the number of remaining ones."""
+    more = len(items) - MAX_LISTED
+    return ", ".join(map(str, items[:MAX_LISTED])) + (f" and {more} more" if more > 0 else "")
+
+
+def _format_fruitlets(fruitlets: Iterable[FruitletRecord]) -> str:
+    return _format_list(
+        [f"fruitlet {each.fruitlet} of cluster {each.tag_id}" for each in fruitlets]
+    )
+
+
+def _format_dates(days: Iterable[date]) -> str:
+    return ", ".join(map(str, days))
+
+
+def _format_gap(before: date, after: date) -> str:
+    between = format_count((after - before).days, "day")
+    return f"The visits on {before} and {after} are {between} apart"
+
+
+def _format_captures(clusters: Mapping[date, int], state: str) -> str:
+    days = ", ".join(f"{count} on {day}" for day, count in sorted(clusters.items()))
+    return f"Photos of {format_count(sum(clusters.values()), 'cluster')} are {state} ({days})"
