@@ -4,18 +4,16 @@ import math
 import re
 
 from fieldcam.errors import InputError
+from fieldcam.types.blocks import Setting
+from fieldcam.types.plausibility import SETTING_RANGES
 
 UNITS_MM = {"mm": 1.0, "cm": 10.0, "in": 25.4, "inch": 25.4, "inches": 25.4, '"': 25.4}
-GIRTHS_MM = (20.0, 3_000.0)
-"""The plausible range, from a first-year whip to the oldest standard trees."""
 _GIRTH_PATTERN = re.compile(
     r"(?P<across>d|diameter|ø)?\s*"
     r"(?P<number>\d+(?:[.,]\d+)?)\s*(?P<unit>[a-z\"]*)",
     re.ASCII | re.IGNORECASE,
 )
 _GIRTH_HINT = "Enter the girth with its unit, such as 12.6 cm, or the diameter, such as d 4 cm."
-MAX_PER_CM2 = 30
-"""Five times the typical load. More is a typo or a number for the whole tree."""
 
 
 def parse_girth_mm(text: str) -> float:
@@ -33,7 +31,7 @@ def parse_girth_mm(text: str) -> float:
         raise InputError(f"{parsed['unit']} is not a valid unit. Use mm, cm or in. {_GIRTH_HINT}")
     size_mm = float(parsed["number"].replace(",", ".")) * unit
     girth = size_mm * math.pi if parsed["across"] else size_mm
-    if not GIRTHS_MM[0] <= girth <= GIRTHS_MM[1]:
+    if not SETTING_RANGES[Setting.TRUNK_GIRTH_MM].is_possible(girth):
         raise InputError(f"A girth of {girth / 10:.1f} cm is implausible. {_GIRTH_HINT}")
     return girth
 
@@ -44,7 +42,7 @@ def check_load(per_cm2: float) -> float:
     Raises:
         InputError: If it is implausibly high.
     """
-    if per_cm2 > MAX_PER_CM2:
+    if not SETTING_RANGES[Setting.TARGET_FRUIT_PER_CM2].is_possible(per_cm2):
         raise InputError(
             f"{per_cm2:g} fruit/cm² TCSA is implausibly high. Is that the number for a whole tree?"
         )

@@ -43,6 +43,10 @@ def test_nothing_is_guessed(written: str, why: str) -> None:
         parse_girth_mm(written)
 
 
+def test_girth_limits_are_inclusive() -> None:
+    assert [parse_girth_mm(text) for text in ("2 cm", "300 cm")] == [20, 3000]
+
+
 def test_typical_load_of_variety_is_only_a_hint() -> None:
     assert format_typical_load("Royal gala") == " Typical for young Gala trees: 6."
     assert format_typical_load("Unknown") == ""
