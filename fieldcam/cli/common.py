@@ -44,22 +44,34 @@ def choose_block(database: Database, wanted: str | None, visits: int = 0) -> Blo
     from fieldcam.store.queries.blocks import choose_block, list_blocks
 
     chosen = choose_block(database, wanted, visits)
-    if wanted is None and (count := len(list_blocks(database))) > 1:
-        narrate(f'Using "{chosen.name}", one of {count} blocks. Choose another with --block.')
+    if wanted is None:
+        announce_default_block(chosen.name, len(list_blocks(database)))
     return chosen
+
+
+def announce_default_block(name: str, block_count: int) -> None:
+    """Report on stderr which block was chosen automatically, if there are several."""
+    if block_count > 1:
+        narrate(f'Using "{name}", one of {block_count} blocks. Choose another with --block.')
 
 
 @contextmanager
 def open_data(data: Path | None) -> Iterator[ReadOnlyStore]:
     """Open the `--data` folder read-only, warning on stderr about corrupted results."""
-    from fieldcam.store.captures import format_corrupt_results
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only
 
     with closing(open_read_only(resolve_data_path(data))) as store:
-        if store.corrupt:
-            narrate(f"{format_corrupt_results(store.corrupt)} {RECOVER_HINT}")
+        warn_about_corrupt_results(store)
         yield store
+
+
+def warn_about_corrupt_results(store: ReadOnlyStore) -> None:
+    """Name the store's corrupted results on stderr, if it has any."""
+    from fieldcam.store.captures import format_corrupt_results
+
+    if store.corrupt:
+        narrate(f"{format_corrupt_results(store.corrupt)} {RECOVER_HINT}")
 
 
 def load_verified_models(data: Path | None, named: Path | None = None) -> Models:

@@ -18,7 +18,7 @@ from fieldcam.cli.arguments import (
     parse_positive_number,
     warn_if_implausible,
 )
-from fieldcam.cli.common import choose_block, open_data
+from fieldcam.cli.common import announce_default_block, warn_about_corrupt_results
 from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
@@ -128,7 +128,8 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
     from fieldcam.types.trunks import parse_girth_mm
 
     _reject_capture_options(arguments)
-    _warn_about_implausible_options(arguments)
+    girth_mm = None if arguments.trunk is None else parse_girth_mm(arguments.trunk)
+    _warn_about_implausible_options(arguments, girth_mm)
     calipers = fieldcam.read_calipers(
         arguments.calipers, block=arguments.block, blank=arguments.blank, dates=arguments.dates
     )
@@ -138,7 +139,7 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
         start=arguments.start,
         end=arguments.end,
         sprayed=arguments.sprayed,
-        trunk_girth_mm=None if arguments.trunk is None else parse_girth_mm(arguments.trunk),
+        trunk_girth_mm=girth_mm,
         per_cm2=arguments.per_cm2,
         price=arguments.price,
     )
@@ -150,9 +151,11 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
 def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
     """Compute the fruit set forecast from a block's photos in the data folder."""
     _reject_table_options(arguments)
-    with open_data(arguments.data) as store:
-        summary = choose_block(store.database, arguments.block, visits=2)
-        block = fieldcam.Block(fieldcam.DataFolder(store.folder.path, store), summary)
+    with fieldcam.open(arguments.data) as data:
+        warn_about_corrupt_results(data.store)
+        block = data.block(arguments.block)
+        if arguments.block is None:
+            announce_default_block(block.name, len(data.blocks))
         return block.forecast(
             start=arguments.start,
             end=arguments.end,
@@ -196,22 +199,20 @@ def _reject_capture_options(arguments: argparse.Namespace) -> None:
     for option, value in given.items():
         if value is not None:
             raise InputError(
-                f"{option} applies to stored photos and cannot be used with --calipers."
+                f"{option} applies to stored photos and cannot be used with --calipers.",
+                f"Leave out {option}, or leave out --calipers to forecast from photos.",
             )
 
 
-def _warn_about_implausible_options(arguments: argparse.Namespace) -> None:
+def _warn_about_implausible_options(arguments: argparse.Namespace, girth_mm: float | None) -> None:
     from fieldcam.types import Setting
     from fieldcam.types.plausibility import SETTING_RANGES
-    from fieldcam.types.trunks import parse_girth_mm
 
     given = {
         Setting.BLOOM_CLUSTERS_PER_TREE: arguments.bloom_clusters,
         Setting.TARGET_FRUIT_PER_TREE: arguments.target,
         Setting.TARGET_FRUIT_PER_CM2: arguments.per_cm2,
-        Setting.TRUNK_GIRTH_MM: None
-        if arguments.trunk is None
-        else parse_girth_mm(arguments.trunk),
+        Setting.TRUNK_GIRTH_MM: girth_mm,
     }
     for setting, value in given.items():
         if value is not None:

@@ -122,6 +122,11 @@ def test_invalid_input_gives_one_line_error(
     assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
 
 
+def test_photo_option_with_calipers_has_a_remedy(capsys: Capture, calipers: Path) -> None:
+    _, _, err = run(capsys, "growth", "--calipers", str(calipers), "--same-day", "larger")
+    assert "Leave out --same-day" in err
+
+
 def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) -> None:
     def told(price: str) -> tuple[int, str, str]:
         plan = ("--bloom-clusters", "200", "--target", "60", "--price", price)
