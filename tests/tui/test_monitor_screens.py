@@ -122,7 +122,7 @@ def test_page_switches_when_aiming_starts_and_ends() -> None:
 
 def test_monitor_works_in_terminal(tmp_path: Path) -> None:
     (text,) = render_updates(TERMINAL, verdict(tmp_path, Status.ACCEPT))
-    check_golden(f"follow-accept-{TERMINAL[0]}x{TERMINAL[1]}", text)
+    check_golden(f"monitor-accept-{TERMINAL[0]}x{TERMINAL[1]}", text)
 
 
 WORDS: dict[str, MonitorUpdate] = {

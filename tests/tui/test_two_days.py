@@ -75,7 +75,7 @@ def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appe
     async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "down")
-        name = "two-days" if look.image_style is ImageStyle.BLOCKS else "two-days-words"
+        name = "two-days" if look.image_style is ImageStyle.BLOCKS else "two-days-no-images"
         check_golden(f"{name}-{size[0]}x{size[1]}", driven.text)
         await driven.press("t")
         assert driven.text.startswith(" Cluster")

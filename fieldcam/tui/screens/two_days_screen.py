@@ -57,7 +57,7 @@ class TwoDaysScreen(ClusterPage):
         "Two days: lines join matching fruitlets. In an undecided photo,\nF or H marks"
         " each missing fruitlet as fallen or hidden."
     )
-    DATA_ACTIONS = frozenset({"match", "tell", "undo"})
+    DATA_ACTIONS = frozenset({"match", "mark_missing", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "back", "Back", tooltip="Back"),
         Binding("t,v", "app.cluster", "Cluster", show=False, tooltip="Cluster screen"),
@@ -77,10 +77,18 @@ class TwoDaysScreen(ClusterPage):
         ),
         Binding("0", "match(0)", "No match", tooltip="The selection has no match"),
         Binding(
-            "f", "tell('fallen')", "Fallen", show=False, tooltip="Mark the selection as fallen"
+            "f",
+            "mark_missing('fallen')",
+            "Fallen",
+            show=False,
+            tooltip="Mark the selection as fallen",
         ),
         Binding(
-            "h", "tell('hidden')", "Hidden", show=False, tooltip="Mark the selection as hidden"
+            "h",
+            "mark_missing('hidden')",
+            "Hidden",
+            show=False,
+            tooltip="Mark the selection as hidden",
         ),
         Binding("u", "undo", "Undo", tooltip="Undo the last match or answer"),
         # These do not fit in the footer.
@@ -121,7 +129,7 @@ class TwoDaysScreen(ClusterPage):
             # The last answer moved the walk to another cluster.
             self.app.pop_screen()
             return
-        self.set_class(self.image_style is ImageStyle.NONE, "-words")
+        self.set_class(self.image_style is ImageStyle.NONE, "-no-images")
         self.set_class(self.app.size.height >= TALL_ROWS, "-tall")
         question = partial(
             load_comparison, state=state, requested=self.selected_tag, before=self._comparison
@@ -177,7 +185,7 @@ class TwoDaysScreen(ClusterPage):
         else:
             self.walk.submit(MatchFruit(annotation))
 
-    def action_tell(self, answer: str) -> None:
+    def action_mark_missing(self, answer: str) -> None:
         """Mark the selected missing fruitlet as fallen or hidden."""
         row = next((row for row in self._rows if row.number == self._number), None)
         if (pair := self._captures) is None or row is None:

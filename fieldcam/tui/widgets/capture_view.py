@@ -55,7 +55,7 @@ class CaptureView(Widget):
             self.place = place
 
     def __init__(self) -> None:
-        super().__init__(id="picture")
+        super().__init__(id="capture")
         self.sketch: Sketch | None = None
 
     def show(self, shown: DisplayedCapture | None, chosen: int | None = None) -> None:
@@ -96,7 +96,7 @@ class CaptureView(Widget):
         self._draw(self.sketch, self._size_px)
 
     # Without a description, Textual would format the whole result, including its arrays.
-    @work(thread=True, exclusive=True, group="picture", exit_on_error=False, description="still")
+    @work(thread=True, exclusive=True, group="capture", exit_on_error=False, description="still")
     def _draw(self, sketch: Sketch, size: tuple[int, int]) -> None:
         """Paint a sketch in a worker thread, then show it or its error in the UI thread."""
         content: Painted | str

@@ -26,7 +26,7 @@ class BannerView(Vertical):
     _count = ""
 
     def compose(self) -> ComposeResult:
-        yield PlainText(id="word")
+        yield PlainText(id="headline")
         yield PlainText(id="sentence")
 
     def show(self, banner: Banner, count: str) -> None:
@@ -41,7 +41,7 @@ class BannerView(Vertical):
             self._draw(self._banner)
 
     def _draw(self, banner: Banner) -> None:
-        headline = self.query_one("#word", PlainText)
+        headline = self.query_one("#headline", PlainText)
         if headline.content_size.height > 2 * HEIGHT:
             lines = [
                 *self._choose_fitting(render_large(banner.headline, scale) for scale, _ in SCALES),
