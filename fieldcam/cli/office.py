@@ -117,7 +117,7 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
             continue
         seen = "nothing yet"
         if each.rows.last_at is not None:
-            seen = f"{format_count(each.rows.pictures, 'photo')}, last record on"
+            seen = f"{format_count(each.rows.captures, 'photo')}, last record on"
             seen += f" {each.rows.last_at.astimezone():%d %b %Y %H:%M}"
         yield f"{each.name} ({each.device[:8]}): {seen}"
         yield from (f"  missing: records {first} to {last}" for first, last in each.gaps)

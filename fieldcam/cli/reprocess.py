@@ -259,10 +259,10 @@ def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str
 
 def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
     return {
-        "pictures": done.captures,
-        "read": done.analyzed,
+        "captures": done.captures,
+        "analyzed": done.analyzed,
         "problems": [
-            {"picture": each.capture.name, "text": each.problem} for each in done.problems
+            {"capture": each.capture.name, "text": each.problem} for each in done.problems
         ],
         "before": asdict(done.before),
         "after": asdict(done.after),

@@ -159,7 +159,7 @@ def _load_status(data: Path) -> SyncStatus:
 def format_status(status: SyncStatus) -> Iterator[str]:
     """Format the overall sync status, followed by each remote's."""
     yield (
-        f"{format_count(status.pictures, 'photo')}: {status.confirmed:,} confirmed by an"
+        f"{format_count(status.captures, 'photo')}: {status.confirmed:,} confirmed by an"
         f" office, {status.waiting:,} only on this disk."
     )
     if status.absent:

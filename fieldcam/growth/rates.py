@@ -206,7 +206,7 @@ def needs_second_view(growth: Growth, last_sd_mm: float | None, cutoff: float | 
 class GrowthFlag(StrEnum):
     """A reason to distrust a fruitlet's growth between two visits."""
 
-    MATCH = "doubtful_match"
+    MATCH = "uncertain_match"
     """The match with earlier visits is uncertain."""
     GROWTH = "impossible_growth"
     """The growth rate is impossibly high."""

@@ -174,7 +174,7 @@ class UndecidedCaptures:
 class AnalyzedDifferently:
     """Some captures were analyzed with another network or method than the rest."""
 
-    code: ClassVar[str] = "read_otherwise"
+    code: ClassVar[str] = "analyzed_differently"
     captures: int
 
 

@@ -20,7 +20,7 @@ def format_wide_table(record: BlockRecord) -> str:
 
     `state.<date>` columns are added if empty cells would be ambiguous, such as for a fruitlet that
     the camera could not see. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
-    of uncertain matches, and `doubt` describes those and any implausible growth. Sizes are rounded
+    of uncertain matches, and `flags` describes those and any implausible growth. Sizes are rounded
     to 0.01 mm.
     """
     columns = dict(_wide_columns(record))

@@ -65,7 +65,7 @@ def summarize_sync(database: Database) -> SyncSummary:
     found = compute_sync_status(database, get_objects(database).folder)
     last = found.targets[0] if found.targets else None
     return SyncSummary(
-        captures=found.pictures,
+        captures=found.captures,
         waiting=found.waiting,
         confirmed=found.confirmed,
         target="" if last is None else last.target,

@@ -47,7 +47,7 @@ class SyncStatus:
 
     device: EntryId
     """The ID by which an office knows this machine."""
-    pictures: int
+    captures: int
     confirmed: int
     """The number of captures confirmed by at least one office."""
     waiting: int
@@ -107,7 +107,7 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
     expected = {each.id for each in captures if offloaded.isdisjoint(each.files)}
     return SyncStatus(
         device=own,
-        pictures=len(captures),
+        captures=len(captures),
         confirmed=len(confirmed),
         waiting=len(local - safe),
         absent=len(expected - local - named),

@@ -70,7 +70,7 @@ class TreeLocation(GeoPoint):
     """
     spread_m: float
     """The RMS distance of the captures from the location."""
-    pictures: int
+    captures: int
 
     @classmethod
     def from_positions(cls, positions: Sequence[Position]) -> Self:
@@ -94,5 +94,5 @@ class TreeLocation(GeoPoint):
             mean.longitude_deg,
             accuracy_m=math.sqrt(len(positions) / total),
             spread_m=math.sqrt(square / total),
-            pictures=len(positions),
+            captures=len(positions),
         )

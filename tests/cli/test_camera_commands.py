@@ -49,7 +49,7 @@ def test_cameras_are_listed_with_their_ports(capsys: Capture, stereo_cameras: Em
     left, right = list_cameras_json(capsys)
     assert (left["serial"], right["serial"]) == (LEFT_SERIAL, RIGHT_SERIAL)
     assert (left["port"], left["usb3"], left["power_ma"]) == ("2-1", True, 896)
-    assert left["trouble"] is None and left["guid"] != right["guid"]
+    assert left["error"] is None and left["guid"] != right["guid"]
     _, out, _ = run(capsys, "list")
     assert f"Flash Eye 1440 {LEFT_SERIAL}\n" in out and "896 mA" in out and "slow" not in out
 
@@ -71,7 +71,7 @@ def test_a_forbidden_camera_is_listed_with_the_udev_rule(capsys: Capture, usb_bu
     head = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
     usb_bus.plug(head.cameras[0], permitted=False)
     (camera,) = list_cameras_json(capsys)
-    assert camera["serial"] == "" and UDEV_RULE in camera["trouble"]["hint"]
+    assert camera["serial"] == "" and UDEV_RULE in camera["error"]["hint"]
     assert UDEV_RULE in run(capsys, "list")[1]
     for choice in ((), ("--serial", LEFT_SERIAL)):
         code, _, err = run(capsys, "features", *choice)

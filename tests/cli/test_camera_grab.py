@@ -201,7 +201,7 @@ def test_left_and_right_are_inferred_from_images(
     plug(pair, pair)
     code, printed, told = run(capsys, tmp_path, "--count", 2, "--json")
     assert code == ExitCode.OK
-    assert [each["eyes"] for each in json.loads(printed)["pairs"]] == [eyes, eyes]
+    assert [each["pairing_problem"] for each in json.loads(printed)["pairs"]] == [eyes, eyes]
     assert told.count("camera.toml") == (eyes is not None) and words in told
 
 

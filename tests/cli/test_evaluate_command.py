@@ -37,7 +37,7 @@ def test_clusters_that_only_one_side_has_are_named(
     found = json.loads(out)
     (note,) = [note for note in found["notes"] if "forecasts" in note]
     assert "tags only in the table: 99" in note and "tags only in the block: 12" in note
-    shared = found["readings"][0]["end_to_end"][0]
+    shared = found["result_sets"][0]["end_to_end"][0]
     assert shared["persist_pct"] == found["calipers"]["persist_pct"] is not None
 
 
@@ -49,7 +49,7 @@ def test_json_has_metrics_of_paper(capsys: Capture, field: Path, tmp_path: Path)
     assert code == ExitCode.OK
     found = json.loads(out)
     assert (found["block"], found["simulated"]) == ("North", False)
-    (readings,) = found["readings"]
+    (readings,) = found["result_sets"]
     sizes = readings["sizes"]["all"]
     assert (sizes["measured"], sizes["sized_pct"]) == (16, 100.0)
     assert sizes["mae_mm"] == OFF_MM
@@ -132,7 +132,7 @@ def test_one_shared_visit_has_sizes_and_no_forecast(
     assert code == ExitCode.OK
     assert found["calipers"]["persist_pct"] is None
     assert any(why in note for note in found["notes"])
-    assert found["readings"][0]["sizes"][days[0]]["measured"] == 8
+    assert found["result_sets"][0]["sizes"][days[0]]["measured"] == 8
 
 
 @pytest.mark.parametrize(

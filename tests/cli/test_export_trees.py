@@ -49,7 +49,7 @@ def test_trees_have_correct_coordinates(field: Path, tmp_path: Path, capsys: Cap
     assert GATE.offset_m(GeoPoint(latitude, longitude)) == pytest.approx((0.0, 10.0), abs=0.1)
     facts = tree.properties
     grown = json.loads(run(capsys, "--data", field, "growth", "--json")[1])
-    assert (facts["clusters"], facts["fruitlets"], facts["pictures"]) == (2, 8, 4)
+    assert (facts["clusters"], facts["fruitlets"], facts["captures"]) == (2, 8, 4)
     assert (facts["spread_m"], facts["accuracy_m"]) == (10.0, 2.5)
     assert (facts["target_fruit_per_tree"], facts["verdict"]) == (10, "undecided")
     assert facts["recommendation"]["cause"] == "too_few_clusters"

@@ -112,7 +112,7 @@ def test_json_has_second_pipeline(capsys: Capture, tmp_path: Path) -> None:
     command = ("evaluate", "--data", field, "--block", "North", "--calipers", table)
     code, out, _ = run(capsys, *command, "--sgbm", "--json")
     assert code == ExitCode.OK
-    first, second = json.loads(out)["readings"]
+    first, second = json.loads(out)["result_sets"]
     assert (first["name"], second["name"]) == ("stored results", "reanalyzed with SGBM")
     assert second["sizes"]["all"]["bias_mm"] == pytest.approx(-OFF_MM - SMALLER_MM)
     assert [run["method"] for run in second["end_to_end"]] == ["geometry"]

@@ -65,7 +65,7 @@ def test_forecast_changes_only_after_activation(capsys: Capture, field: Path) ->
 def test_json_matches_text(capsys: Capture, field: Path) -> None:
     _, out, _ = run(capsys, "reprocess", "--data", field, "--block", "North", "--json")
     found = json.loads(out)
-    assert (found["pictures"], found["read"], found["problems"]) == (4, 4, [])
+    assert (found["captures"], found["analyzed"], found["problems"]) == (4, 4, [])
     assert (found["before"]["sized"], found["after"]["sized"]) == (16, 12)
     assert (found["in_use"], found["changed"]) == (False, 0)
     _, out, _ = run(capsys, "reprocess", "--data", field, "--use", "--json")

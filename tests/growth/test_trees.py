@@ -90,5 +90,5 @@ def test_tree_position_favors_the_more_accurate_fixes() -> None:
 
     place = TreeLocation.from_positions([seen(0.0, 2.0), seen(10.0, 4.0)])
     assert GATE.offset_m(place) == pytest.approx((2.0, 0.0), abs=0.01)
-    assert place.pictures == 2 and place.spread_m == pytest.approx(4.0, abs=0.01)
+    assert place.captures == 2 and place.spread_m == pytest.approx(4.0, abs=0.01)
     assert TreeLocation.from_positions([seen(0.0, 2.0)]).accuracy_m == pytest.approx(2.0)

@@ -727,10 +727,12 @@ def test_match_warnings_round_trip(tmp_path: Path) -> None:
     )
     table = format_wide_table(replace(record, fruitlets=(flagged, *others)))
     head, row, *_ = table.splitlines()
-    assert head.endswith(f",sure.{day},measured_by,doubt")
+    assert head.endswith(f",sure.{day},measured_by,flags")
     assert row.endswith(f',0.53,camera,"53% sure on {day}, implausible 2.8 mm/day up to {day}"')
     again = read(tmp_path, table).record.fruitlets[0]
     assert again.sightings[day].confidence == 0.53
+    old, new = read(tmp_path, table.replace(",flags", ",doubt")), read(tmp_path, table)
+    assert (old.record, old.notes) == (new.record, new.notes)
     with pytest.raises(InputError, match="'sure' is not a confidence from 0 to 1"):
         read(tmp_path, table.replace(",0.53,", ",sure,"))
 

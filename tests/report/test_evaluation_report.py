@@ -35,7 +35,7 @@ def document() -> dict[str, Any]:
 
 def test_the_document_holds_both_tables_and_every_pair() -> None:
     found = document()
-    (readings,) = found["readings"]
+    (readings,) = found["result_sets"]
     assert found["calipers"] == {"persist_pct": 40.0, "abscise_pct": 60.0}
     assert list(readings["sizes"]) == [str(day(0)), str(day(4)), "all"]
     assert readings["sizes"]["all"]["measured"] == 28
@@ -59,7 +59,7 @@ def test_the_table_repeats_the_document_row_by_row() -> None:
     values = {
         (r["source"], r["day"], r["association"], r["measure"]): float(r["value"]) for r in rows
     }
-    sizes = document()["readings"][0]["sizes"]
+    sizes = document()["result_sets"][0]["sizes"]
     for on, figures in sizes.items():
         limits = figures.pop("limits95_mm")
         assert (limits is None) == (on != "all")
@@ -91,7 +91,7 @@ def test_unsupported_conclusions_are_withheld() -> None:
     assert why in text and "differ by" not in text
     found = evaluation_report(refusing)
     assert found["refused"] == [why]
-    assert found["readings"][0]["known_association"]["aapd_pct"] is None
+    assert found["result_sets"][0]["known_association"]["aapd_pct"] is None
 
 
 def test_few_sizes_show_only_their_count() -> None:
@@ -99,7 +99,7 @@ def test_few_sizes_show_only_their_count() -> None:
     (line,) = (line for line in format_evaluation(few) if line.startswith("all"))
     assert line.split() == ["all", "7", "-", "0", *"-----"]
     assert "North: 6 sizes compared. The" in extract_page_text(render_evaluation_page([few]))
-    sizes = evaluation_report(few)["readings"][0]["sizes"]["all"]
+    sizes = evaluation_report(few)["result_sets"][0]["sizes"]["all"]
     assert [name for name, value in sizes.items() if value is not None] == [
         "measured",
         "sized",

@@ -134,7 +134,7 @@ def test_machines_with_cloned_disk_are_all_counted(tmp_path: Path, laptop: Lapto
     with office.opened() as store:
         standings = list_device_statuses(store.database, office.path)
     assert [each.name for each in standings] == ["one", "one, machine 2", "one, machine 3"]
-    assert sum(each.rows.pictures for each in standings) == 8
+    assert sum(each.rows.captures for each in standings) == 8
 
 
 def test_image_missing_from_one_clone_is_not_confirmed(tmp_path: Path, laptop: Laptop) -> None:
@@ -204,11 +204,11 @@ def test_recovery_invents_no_pairs_from_ingested_images(
     office.ingest(tmp_path / "inbox")
     find_database(office.path).unlink()
     said = " ".join(format_recovery(recover(office.path)))
-    assert office.get_sync_status().pictures == 1
+    assert office.get_sync_status().captures == 1
     assert "`fieldcam office ingest`" in said
     office.admit(laptop)
     office.ingest(tmp_path / "inbox")
-    assert office.get_sync_status().pictures == 3
+    assert office.get_sync_status().captures == 3
     assert verify_folder(office.path).is_ok
 
 

@@ -50,7 +50,7 @@ def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox:
     assert one.get_sync_status().confirmed == 0
     assert one.send(inbox) == [(0, 0), (0, 0)]
     standing = one.get_sync_status()
-    assert (standing.pictures, standing.confirmed, standing.waiting) == (2, 2, 0)
+    assert (standing.captures, standing.confirmed, standing.waiting) == (2, 2, 0)
 
 
 def test_copy_on_same_disk_does_not_count_as_safe(
@@ -164,11 +164,11 @@ def test_laptops_with_cloned_disk_lose_no_row(tmp_path: Path, inbox: Path) -> No
     assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
     spare = Laptop(tmp_path / "spare")
     assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    assert spare.get_sync_status().confirmed == spare.get_sync_status().pictures
+    assert spare.get_sync_status().confirmed == spare.get_sync_status().captures
     two.walk(12)
     two.send(inbox)
     assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    assert spare.get_sync_status().confirmed == spare.get_sync_status().pictures - 1
+    assert spare.get_sync_status().confirmed == spare.get_sync_status().captures - 1
     spare.send(tmp_path / "stick")
     found = office.ingest(tmp_path / "stick")
     assert {log.device for log in found.refused} == {spare.device}

@@ -147,7 +147,7 @@ class SyncMachine(RuleBasedStateMachine):
         for laptop in self._laptops:
             laptop.send(self._inbox)
             standing = laptop.get_sync_status()
-            assert standing.confirmed == standing.pictures
+            assert standing.confirmed == standing.captures
             assert content(self._office.path).keys() >= content(laptop.path).keys()
         assert images(self._office.path) >= self._images
 

@@ -54,7 +54,7 @@ def test_frost_has_effect_of_second_spray(folder: Path) -> None:
     assert grown.growth.recommendation.code is RecommendationCode.ON_TARGET
     codes = {each.code for each in grown.growth.warnings}
     assert "undecided_captures" in codes
-    assert not codes & {"few_clusters", "soon_after_spray", "read_otherwise", "tags_changed"}
+    assert not codes & {"few_clusters", "soon_after_spray", "analyzed_differently", "tags_changed"}
 
 
 def test_setup_undoes_only_operator_entries(folder: Path, tmp_path: Path) -> None:

@@ -81,7 +81,7 @@ def camera_to_dict(camera: AttachedCamera) -> dict[str, Any]:
         "usb3": camera.speed.is_usb3,
         "power_ma": camera.power_ma,
         "held_by": find_holder(camera.bus, camera.address),
-        "trouble": None if error is None else {"text": error.message, "hint": error.hint},
+        "error": None if error is None else {"text": error.message, "hint": error.hint},
     }
 
 

@@ -152,7 +152,7 @@ def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
             "left": _exposure_to_dict(grabbed.left),
             "right": _exposure_to_dict(grabbed.right),
         },
-        "eyes": grabbed.pairing_problem,
+        "pairing_problem": grabbed.pairing_problem,
     }
 
 

@@ -173,7 +173,7 @@ def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
         "speed": device.speed.name.lower(),
         "descriptors": device.descriptors.hex(),
         "object_store": device.object_store.hex(),
-        "trouble": None if device.error is None else device.error.message,
+        "error": None if device.error is None else device.error.message,
     }
 
 

@@ -40,8 +40,10 @@ DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
     "state.",
     "sure.",
     "measured_by",
-    "doubt",
+    "flags",
 )
+_OLD_FLAGS_COLUMN = "doubt"
+"""The heading of `FLAGS_COLUMN` in tables that version 0.1.0 exported."""
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _FRUIT_COLUMN = re.compile(r"fl[._-]?\d{1,9}", re.ASCII)
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
@@ -180,7 +182,8 @@ def find_fruit_columns(table: Table) -> list[str]:
 
 def is_known_column(name: str) -> bool:
     """Return True if fieldcam reads clusters, fruitlets, dates, sizes or states from a column."""
-    is_exported = name.startswith((STATE, CERTAINTY)) or name in (MEASURED_BY, FLAGS_COLUMN)
+    exported = (MEASURED_BY, FLAGS_COLUMN, _OLD_FLAGS_COLUMN)
+    is_exported = name.startswith((STATE, CERTAINTY)) or name in exported
     return name in (*CLUSTER, *FRUIT, *DATE) or _is_size_column(name) or is_exported
 
 

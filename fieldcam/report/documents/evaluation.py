@@ -7,7 +7,7 @@ from fieldcam.growth.agreement import SizePair, SizingScore, only_by_calipers, o
 from fieldcam.growth.evaluation import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
 from fieldcam.io.output import Json, format_csv, round_all, round_optional
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 ALL_DAYS = "all"
 CSV_COLUMNS = ("block", "source", "day", "association", "measure", "value")
 
@@ -25,7 +25,7 @@ def evaluation_report(found: Evaluation) -> Json:
         "notes": list(found.notes),
         "refused": list(found.withheld),
         "calipers": _forecast(found.persist_pct),
-        "readings": [_result_set(each, found.persist_pct) for each in found.result_sets],
+        "result_sets": [_result_set(each, found.persist_pct) for each in found.result_sets],
         "seconds_per_cluster": {what: _timing(each) for what, each in found.seconds.items()},
     }
 
@@ -42,7 +42,7 @@ CsvRow = tuple[str, str, str, str, float | int | None]
 def _csv_rows(document: Json) -> Iterator[CsvRow]:
     """Flatten the JSON evaluation report into one CSV row per statistic."""
     yield from _measures("calipers", "", "", document["calipers"])
-    for each in document["readings"]:
+    for each in document["result_sets"]:
         for day, sizes in each["sizes"].items():
             yield from _measures(each["name"], day, "", sizes)
         yield (each["name"], ALL_DAYS, "", "unnamed", each["unnamed"])

@@ -82,7 +82,7 @@ def tree_properties(tree: TreeForecast) -> Json:
         else round_optional(crop.plan.target_fruit, 1),
         "verdict": _verdict(tree),
         "recommendation": recommendation_document(tree.recommendation),
-        "pictures": 0 if location is None else location.pictures,
+        "captures": 0 if location is None else location.captures,
         "accuracy_m": None if location is None else round_optional(location.accuracy_m, 1),
         "spread_m": None if location is None else round_optional(location.spread_m, 1),
     }

@@ -152,13 +152,13 @@ def count_analyzed_differently(database: Database, block: EntryId) -> int:
     """
     kinds = fetch_rows(
         database,
-        "SELECT count(*) AS pictures FROM current_capture AS capture"
+        "SELECT count(*) AS captures FROM current_capture AS capture"
         " JOIN visit ON visit.id = capture.visit JOIN result ON result.id = capture.result"
         " WHERE visit.block = ? AND capture.action = 'accept' AND result.models != '{}'"
-        " GROUP BY result.models, result.method, result.stereo ORDER BY pictures DESC",
+        " GROUP BY result.models, result.method, result.stereo ORDER BY captures DESC",
         block,
     )
-    return sum(kind["pictures"] for kind in kinds[1:])
+    return sum(kind["captures"] for kind in kinds[1:])
 
 
 @dataclass(frozen=True, slots=True)

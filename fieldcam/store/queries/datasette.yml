@@ -25,12 +25,12 @@ queries:
     sql: |-
       SELECT block.name AS block, visit.day,
         count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS clusters,
-        count(*) AS pictures,
+        count(*) AS captures,
         sum(capture.action IS 'retake' OR replaced.id IS NOT NULL) AS taken_again,
         sum(capture.action IS NULL AND capture.result IS NOT NULL AND replaced.id IS NULL)
           AS to_decide,
         sum(capture.result IS NULL) AS not_read,
-        min(capture.taken_at) AS first_picture, max(capture.taken_at) AS last_picture
+        min(capture.taken_at) AS first_capture, max(capture.taken_at) AS last_capture
       FROM current_capture AS capture
       JOIN current_visit AS visit ON visit.id = capture.visit
       JOIN current_block AS block ON block.id = visit.block
@@ -76,7 +76,7 @@ queries:
     description: They were analyzed, but neither accepted nor retaken.
     sql: |-
       SELECT block.name AS block, visit.day, capture.tag_id AS tag, capture.view, result.status,
-        result.reasons, capture.id AS picture
+        result.reasons, capture.id AS capture
       FROM current_capture AS capture
       JOIN result ON result.id = capture.result
       JOIN current_visit AS visit ON visit.id = capture.visit
@@ -87,19 +87,19 @@ queries:
     title: Reasons for CONFIRM and RETAKE
     description: Counts by block and day. A frequent reason may point to a camera problem.
     sql: |-
-      SELECT block.name AS block, visit.day, reason.value AS reason, count(*) AS pictures
+      SELECT block.name AS block, visit.day, reason.value AS reason, count(*) AS captures
       FROM current_capture AS capture
       JOIN result ON result.id = capture.result
       JOIN json_each(result.reasons) AS reason
       JOIN current_visit AS visit ON visit.id = capture.visit
       JOIN current_block AS block ON block.id = visit.block
-      GROUP BY visit.id, reason.value ORDER BY visit.day DESC, block.name, pictures DESC
+      GROUP BY visit.id, reason.value ORDER BY visit.day DESC, block.name, captures DESC
   devices:
     title: Devices
     description: Each laptop, most recently active first.
     sql: |-
       SELECT coalesce(named.name, device.name) AS device, count(*) AS rows,
-        sum(entry.kind = 'capture') AS pictures, max(entry.at_utc) AS last_row_utc
+        sum(entry.kind = 'capture') AS captures, max(entry.at_utc) AS last_row_utc
       FROM entry JOIN device ON device.id = entry.device
       LEFT JOIN current_device_name AS named ON named.device = device.id
       GROUP BY device.id ORDER BY last_row_utc DESC

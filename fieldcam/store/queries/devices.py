@@ -48,7 +48,7 @@ class StoredObject:
 class DeviceRows:
     """A summary of one device's rows."""
 
-    pictures: int
+    captures: int
     last_at: datetime | None
     """The time of the last row, by the device's own clock."""
 
@@ -68,7 +68,7 @@ def get_device_names(database: Database) -> dict[EntryId, str]:
 def summarize_device(database: Database, device: EntryId) -> DeviceRows:
     """Return a device's number of captures and the time of its latest row."""
     sql = (
-        "SELECT count(*) FILTER (WHERE kind = 'capture') AS pictures, max(at_utc) AS last_at"
+        "SELECT count(*) FILTER (WHERE kind = 'capture') AS captures, max(at_utc) AS last_at"
         " FROM entry WHERE device = ?"
     )
     return fetch_as(database, DeviceRows, sql, device)[0]

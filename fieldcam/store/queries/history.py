@@ -179,7 +179,7 @@ def list_annotations(
     for kind, subject in ANNOTATION_KINDS.items():
         sql = (
             "WITH here (captures, block, tag_id) AS (VALUES (?, ?, ?))"
-            f" SELECT item.*, {subject.picture} AS about, active_entry.logical_time,"
+            f" SELECT item.*, {subject.capture} AS about, active_entry.logical_time,"
             " active_entry.at_utc, active_entry.utc_offset_min, active_entry.reason, operator.name"
             f" AS operator FROM here JOIN {kind.table} AS item JOIN active_entry ON"
             " active_entry.id = item.id LEFT JOIN operator ON operator.id ="

@@ -271,8 +271,8 @@ _FAILED = "EXISTS (SELECT 1 FROM analysis_failure WHERE capture = current_captur
 
 def count_pending(database: Database, visit: EntryId) -> int:
     """Count a visit's captures that await analysis, excluding failed ones."""
-    sql = f"SELECT count(*) AS pictures {_UNANALYZED} AND visit = ? AND NOT {_FAILED}"
-    return int(fetch_rows(database, sql, visit)[0]["pictures"])
+    sql = f"SELECT count(*) AS captures {_UNANALYZED} AND visit = ? AND NOT {_FAILED}"
+    return int(fetch_rows(database, sql, visit)[0]["captures"])
 
 
 def count_failed(database: Database, visit: EntryId) -> int:

@@ -104,13 +104,13 @@ class ClusterSubject:
     """SQL for the cluster's tag, which is NULL if it is no longer known."""
     here: str
     """The SQL condition that the row is about the cluster `here` (captures, block, tag_id)."""
-    picture: str = "NULL"
+    capture: str = "NULL"
     """SQL for the capture, or NULL if the row is about the cluster on a visit."""
 
     def __or__(self, other: ClusterSubject) -> ClusterSubject:
         """Combine two subjects, of which a row sets one. The capture is that of the first."""
         return ClusterSubject(
-            f"coalesce({other.tag}, {self.tag})", f"{self.here} OR {other.here}", self.picture
+            f"coalesce({other.tag}, {self.tag})", f"{self.here} OR {other.here}", self.capture
         )
 
 
@@ -165,7 +165,7 @@ class Row:
     applies_to: ClassVar[ClusterSubject | BlockSubject | None] = None
     """The subject. With None, the row is undone only together with the rest of its command."""
     key: ClassVar[str] = ""
-    """The SQL condition under which the rows `said` and `other` supersede each other."""
+    """The SQL condition under which the rows `own` and `other` supersede each other."""
 
     def describe(self, letter: LetterLookup) -> str:
         """Return the row as text for a cluster's list of annotations.
