@@ -16,23 +16,23 @@ from typing import TYPE_CHECKING
 import cv2
 import numpy as np
 import pytest
-from called_commands import CAMERA_INFO, HEIGHT, WIDTH
-from factories.results import CAMERA
-from fake_pipeline import FakePipeline
 from hypothesis import HealthCheck, settings
-from prerequisites import skip_unless_required
-from processes import stop_inheriting_signal_handling
-from synthetic_tags import tag_cells
-from watched_analysis import HERE, PATIENT, Watch, Watched
+from support.cli import CAMERA_INFO, HEIGHT, WIDTH
+from support.factories.results import CAMERA
+from support.fake_pipeline import FakePipeline
+from support.prerequisites import skip_unless_required
+from support.processes import stop_inheriting_signal_handling
+from support.supervisor import PATIENT, TESTS, Watch, Watched
+from support.synthetic_tags import tag_cells
 
 from fieldcam import api
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
 
 if TYPE_CHECKING:
-    from emulated_camera.bus import UsbBus
-    from emulated_camera.plugged_bus import PluggedBus
-    from emulated_camera.shapes import EmulatedRig
+    from support.emulated_camera.bus import UsbBus
+    from support.emulated_camera.plugged_bus import PluggedBus
+    from support.emulated_camera.shapes import EmulatedRig
 
 # The duration of an example depends more on the machine than on the code.
 settings.register_profile("checks", deadline=None, max_examples=50)
@@ -71,8 +71,8 @@ def real() -> Path:
 @pytest.fixture
 def served_bus() -> Iterator[PluggedBus]:
     """A USB bus that subprocesses started with its `environment` see through real libusb."""
-    from emulated_camera.bus import UsbBus
-    from emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
+    from support.emulated_camera.bus import UsbBus
+    from support.emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
 
     if reason := find_unsupported_reason():
         pytest.skip(reason)
@@ -84,9 +84,9 @@ def served_bus() -> Iterator[PluggedBus]:
 def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
     """The only USB bus that pyusb sees in this process, with instant timeouts."""
     import usb.core
-    from emulated_camera.backend import EmulatedBackend
-    from emulated_camera.bus import UsbBus
-    from emulated_camera.clocks import SteppedClock
+    from support.emulated_camera.backend import EmulatedBackend
+    from support.emulated_camera.bus import UsbBus
+    from support.emulated_camera.clocks import SteppedClock
 
     bus = UsbBus(SteppedClock())
     backend, find = EmulatedBackend(bus), usb.core.find
@@ -98,9 +98,9 @@ def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
 @pytest.fixture
 def stereo_cameras(usb_bus: UsbBus) -> EmulatedRig:
     """A plugged-in stereo rig of two small cameras."""
-    from emulated_camera.scenes import gradients
-    from emulated_camera.sensor import Sensor
-    from emulated_camera.shapes import Shape, make_emulated_rig
+    from support.emulated_camera.scenes import gradients
+    from support.emulated_camera.sensor import Sensor
+    from support.emulated_camera.shapes import Shape, make_emulated_rig
 
     head = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
     head.plug()
@@ -115,7 +115,7 @@ def note(record_property: Callable[[str, object], None]) -> Callable[[str], None
 
 @pytest.fixture
 def watch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watch]:
-    monkeypatch.setenv("PYTHONPATH", f"{HERE}{os.pathsep}{HERE.parent}")
+    monkeypatch.setenv("PYTHONPATH", f"{TESTS}{os.pathsep}{TESTS.parent}")
     with ExitStack() as stack:
 
         def start(

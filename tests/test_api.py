@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from called_commands import Capture, run
+from support.cli import Capture, run
 
 import fieldcam
 from fieldcam import api

@@ -8,7 +8,7 @@ from pathlib import Path
 def test_subprocesses_do_not_inherit_ignored_or_blocked_signals() -> None:
     script = """
 import signal, subprocess
-from processes import stop_inheriting_signal_handling
+from support.processes import stop_inheriting_signal_handling
 
 for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
     signal.signal(number, signal.SIG_IGN)

@@ -9,7 +9,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from synthetic_tags import tag_cells
+from support.synthetic_tags import tag_cells
 
 ROOT = Path(__file__).resolve().parents[1]
 CELL_PX = 20

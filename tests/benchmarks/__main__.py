@@ -13,11 +13,11 @@ from pathlib import Path
 from statistics import median, quantiles
 from time import perf_counter
 
-from processes import children, cpu_s, resident_mib
-from terminals import ESCAPE
+from support.processes import children, cpu_s, resident_mib
+from support.terminals import ESCAPE
 from torture.inspection import Announced, inspect
+from torture.long_row import open_folder
 from torture.paths import IMPORTS
-from torture.rowed_walk import open_folder
 
 from benchmarks.apps import InstrumentedApp, Scenery, render, run_instrumented_app
 from benchmarks.quick import QUICK

@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
-from terminals import ESCAPE, Terminal
-from torture.rowed_walk import open_row
-from walks.live import ScriptedCamera
+from support.terminals import ESCAPE, Terminal
+from support.walks.live import ScriptedCamera
+from torture.long_row import open_row
 
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit, plan_block
 from fieldcam.session.walk import LiveWalk

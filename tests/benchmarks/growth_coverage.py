@@ -19,7 +19,7 @@ from functools import partial
 from itertools import product
 
 import numpy as np
-from factories.blocks import Measuring, day_date, measured_block, true_set_pct
+from support.factories.blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast

@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from walks.live import make_walk_result
+from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture

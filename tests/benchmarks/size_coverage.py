@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 
 import numpy as np
-from factories.blocks import NOT_SEEN_BY_CAMERA, day_date, hanging
+from support.factories.blocks import NOT_SEEN_BY_CAMERA, day_date, hanging
 
 from fieldcam.growth.rates import sample_reported_sds_mm
 from fieldcam.growth.untagged import SampledCluster, SizeForecast, SizeSample, compute_size_forecast

@@ -12,7 +12,7 @@ from itertools import product
 from statistics import median
 
 import numpy as np
-from rendered_boards import (
+from support.calibration_boards import (
     Pose,
     PrintedBoard,
     Rig,

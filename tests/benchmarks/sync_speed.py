@@ -16,8 +16,8 @@ from shutil import rmtree
 from time import perf_counter
 
 import numpy as np
-from synced_folders import Laptop, Office
-from walks.stored import StoredWalk
+from support.sync import Laptop, Office
+from support.walks.stored import StoredWalk
 
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import Objects, find_database

@@ -5,7 +5,7 @@ import re
 import cv2
 import numpy as np
 import pytest
-from rendered_boards import (
+from support.calibration_boards import (
     Pose,
     Rig,
     photograph,

@@ -2,7 +2,7 @@
 
 import numpy as np
 import pytest
-from rendered_boards import Lens, Pose, Rig
+from support.calibration_boards import Lens, Pose, Rig
 
 from fieldcam.calibration.boards import Board, BoardKind, BoardView
 from fieldcam.calibration.coverage import (

@@ -6,7 +6,7 @@ from dataclasses import replace
 import cv2
 import numpy as np
 import pytest
-from rendered_boards import (
+from support.calibration_boards import (
     Array,
     Pose,
     Rig,

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
-from factories.evidence import codes, evidence, in_right, make_tag
-from factories.results import make_analysis_result
+from support.factories.evidence import codes, evidence, in_right, make_tag
+from support.factories.results import make_analysis_result
 
 from fieldcam.calibration.drift import TAG_SIZE_BIAS, TagSizes, collect_tag_sizes
 from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Settings

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from emulated_camera.descriptors import Identity
-from emulated_camera.plugged_bus import PluggedBus
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
+from support.emulated_camera.descriptors import Identity
+from support.emulated_camera.plugged_bus import PluggedBus
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
 TOOL = "arv-tool-0.8"
 PYTHON = Path("/usr/bin/python3")

@@ -10,19 +10,25 @@ from xml.etree import ElementTree
 import pytest
 import usb.core
 import usb.util
-from emulated_camera.backend import EmulatedBackend
-from emulated_camera.bootstrap import FileKind
-from emulated_camera.bus import UsbBus
-from emulated_camera.camera import Camera
-from emulated_camera.clocks import SteppedClock
-from emulated_camera.descriptors import Speed
-from emulated_camera.faults import Fault
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 from hypothesis import given
 from hypothesis import strategies as st
-from plain_host import ACK, OUT, CommandError, PlainHost, cameras
+from minimal_host import ACK, OUT, CommandError, PlainHost, cameras
+from support.emulated_camera.backend import EmulatedBackend
+from support.emulated_camera.bootstrap import FileKind
+from support.emulated_camera.bus import UsbBus
+from support.emulated_camera.camera import Camera
+from support.emulated_camera.clocks import SteppedClock
+from support.emulated_camera.descriptors import Speed
+from support.emulated_camera.faults import Fault
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import (
+    HEAD_SERIAL,
+    LEFT_SERIAL,
+    RIGHT_SERIAL,
+    Shape,
+    make_emulated_rig,
+)
 
 SOURCE = gradients(64, 48, 8)
 EYE = Sensor(width_px=64, height_px=48)

@@ -5,7 +5,7 @@ from contextlib import closing
 import cv2
 import numpy as np
 import pytest
-from emulated_camera.scenes import Darkroom, Development, gradients, mosaic
+from support.emulated_camera.scenes import Darkroom, Development, gradients, mosaic
 
 
 def test_mosaic_follows_the_bayer_pattern() -> None:
@@ -39,7 +39,7 @@ def test_exposure_model_scales_clips_and_caches() -> None:
 
 @pytest.mark.slow
 def test_orchard_advances_through_clusters() -> None:
-    from emulated_camera.orchard import Orchard
+    from support.emulated_camera.orchard import Orchard
 
     with closing(Orchard(seed=5, clusters=2, day=0)) as orchard:
         first = orchard(0)

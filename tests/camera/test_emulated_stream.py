@@ -8,15 +8,15 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 import usb.core
-from emulated_camera.backend import EmulatedBackend
-from emulated_camera.bus import UsbBus
-from emulated_camera.clocks import SteppedClock
-from emulated_camera.descriptors import Speed
-from emulated_camera.faults import Fault
-from emulated_camera.scenes import NOMINAL_US, gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import EmulatedRig, Shape, make_emulated_rig
-from plain_host import EVENTS, Block, CommandError, PlainHost, cameras
+from minimal_host import EVENTS, Block, CommandError, PlainHost, cameras
+from support.emulated_camera.backend import EmulatedBackend
+from support.emulated_camera.bus import UsbBus
+from support.emulated_camera.clocks import SteppedClock
+from support.emulated_camera.descriptors import Speed
+from support.emulated_camera.faults import Fault
+from support.emulated_camera.scenes import NOMINAL_US, gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import EmulatedRig, Shape, make_emulated_rig
 
 WIDTH, HEIGHT, DISPARITY = 1440, 1080, 96
 SOURCE = gradients(WIDTH, HEIGHT, DISPARITY)

@@ -11,15 +11,21 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from emulated_camera.bus import UsbBus
-from emulated_camera.descriptors import Speed
-from emulated_camera.faults import ALWAYS, Fault
-from emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import HEAD_SERIAL, LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
-from emulated_camera.uevents import murmur_hash
-from emulated_camera.usbfs import IN_PIECES, WHOLE
+from support.emulated_camera.bus import UsbBus
+from support.emulated_camera.descriptors import Speed
+from support.emulated_camera.faults import ALWAYS, Fault
+from support.emulated_camera.plugged_bus import PluggedBus, find_unsupported_reason
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import (
+    HEAD_SERIAL,
+    LEFT_SERIAL,
+    RIGHT_SERIAL,
+    Shape,
+    make_emulated_rig,
+)
+from support.emulated_camera.uevents import murmur_hash
+from support.emulated_camera.usbfs import IN_PIECES, WHOLE
 
 HERE = Path(__file__).parent
 OPEN_FILES = Path("/proc/self/fd")
@@ -63,7 +69,7 @@ class Client:
 PREAMBLE = """
 import errno, os, time
 import usb.core, usb.util
-from plain_host import cameras
+from minimal_host import cameras
 
 def error_of(act):
     try:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from register_files import HEAD, MemoryRegisters, feature_file, node_map, register
+from support.genicam import HEAD, MemoryRegisters, feature_file, node_map, register
 
 from fieldcam._util.limits import FEATURES
 from fieldcam.camera.genapi import (

@@ -7,9 +7,9 @@ from random import Random
 from typing import Self
 
 import pytest
-from emulated_gps import TRACK, build_nmea, gga, gst, tpv
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from support.emulated_gps import TRACK, build_nmea, gga, gst, tpv
 
 from fieldcam.camera.gps import SPEEDS, STALE_AFTER, Fix, decode_reports, nmea_fixes
 

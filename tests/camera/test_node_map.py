@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from register_files import MemoryRegisters, node_map, register
+from support.genicam import MemoryRegisters, node_map, register
 
 from fieldcam.camera.genapi import Access, NodeMap, load_feature_file
 from fieldcam.errors import (

@@ -12,7 +12,7 @@ from threading import Event
 from time import sleep
 
 import pytest
-from emulated_gps import (
+from support.emulated_gps import (
     TRACK,
     EmulatedGpsd,
     EmulatedLine,

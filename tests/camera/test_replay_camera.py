@@ -9,7 +9,7 @@ from typing import cast
 
 import numpy as np
 import pytest
-from walks.stored import small_store
+from support.walks.stored import small_store
 
 from fieldcam.camera.replay import RecordedDay, read_recorded
 from fieldcam.camera.virtual import CaptureProcess, CaptureRequest, VirtualCamera

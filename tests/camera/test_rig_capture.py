@@ -8,12 +8,12 @@ from queue import SimpleQueue
 
 import numpy as np
 import pytest
-from emulated_camera.camera import Camera
-from emulated_camera.descriptors import Identity, Speed
-from emulated_camera.faults import ALWAYS, Fault
-from emulated_camera.features import LINES, STROBE_LINE
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
-from emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
+from support.emulated_camera.camera import Camera
+from support.emulated_camera.descriptors import Identity, Speed
+from support.emulated_camera.faults import ALWAYS, Fault
+from support.emulated_camera.features import LINES, STROBE_LINE
+from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
+from support.emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
 from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
 from fieldcam.camera.rig import cameras as eyes

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from register_files import MemoryRegisters, enumeration, node_map, register
+from support.genicam import MemoryRegisters, enumeration, node_map, register
 
 from fieldcam.camera.genapi import NodeMap
 from fieldcam.camera.rig import monitors

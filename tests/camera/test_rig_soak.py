@@ -15,15 +15,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import Shape, make_emulated_rig
-from emulated_rig import QUICK, Bench
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import Shape, make_emulated_rig
+from support.emulated_rig import QUICK, Bench
 
 from fieldcam.errors import DeviceError
 
 if TYPE_CHECKING:
-    from emulated_camera.plugged_bus import PluggedBus
+    from support.emulated_camera.plugged_bus import PluggedBus
 
 CYCLES = int(os.environ.get("SOAK_CYCLES", "1000"))
 SECONDS = float(os.environ.get("SOAK_SECONDS", "60"))
@@ -90,7 +90,12 @@ def test_thirty_triggered_pairs_a_second(
     make_emulated_rig(served_bus.bus, shape, gradients(1440, 1080), Sensor()).plug()
     (tmp_path / "camera.toml").write_text(QUICK)
     done = subprocess.run(
-        [sys.executable, str(ROOT / "tests/camera/head_rate.py"), str(tmp_path), str(SECONDS)],
+        [
+            sys.executable,
+            str(ROOT / "tests/camera/measure_capture_rate.py"),
+            str(tmp_path),
+            str(SECONDS),
+        ],
         env={**served_bus.environment, "PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(tmp_path)},
         capture_output=True,
         text=True,

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from emulated_camera.faults import Fault
-from emulated_camera.shapes import Shape, make_emulated_rig
-from emulated_camera.uevents import Listeners
-from emulated_rig import DISPARITY, QUICK, SCENE, SMALL
+from support.emulated_camera.faults import Fault
+from support.emulated_camera.shapes import Shape, make_emulated_rig
+from support.emulated_camera.uevents import Listeners
+from support.emulated_rig import DISPARITY, QUICK, SCENE, SMALL
 
 if TYPE_CHECKING:
-    from emulated_camera.plugged_bus import PluggedBus
+    from support.emulated_camera.plugged_bus import PluggedBus
 
 ROOT = Path(__file__).parents[2]
 PATIENCE_S = 30

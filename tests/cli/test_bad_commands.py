@@ -7,7 +7,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from called_commands import CAMERA_INFO, HEIGHT, WIDTH, Capture, assert_one_line_error, run
+from support.cli import CAMERA_INFO, HEIGHT, WIDTH, Capture, assert_one_line_error, run
 
 from fieldcam.errors import ExitCode
 

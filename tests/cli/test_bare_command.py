@@ -10,7 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.cli import console, launcher, main
 from fieldcam.errors import ExitCode, StorageError, StorageFullError

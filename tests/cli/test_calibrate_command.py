@@ -10,7 +10,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from rendered_boards import Rig, photograph, printed_charuco, random_poses, random_rig
+from support.calibration_boards import Rig, photograph, printed_charuco, random_poses, random_rig
 
 from fieldcam.calibration.formats.readers import load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents

@@ -9,18 +9,24 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import emulated_camera.camera
 import pytest
+import support.emulated_camera.camera
 import usb.core
-from emulated_camera.bus import UsbBus
-from emulated_camera.control import ControlChannel, Reply
-from emulated_camera.descriptors import Speed
-from emulated_camera.faults import ALWAYS, Fault
-from emulated_camera.plugged_bus import PluggedBus
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, EmulatedRig, Shape, make_emulated_rig
-from register_files import HEAD
+from support.emulated_camera.bus import UsbBus
+from support.emulated_camera.control import ControlChannel, Reply
+from support.emulated_camera.descriptors import Speed
+from support.emulated_camera.faults import ALWAYS, Fault
+from support.emulated_camera.plugged_bus import PluggedBus
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import (
+    LEFT_SERIAL,
+    RIGHT_SERIAL,
+    EmulatedRig,
+    Shape,
+    make_emulated_rig,
+)
+from support.genicam import HEAD
 
 from fieldcam.camera.usb3vision import pyusb_transport
 from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
@@ -164,7 +170,7 @@ def test_without_a_camera_features_say_so(capsys: Capture, usb_bus: UsbBus) -> N
 def test_invalid_feature_file_is_blamed_on_camera(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, xml: bytes
 ) -> None:
-    monkeypatch.setattr(emulated_camera.camera, "description", lambda *_: xml)
+    monkeypatch.setattr(support.emulated_camera.camera, "description", lambda *_: xml)
     make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
     code, out, err = run(capsys, "features")
     assert (code, out) == (ExitCode.DEVICE, "") and "Ask the manufacturer" in err

@@ -13,10 +13,10 @@ from typing import Self
 import cv2
 import numpy as np
 import pytest
-from emulated_camera.plugged_bus import PluggedBus
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
+from support.emulated_camera.plugged_bus import PluggedBus
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
 from fieldcam.camera import discovery
 from fieldcam.camera.interface import Preview

@@ -6,22 +6,28 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
-import emulated_camera.camera
 import pytest
+import support.emulated_camera.camera
 import usb.core
-from emulated_camera import descriptors as sent
-from emulated_camera.bootstrap import EIRM, MANIFEST, SBRM, SIRM
-from emulated_camera.bus import UsbBus
-from emulated_camera.control import ControlChannel, Reply
-from emulated_camera.descriptors import Speed
-from emulated_camera.faults import ALWAYS, Fault
-from emulated_camera.protocol import Status
-from emulated_camera.registers import AddressSpace, RegisterAccessError
-from emulated_camera.scenes import gradients
-from emulated_camera.sensor import Sensor
-from emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, EmulatedRig, Shape, make_emulated_rig
 from hypothesis import given
 from hypothesis import strategies as st
+from support.emulated_camera import descriptors as sent
+from support.emulated_camera.bootstrap import EIRM, MANIFEST, SBRM, SIRM
+from support.emulated_camera.bus import UsbBus
+from support.emulated_camera.control import ControlChannel, Reply
+from support.emulated_camera.descriptors import Speed
+from support.emulated_camera.faults import ALWAYS, Fault
+from support.emulated_camera.protocol import Status
+from support.emulated_camera.registers import AddressSpace, RegisterAccessError
+from support.emulated_camera.scenes import gradients
+from support.emulated_camera.sensor import Sensor
+from support.emulated_camera.shapes import (
+    LEFT_SERIAL,
+    RIGHT_SERIAL,
+    EmulatedRig,
+    Shape,
+    make_emulated_rig,
+)
 
 from fieldcam.camera.usb3vision.descriptors import (
     describe_descriptors,
@@ -182,7 +188,7 @@ def test_forbidden_camera_is_reported_with_udev_rule(capsys: Capture, usb_bus: U
 def test_a_broken_feature_file_goes_into_the_bundle_as_it_is(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, xml: bytes
 ) -> None:
-    monkeypatch.setattr(emulated_camera.camera, "description", lambda *_: xml)
+    monkeypatch.setattr(support.emulated_camera.camera, "description", lambda *_: xml)
     make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64)).plug()
     (camera,) = run_probe(capsys, "--out", tmp_path / "b.zip")["cameras"]
     assert len(camera["registers"]) == 46 and len(camera["problems"]) == 1

@@ -10,9 +10,9 @@ from typing import Any
 import cv2
 import numpy as np
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from factories.results import made_fruitlet, make_analysis_result
-from fake_pipeline import FakePipeline
+from support.cli import Capture, assert_one_line_error, run
+from support.factories.results import made_fruitlet, make_analysis_result
+from support.fake_pipeline import FakePipeline
 
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode

@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_line_error, run
+from support.cli import Capture, assert_one_line_error, run
 
 from fieldcam.cli.completion import SHELLS
 from fieldcam.cli.main import build_parser

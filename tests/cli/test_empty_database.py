@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from synced_folders import Laptop
+from support.sync import Laptop
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

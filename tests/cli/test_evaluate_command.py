@@ -6,10 +6,10 @@ import re
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from checked_pages import extract_page_text
-from walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
-from walks.stored import StoredWalk, small_store
+from support.cli import Capture, assert_one_line_error, run
+from support.html import extract_page_text
+from support.walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.cli.evaluation_text import format_fates
 from fieldcam.dataset import evaluation

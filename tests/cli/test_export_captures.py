@@ -9,11 +9,11 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from factories.results import CAMERA, disc_mask
 from pycocotools.coco import COCO
-from walks.photographed import TARGET, WINDOW, Photographed, corrected_field
-from walks.stored import small_store
+from support.cli import Capture, assert_one_line_error, run
+from support.factories.results import CAMERA, disc_mask
+from support.walks.photographed import TARGET, WINDOW, Photographed, corrected_field
+from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.io.ply import VERTEX

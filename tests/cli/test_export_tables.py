@@ -5,10 +5,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from walks.grown import grown_field
-from walks.stored import StoredWalk, small_store
-from walks.untagged import untagged_field
+from support.cli import Capture, assert_one_line_error, run
+from support.walks.grown import grown_field
+from support.walks.stored import StoredWalk, small_store
+from support.walks.untagged import untagged_field
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.rows.annotations import Note

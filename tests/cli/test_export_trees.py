@@ -5,9 +5,9 @@ from pathlib import Path
 
 import geojson
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from walks.grown import grown_field
-from walks.stored import small_store
+from support.cli import Capture, assert_one_line_error, run
+from support.walks.grown import grown_field
+from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.connection import fetch_rows

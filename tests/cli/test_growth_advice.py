@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from called_commands import Capture, run
+from support.cli import Capture, run
 
 from fieldcam.errors import ExitCode
 

@@ -5,8 +5,8 @@ import os
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from factories.blocks import Measuring, measured_block
+from support.cli import Capture, assert_one_line_error, run
+from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.errors import ExitCode
 from fieldcam.report.wide_table import format_wide_table

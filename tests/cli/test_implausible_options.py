@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
+from support.cli import Capture, run
 
 CROP = ("growth", "--calipers", "missing.csv", "--bloom-clusters")
 

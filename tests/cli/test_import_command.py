@@ -9,7 +9,13 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
-from recorded_pairs import QUESTION, FakeAnalyst, ImmediateAnalyzer, write_image, write_pairs
+from support.recorded_pairs import (
+    QUESTION,
+    FakeAnalyst,
+    ImmediateAnalyzer,
+    write_image,
+    write_pairs,
+)
 
 from fieldcam.cli import main
 from fieldcam.cli.console import format_time_left, show_progress

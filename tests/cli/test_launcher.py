@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from terminals import Terminal
+from support.terminals import Terminal
 
 from fieldcam.cli import launcher
 from fieldcam.errors import FieldcamError

@@ -7,9 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
-from factories.clusters import made_view, ring
-from walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
+from support.cli import Capture, run
+from support.factories.clusters import made_view, ring
+from support.walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 
 from fieldcam.dataset import reanalysis
 from fieldcam.dataset.evaluation import iter_named_clusters

@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from walks.reanalyzed import SMALLER_MM, calibrated_field, threads
+from support.cli import Capture, assert_one_line_error, run
+from support.walks.reanalyzed import SMALLER_MM, calibrated_field, threads
 
 from fieldcam.errors import ExitCode
 from fieldcam.types.state import WorkerConfig

@@ -13,8 +13,8 @@ from typing import cast
 
 import numpy as np
 import pytest
-from factories.results import make_analysis_result
-from recorded_pairs import (
+from support.factories.results import make_analysis_result
+from support.recorded_pairs import (
     HEIGHT,
     WIDTH,
     Encoding,
@@ -24,7 +24,7 @@ from recorded_pairs import (
     write_image,
     write_pairs,
 )
-from walks.stored import raw_pair, small_store
+from support.walks.stored import raw_pair, small_store
 
 from fieldcam.dataset.importer import ImportOptions, ImportOutcome, StorageOutcome, import_pairs
 from fieldcam.errors import (

@@ -6,8 +6,8 @@ from math import dist
 from pathlib import Path
 
 import pytest
-from factories.clusters import GROWN, Pose, later, made_view, ring
-from walks.revisited import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
+from support.factories.clusters import GROWN, Pose, later, made_view, ring
+from support.walks.revisited import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.dataset.comparison import load_last_visit
 from fieldcam.growth.rates import estimate_cutoff

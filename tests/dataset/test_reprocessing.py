@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from walks.grown import DAYS, START
-from walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
-from walks.stored import small_store
+from support.walks.grown import DAYS, START
+from support.walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
+from support.walks.stored import small_store
 
 from fieldcam.dataset.clusters import compute_tracks, load_block_rows, load_visits
 from fieldcam.dataset.forecast import build_block_report, track_clusters

@@ -4,12 +4,12 @@ import json
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from checked_pages import extract_page_text
-from factories.blocks import Measuring, measured_block
-from factories.clusters import CAMERA
-from walks.grown import DAYS, LATER_DAYS, grown_field, photograph
-from walks.stored import StoredWalk, raw_pair, small_store
+from support.cli import Capture, assert_one_line_error, run
+from support.factories.blocks import Measuring, measured_block
+from support.factories.clusters import CAMERA
+from support.html import extract_page_text
+from support.walks.grown import DAYS, LATER_DAYS, grown_field, photograph
+from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.calibration.rig import format_rectified_calibration

@@ -6,9 +6,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.tracks import tracked_by_id
-from walks.grown import GROWN, LATER_DAYS, grown_field, photograph
-from walks.stored import StoredWalk, small_store
+from support.factories.tracks import tracked_by_id
+from support.walks.grown import GROWN, LATER_DAYS, grown_field, photograph
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset import forecast
 from fieldcam.dataset.clusters import ClusterRows

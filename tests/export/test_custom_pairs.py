@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 import pytest
 import torch
+from support.walks.photographed import corrected_field
 from tiny_stereo import TINY
-from walks.photographed import corrected_field
 
 from export.convert.stereo import export_onnx
 from export.data.stereo import custom_dataset

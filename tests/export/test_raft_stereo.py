@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pytest
 import torch
-from made_weights import made_weights, make_test_image
+from synthetic_weights import made_weights, make_test_image
 
 from export.convert import raft_stereo as conversion
 from export.models import checkpoints as errors

@@ -7,9 +7,9 @@ from typing import Any
 import numpy as np
 import pytest
 import torch
-from made_detectron2 import CONFIG, detectron2_weights
-from made_weights import make_test_image
 from numpy.typing import NDArray
+from synthetic_detectron2 import CONFIG, detectron2_weights
+from synthetic_weights import make_test_image
 
 from export.convert import mask_rcnn as conversion
 from export.convert import mask_rcnn_graph as graphs

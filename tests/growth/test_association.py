@@ -4,11 +4,19 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from factories.clusters import Pose, Sphere, later, list_track_ids, made_view, made_visit, ring
 from hypothesis import given
 from hypothesis import strategies as st
-from paper_association import associate
 from scipy.spatial.transform import Rotation
+from support.factories.clusters import (
+    Pose,
+    Sphere,
+    later,
+    list_track_ids,
+    made_view,
+    made_visit,
+    ring,
+)
+from support.paper_association import associate
 
 from fieldcam.growth.alignment import MatchModel, to_rotation_vectors
 from fieldcam.growth.association import (

@@ -5,8 +5,8 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
-from walks.grown import DAYS, GROWN, START, grown_field
+from support.cli import Capture, run
+from support.walks.grown import DAYS, GROWN, START, grown_field
 
 from fieldcam.growth.diagnostics import warn_implausible_dates
 from fieldcam.growth.visits import find_days_in_other_year

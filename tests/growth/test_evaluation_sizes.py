@@ -4,9 +4,9 @@ from datetime import timedelta
 
 import numpy as np
 import pytest
-from factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 from hypothesis import given
 from hypothesis import strategies as st
+from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.growth.agreement import (
     SizePair,

@@ -4,7 +4,7 @@ from dataclasses import replace
 from datetime import date
 
 import pytest
-from factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
+from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.growth.evaluation import (
     NO_MATCHES,

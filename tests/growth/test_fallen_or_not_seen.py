@@ -3,7 +3,15 @@
 from dataclasses import replace
 
 import pytest
-from factories.clusters import Pose, Sphere, later, list_track_ids, made_view, made_visit, ring
+from support.factories.clusters import (
+    Pose,
+    Sphere,
+    later,
+    list_track_ids,
+    made_view,
+    made_visit,
+    ring,
+)
 
 from fieldcam.growth.missing import compute_fall_probabilities
 from fieldcam.growth.tracking import track_fruitlets

@@ -5,9 +5,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from benchmarks.growth_coverage import Case, coverage, trial
-from checked_pages import extract_page_text
-from factories.blocks import Measuring, day_date, measured_block
-from made_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
+from support.factories.blocks import Measuring, day_date, measured_block
+from support.html import extract_page_text
 
 from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.bootstrap import interval90

@@ -6,10 +6,10 @@ from datetime import date
 from time import process_time
 
 import pytest
-from factories.blocks import Measuring, day_date, measured_block, true_set_pct
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
+from support.factories.blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, compute_crop_forecast, trunk_cm2

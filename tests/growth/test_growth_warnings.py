@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 import pytest
-from made_records import FALLEN, NOT_SEEN, fast_ones, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 
 from fieldcam.errors import InputError
 from fieldcam.growth import warnings

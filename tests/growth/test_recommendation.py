@@ -4,7 +4,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from made_records import FALLEN, NOT_SEEN, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.recommendation import (

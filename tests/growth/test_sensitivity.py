@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from made_records import FALLEN, NOT_SEEN, SEEN, fast_ones, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, SEEN, fast_ones, made_block, made_fruitlet, on
 
 from fieldcam.growth.forecast import FruitletState, compute_forecast, find_uncertain_matches
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios

@@ -1,6 +1,6 @@
 """Matching the fruitlets of a block by size rank alone."""
 
-from made_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 
 from fieldcam.growth.visits import rank_by_size
 from fieldcam.types import BlockRecord

@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 import pytest
-from factories.blocks import Measuring, measured_block
 from hypothesis import given
 from hypothesis import strategies as st
+from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.growth.crop import CropPlan, compute_crop_forecast
 from fieldcam.growth.forecast import Forecast, compute_forecast

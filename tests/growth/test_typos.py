@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
-from factories.blocks import Measuring, measured_block
-from made_records import made_block, made_fruitlet, on
+from sample_records import made_block, made_fruitlet, on
+from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.recommendation import Cause

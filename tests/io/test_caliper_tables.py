@@ -10,10 +10,10 @@ from pathlib import Path
 from zipfile import ZipFile
 
 import pytest
-from factories.blocks import Measuring, measured_block
 from hypothesis import given
 from hypothesis import strategies as st
 from openpyxl import Workbook
+from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import compute_forecast

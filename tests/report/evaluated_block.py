@@ -1,6 +1,6 @@
 """A sample evaluation for report tests."""
 
-from factories.evaluation import caliper_block, caliper_fruit, named_cluster
+from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
 
 from fieldcam.growth.evaluation import Evaluation, score_results, summarize_times
 from fieldcam.types import BlockRecord, SizeSource

@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from checked_pages import extract_page_text
 from evaluated_block import FOUND, evaluated
-from factories.evaluation import caliper_block, day, named_cluster
+from support.factories.evaluation import caliper_block, day, named_cluster
+from support.html import extract_page_text
 
 from fieldcam.cli.evaluation_text import format_evaluation
 from fieldcam.errors import MissingExtraError

@@ -7,9 +7,9 @@ from functools import cache
 import cv2
 import numpy as np
 import pytest
-from checked_pages import extract_page_text
-from factories.blocks import Measuring, day_date, measured_block
-from factories.results import gray_image, made_fruitlet
+from support.factories.blocks import Measuring, day_date, measured_block
+from support.factories.results import gray_image, made_fruitlet
+from support.html import extract_page_text
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report

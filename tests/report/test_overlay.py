@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from factories.results import TAG, gray_image, made_fruitlet, make_analysis_result
+from support.factories.results import TAG, gray_image, made_fruitlet, make_analysis_result
 
 from fieldcam.report.drawing import Canvas, LabelRequest, PlacedLabel, Rect, Typeface, place_labels
 from fieldcam.report.overlay import STATUS_COLORS, TARGET, draw_overlay

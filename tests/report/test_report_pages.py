@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 from evaluated_block import FOUND
-from factories.blocks import Measuring, measured_block
 from mapped_trees import ROWS
+from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, cast
 
 import pytest
-from factories.results import disc_mask, made_fruitlet, make_analysis_result
+from support.factories.results import disc_mask, made_fruitlet, make_analysis_result
 
 from fieldcam.report.scoring import score_capture, summarize_scores
 from fieldcam.types import Fruitlet, Mask, Status, Verdict

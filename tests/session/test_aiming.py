@@ -8,8 +8,8 @@ from typing import Any
 
 import numpy as np
 import pytest
-from factories.cues import tag
-from walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
+from support.factories.cues import tag
+from support.walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import Preview
 from fieldcam.errors import (

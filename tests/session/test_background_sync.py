@@ -7,8 +7,8 @@ from queue import Queue
 from unittest.mock import Mock
 
 import pytest
-from synced_folders import Laptop, give_each_folder_its_disk, images
-from walks.live import PATIENCE_S, open_walk_harness
+from support.sync import Laptop, give_each_folder_its_disk, images
+from support.walks.live import PATIENCE_S, open_walk_harness
 
 from fieldcam.session.background import BackgroundSync, summarize_sync
 from fieldcam.session.errors import CommandRefusedError

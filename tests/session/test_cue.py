@@ -4,8 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.cues import good_cue, tag
-from factories.states import AIM, ROUTE, shown_with
+from support.factories.cues import good_cue, tag
+from support.factories.states import AIM, ROUTE, shown_with
 
 from fieldcam.session.aiming import AutoCapture, has_advanced
 from fieldcam.types import FARTHEST_MM, NEAREST_MM, ClusterState

@@ -5,8 +5,8 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from walks.live import WalkHarness, make_walk_result, open_walk_harness
-from walks.stored import FIRST_DAY
+from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
+from support.walks.stored import FIRST_DAY
 
 from fieldcam.store.queries.measurements import (
     get_fruit_names,

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from walks.stored import StoredWalk, small_store
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.errors import CommandRefusedError

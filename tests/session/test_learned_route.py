@@ -5,9 +5,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.results import encoded
-from walks.live import WalkHarness, make_walk_result
-from walks.stored import StoredWalk, small_store
+from support.factories.results import encoded
+from support.walks.live import WalkHarness, make_walk_result
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.store.rows.orchard import Cluster, Route
 from fieldcam.types import AnalysisResult, ReasonCode, Status

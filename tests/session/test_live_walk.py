@@ -5,8 +5,8 @@ from pathlib import Path
 from time import monotonic
 
 import pytest
-from factories.results import encoded
-from walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
+from support.factories.results import encoded
+from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import FlashStereoDevice
 from fieldcam.errors import (

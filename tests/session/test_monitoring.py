@@ -9,8 +9,8 @@ from queue import Queue
 
 import numpy as np
 import pytest
-from factories.cues import good_cue
-from walks.stored import StoredWalk, small_store
+from support.factories.cues import good_cue
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
 from fieldcam.session.aiming import PreviewFile, get_preview_folder

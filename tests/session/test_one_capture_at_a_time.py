@@ -7,8 +7,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
-from walks.stored import FIRST_DAY
+from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
+from support.walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import FlashStereoDevice
 from fieldcam.store.queries.blocks import get_tree_by_tag

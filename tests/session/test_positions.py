@@ -4,8 +4,8 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from emulated_gps import TRACK, make_source
-from walks.live import WalkHarness, open_walk_harness
+from support.emulated_gps import TRACK, make_source
+from support.walks.live import WalkHarness, open_walk_harness
 
 from fieldcam.camera.gps import Fix, Source
 from fieldcam.store.queries.history import find_capture_record

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from walks.live import WalkHarness, make_walk_result, open_walk_harness
-from walks.stored import raw_pair
+from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
+from support.walks.stored import raw_pair
 
 from fieldcam.dataset.history import load_block_days
 from fieldcam.session.view import summarize_walk

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from called_commands import CAMERA_INFO
-from emulated_rig import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
-from walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
-from walks.stored import StoredWalk, small_store
+from support.cli import CAMERA_INFO
+from support.emulated_rig import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
+from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session import shutter
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration

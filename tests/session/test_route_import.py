@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
-from walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.cli import Capture, run
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.session.actions.navigation import go_to_next_tree

@@ -7,14 +7,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from called_commands import Capture, run
-from checked_pages import extract_page_text
-from factories.clusters import made_view, ring
-from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from hypothesis import given
 from hypothesis import strategies as st
-from walks.grown import DAYS, LATER_DAYS, grown_field
-from walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.cli import Capture, run
+from support.factories.clusters import made_view, ring
+from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
+from support.html import extract_page_text
+from support.walks.grown import DAYS, LATER_DAYS, grown_field
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.history import load_cluster_days
 from fieldcam.growth.tracks import SizeRule, combine_views

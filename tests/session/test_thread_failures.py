@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import NoReturn
 
 import pytest
-from screens import SMALL, AppDriver, drive
-from walks.live import WalkHarness, make_walk_result, open_walk_harness
+from support.screens import SMALL, AppDriver, drive
+from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.errors import CorruptResultError, InternalError, StorageError
 from fieldcam.session.view import WalkView

@@ -7,13 +7,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from checked_pages import extract_page_text
-from screens import SMALL, AppDriver, drive
+from support.cli import Capture, assert_one_line_error, run
+from support.html import extract_page_text
+from support.screens import SMALL, AppDriver, drive
+from support.walks.live import WalkHarness, make_walk_result
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.walks.untagged import CLUSTERS, NAME, untagged_block, untagged_field
 from textual.widgets import OptionList
-from walks.live import WalkHarness, make_walk_result
-from walks.stored import FIRST_DAY, StoredWalk, small_store
-from walks.untagged import CLUSTERS, NAME, untagged_block, untagged_field
 
 from fieldcam.errors import ExitCode
 from fieldcam.session.errors import CommandRefusedError

@@ -6,9 +6,9 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
-from walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
-from walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.cli import Capture, run
+from support.walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import load_block_rows
 from fieldcam.dataset.forecast import load_block_record, track_clusters

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from paper_association import Points, associate
+from support.paper_association import Points, associate
 
 PUBLISHED_PRECISION, PUBLISHED_RECALL = 0.922, 0.761
 

@@ -6,12 +6,12 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from factories.results import encoded, make_analysis_result
 from hypothesis import given
 from hypothesis import strategies as st
-from walks.grown import grown_field
-from walks.live import make_walk_result, open_walk_harness
-from walks.stored import StoredWalk, small_store
+from support.factories.results import encoded, make_analysis_result
+from support.walks.grown import grown_field
+from support.walks.live import make_walk_result, open_walk_harness
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import CorruptResultError, ExitCode

@@ -4,9 +4,9 @@ import json
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
-from every_annotation import add_every_annotation
-from walks.stored import StoredWalk, small_store
+from sample_annotations import add_every_annotation
+from support.cli import Capture, run
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.connection import fetch_rows

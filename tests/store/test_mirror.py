@@ -7,10 +7,10 @@ from uuid import uuid4
 
 import psycopg
 import pytest
-from called_commands import Capture, assert_one_line_error, run
-from every_annotation import add_every_annotation
 from postgres_server import postgres
-from walks.stored import StoredWalk, small_store, unpack_old_version
+from sample_annotations import add_every_annotation
+from support.cli import Capture, assert_one_line_error, run
+from support.walks.stored import StoredWalk, small_store, unpack_old_version
 
 from fieldcam.errors import ExitCode, InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store.connection import fetch_rows

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from called_commands import Capture, run
-from synced_folders import Laptop, Office
-from walks.stored import small_store
+from support.cli import Capture, run
+from support.sync import Laptop, Office
+from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.io.route_table import read_route

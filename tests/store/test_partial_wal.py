@@ -4,7 +4,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from walks.stored import small_store
+from support.walks.stored import small_store
 
 from fieldcam.store.recovery.verify import verify_folder
 from fieldcam.store.rows.orchard import Block

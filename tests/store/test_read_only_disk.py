@@ -5,9 +5,9 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from read_only_folders import read_only
-from walks.grown import grown_field
-from walks.stored import StoredWalk, small_store, unpack_old_version
+from support.read_only_folders import read_only
+from support.walks.grown import grown_field
+from support.walks.stored import StoredWalk, small_store, unpack_old_version
 
 from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, fetch_rows

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from recorded_pairs import FakeAnalyst, ImmediateAnalyzer, write_pairs
-from walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
+from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer, write_pairs
+from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.dataset.backlog import analyze_backlog

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from walks.stored import StoredWalk, small_store
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.store.connection import connect, fetch_rows
 from fieldcam.store.rows.base import Row, from_columns, to_columns

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from walks.stored import START, raw_pair
+from support.walks.stored import START, raw_pair
 
 from fieldcam.errors import ImageReadError, StorageError
 from fieldcam.io.images_raw import decode_raw, encode_raw

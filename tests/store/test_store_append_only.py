@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from walks.stored import SteppingClock, StoredWalk, small_store
+from support.walks.stored import SteppingClock, StoredWalk, small_store
 
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.annotations import Decision, Note, Undo
@@ -23,7 +23,7 @@ WRITER = """
 import sys
 from pathlib import Path
 sys.path[:0] = {tests!r}
-from walks.stored import small_store
+from support.walks.stored import small_store
 from fieldcam.store.rows.annotations import Note
 from fieldcam.store.rows.orchard import Block
 with small_store(Path({folder!r})) as store:

@@ -7,10 +7,10 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from factories.results import TAG, disc_mask, encoded, made_fruitlet, make_analysis_result
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.factories.results import TAG, disc_mask, encoded, made_fruitlet, make_analysis_result
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import load_block_rows, load_cluster_rows, load_visits
 from fieldcam.store.captures import build_result_row

@@ -11,7 +11,7 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
-from walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
+from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.errors import (
     CorruptDatabaseError,

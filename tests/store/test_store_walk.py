@@ -6,8 +6,8 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from factories.results import TAG, encoded, make_analysis_result
-from walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
+from support.factories.results import TAG, encoded, make_analysis_result
+from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.store.captures import build_result_row, fetch_result
 from fieldcam.store.queries.blocks import get_settings, list_blocks, list_sprays, list_visits

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from called_commands import Capture, run
-from synced_folders import Laptop, Office, content
-from walks.stored import small_store, unpack_old_version
+from support.cli import Capture, run
+from support.sync import Laptop, Office, content
+from support.walks.stored import small_store, unpack_old_version
 
 import fieldcam
 from fieldcam.errors import ExitCode, StorageError

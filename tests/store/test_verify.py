@@ -9,7 +9,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from walks.stored import SteppingClock, StoredWalk, raw_pair, small_store
+from support.walks.stored import SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from synced_folders import Laptop, content, images
+from support.sync import Laptop, content, images
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

@@ -5,8 +5,8 @@ from pathlib import Path
 from uuid import UUID
 
 import pytest
-from read_only_folders import read_only
-from synced_folders import Laptop, Office, images
+from support.read_only_folders import read_only
+from support.sync import Laptop, Office, images
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from synced_folders import (
+from support.sync import (
     Laptop,
     Office,
     give_disks,

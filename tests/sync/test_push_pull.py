@@ -4,9 +4,9 @@ from pathlib import Path
 from shutil import copytree
 
 import pytest
-from recorded_pairs import FakeAnalyst, ImmediateAnalyzer
-from synced_folders import Laptop, Office, content, give_each_folder_its_disk, images
-from walks.stored import raw_pair
+from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
+from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
+from support.walks.stored import raw_pair
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode

@@ -9,8 +9,8 @@ from urllib.request import Request, urlopen
 
 import pytest
 from loopback_ssh import find_skip_reason, serve_inbox
-from prerequisites import skip_unless_required
-from synced_folders import Laptop, Office, content, images
+from support.prerequisites import skip_unless_required
+from support.sync import Laptop, Office, content, images
 
 from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
 from fieldcam.sync.layout import get_object_path

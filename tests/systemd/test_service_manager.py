@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from screens import SMALL, AppDriver
+from support.screens import SMALL, AppDriver
 
 from fieldcam._util.systemd import (
     PINGS_PER_PERIOD,

@@ -5,8 +5,8 @@ from datetime import datetime
 from pathlib import Path
 
 import pytest
-from factories.states import AIM
-from screens import SMALL, AppDriver
+from support.factories.states import AIM
+from support.screens import SMALL, AppDriver
 
 from fieldcam._util.systemd import (
     STICK,

@@ -8,17 +8,17 @@ from queue import Queue
 from tempfile import TemporaryDirectory
 from typing import TypeVar
 
-from factories.results import CAMERA
+from support.factories.results import CAMERA
 
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types.commands import Shoot
 from fieldcam.types.events import AnalysisFailed, LiveEvent, Saved, VerdictReady
 from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor
+from torture.faulty_worker import HOPELESS, fault_of
 from torture.inspection import Announced, Losses, announcement, inspect
+from torture.long_row import QuickCamera, open_row
 from torture.paths import IMPORTS
-from torture.rowed_walk import QuickCamera, open_row
-from torture.treacherous import HOPELESS, fault_of
 
 LIMITS = WorkerLimits(pair_s=6.0, first_pair_s=6.0, restarts=100_000, tries=1)
 PATIENCE_S = 60.0

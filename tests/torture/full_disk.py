@@ -13,7 +13,7 @@ from pathlib import Path
 from queue import Queue
 from random import Random
 
-from walks.live import ScriptedAnalysis, make_walk_result
+from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types.commands import Accept, Command, GoTo, Shoot, SkipCluster
@@ -26,7 +26,7 @@ from fieldcam.types.events import (
     StorageFailed,
 )
 from torture.inspection import Announced, Losses, announcement, inspect
-from torture.rowed_walk import QuickCamera, open_row
+from torture.long_row import QuickCamera, open_row
 
 PATIENCE_S = 60.0
 STEPS = 40

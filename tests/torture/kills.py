@@ -16,9 +16,9 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from factories.results import CAMERA
-from processes import children
-from terminals import Terminal
+from support.factories.results import CAMERA
+from support.processes import children
+from support.terminals import Terminal
 
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import SignalInterrupt, UiKilledError
@@ -32,10 +32,10 @@ from fieldcam.types import EntryId
 from fieldcam.types.events import Listener, LiveEvent
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor
+from torture.faulty_worker import TREACHEROUS
 from torture.inspection import Announced, Losses, announcement, inspect, missing
+from torture.long_row import QuickCamera, open_folder, open_row
 from torture.paths import IMPORTS
-from torture.rowed_walk import QuickCamera, open_folder, open_row
-from torture.treacherous import TREACHEROUS
 
 LIMITS = WorkerLimits(pair_s=0.4, first_pair_s=30.0, restarts=100_000)
 LIVES_IN_A_FOLDER = 20

@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 from sqlite_utils import Database
-from walks.live import ScriptedAnalysis, make_walk_result
+from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.errors import StorageError
 from fieldcam.session.walk import LiveWalk
@@ -30,8 +30,8 @@ from fieldcam.types.commands import Shoot, SkipCluster
 from fieldcam.types.events import Done, LiveEvent, Saved, VerdictReady
 from torture.disks import Disk, keep_fraction
 from torture.inspection import Announced, Losses, announcement, inspect
+from torture.long_row import QuickCamera, open_folder, open_row
 from torture.paths import IMPORTS
-from torture.rowed_walk import QuickCamera, open_folder, open_row
 from torture.traces import COMMAND, parse_calls
 
 SURVIVING_FRACTIONS = (0.0, 0.5, 0.9, 1.0)

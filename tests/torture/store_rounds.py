@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.errors import StorageError, StorageFullError
 from fieldcam.session.setup import WalkSetup

@@ -13,7 +13,7 @@ from signal import SIGKILL
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
-from synced_folders import Laptop, Office, content, images
+from support.sync import Laptop, Office, content, images
 
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.sync.push import push_folder

@@ -3,8 +3,8 @@
 from pathlib import Path
 from time import sleep
 
-from walks.live import ScriptedAnalysis, ScriptedCamera
-from walks.stored import StoredWalk, small_store
+from support.walks.live import ScriptedAnalysis, ScriptedCamera
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session.walk import LiveWalk
 from fieldcam.tui.runner import run_app

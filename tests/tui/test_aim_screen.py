@@ -5,9 +5,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.cues import good_cue, tag
-from factories.states import AIM, ROUTE, shown_with, verdict
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.factories.cues import good_cue, tag
+from support.factories.states import AIM, ROUTE, shown_with, verdict
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.session.aiming import AutoCapture

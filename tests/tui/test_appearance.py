@@ -9,11 +9,11 @@ from types import ModuleType, SimpleNamespace
 import cv2
 import numpy as np
 import pytest
-from factories.states import AIM, shown_with, verdict
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.factories.states import AIM, shown_with, verdict
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.live import make_walk_result
+from support.walks.stored import StoredWalk, small_store
 from textual.widget import Widget
-from walks.live import make_walk_result
-from walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import MissingExtraError
 from fieldcam.session.view import WalkView

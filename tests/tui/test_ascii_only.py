@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len
 from slow_walk import walk_in
-from terminals import Terminal
+from support.terminals import Terminal
 
 from fieldcam.tui.appearance import Appearance, ImageStyle, choose_appearance
 from fieldcam.tui.text.glyphs import has_utf8, to_ascii

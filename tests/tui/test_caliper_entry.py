@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, AppDriver, drive
+from support.screens import LARGE, SMALL, AppDriver, drive
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
-from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.growth.agreement import Agreement
 from fieldcam.session.view import WalkView

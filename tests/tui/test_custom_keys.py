@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-from factories.states import AIM, verdict
-from screens import SMALL, AppDriver, drive
+from support.factories.states import AIM, verdict
+from support.screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.app import BINDING_GROUPS
 from fieldcam.tui.keys import CustomKeys, read_keys

@@ -12,9 +12,9 @@ from typing import Any, cast
 
 import numpy as np
 import pytest
-from factories.results import CAMERA, TAG, disc_mask, made_fruitlet, make_analysis_result
-from fake_pipeline import FakePipeline
-from recorded_pairs import Encoding, ImmediateAnalyzer
+from support.factories.results import CAMERA, TAG, disc_mask, made_fruitlet, make_analysis_result
+from support.fake_pipeline import FakePipeline
+from support.recorded_pairs import Encoding, ImmediateAnalyzer
 
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit
 from fieldcam.cli import main

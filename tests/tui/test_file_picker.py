@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, AppDriver, drive, until
-from walks.stored import FIRST_DAY, small_store
+from support.screens import LARGE, SMALL, AppDriver, drive, until
+from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.folder import DiskSpace

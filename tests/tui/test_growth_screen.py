@@ -9,11 +9,11 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from factories.results import TAG, encoded, made_fruitlet, make_analysis_result
-from factories.tracks import tracked_by_id
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
+from support.factories.tracks import tracked_by_id
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import OptionList
-from walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows, load_block_rows
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters

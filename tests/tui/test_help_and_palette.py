@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-from factories.states import AIM
-from screens import SMALL, AppDriver, drive
+from support.factories.states import AIM
+from support.screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.appearance import (
     CONSOLE,

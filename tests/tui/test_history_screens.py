@@ -7,9 +7,9 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from screens import LARGE, SMALL, AppDriver, check_golden, drive, until
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive, until
+from support.walks.stored import StoredWalk, small_store
 from textual.widgets import Input
-from walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.drift import TagSizes
 from fieldcam.dataset.history import load_cluster_days

@@ -4,9 +4,9 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
-from factories.states import AIM, shown_with
-from screens import SMALL, AppDriver, drive
-from walks.live import make_walk_result
+from support.factories.states import AIM, shown_with
+from support.screens import SMALL, AppDriver, drive
+from support.walks.live import make_walk_result
 
 
 def count_timers() -> int:

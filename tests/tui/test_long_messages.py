@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 import usb.core
-from factories.states import AIM, ROUTE
-from screens import LARGE, SMALL, AppDriver, drive
+from support.factories.states import AIM, ROUTE
+from support.screens import LARGE, SMALL, AppDriver, drive
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE

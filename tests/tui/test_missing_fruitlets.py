@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from factories.tracks import tracked_by_id
-from screens import LARGE, SMALL, AppDriver, drive
-from walks.stored import StoredWalk, small_store
+from support.factories.tracks import tracked_by_id
+from support.screens import LARGE, SMALL, AppDriver, drive
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.growth.tracks import ClusterVisit, Track

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.cues import good_cue
-from factories.states import AIM, shown_with, verdict
-from screens import check_golden, settled, text_of
+from support.factories.cues import good_cue
+from support.factories.states import AIM, shown_with, verdict
+from support.screens import check_golden, settled, text_of
+from support.walks.live import make_walk_result
 from textual.pilot import Pilot
-from walks.live import make_walk_result
 
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped
 from fieldcam.tui.monitor_app import MonitorApp

@@ -5,9 +5,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.tracks import tracked_by_id
-from screens import SMALL, AppDriver, drive
-from walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
+from support.factories.tracks import tracked_by_id
+from support.screens import SMALL, AppDriver, drive
+from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.view import WalkView

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-from factories.states import AIM
-from screens import SMALL, AppDriver, drive
+from support.factories.states import AIM
+from support.screens import SMALL, AppDriver, drive
 
 from fieldcam.tui.dialogs.presets import MAX_CHARS, Presets, read_presets
 from fieldcam.types.commands import SkipCluster, WriteNote

@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 import pytest
-from factories.states import AIM
-from screens import LARGE, SMALL, AppDriver, drive
+from support.factories.states import AIM
+from support.screens import LARGE, SMALL, AppDriver, drive
 
 from fieldcam.types import ClusterState, Stop, WalkRoute
 

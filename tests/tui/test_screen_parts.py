@@ -7,10 +7,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.states import AIM, shown_with
+from support.factories.states import AIM, shown_with
+from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
-from walks.live import make_walk_result
 
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.tui import appearance

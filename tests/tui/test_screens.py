@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.states import AIM, ROUTE, shown_with, verdict
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.factories.states import AIM, ROUTE, shown_with, verdict
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.widgets import Input
-from walks.live import make_walk_result
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.tui.screens.walk_screen import WalkScreen

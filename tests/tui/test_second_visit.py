@@ -6,10 +6,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.clusters import CAMERA, Pose, later, made_view, ring
-from factories.cues import good_cue
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
-from walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
+from support.factories.clusters import CAMERA, Pose, later, made_view, ring
+from support.factories.cues import good_cue
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.tui.widgets.capture_view import project_last_crop
 from fieldcam.types.events import Previewed

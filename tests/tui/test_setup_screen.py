@@ -6,11 +6,11 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from factories.states import AIM
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.factories.states import AIM
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.stored import FIRST_DAY, small_store
 from textual.geometry import Offset
 from textual.widgets import Input, OptionList
-from walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
 from fieldcam.session.aiming import AutoCapture

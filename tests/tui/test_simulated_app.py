@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from factories.results import CAMERA
-from factories.states import AIM
-from walks.stored import raw_pair
+from support.factories.results import CAMERA
+from support.factories.states import AIM
+from support.walks.stored import raw_pair
 
 from fieldcam.camera.simulated import SimulatedRow
 from fieldcam.camera.virtual import VirtualCamera

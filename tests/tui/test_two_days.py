@@ -8,11 +8,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.states import shown_with
-from factories.tracks import tracked_by_id
-from screens import LARGE, SMALL, AppDriver, check_golden, drive
-from walks.live import make_walk_result
-from walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.factories.states import shown_with
+from support.factories.tracks import tracked_by_id
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.live import make_walk_result
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.dataset.comparison import pair_captures

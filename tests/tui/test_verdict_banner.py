@@ -4,8 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.states import AIM, shown_with, verdict
-from walks.live import make_walk_result
+from support.factories.states import AIM, shown_with, verdict
+from support.walks.live import make_walk_result
 
 from fieldcam.tui.text.walk import build_banner
 from fieldcam.types import ReasonCode, Status

@@ -4,9 +4,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from factories.states import AIM
-from screens import LARGE, SMALL, walk_text
-from walks.stored import StoredWalk, small_store
+from support.factories.states import AIM
+from support.screens import LARGE, SMALL, walk_text
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session.view import WalkView
 from fieldcam.store.rows.annotations import Decision, FruitletMark, Skip

@@ -7,10 +7,10 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 import pytest
-from factories.results import TAG, made_fruitlet, make_analysis_result
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.extra import numpy as arrays
+from support.factories.results import TAG, made_fruitlet, make_analysis_result
 
 from fieldcam.errors import InvalidResultError
 from fieldcam.report.documents.result import result_document

@@ -7,8 +7,8 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 import pytest
-from factories.evidence import UNREAD, evidence, judged, make_fruitlet, make_tag
-from synthetic_tags import IMAGE_CORNERS, draw_tag
+from support.factories.evidence import UNREAD, evidence, judged, make_fruitlet, make_tag
+from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.types import DisparityWindow, ImageU8, ReasonCode, Region, StereoPair, TagPose
 from fieldcam.vision.quality import (

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from factories.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
+from support.factories.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
 
 from fieldcam.types import FIRST_UNTAGGED_ID, DisparityWindow, Expectation, Flag, ReasonCode, Status
 from fieldcam.vision.verdict import find_uncertain_spots

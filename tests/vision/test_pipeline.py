@@ -8,8 +8,8 @@ from functools import partial
 
 import numpy as np
 import pytest
-from factories.evidence import make_tag
 from ramp_network import RampNetwork
+from support.factories.evidence import make_tag
 from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 
 from fieldcam.errors import CalibrationError, PairMismatchError

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import cv2
-from box_scores import score_boxes, total, yolo_boxes
+from support.box_metrics import score_boxes, total, yolo_boxes
 
 from fieldcam.cli.common import load_verified_models, open_segmenter
 from fieldcam.io.images import read_image

@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 import pytest
-from synthetic_tags import IMAGE_CORNERS, draw_tag
+from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.io.images import read_image
 from fieldcam.types import Calibration, ImageU8, TagPose

@@ -4,7 +4,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from factories.evidence import (
+from support.factories.evidence import (
     CAMERA,
     GAMMA_BIAS,
     UNREAD,

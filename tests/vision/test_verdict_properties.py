@@ -4,9 +4,9 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Any
 
-from factories.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from support.factories.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
 
 from fieldcam.types import FIRST_UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
 from fieldcam.vision.quality import Evidence

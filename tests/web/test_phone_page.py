@@ -19,8 +19,8 @@ import pytest
 
 pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse
-from served_pages import serving
-from walks.stored import StoredWalk, small_store
+from server_process import serving
+from support.walks.stored import StoredWalk, small_store
 
 pytestmark = pytest.mark.browser
 CHROMIUM = shutil.which("chromium") or ""

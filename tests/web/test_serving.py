@@ -21,8 +21,8 @@ from fieldcam.web.server import BrowserApp
 pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse, WSServerHandshakeError, web
 from aiohttp.test_utils import TestClient, TestServer
-from served_pages import serving
-from walks.stored import StoredWalk, small_store
+from server_process import serving
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.results import CAMERA
-from synthetic_tags import IMAGE_CORNERS, draw_tag
-from watched_analysis import LONG_S, Watch, pair
+from support.factories.results import CAMERA
+from support.supervisor import LONG_S, Watch, pair
+from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam._util.subprocesses import FrameDecoder, ProtocolError, Wakeup, encode_frame
 from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError

@@ -10,9 +10,9 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
-from factories.results import TAG, made_fruitlet, make_analysis_result
 from hypothesis import given
 from hypothesis import strategies as st
+from support.factories.results import TAG, made_fruitlet, make_analysis_result
 
 from fieldcam import errors
 from fieldcam._util.subprocesses import (

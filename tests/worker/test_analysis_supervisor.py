@@ -16,11 +16,11 @@ from random import Random
 from time import perf_counter
 
 import pytest
-import watched_analysis
-from factories.results import CAMERA
-from recorded_pairs import write_pairs
-from walks.stored import small_store
-from watched_analysis import HASTY, HERE, LONG_S, PATIENT, Watch, pair, scripted
+import support.supervisor
+from support.factories.results import CAMERA
+from support.recorded_pairs import write_pairs
+from support.supervisor import HASTY, LONG_S, PATIENT, TESTS, Watch, pair, scripted
+from support.walks.stored import small_store
 
 from fieldcam.dataset.importer import import_pairs
 from fieldcam.errors import (
@@ -266,7 +266,7 @@ def test_supervisor_can_be_closed_from_its_own_thread(watch: Watch) -> None:
 def test_unwritable_log_does_not_stop_analysis(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setenv("PYTHONPATH", f"{HERE}{os.pathsep}{HERE.parent}")
+    monkeypatch.setenv("PYTHONPATH", f"{TESTS}{os.pathsep}{TESTS.parent}")
     log = Path("/proc/nowhere/analysis.log")
     with Supervisor(WorkerConfig(CAMERA), log, command=scripted("Scripted")) as supervisor:
         assert supervisor.submit(pair("chatter"), Expectation()).result(LONG_S)
@@ -275,7 +275,7 @@ def test_unwritable_log_does_not_stop_analysis(
 def test_interpreter_start_failure_is_reported(
     watch: Watch, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watched_analysis, "PYTHON", ("/nowhere/python", "-P"))
+    monkeypatch.setattr(support.supervisor, "PYTHON", ("/nowhere/python", "-P"))
     watched = watch()
     status = watched.wait_for(AnalysisState.STOPPED)
     assert status.restarts == 5
@@ -319,7 +319,7 @@ from fieldcam.store.captures import SavedCapture
 from fieldcam.types import Calibration, Expectation
 
 camera = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
-command = (*PYTHON, "-m", "scripted_analysis", "Scripted")
+command = (*PYTHON, "-m", "support.scripted_worker", "Scripted")
 supervisor = Supervisor(WorkerConfig(camera), command=command)
 gate = Path(sys.argv[2])
 supervisor.submit(SavedCapture(sys.argv[1], gate, gate, gate), Expectation())
@@ -329,7 +329,7 @@ sys.stdin.read()
 
 @pytest.fixture
 def parent(monkeypatch: pytest.MonkeyPatch) -> Callable[..., subprocess.Popen[str]]:
-    monkeypatch.setenv("PYTHONPATH", f"{HERE}{os.pathsep}{HERE.parent}")
+    monkeypatch.setenv("PYTHONPATH", f"{TESTS}{os.pathsep}{TESTS.parent}")
 
     def start(key: str, gate: Path) -> subprocess.Popen[str]:
         command = [sys.executable, "-c", PARENT, key, str(gate)]
@@ -413,6 +413,6 @@ def _children(parent_pid: int) -> set[int]:
     for entry in Path("/proc").iterdir():
         with suppress(OSError, ValueError):
             arguments = (entry / "cmdline").read_bytes().split(b"\0")
-            if b"scripted_analysis" in arguments and arguments[-2] == b"%d" % parent_pid:
+            if b"support.scripted_worker" in arguments and arguments[-2] == b"%d" % parent_pid:
                 found.add(int(entry.name))
     return found

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from factories.evidence import codes, evidence
-from fake_pipeline import FakePipeline
-from recorded_pairs import save
+from support.factories.evidence import codes, evidence
+from support.fake_pipeline import FakePipeline
+from support.recorded_pairs import save
 
 from fieldcam.io.images import find_incomplete_sides, has_hole, is_truncated
 from fieldcam.types import Calibration, Expectation, ImageU8, StereoPair

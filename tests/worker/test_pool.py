@@ -11,10 +11,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 from distributed import LocalCluster
-from factories.results import CAMERA
-from fake_pipeline import FakePipeline
-from recorded_pairs import write_calibration
-from scripted_analysis import read_scripted
+from support.factories.results import CAMERA
+from support.fake_pipeline import FakePipeline
+from support.recorded_pairs import write_calibration
+from support.scripted_worker import read_scripted
 
 from fieldcam.errors import (
     AnalysisError,

@@ -1,0 +1,246 @@
+"""The simulated camera follows the operator's position and supports fault injection."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from functools import partial
+from threading import Event, Timer
+
+import numpy as np
+import pytest
+from support.walks.stored import raw_pair
+
+from fieldcam.camera import virtual
+from fieldcam.camera.simulated import OrchardDay, OrchardProcess, SimulatedVisit, plan_block
+from fieldcam.camera.virtual import (
+    CONNECTION_FAULTS,
+    PREVIEW_DOWNSAMPLE,
+    CameraFault,
+    CaptureRequest,
+    VirtualCamera,
+    simulate_approach,
+)
+from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ImageReadError
+from fieldcam.simulator import BlockPlan, FaultKind
+from fieldcam.tui.demo import build_camera_commands, iter_gps_notices
+from fieldcam.types import Calibration, RawPair
+
+PATIENCE_S = 60.0
+
+
+@dataclass
+class GatedImageSource:
+    """An image source that responds immediately or blocks until released."""
+
+    may: Event = field(default_factory=Event)
+    asked: list[CaptureRequest] = field(default_factory=list)
+    serials: tuple[str, str] = ("L", "R")
+    calibration: Calibration | None = None
+    tag_ids: tuple[int, ...] = (8, 9, 10)
+    damaged: bool = False
+
+    def make(self, wanted: CaptureRequest) -> RawPair:
+        self.asked.append(wanted)
+        self.may.wait(2 * PATIENCE_S)  # Longer than any capture waits.
+        if self.damaged:
+            raise ImageReadError("left.png is damaged.", "Copy it again.")
+        return raw_pair(len(self.asked), (12, 18), simulated=True)
+
+
+@pytest.fixture
+def pictures() -> GatedImageSource:
+    found = GatedImageSource()
+    found.may.set()
+    return found
+
+
+@pytest.fixture
+def camera(pictures: GatedImageSource) -> Iterator[VirtualCamera]:
+    with VirtualCamera(pictures) as opened:
+        yield opened
+        pictures.may.set()
+
+
+def test_first_image_is_prefetched(pictures: GatedImageSource) -> None:
+    pictures.may.clear()
+    camera = VirtualCamera(pictures)
+    Timer(0.2, pictures.may.set).start()
+    camera.prefetch_first(9, PATIENCE_S)
+    assert pictures.asked[0] == CaptureRequest(9, 0) and pictures.may.is_set()
+    pictures.may.clear()
+    with camera:
+        assert camera.capture(PATIENCE_S) is not None
+        pictures.may.set()
+
+
+def test_current_and_next_clusters_are_prefetched(
+    pictures: GatedImageSource, camera: VirtualCamera
+) -> None:
+    camera.aim(9)
+    assert camera.capture(PATIENCE_S).simulated
+    camera.aim(10)
+    camera.capture(PATIENCE_S)
+    assert {CaptureRequest(9, 0), CaptureRequest(10, 0)} <= set(pictures.asked)
+    assert CaptureRequest(9, 1) not in pictures.asked[: pictures.asked.index(CaptureRequest(10, 0))]
+
+
+def test_repeated_cluster_gives_a_new_view(
+    pictures: GatedImageSource, camera: VirtualCamera
+) -> None:
+    for _ in range(2):
+        camera.capture(PATIENCE_S)
+    assert {CaptureRequest(8, 0), CaptureRequest(8, 1)} <= set(pictures.asked)
+
+
+def test_views_continue_from_an_earlier_walk(pictures: GatedImageSource) -> None:
+    with VirtualCamera(pictures, {8: 4}) as camera:
+        camera.capture(PATIENCE_S)
+        camera.aim(9)
+        camera.capture(PATIENCE_S)
+    assert {CaptureRequest(8, 4), CaptureRequest(9, 0)} <= set(pictures.asked)
+    assert CaptureRequest(8, 0) not in pictures.asked
+
+
+def test_rendering_timeout_is_reported(pictures: GatedImageSource, camera: VirtualCamera) -> None:
+    camera.capture(PATIENCE_S)
+    pictures.may.clear()
+    camera.aim(10)
+    with pytest.raises(CaptureTimeoutError) as caught:
+        camera.capture(0.01)
+    assert caught.value.hint
+
+
+def test_slow_camera_misses_one_capture(
+    camera: VirtualCamera, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(virtual, "SLOW_S", 0.01)
+    camera.inject_fault(CameraFault.SLOW)
+    with pytest.raises(CaptureTimeoutError):
+        camera.capture(PATIENCE_S)
+    assert camera.capture(PATIENCE_S).simulated
+
+
+def test_an_unplugged_camera_is_gone_until_it_is_plugged_in(camera: VirtualCamera) -> None:
+    camera.inject_fault(CameraFault.UNPLUGGED)
+    for use in (camera.open, lambda: camera.capture(1), lambda: camera.preview(1)):
+        with pytest.raises(CameraUnpluggedError) as caught:
+            use()
+        assert caught.value.hint
+    camera.close()
+    camera.inject_fault(None)
+    assert camera.open().capture(PATIENCE_S).simulated
+
+
+def test_cable_can_be_pulled_during_a_capture(
+    pictures: GatedImageSource, camera: VirtualCamera
+) -> None:
+    camera.capture(PATIENCE_S)
+    pictures.may.clear()
+    camera.aim(10)
+    Timer(0.05, camera.inject_fault, [CameraFault.UNPLUGGED]).start()
+    with pytest.raises(CameraUnpluggedError):
+        camera.capture(PATIENCE_S)
+
+
+@pytest.mark.parametrize("mishap", [each for each in CameraFault if each not in CONNECTION_FAULTS])
+def test_fault_affects_one_capture(
+    pictures: GatedImageSource, camera: VirtualCamera, mishap: CameraFault
+) -> None:
+    camera.capture(PATIENCE_S)
+    camera.inject_fault(mishap)
+    for _ in range(2):
+        camera.capture(PATIENCE_S)
+    spoiled = [wanted for wanted in pictures.asked if wanted.fault is not None]
+    assert spoiled == [CaptureRequest(8, 1, mishap)]
+    assert CaptureRequest(8, 2) in pictures.asked
+    FaultKind(mishap.value)  # The simulator accepts this value.
+
+
+def test_preview_shows_the_next_capture(pictures: GatedImageSource, camera: VirtualCamera) -> None:
+    camera.capture(PATIENCE_S)
+    pictures.may.clear()
+    camera.aim(10)
+    assert camera.preview(1) is None
+    pictures.may.set()
+    camera.capture(PATIENCE_S)
+    while (preview := camera.preview(1)) is None:
+        pass
+    assert preview.left.shape == (12 // PREVIEW_DOWNSAMPLE, 18 // PREVIEW_DOWNSAMPLE)
+    assert (preview.downsample, preview.flash_ready) == (PREVIEW_DOWNSAMPLE, False)
+
+
+def test_rendering_failure_is_reported(pictures: GatedImageSource, camera: VirtualCamera) -> None:
+    pictures.damaged = True
+    camera.aim(10)
+    with pytest.raises(ImageReadError):
+        camera.capture(PATIENCE_S)
+
+
+def test_cluster_grows_in_preview_on_approach() -> None:
+    picture = np.zeros((90, 120), np.uint8)
+    picture[30:60, 40:80] = 255
+    shares = [
+        float((simulate_approach(picture, seconds) > 0).mean()) for seconds in (0.0, 1.5, 3.0, 9.0)
+    ]
+    assert shares == sorted(shares)
+    assert shares[0] < shares[1] < shares[2] == shares[3] == pytest.approx(1 / 9, abs=0.01)
+
+
+def test_shutter_button_can_be_pressed(camera: VirtualCamera) -> None:
+    heard: list[str] = []
+    camera.press()
+    camera.watch_shutter(lambda: heard.append("pressed"))
+    camera.press()
+    assert heard == ["pressed"]
+
+
+def test_each_fault_has_a_palette_command(camera: VirtualCamera) -> None:
+    commands = {trick.name: trick for trick in build_camera_commands(camera, CameraFault)}
+    assert len(commands) == len(CameraFault) + 2
+    pressed: list[str] = []
+    camera.watch_shutter(lambda: pressed.append("pressed"))
+    for command in commands.values():
+        assert command.name.startswith("Camera: ") and command.run().endswith(".")
+    assert len({command.description for command in commands.values()}) == len(commands)
+    assert pressed == ["pressed"]
+    commands["Camera: unplug it"].run()
+    with pytest.raises(CameraUnpluggedError):
+        camera.preview(1)
+    commands["Camera: plug it in"].run()
+    assert camera.capture(PATIENCE_S).simulated
+
+
+@pytest.mark.parametrize(("named", "told"), [("", 0), ("none", 0), ("gpsd", 1)])
+def test_unused_gps_setting_is_reported(named: str, told: int) -> None:
+    assert len([*iter_gps_notices({"FIELDCAM_GPS": named})]) == told
+
+
+def test_closed_camera_cannot_capture(camera: VirtualCamera) -> None:
+    camera.close()
+    camera.close()
+    with pytest.raises(CameraUnpluggedError):
+        camera.capture(1)
+
+
+def test_orchard_process_plans_the_same_block_and_can_be_stopped() -> None:
+    orchard = OrchardProcess(partial(plan_block, 1, 2))
+    tags = tuple(cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters)
+    assert orchard.row.tag_ids == OrchardDay(orchard, 2).tag_ids == tags
+    orchard.close()
+    with pytest.raises(CameraUnpluggedError):
+        orchard.render(SimulatedVisit(0, 0))
+
+
+def test_simulated_day_passes_on_the_fault() -> None:
+    asked: list[SimulatedVisit] = []
+
+    class Asked:
+        row = type("Row", (), {"tag_ids": (8, 9), "calibration": None})
+
+        def render(self, visit: SimulatedVisit) -> RawPair:
+            asked.append(visit)
+            return raw_pair(1)
+
+    day = OrchardDay(Asked(), 2)  # type: ignore[arg-type]
+    day.make(CaptureRequest(9, 1, CameraFault.DARK))
+    day.make(CaptureRequest(8, 0))
+    assert asked == [SimulatedVisit(1, 2, 1, "dark"), SimulatedVisit(0, 2, 0)]

@@ -1,0 +1,116 @@
+"""Forecasts from the size distributions of two untagged walks."""
+
+from dataclasses import replace
+from datetime import date, timedelta
+
+import numpy as np
+import pytest
+from benchmarks.size_coverage import Case, Trial, trial, walked
+from support.factories.blocks import Measuring, day_date, measured_block
+
+from fieldcam.errors import InputError
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.recommendation import Cause, Obstacle
+from fieldcam.growth.report import compute_untagged_comparison, compute_untagged_report
+from fieldcam.growth.untagged import SampledCluster, SizeSample
+from fieldcam.simulator.plan import BlockPlan, Variety
+from fieldcam.types import SizeSource
+
+VARIETY = Variety(mean_diameter_mm=8.0, persist_fraction=0.4, elongation=1.08)
+
+
+@pytest.fixture(scope="module")
+def trials() -> list[Trial]:
+    return [trial(Case(120, (8, 8)), seed) for seed in range(4)]
+
+
+def made_walk(day: date, sizes_mm: list[float], clusters: int = 30) -> SizeSample:
+    """Build a walk of clusters with these sizes that appear in no other walk."""
+    found = (SampledCluster((day, n), tuple(sizes_mm), len(sizes_mm)) for n in range(clusters))
+    return SizeSample(day, tuple(found))
+
+
+def grown(sample: SizeSample, days: int, mm_per_day: float) -> SizeSample:
+    """Return the sample with all of its fruitlets grown for some days."""
+    clusters = (
+        replace(each, diameters_mm=tuple(mm + days * mm_per_day for mm in each.diameters_mm))
+        for each in sample.clusters
+    )
+    return SizeSample(sample.day + timedelta(days=days), tuple(clusters))
+
+
+def test_fruit_set_is_predicted_within_a_few_points(trials: list[Trial]) -> None:
+    errors = [each.found.set_pct - each.true_pct for each in trials]
+    assert np.abs(errors).mean() < 5
+    assert not any(each.found.undecided for each in trials)
+
+
+def test_interval_width_reflects_cluster_sampling(
+    trials: list[Trial],
+) -> None:
+    widths = [float(np.ptp(each.found.interval90_pct)) for each in trials]
+    assert 6 < np.mean(widths) < 14
+
+
+def test_growth_rates_of_both_groups_are_recovered(trials: list[Trial]) -> None:
+    assert np.mean([each.found.fast_mm_per_day for each in trials]) == pytest.approx(0.8, abs=0.1)
+    assert np.mean([each.found.slow_mm_per_day for each in trials]) == pytest.approx(0.1, abs=0.1)
+
+
+def test_walks_one_day_apart_are_inconclusive() -> None:
+    block = BlockPlan.plan(3, 60, VARIETY)
+    found = compute_untagged_report(
+        "North", [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5)
+    )
+    assert found.forecast.undecided
+    assert found.recommendation.obstacle == Obstacle(Cause.UNDECIDED_BY_SIZES)
+    assert [each.code for each in found.warnings] == [
+        "few_clusters_by_sizes",
+        "less_than_a_week",
+    ]
+
+
+@pytest.mark.parametrize(("mm_per_day", "code"), [(0.8, "no_slow_group"), (0.05, "no_fast_group")])
+def test_uniform_growth_gives_a_warning(mm_per_day: float, code: str) -> None:
+    first = made_walk(day_date(0), [4.5, 5.0, 5.2, 6.1], clusters=120)
+    found = compute_untagged_report("North", [first, grown(first, 8, mm_per_day)])
+    assert [each.code for each in found.warnings] == ["small_at_first_walk", code]
+
+
+def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
+    first = made_walk(day_date(0), [7.0, 8.0, 9.0])
+    walks = [first, *(grown(first, days, 0.4) for days in (2, 9))]
+    found = compute_untagged_report("North", walks).forecast
+    assert (found.before.day, found.after.day) == (day_date(2), day_date(9))
+    named = compute_untagged_report("North", walks, (day_date(0), day_date(2))).forecast
+    assert (named.before.day, named.after.day) == (day_date(0), day_date(2))
+
+
+@pytest.mark.parametrize(
+    ("clusters", "days", "between", "says"),
+    [
+        (30, [0], (None, None), "1 walk with sizes, but a forecast needs two"),
+        (30, [0, 8], (None, day_date(3)), f"not measured on {day_date(3)}"),
+        (30, [0, 8], (None, day_date(0)), f"no walk before {day_date(0)}"),
+        (30, [0, 8], (day_date(8), day_date(8)), "is not later than"),
+        (19, [0, 8], (None, None), r"too few clusters with sizes \(19\)"),
+    ],
+)
+def test_unusable_walks_give_a_one_line_error(
+    clusters: int, days: list[int], between: tuple[date | None, date | None], says: str
+) -> None:
+    walks = [made_walk(day_date(day), [7.0, 9.0], clusters) for day in days]
+    with pytest.raises(InputError, match=says):
+        compute_untagged_report("North", walks, between)
+
+
+def test_tagged_clusters_also_give_a_size_based_forecast() -> None:
+    block = BlockPlan.plan(5, 70, VARIETY)
+    record = measured_block(block, Measuring(SizeSource.CAMERA, (3, 11), own_sds=True), 5)
+    tagged = compute_forecast(record, day_date(3), day_date(11))
+    by_sizes = compute_untagged_comparison(record, tagged.end)
+    assert by_sizes is not None
+    assert by_sizes.forecast.set_pct == pytest.approx(tagged.set_pct, abs=10)
+    assert compute_untagged_comparison(record, tagged.start) is None
+    assert compute_untagged_comparison(record.restrict_to(set(range(8, 20))), tagged.end) is None

@@ -1,0 +1,145 @@
+"""Every capture is stored with the calibration of the camera that took it."""
+
+import re
+from collections.abc import Iterator
+from datetime import date
+from errno import EACCES
+from pathlib import Path
+
+import pytest
+from support.recorded_pairs import write_calibration
+from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
+
+from fieldcam.cli.doctor import Health, check_calibration
+from fieldcam.session import shutter
+from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.store.calibrations import get_next_calibration_path
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.types.commands import Accept, Shoot, StartPreview
+from fieldcam.types.events import CameraReady, Previewed, Saved
+from fieldcam.types.state import CameraState
+
+
+def calibrate(walk: WalkHarness, comment: str = "") -> bytes:
+    """Activate a new calibration in the data folder and return its content."""
+    folder = get_next_calibration_path(walk.store.folder.path, date(2026, 5, 21))
+    folder.mkdir(parents=True)
+    path = write_calibration(folder / "calibration.yml")
+    path.write_text(f"{path.read_text()}\n# {comment}\n")
+    return path.read_bytes()
+
+
+def capture_and_get_calibration(walk: WalkHarness) -> bytes | None:
+    """Take a capture and return its calibration file, as a later start would find it."""
+    walk.analysis.outcomes.append(make_walk_result(11))
+    saved, _ = walk.after(Shoot(), Saved)
+    found = find_saved_capture(walk.store.database, saved.capture.key)
+    assert found is not None and found.calibration == saved.capture.calibration
+    return None if found.calibration is None else found.calibration.read_bytes()
+
+
+def test_capture_records_active_calibration(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        first = calibrate(walk)
+        walk.start(LatestCalibration(walk.store))
+        assert capture_and_get_calibration(walk) == first
+        second = calibrate(walk, "made while the app runs")
+        walk.live.submit(Accept())
+        assert capture_and_get_calibration(walk) == second
+        assert len(fetch_rows(walk.store.database, "SELECT file FROM object_file")) == 2
+
+
+def test_uncalibrated_capture_records_none(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        state = walk.start(LatestCalibration(walk.store))
+        assert state.uncalibrated == UNCALIBRATED_MESSAGE
+        assert capture_and_get_calibration(walk) is None
+
+
+def test_aiming_picks_up_first_calibration_without_restart(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(shutter, "PREVIEW_EVERY_S", 0.01)
+    with open_walk_harness(tmp_path) as walk:
+        walk.analysis.sights = [()]
+        own = LatestCalibration(walk.store)
+        walk.start(own)
+        walk.live.submit(StartPreview())
+        walk.heard.next(Previewed)
+        assert walk.analysis.looked_with[-1] is None
+        calibrate(walk)
+        for _ in range(2):  # one preview may already be in flight
+            walk.heard.next(Previewed)
+        assert walk.analysis.looked_with[-1] == own.file is not None
+
+
+def test_unreadable_calibrations_block_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        first = calibrate(walk)
+        monkeypatch.setattr(Path, "iterdir", unreadable)
+        state = walk.start(LatestCalibration(walk.store))
+        assert re.search(r"Cannot read \S+/calibrations: Permission denied\.", state.uncalibrated)
+        walk.after(Shoot(), Saved)
+        monkeypatch.undo()
+        assert capture_and_get_calibration(walk) == first
+
+
+def unreadable(path: Path) -> Iterator[Path]:
+    raise PermissionError(EACCES, "Permission denied")
+
+
+def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
+    """The test covers a calibration for rectified images and a corrupted one."""
+    with open_walk_harness(tmp_path) as walk:
+        calibrate(walk)
+        data = walk.store.folder.path
+        (file,) = data.glob("calibrations/*/calibration.yml")
+        assert LatestCalibration(walk.store).problem == ""
+        checked = check_calibration(data)
+        assert checked.health is Health.GOOD
+        assert (
+            "baseline 60.00 mm" in checked.text
+            and "for images that are already rectified" in checked.text
+        )
+        file.write_text("P: [")
+        assert LatestCalibration(walk.store).problem
+        assert check_calibration(data).health is Health.BAD
+
+
+@pytest.mark.parametrize(
+    ("serials", "words"),
+    [
+        (("L", "R"), ""),
+        (("R", "L"), "The left and right cameras were swapped after calibration. Calibrate"),
+        (("L", "9"), "The calibration is for another camera (L and 9"),
+        (None, ""),
+    ],
+)
+def test_calibration_of_another_rig_is_reported(
+    tmp_path: Path, serials: tuple[str, str] | None, words: str
+) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        calibrate(walk)
+        (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
+        if serials is not None:
+            named = f'left_serial: "{serials[0]}"\nright_serial: "{serials[1]}"\n'
+            file.write_text(file.read_text() + named)
+        if walk.start(LatestCalibration(walk.store)).camera is not CameraState.READY:
+            walk.heard.until(lambda state: state.camera is CameraState.READY)
+        (ready,) = (event for event in walk.heard.events if isinstance(event, CameraReady))
+        notes = ready.notes
+        assert len(notes) == bool(words) and words in "".join(notes)
+        assert capture_and_get_calibration(walk) == file.read_bytes()
+
+
+def test_corrupt_calibration_is_reported_and_not_used(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        calibrate(walk)
+        (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
+        file.write_text("P: [")
+        own = LatestCalibration(walk.store)
+        assert own.name is None
+        assert own.problem.startswith(f"Photos are saved but not analyzed: {file}")

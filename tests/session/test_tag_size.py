@@ -1,0 +1,192 @@
+"""A block's tag size is set once and used everywhere that tags are detected."""
+
+import json
+from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import cast
+
+import pytest
+from support.cli import Capture, run
+from support.factories.evidence import evidence, in_right, judged, make_tag
+from support.factories.results import CAMERA, make_analysis_result
+from support.recorded_pairs import Encoding, ImmediateAnalyzer
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+
+from fieldcam.cli.common import resolve_tag_size
+from fieldcam.dataset.clusters import load_cluster_rows, load_visits
+from fieldcam.dataset.importer import ImportOptions, import_pairs
+from fieldcam.errors import ExitCode
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.walk import with_block_tag_size
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.blocks import find_block, get_settings, get_tag_size_mm
+from fieldcam.store.read_only import open_read_only
+from fieldcam.store.rows.orchard import Block, BlockSetting
+from fieldcam.store.store import Store
+from fieldcam.types import (
+    TAG_SIZE_MM,
+    AnalysisResult,
+    Calibration,
+    Expectation,
+    Setting,
+    Settings,
+    StereoPair,
+)
+from fieldcam.types.state import WorkerConfig
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[Store]:
+    with small_store(tmp_path / "data") as opened:
+        yield opened
+
+
+def read_tag_size(data: Path, block: str) -> float | None:
+    """Return the block's configured tag size, or None if it is not set."""
+    with closing(open_read_only(data)) as found:
+        known = find_block(found.database, block)
+        assert known is not None
+        return get_settings(found.database, known.id).get(Setting.TAG_SIZE_MM)
+
+
+class RecordingPipeline:
+    """A pipeline that only records the tag size that it is given."""
+
+    def __init__(self) -> None:
+        self.sizes_mm: list[float] = []
+
+    def analyze(
+        self,
+        pair: StereoPair,
+        calibration: Calibration,
+        expectation: Expectation,
+        settings: Settings,
+    ) -> AnalysisResult:
+        self.sizes_mm.append(settings.tag_size_mm)
+        return make_analysis_result()
+
+
+def test_analysis_uses_tag_size_of_block(store: Store) -> None:
+    """The size is looked up at analysis time, whichever code requests the analysis."""
+    walk, noting = StoredWalk(store), RecordingPipeline()
+    other = store.ensure_visit(store.ensure_block(Block("South")), FIRST_DAY)
+    pictures = [walk.take(walk.visit(), 11), walk.take(other, 11)]
+    analyst = CaptureAnalyzer(cast(Pipeline, noting), CAMERA, Settings())
+    for size_mm in (30.0, 32.5):
+        store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, size_mm))
+        for picture in pictures:
+            analyst.analyze(picture, Expectation())
+    assert noting.sizes_mm == [30.0, TAG_SIZE_MM, 32.5, TAG_SIZE_MM]
+
+
+def test_tracking_uses_corrected_tag_size(store: Store) -> None:
+    """Tracking rescales the tag's range by the corrected size; stored results are unchanged."""
+    walk = StoredWalk(store)
+    walk.accept(walk.visit(), 11)
+    before = load_cluster_rows(store.database, walk.block, 11)
+    store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
+    after = load_cluster_rows(store.database, walk.block, 11)
+    assert after != before, "it is followed anew"
+    near, far = (
+        load_visits(store.database, each)[0].views[0].result.tag for each in (before, after)
+    )
+    assert near is not None and far is not None
+    assert near.range_mm is not None and far.range_mm == 2 * near.range_mm
+
+
+def test_previews_use_tag_size_of_block(store: Store) -> None:
+    setup, walk = WalkSetup(store, lambda: FIRST_DAY), StoredWalk(store)
+    setup.block = walk.block
+    setup.open_visit(FIRST_DAY)
+    assert setup.visit is not None
+    before = setup.walk_key
+    setup.set_setting(Setting.TAG_SIZE_MM, 30.0)
+    assert setup.walk_key != before, "another walk begins"
+    found = with_block_tag_size(WorkerConfig(None), store.database, setup.visit)
+    assert found.settings.tag_size_mm == 30.0
+    setup.undo()
+    assert setup.walk_key == before and get_tag_size_mm(store.database, walk.block) == TAG_SIZE_MM
+
+
+def test_printing_tags_sets_size_of_block(tmp_path: Path, capsys: Capture) -> None:
+    data = tmp_path / "data"
+
+    def printed(name: str, *options: object) -> float:
+        out = tmp_path / f"{name}.pdf"
+        argv = ("--data", data, "tags-print", out, "--count", "2", "--block", "North", "--json")
+        code, told, _ = run(capsys, *argv, *options)
+        assert code == ExitCode.OK
+        size_mm: float = json.loads(told)["tag_size_mm"]
+        return size_mm
+
+    assert (printed("usual"), read_tag_size(data, "North")) == (TAG_SIZE_MM, None)
+    assert (printed("large", "--tag-size-mm", "30"), read_tag_size(data, "North")) == (30.0, 30.0)
+    assert printed("more") == 30.0, "the size that is set up"
+
+
+def test_import_sets_tag_size_once(store: Store) -> None:
+    analyst = Encoding(CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), CAMERA, Settings()))
+    for _ in range(2):
+        assert (
+            list(
+                import_pairs(
+                    store,
+                    Block("North"),
+                    ImmediateAnalyzer(analyst),
+                    [],
+                    ImportOptions(tag_size_mm=30.0),
+                )
+            )
+            == []
+        )
+    assert len(fetch_rows(store.database, "SELECT id FROM block_setting")) == 1
+    assert read_tag_size(store.folder.path, "North") == 30.0
+
+
+@pytest.mark.parametrize(
+    ("said_mm", "block", "counts_mm"),
+    [(None, None, TAG_SIZE_MM), (None, "North", 30.0), (25.0, "North", 25.0), (25.0, None, 25.0)],
+)
+def test_size_command_uses_tag_size_of_block(
+    store: Store, said_mm: float | None, block: str | None, counts_mm: float
+) -> None:
+    walk = StoredWalk(store)
+    store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 30.0))
+    arguments = Namespace(tag_size_mm=said_mm, block=block, data=store.folder.path)
+    assert resolve_tag_size(arguments) == counts_mm
+
+
+def test_failed_printing_sets_no_size(tmp_path: Path, capsys: Capture) -> None:
+    data, out = tmp_path / "data", tmp_path / "tags.pdf"
+    argv = ("--data", data, "tags-print", out, "--block", "North", "--tag-size-mm", "900")
+    assert run(capsys, *argv)[0] == ExitCode.BAD_INPUT
+    with closing(open_read_only(data)) as found:
+        assert find_block(found.database, "North") is None
+
+
+@pytest.mark.parametrize(("size_mm", "told"), [("30", True), (str(TAG_SIZE_MM), False)])
+def test_printing_without_block_gives_hint(
+    tmp_path: Path, capsys: Capture, size_mm: str, told: bool
+) -> None:
+    _, _, err = run(capsys, "tags-print", tmp_path / "tags.pdf", "--tag-size-mm", size_mm)
+    assert ("--block NAME" in err) == told
+
+
+@pytest.mark.parametrize(
+    ("wider", "code"), [(30 / TAG_SIZE_MM - 1, "calibration_drift"), (0.25, "mispaired")]
+)
+def test_wrong_tag_size_is_named_as_possible_cause(wider: float, code: str) -> None:
+    """The reason must not blame only calibration drift, since recalibrating would not help."""
+    (reason,) = judged(evidence(right_tag=in_right(make_tag(), wider=wider))).reasons
+    assert reason.code == code
+    measured_mm = TAG_SIZE_MM * (1 + wider + 0.0055)
+    assert reason.text.startswith(
+        f"The tag measures {measured_mm:.1f} mm but is set to 27.95 mm. If its printed size"
+        " differs, correct it in"
+    )
+    right = evidence(right_tag=in_right(make_tag(), wider=wider), tag_size_mm=measured_mm)
+    assert judged(right).reasons == ()

@@ -1,0 +1,1 @@
+"""Factories, fakes and emulators that the tests of several packages share."""

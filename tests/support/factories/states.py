@@ -1,0 +1,136 @@
+"""Synthetic walk states for screen tests, and a stub walk that records commands."""
+
+from dataclasses import replace
+from datetime import UTC, date, datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Literal
+
+import numpy as np
+
+from fieldcam.io.images_raw import encode_raw
+from fieldcam.types import (
+    Action,
+    AnalysisResult,
+    CaptureRecord,
+    ClusterState,
+    FruitletSummary,
+    PixelFormat,
+    Progress,
+    ReasonCode,
+    ResultSummary,
+    Status,
+    Stop,
+    WalkRoute,
+)
+from fieldcam.types.commands import Command, Refresh, StartPreview, StopPreview
+from fieldcam.types.state import DisplayedCapture, WalkState
+from support.walks.live import make_walk_result
+from support.walks.stored import small_store
+
+STATES = {
+    11: ClusterState.ACCEPTED,
+    12: ClusterState.TODO,
+    21: ClusterState.RETAKE,
+    22: ClusterState.SKIPPED,
+}
+ROUTE = WalkRoute(
+    "block",
+    "visit",
+    tuple(
+        Stop(tag, f"tree {tag // 10}", f"{tag // 10}", state, ()) for tag, state in STATES.items()
+    ),
+)
+_FOLDER = TemporaryDirectory(prefix="fieldcam-states-")
+with small_store(Path(_FOLDER.name)):
+    """Screens search this folder for other days, and it has none."""
+AIM = WalkState(
+    block="North",
+    day=date(2026, 5, 23),
+    simulated=True,
+    tag_id=12,
+    next_tag=21,
+    progress=Progress(1, 2, 2, 2),
+    previous_count=5,
+    shown=None,
+    route=ROUTE,
+    folder=Path(_FOLDER.name),
+    seconds_per_cluster=14.2,
+    free_bytes=72_000_000_000,
+)
+
+
+def shown_with(
+    folder: Path,
+    reading: AnalysisResult | None = None,
+    failure: str = "",
+    action: Action | None = None,
+    struck: tuple[int, ...] = (),
+    pixel_format: PixelFormat = PixelFormat.BAYER_RG8,
+) -> DisplayedCapture:
+    """Save a gray image of tag 12 and return it together with its result."""
+    left = folder / "left.pgm"
+    left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
+    record = CaptureRecord(
+        id="capture",
+        visit="visit",
+        day=AIM.day,
+        taken_at=datetime(2026, 5, 23, tzinfo=UTC),
+        tag_id=12,
+        tag_expected=12,
+        view=1,
+        retake_of=None,
+        action=action,
+        answer=None,
+        left_file=left.name,
+        right_file=left.name,
+        pixel_format=pixel_format,
+        result=None if reading is None else _summary(reading, struck),
+        failure=failure,
+        corrected=False,
+        notes=(),
+    )
+    return DisplayedCapture(record, left, left, reading)
+
+
+def verdict(
+    folder: Path, status: Status, code: ReasonCode | None = None, fruitlets: int = 5
+) -> WalkState:
+    """Build a state for tag 12 with this verdict; the last visit had five fruitlets."""
+    return replace(AIM, shown=shown_with(folder, make_walk_result(12, fruitlets, status, code)))
+
+
+def _summary(reading: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
+    fruitlets = tuple(
+        FruitletSummary(f.id, f.in_target, f.id not in struck, f.diameter_mm, (), f.sd_mm)
+        for f in reading.fruitlets
+    )
+    living = sum(seen.in_target and seen.living for seen in fruitlets)
+    codes = tuple(reason.code for reason in reading.verdict.reasons)
+    tag = None if reading.tag is None else reading.tag.id
+    return ResultSummary("reading", reading.verdict.status, codes, tag, living, fruitlets, "0.0")
+
+
+class StubWalk:
+    """A stub walk that only records its commands."""
+
+    def __init__(self) -> None:
+        self.asked: list[Command | Literal["close"]] = []
+        self.previews = 0
+        """The number of active previews."""
+
+    def submit(self, command: Command) -> None:
+        match command:
+            case StartPreview():
+                self.previews += 1
+            case StopPreview():
+                self.previews -= 1
+            case Refresh():
+                """Nothing was written."""
+            case _:
+                self.asked.append(command)
+
+    is_responsive = True
+
+    def close(self) -> None:
+        self.asked.append("close")

@@ -1,0 +1,224 @@
+"""Helpers that drive the real app with a stub walk and read its screens as text."""
+
+import asyncio
+import os
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+from weakref import WeakKeyDictionary
+
+import textual.app
+import textual.pilot
+from textual.app import App
+from textual.css.model import RuleSet
+from textual.css.stylesheet import Stylesheet
+from textual.pilot import Pilot
+from textual.widgets import Input
+from textual.worker import WorkerCancelled
+
+from fieldcam.session.setup import WalkSetup
+from fieldcam.tui.app import DEFAULT_APPEARANCE, FieldcamApp
+from fieldcam.tui.appearance import Appearance
+from fieldcam.tui.palette import ExtraCommand
+from fieldcam.tui.sound import Tune
+from fieldcam.tui.widgets import basic
+from fieldcam.types.events import Changed, Listener, LiveEvent
+from fieldcam.types.state import WalkState
+from support.factories.states import StubWalk
+
+SMALL, LARGE = (80, 24), (120, 40)
+GOLDEN = Path(__file__).parents[1] / "golden"
+WRITE = "FIELDCAM_WRITE_GOLDEN"
+ABOUT_TO_DRAW_S = 2 / 60
+"""Two Textual frames, because the next one may have been deferred."""
+MAX_FRAMES = 30
+_WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
+"""Two concurrent waiters would keep each other's event loop busy."""
+
+
+def _cache_style_sheets() -> None:
+    """Parse style sheets only once; parsing them per app takes a seventh of the test time."""
+    parse: Callable[..., list[RuleSet]] = Stylesheet._parse_rules
+    known: dict[object, list[RuleSet]] = {}
+
+    def parsed(sheet: Stylesheet, css: str, *place: object, **of: object) -> list[RuleSet]:
+        key = (css, place, *sorted(of.items()), *sorted(sheet._variables.items()))
+        if key not in known:
+            known[key] = parse(sheet, css, *place, **of)
+        return known[key]
+
+    Stylesheet._parse_rules = parsed  # type: ignore[assignment, method-assign]
+
+
+async def wait_until_idle(least_s: float = 0, most_s: float = 30) -> None:
+    """Wait until the event loop is idle and no screen is about to be drawn.
+
+    Textual's version sleeps 20 ms at a time until the process has been idle that long, and gives up
+    after a second, which is too short on a busy machine. An app that has exited may keep drawing
+    forever.
+    """
+    loop: Any = asyncio.get_running_loop()
+    async with _WAITING.setdefault(loop, asyncio.Lock()):
+        end, frames = loop.time() + most_s, 0
+        while loop.time() < end and frames < MAX_FRAMES:
+            await asyncio.sleep(0)
+            if loop._ready:
+                continue
+            due = (timer.when() for timer in loop._scheduled if not timer.cancelled())
+            wait_s = min(due, default=end) - loop.time()
+            if wait_s > ABOUT_TO_DRAW_S:
+                return
+            await asyncio.sleep(wait_s)
+            frames += 1
+
+
+async def settled(pilot: Pilot[Any]) -> None:
+    """Wait until the results of all background lookups are shown."""
+    await pilot.pause()
+    # A lookup is canceled while we wait for it if a newer one supersedes it. On a busy machine, the
+    # newer one can be superseded too.
+    for _ in range(10):
+        with suppress(WorkerCancelled):
+            await _finished(pilot.app)
+    await _finished(pilot.app)
+    await pilot.pause()
+
+
+async def _finished(app: App[Any]) -> None:
+    """Wait for all workers except the folder list's, which runs as long as it is shown."""
+    finite = [worker for worker in app.workers if worker.group != "_loader"]
+    if finite:
+        await app.workers.wait_for_complete(finite)
+
+
+_cache_style_sheets()
+for module in (textual.app, textual.pilot):
+    vars(module)["wait_for_idle"] = wait_until_idle
+basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
+
+
+@dataclass
+class FakeSound:
+    """A fake sound player that records what it plays."""
+
+    played: list[Tune] = field(default_factory=list)
+
+    def run(self, tune: Tune) -> None:
+        self.played.append(tune)
+
+
+class AppDriver:
+    """The app under the control of a pilot."""
+
+    def __init__(
+        self,
+        setup: WalkSetup | None = None,
+        lines: Sequence[str] = (),
+        look: Appearance = DEFAULT_APPEARANCE,
+    ) -> None:
+        self.walk, self.sound = StubWalk(), FakeSound()
+        self.tricks: list[str] = []
+        self.started = 0
+        self.app = FieldcamApp(
+            self._start,
+            self.sound,
+            lines,
+            [ExtraCommand("Camera: trick", "Tricks it", self._inject_fault)],
+            appearance=look,
+            setup=setup,
+        )
+        self.pilot: Pilot[None]
+
+    async def tell(self, *events: LiveEvent | WalkState) -> None:
+        """Post events as the walk's threads do, and wait until they are shown."""
+        for event in events:
+            self._listener(Changed(event) if isinstance(event, WalkState) else event)
+        await self.settle()
+
+    async def press(self, *keys: str) -> None:
+        """Press keys, waiting for the effects of each before pressing the next."""
+        for key in keys:
+            await self.pilot.press(key)
+            await self.settle()
+
+    async def type(self, text: str) -> None:
+        """Replace the text of the focused field."""
+        self.pilot.app.screen.query_one("Input:focus", Input).value = text
+        await self.press("enter")
+
+    async def settle(self) -> None:
+        await settled(self.pilot)
+
+    @property
+    def text(self) -> str:
+        return text_of(self.app)
+
+    def _inject_fault(self) -> str:
+        self.tricks.append("trick")
+        return "The camera was tricked."
+
+    def _start(self, listener: Listener) -> StubWalk:
+        self._listener = listener
+        self.started += 1
+        return self.walk
+
+
+def drive(
+    size: tuple[int, int],
+    script: Callable[[AppDriver], Awaitable[None]],
+    look: Appearance = DEFAULT_APPEARANCE,
+    setup: WalkSetup | None = None,
+    lines: Sequence[str] = (),
+    own_keymap: Mapping[str, str] | None = None,
+) -> AppDriver:
+    """Run a script against the app in a terminal of this size."""
+
+    async def run() -> AppDriver:
+        driven = AppDriver(setup, lines, look)
+        driven.app.custom_keymap = own_keymap or {}
+        async with driven.app.run_test(size=size) as pilot:
+            driven.pilot = pilot
+            await driven.settle()
+            await script(driven)
+        return driven
+
+    return asyncio.run(run())
+
+
+def text_of(app: App[None]) -> str:
+    """Return the terminal contents without colors."""
+    strips = app.screen._compositor.render_strips()
+    return "\n".join(strip.text.rstrip() for strip in strips) + "\n"
+
+
+def walk_text(size: tuple[int, int], state: WalkState) -> str:
+    """Return the text of the Walk screen for a state."""
+    seen: list[str] = []
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        seen.append(driven.text)
+
+    drive(size, script)
+    return seen[0]
+
+
+def check_golden(name: str, text: str) -> None:
+    """Compare text with the named golden file; FIELDCAM_WRITE_GOLDEN=1 rewrites the file."""
+    path = GOLDEN / f"{name}.txt"
+    if os.environ.get(WRITE):
+        GOLDEN.mkdir(exist_ok=True)
+        path.write_text(text, encoding="utf-8")
+    assert text == path.read_text(encoding="utf-8")
+
+
+async def until(driven: AppDriver, text: str) -> None:
+    """Wait until the text appears, since folders are read in the background."""
+    for _ in range(500):
+        if text in driven.text:
+            return
+        await driven.pilot.pause(0.01)
+    raise AssertionError(f"no {text} in\n{driven.text}")

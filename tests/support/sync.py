@@ -1,0 +1,105 @@
+"""Laptops and an office in temporary folders, for sync tests."""
+
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from itertools import count
+from pathlib import Path
+from typing import Any
+from zlib import crc32
+
+from pytest import MonkeyPatch
+
+from fieldcam.store.connection import connect_read_only, fetch_rows
+from fieldcam.store.folder import find_database
+from fieldcam.store.rows.orchard import DeviceName
+from fieldcam.store.rows.walk import CapturePosition
+from fieldcam.store.store import Store
+from fieldcam.sync.office import ingest_inbox
+from fieldcam.sync.pull import PullResult, pull_remote
+from fieldcam.sync.push import PushProgress, push_folder
+from fieldcam.sync.remotes import open_inbox, open_remote
+from fieldcam.sync.status import SyncStatus, compute_sync_status
+from support.walks.stored import SteppingClock, StoredWalk, small_store
+
+
+def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
+    """Make each folder appear to be on a separate disk, as real remotes are."""
+    give_disks(patch, str)
+
+
+def give_disks(patch: MonkeyPatch, disk_of: Callable[[Path], str]) -> None:
+    """Patch every lookup of the disk that a folder is on."""
+    for module in ("remotes", "status"):
+        patch.setattr(f"fieldcam.sync.{module}.identify_disk", disk_of)
+
+
+class Laptop:
+    """A data folder with a synthetic block, opened for each use as the commands do."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.clock = SteppingClock()
+        self._seeds = count(crc32(path.name.encode()))
+
+    @contextmanager
+    def opened(self) -> Iterator[Store]:
+        with small_store(self.path, self.clock) as store:
+            yield store
+
+    def walk(self, *tags: int, days_later: int = 0) -> list[str]:
+        """Add accepted captures of these tags and return their IDs."""
+        with self.opened() as store:
+            made = StoredWalk(store, self._seeds)
+            visit = made.visit(days_later)
+            taken = [made.accept(visit, tag) for tag in tags]
+            store.append(*(CapturePosition(key, 42.2531, -72.3601, 2.5, 0.4) for key in taken))
+            return taken
+
+    def send(self, target: Path | str) -> list[PushProgress]:
+        with self.opened() as store:
+            steps = push_folder(store.folder, store.database, open_remote(str(target)), str(target))
+            return list(steps)
+
+    def pull(self, target: Path | str) -> PullResult:
+        with self.opened() as store:
+            return pull_remote(store, open_remote(str(target)), lambda device: True)
+
+    def get_sync_status(self) -> SyncStatus:
+        with self.opened() as store:
+            return compute_sync_status(store.database, self.path)
+
+    @property
+    def device(self) -> str:
+        with self.opened() as store:
+            return store.identity.device
+
+
+class Office(Laptop):
+    """An office server that accepts the devices registered with it."""
+
+    def admit(self, *laptops: Laptop) -> None:
+        with self.opened() as store:
+            store.append(*(DeviceName(each.device, each.path.name) for each in laptops))
+
+    def ingest(self, inbox: Path | str) -> PullResult:
+        with self.opened() as store:
+            return ingest_inbox(store, open_inbox(str(inbox)))
+
+
+def content(folder: Path) -> dict[str, dict[str, Any]]:
+    """Return all rows that a laptop wrote by ID, regardless of their assigned device."""
+    with closing(connect_read_only(find_database(folder))) as database:
+        kinds = {
+            row["id"]: row["kind"] for row in fetch_rows(database, "SELECT id, kind FROM entry")
+        }
+        return {
+            # A block keeps the first ID that a folder saw for it, which differs between folders.
+            row["id"]: {name: value for name, value in row.items() if name != "block"}
+            for kind in set(kinds.values())
+            for row in fetch_rows(database, f"SELECT * FROM {kind}")
+        }
+
+
+def images(folder: Path) -> set[str]:
+    """Return the names of the image files in a data folder or tree."""
+    return {path.name for path in folder.glob("objects/*/*") if path.suffix in (".pgm", ".ppm")}

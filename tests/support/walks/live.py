@@ -1,0 +1,259 @@
+"""A live walk of a fake block, with a scripted camera and analysis."""
+
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from queue import Queue
+from threading import Lock
+from typing import Self, TypeVar
+
+import numpy as np
+
+from fieldcam.camera.gps import Source
+from fieldcam.camera.interface import FlashStereoDevice, Preview
+from fieldcam.errors import CameraUnpluggedError
+from fieldcam.session.calibration import LatestCalibration
+from fieldcam.session.walk import LiveWalk
+from fieldcam.types import (
+    AnalysisResult,
+    Calibration,
+    EntryId,
+    Expectation,
+    RawPair,
+    Reason,
+    ReasonCode,
+    SavedCapture,
+    TagPose,
+    Verdict,
+)
+from fieldcam.types import Status as VerdictStatus
+from fieldcam.types.commands import Command, Shoot
+from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WalkState
+from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
+from support.walks.stored import StoredWalk, raw_pair, small_store
+
+PATIENCE_S = 60.0
+_Event = TypeVar("_Event", bound=LiveEvent)
+
+
+class ScriptedCamera:
+    """A camera that returns a different image each time, until it is unplugged."""
+
+    serials = ("L", "R")
+    calibration: Calibration | None = None
+    notes: tuple[str, ...] = ()
+
+    def __init__(self) -> None:
+        self._taking = Lock()
+        self.plugged = True
+        self.opened = self.closed = self.taken = self.looks = 0
+        self.sight: Preview | None = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
+
+    def open(self) -> FlashStereoDevice:
+        if not self.plugged:
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
+        self.opened += 1
+        return self
+
+    def capture(self, deadline_s: float) -> RawPair:
+        if not self.plugged:
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
+        with self._taking:
+            self.taken += 1
+        return raw_pair(self.taken + 100)
+
+    @contextmanager
+    def held(self) -> Iterator[None]:
+        """Block captures and closing for the duration of the context."""
+        with self._taking:
+            yield
+
+    def preview(self, deadline_s: float) -> Preview | None:
+        if not self.plugged:
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
+        self.looks += 1
+        return self.sight
+
+    def check_connected(self) -> None:
+        if not self.plugged:
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
+
+    def watch_shutter(self, pressed: Callable[[], None]) -> None:
+        if not self.plugged:
+            raise CameraUnpluggedError("No camera answers.", "Plug it in.")
+        self.press = pressed
+
+    def close(self) -> None:
+        with self._taking:
+            self.closed += 1
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class ScriptedAnalysis:
+    """An analysis that returns the next scripted outcome at once, or waits if there is none."""
+
+    def __init__(self) -> None:
+        self.status = AnalysisStatus(AnalysisState.READY)
+        self.outcomes: list[AnalysisResult | Exception] = []
+        self.asked: list[tuple[SavedCapture, Expectation]] = []
+        self.waiting: list[Future[EncodedResult]] = []
+        self.sights: list[tuple[TagPose, ...] | Exception] = []
+        """Scripted preview results. The last one repeats; with none, a preview waits."""
+        self.looked: list[Path] = []
+        self.looked_with: list[Path | None] = []
+        """The calibration used for each preview."""
+        self.glances: list[Future[tuple[TagPose, ...]]] = []
+        self.closed = False
+
+    def submit(
+        self,
+        saved: SavedCapture,
+        expectation: Expectation,
+        *,
+        urgent: bool = False,
+        again: bool = False,
+    ) -> Future[EncodedResult]:
+        future: Future[EncodedResult] = Future()
+        self.asked.append((saved, expectation))
+        if not self.outcomes:
+            self.waiting.append(future)
+        elif isinstance(outcome := self.outcomes.pop(0), Exception):
+            future.set_exception(outcome)
+        else:
+            future.set_result(encoded(outcome))
+        return future
+
+    def find_tags(
+        self, image: Path, shrunk: int, calibration: Path | None
+    ) -> Future[tuple[TagPose, ...]]:
+        future: Future[tuple[TagPose, ...]] = Future()
+        self.looked.append(image)
+        self.looked_with.append(calibration)
+        self.glances.append(future)
+        if self.sights:
+            sight = self.sights[0] if len(self.sights) == 1 else self.sights.pop(0)
+            if isinstance(sight, Exception):
+                future.set_exception(sight)
+            else:
+                future.set_result(sight)
+        return future
+
+    is_responsive = True
+
+    def restart(self) -> None:
+        self.status = AnalysisStatus(AnalysisState.READY)
+
+    def close(self) -> None:
+        self.closed = True
+
+
+class EventRecorder:
+    """A recorder of all events, in order."""
+
+    def __init__(self) -> None:
+        self._queue: Queue[LiveEvent] = Queue()
+        self.events: list[LiveEvent] = []
+
+    def __call__(self, event: LiveEvent) -> None:
+        self._queue.put(event)
+
+    def next(self, kind: type[_Event]) -> _Event:
+        """Return the next event of the given kind, keeping earlier ones in `events`."""
+        while True:
+            event = self._queue.get(timeout=PATIENCE_S)
+            self.events.append(event)
+            if isinstance(event, kind):
+                return event
+
+    def until(self, right: Callable[[WalkState], bool]) -> WalkState:
+        """Return the next state that satisfies the predicate."""
+        while not right(state := self.next(Changed).state):
+            pass
+        return state
+
+
+class WalkHarness:
+    """A live walk with its store, camera and analysis."""
+
+    def __init__(self, made: StoredWalk, visit: EntryId) -> None:
+        self.made, self.store, self.visit = made, made.store, visit
+        self.camera, self.analysis, self.heard = (
+            ScriptedCamera(),
+            ScriptedAnalysis(),
+            EventRecorder(),
+        )
+
+    def start(
+        self,
+        calibration: LatestCalibration | None = None,
+        another_day: Callable[[], DateChange | None] = lambda: None,
+        find_gps: Callable[[], Source | None] = lambda: None,
+    ) -> WalkState:
+        self.live = LiveWalk(
+            self.store,
+            self.visit,
+            self.camera.open,
+            lambda changed: self.analysis,
+            self.heard,
+            calibration=calibration,
+            another_day=another_day,
+            find_gps=find_gps,
+        )
+        return self.heard.next(Changed).state
+
+    def after(
+        self, command: Command | Callable[[], None], kind: type[_Event]
+    ) -> tuple[_Event, WalkState]:
+        """Send a command; return the first event of the given kind and the state after it."""
+        if callable(command):
+            command()
+        else:
+            self.live.submit(command)
+        event = self.heard.next(kind)
+        return event, self.heard.next(Changed).state
+
+    def shoot(self, outcome: AnalysisResult | Exception | None = None) -> WalkState:
+        """Take a capture and return the state once its outcome has arrived."""
+        if outcome is not None:
+            self.analysis.outcomes.append(outcome)
+        kind = VerdictReady if isinstance(outcome, AnalysisResult) else Saved
+        return self.after(Shoot(), kind)[1]
+
+
+def make_walk_result(
+    tag_id: int,
+    fruitlets: int = 5,
+    status: VerdictStatus = VerdictStatus.ACCEPT,
+    code: ReasonCode | None = None,
+) -> AnalysisResult:
+    """Make a result with a target cluster and a neighboring cluster of three."""
+    target = [made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n) for n in range(fruitlets)]
+    others = [
+        made_fruitlet(fruitlets + n, (300.0, 100.0), None, in_target=False, cluster=1)
+        for n in range(3)
+    ]
+    reasons = () if code is None else (Reason(code, f"It is {code}."),)
+    tag = replace(TAG, id=tag_id)
+    return make_analysis_result([*target, *others], verdict=Verdict(status, reasons), tag=tag)
+
+
+@contextmanager
+def open_walk_harness(path: Path, days_later: int = 0) -> Iterator[WalkHarness]:
+    """Yield a walk of four clusters in two trees that has not been started."""
+    with small_store(path) as store:
+        made = StoredWalk(store)
+        found = WalkHarness(made, made.visit(days_later))
+        try:
+            yield found
+        finally:
+            if hasattr(found, "live"):
+                found.live.close()

@@ -1,0 +1,88 @@
+"""A stored block with real images, a calibration and two clusters per capture."""
+
+from dataclasses import replace
+from datetime import datetime, timedelta
+from pathlib import Path
+
+import numpy as np
+
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.store.captures import build_result_row
+from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
+from fieldcam.types import (
+    AnalysisResult,
+    DisparityWindow,
+    EntryId,
+    ImageU8,
+    MarkKind,
+    PixelFormat,
+    RawPair,
+    Region,
+)
+from support.factories.results import CAMERA, TAG, encoded, made_fruitlet, make_analysis_result
+from support.walks.stored import START, StoredWalk, small_store
+
+TARGET, OTHER = ((100.0, 100.0), (130.0, 100.0), (160.0, 104.5)), ((300.0, 100.0),)
+"""The centers of fruitlets 0, 1, 2 and 3, in both clusters."""
+WINDOW = Region(60, 60, 360, 160)
+
+
+def shaded_image(level: int) -> ImageU8:
+    """Return a (480, 640, 3) image with a different color at each position."""
+    rows, columns = np.mgrid[: CAMERA.height_px, : CAMERA.width_px]
+    return np.stack([columns % 256, rows % 256, np.full_like(rows, level)], -1).astype(np.uint8)
+
+
+def two_clusters(tag_id: int) -> AnalysisResult:
+    """Make a result with a three-fruitlet target (one unsized) and a one-fruitlet cluster."""
+    target = [made_fruitlet(n, xy, 9.0 + n if n < 2 else None) for n, xy in enumerate(TARGET)]
+    other = [made_fruitlet(3, OTHER[0], 8.0, in_target=False, cluster=1)]
+    disparity_px = np.full((WINDOW.height, WINDOW.width), 103.6, np.float32)
+    disparity_px[:10] = np.nan
+    reading = make_analysis_result([*target, *other], tag=replace(TAG, id=tag_id))
+    return replace(reading, window=DisparityWindow(WINDOW, disparity_px))
+
+
+class Photographed:
+    """A helper that stores captures of a block and annotates them."""
+
+    def __init__(self, folder: Path) -> None:
+        self.store = small_store(folder)
+        self.walk = StoredWalk(self.store)
+        self.visit = self.walk.visit()
+        self._calibration = self.store.save_calibration(format_rectified_calibration(CAMERA))
+        self._taken: datetime = START
+
+    def take(self, tag_id: int, calibrated: bool = True) -> tuple[EntryId, EntryId]:
+        """Store an accepted capture and return its capture and result IDs."""
+        self._taken += timedelta(seconds=20)
+        level = self._taken.second + self._taken.minute
+        left, right = shaded_image(level), shaded_image(level + 100)
+        format_ = PixelFormat.RGB8
+        raw = RawPair(left, right, format_, self._taken, 5, 7, "L1", "R1", 3)
+        calibration = self._calibration if calibrated else None
+        saved = self.store.save(raw, visit=self.visit, tag_expected=tag_id, calibration=calibration)
+        row = build_result_row(saved.key, encoded(two_clusters(tag_id)), 400.0)
+        (reading,) = self.store.append(row)
+        self.store.append(self.walk.accepted(saved.key))
+        return saved.key, reading
+
+
+def corrected_field(folder: Path) -> Path:
+    """Store tag 11 with a removed fruitlet, names and a note, and tag 12 with a switched target."""
+    field = Photographed(folder)
+    with field.store as store:
+        (capture, reading), (_, other) = field.take(11), field.take(12)
+        store.append(
+            FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 1),
+            FruitletMark.on_fruitlet(MarkKind.KING, reading, 0),
+            FruitletMark(MarkKind.ADDED_BY_HAND, reading, diameter_mm=7.5),
+            FruitletMark.on_cluster(MarkKind.HIDDEN, field.visit, 11, count=2),
+            CaliperIdentity(reading, 0, "fl3"),
+            CaliperSize(field.walk.block, 11, START.date(), "fl3", 9.2),
+            Note("=windy", capture),
+            TargetCorrection(other, 1),
+        )
+        field.walk.take(field.visit, 21)
+    return folder

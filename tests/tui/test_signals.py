@@ -1,0 +1,114 @@
+"""When a signal ends the app, the terminal is restored and the captures are kept."""
+
+import fcntl
+import os
+import signal
+import struct
+import termios
+from pathlib import Path
+from time import monotonic, sleep
+
+import pytest
+from slow_walk import EXPOSED, walk_in
+from support.terminals import PATIENCE_S, Terminal
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.cli import main
+from fieldcam.errors import ExitCode
+from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.tui.dialogs.startup import offer_demo
+from fieldcam.tui.screens.walk_screen import WalkScreen
+
+SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+
+
+@pytest.mark.parametrize("number", SIGNALS)
+def test_signal_during_capture(
+    tmp_path: Path, number: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
+    with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
+        terminal.wait_for("aim and press Space")
+        terminal.press(" ")
+        terminal.wait_for("hold still")
+        os.kill(terminal.pid, number)
+        terminal.wait_for("Finishing the current photo …")
+        (tmp_path / EXPOSED).touch()
+        assert terminal.ended() == 128 + number
+        assert terminal.left_on() == []
+        assert terminal.seen.rstrip().endswith("fieldcam: stopped.")
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        assert len(list_visit_captures(store.database, made.visit())) == 1
+
+
+@pytest.mark.parametrize("in_a_thread", [False, True])
+def test_screen_crash_is_logged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, in_a_thread: bool
+) -> None:
+    def defect() -> None:
+        raise ZeroDivisionError("a bug")
+
+    def skip(screen: WalkScreen) -> None:
+        if in_a_thread:
+            screen.run_worker(defect, thread=True)
+        else:
+            defect()
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
+    monkeypatch.setattr(WalkScreen, "action_skip", skip)
+    with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
+        terminal.wait_for("aim and press Space")
+        terminal.press("k")
+        assert terminal.ended() == ExitCode.INTERNAL
+        assert terminal.left_on() == []
+        assert "Traceback" not in terminal.seen and "fieldcam.log" in terminal.seen
+    log = (tmp_path / "state/fieldcam/fieldcam.log").read_text()
+    assert "ZeroDivisionError: a bug" in log and "in defect" in log
+
+
+def test_signal_during_demo_offer() -> None:
+    with Terminal(lambda: offer_demo("No camera: none was found.")) as terminal:
+        terminal.wait_for("DEMO")
+        os.kill(terminal.pid, signal.SIGTERM)
+        terminal.ended()
+        assert terminal.left_on() == []
+
+
+def test_window_shrinks_during_capture(tmp_path: Path) -> None:
+    with Terminal(lambda: walk_in(tmp_path)) as terminal:
+        terminal.wait_for("aim and press Space")
+        terminal.press(" ")
+        terminal.wait_for("hold still")
+        resize(terminal, 40, 10)
+        terminal.wait_for("one is 40x10.")
+        resize(terminal, 120, 40)
+        (tmp_path / EXPOSED).touch()
+        terminal.wait_for("and being analyzed")
+        terminal.press("qy")
+        assert terminal.ended() == 0
+        assert terminal.left_on() == []
+
+
+def test_a_terminal_that_is_closed_ends_the_app(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
+    terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
+    terminal.wait_for("aim and press Space")
+    pid = terminal.pid
+    os.close(terminal.slave)
+    os.close(terminal.master)
+    terminal.master = terminal.slave = -1
+    until_s = monotonic() + PATIENCE_S
+    while (ended := os.waitpid(pid, os.WNOHANG)) == (0, 0):
+        if monotonic() > until_s:
+            terminal.close()
+            pytest.fail("it never ended")
+        sleep(0.05)
+    assert os.waitstatus_to_exitcode(ended[1]) == 128 + signal.SIGHUP
+
+
+def resize(terminal: Terminal, columns: int, rows: int) -> None:
+    fcntl.ioctl(terminal.master, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))

@@ -1,0 +1,47 @@
+"""Tags from other families are identified without false positives."""
+
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+from support.synthetic_tags import draw_tag
+
+from fieldcam.calibration.boards import MARKER_FAMILIES
+from fieldcam.io.images import read_image
+from fieldcam.types import ImageU8
+from fieldcam.vision.tags import IGNORED_FAMILIES, detect_other_family
+
+GRAY = np.full((400, 500), 120, np.uint8)
+
+
+def shown(dictionary: int, side_px: int = 90) -> ImageU8:
+    """Draw a marker on white paper against a gray background."""
+    marker = cv2.aruco.generateImageMarker(
+        cv2.aruco.getPredefinedDictionary(dictionary), 7, side_px
+    )
+    picture = GRAY.copy()
+    picture[100 : 140 + side_px, 100 : 140 + side_px] = 235
+    picture[120 : 120 + side_px, 120 : 120 + side_px] = marker
+    return picture
+
+
+@pytest.mark.parametrize("name", sorted(set(MARKER_FAMILIES) - set(IGNORED_FAMILIES)))
+def test_aruco_marker_is_named(name: str) -> None:
+    assert detect_other_family(shown(MARKER_FAMILIES[name])) == name
+
+
+def test_an_apriltag_of_another_family_is_named() -> None:
+    picture = shown(cv2.aruco.DICT_APRILTAG_25h9)
+    assert detect_other_family(np.repeat(picture[..., None], 3, axis=2)) == "tag25h9"
+
+
+def test_supported_tag_and_empty_image_give_no_family() -> None:
+    square = np.array([(150, 150), (250, 150), (250, 250), (150, 250)], float)
+    for picture in (draw_tag(square, (400, 400)), GRAY, GRAY[:2, :2], shown(0, 24)):
+        assert detect_other_family(picture) == ""
+
+
+def test_leaves_and_apples_are_not_tags(real: Path) -> None:
+    for path in sorted((real / "apples_green" / "images").glob("*.jpg"))[:5]:
+        assert detect_other_family(read_image(path)) == ""

@@ -1,0 +1,95 @@
+"""The worker process analyzes saved captures exactly as the calling process would."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from support.factories.results import CAMERA
+from support.fake_pipeline import FakePipeline
+from support.recorded_pairs import save
+from support.walks.stored import raw_pair, small_store
+
+from fieldcam.errors import CalibrationError
+from fieldcam.types import Expectation, Settings, StereoPair
+from fieldcam.types.images import REPLAY_SERIALS
+from fieldcam.types.serialization import dump_result
+from fieldcam.types.state import WorkerConfig
+from fieldcam.vision import self_test
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.worker.analyzer import CaptureAnalyzer, VisionBackend
+from fieldcam.worker.supervisor import Supervisor
+
+
+def test_warm_up_uses_a_small_pair(pipeline: FakePipeline) -> None:
+    VisionBackend(WorkerConfig(CAMERA)).warm_up()
+    ((pair, camera, *_),) = pipeline.asked
+    assert pair.size_px == (camera.width_px, camera.height_px) == (320, 240)
+
+
+def test_calibration_folder_enables_rectification(tmp_path: Path, pipeline: FakePipeline) -> None:
+    camera = {"image_width": 64, "image_height": 48, "distortion_model": "plumb_bob"}
+    matrix = [80.0, 0, 32, 0, 80, 24, 0, 0, 1]
+    for name, shift in (("left", 0.0), ("right", -4.8)):
+        eye: dict[str, Any] = {
+            **camera, "K": matrix, "D": [0.0] * 5, "R": [1, 0, 0, 0, 1, 0, 0, 0, 1],
+            "P": [80.0, 0, 32, shift, 0, 80, 24, 0, 0, 0, 1, 0],
+        }  # fmt: skip
+        (tmp_path / f"{name}.yml").write_text(json.dumps(eye))
+    image = np.full((48, 64, 3), 90, np.uint8)
+    saved = save(tmp_path / "data", StereoPair(image, image))
+    reading = VisionBackend(WorkerConfig(tmp_path)).analyze(saved, Expectation(17))
+    assert reading.expectation == Expectation(17)
+    ((pair, rectified, *_),) = pipeline.asked
+    assert rectified.baseline_mm == pytest.approx(60)
+    np.testing.assert_array_equal(pair.left, image)
+
+
+def test_invalid_calibration_is_reported_at_warm_up(tmp_path: Path, pipeline: FakePipeline) -> None:
+    with pytest.raises(CalibrationError):
+        VisionBackend(WorkerConfig(tmp_path)).warm_up()
+
+
+@pytest.mark.slow
+def test_subprocess_gives_the_same_result(tmp_path: Path) -> None:
+    saved = save(tmp_path, self_test.make_synthetic_pair())
+    expectation = Expectation(self_test.TAG_ID, 3)
+    pipeline = Pipeline.from_models(find_models())
+    direct = CaptureAnalyzer(pipeline, self_test.CAMERA, Settings()).analyze(saved, expectation)
+    with Supervisor(WorkerConfig(self_test.CAMERA), tmp_path / "analysis.log") as supervisor:
+        apart = supervisor.submit(saved, expectation).result()
+    assert dump_result(replace(apart.decode(), timing_ms={})) == dump_result(
+        replace(direct, timing_ms={})
+    )
+
+
+@pytest.mark.parametrize(
+    ("calibrated", "captured", "differs"),
+    [
+        (("L", "R"), ("L", "R"), False),
+        (("L", "R"), ("R", "L"), True),
+        (("L", "R"), ("L", "other"), True),
+        (("L", "R"), ("", ""), False),
+        (("L", "R"), REPLAY_SERIALS, False),
+        ((), ("L", "R"), False),
+    ],
+)
+def test_serial_numbers_are_compared_with_the_calibration(
+    tmp_path: Path,
+    pipeline: FakePipeline,
+    calibrated: tuple[str, ...],
+    captured: tuple[str, str],
+    differs: bool,
+) -> None:
+    file = tmp_path / "camera.yml"
+    projection = [80.0, 0, 32, -4.8, 0, 80, 24, 0, 0, 0, 1, 0]
+    serials = dict(zip(("left_serial", "right_serial"), calibrated, strict=False))
+    file.write_text(json.dumps({"width": 64, "height": 48, "P": projection, **serials}))
+    raw = replace(raw_pair(shape=(48, 64)), left_serial=captured[0], right_serial=captured[1])
+    with small_store(tmp_path / "data") as store:
+        saved = store.save(raw)
+    VisionBackend(WorkerConfig(file)).analyze(saved, Expectation(17))
+    assert pipeline.asked[0].pair.other_camera is differs
