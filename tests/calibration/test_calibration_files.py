@@ -148,7 +148,7 @@ def test_non_calibration_file_is_rejected(tmp_path: Path, content: bytes, words:
         assert words in str(refused.value)
 
 
-def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
+def test_missing_files_and_folders_are_rejected(tmp_path: Path) -> None:
     for load in (load_rectified, load_stereo_rig):
         with pytest.raises(CalibrationError, match="does not exist"):
             load(tmp_path / "absent.yml")
@@ -279,14 +279,14 @@ def assert_read_or_refused(path: Path) -> None:
 
 @FUZZ
 @given(content=st.binary(max_size=300))
-def test_fuzz_random_bytes_are_read_or_refused(tmp_path: Path, content: bytes) -> None:
+def test_fuzz_random_bytes_are_read_or_rejected(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "f.yml").write_bytes(content)
     assert_read_or_refused(tmp_path / "f.yml")
 
 
 @FUZZ
 @given(data=st.data(), which=st.sampled_from(["A", "B", "opencv"]))
-def test_fuzz_mutated_files_are_read_or_refused(
+def test_fuzz_mutated_files_are_read_or_rejected(
     tmp_path: Path, data: st.DataObject, which: str
 ) -> None:
     path = tmp_path / "f.yml"

@@ -351,7 +351,7 @@ def test_binned_pixel_maps_to_the_center_of_its_bin(
     assert seen.apply(np.eye(3)) @ on_sensor == pytest.approx([*at, 1.0])
 
 
-def test_a_fisheye_lens_is_refused_by_name() -> None:
+def test_a_fisheye_lens_is_rejected_by_name() -> None:
     for load in (load_stereo_rig, load_camera):
         with pytest.raises(CalibrationError, match=r"fisheye lens \(camera_model: fisheye\)"):
             load(CASES / "fisheye")

@@ -74,13 +74,13 @@ def test_points_land_where_the_rectified_camera_sees_them(tmp_path: Path, flags:
         assert np.abs(spot_near(pair.right, expected_right) - expected_right).max() < 0.1
 
 
-def test_images_of_another_size_are_refused(tmp_path: Path) -> None:
+def test_images_of_another_size_are_rejected(tmp_path: Path) -> None:
     image = np.zeros((10, 10, 3), np.uint8)
     with pytest.raises(PairMismatchError, match="10 x 10"):
         Rectifier(make_rig(tmp_path)).rectify(StereoPair(image, image))
 
 
-def test_the_rectified_size_is_the_raw_one(tmp_path: Path) -> None:
+def test_rectified_size_equals_raw_size(tmp_path: Path) -> None:
     image = np.full((SIZE[1], SIZE[0], 3), 99, np.uint8)
     pair = Rectifier(make_rig(tmp_path)).rectify(StereoPair(image, image))
     assert pair.size_px == SIZE

@@ -106,7 +106,7 @@ def refused(found: list[BoardView]) -> str:
     return str(refusal.value)
 
 
-def test_too_few_views_are_refused() -> None:
+def test_too_few_views_are_rejected() -> None:
     rng = np.random.default_rng(2)
     assert "in 7 of the pairs" in refused(list(views(rng, random_rig(rng), 7)))
 
@@ -138,7 +138,7 @@ def test_vertically_stacked_cameras_are_rejected() -> None:
 
 
 @pytest.mark.parametrize("factor", [0.1, 20.0])
-def test_an_implausible_square_is_refused(factor: float) -> None:
+def test_an_implausible_square_is_rejected(factor: float) -> None:
     rng = np.random.default_rng(2)
     scaled = [
         replace(each, board_mm=each.board_mm * np.float32(factor))

@@ -100,7 +100,7 @@ def test_opencv_reads_its_own_layout(tmp_path: Path) -> None:
     assert storage.getNode("P2").mat()[0, 3] < 0
 
 
-def test_right_camera_file_holds_the_baseline_in_meters(tmp_path: Path) -> None:
+def test_right_camera_file_stores_the_baseline_in_meters(tmp_path: Path) -> None:
     rig = write(tmp_path, 1)
     left, right = (
         yaml.safe_load((tmp_path / f"{eye}.yml").read_text()) for eye in ("left", "right")

@@ -163,7 +163,7 @@ def test_a_wrong_length_is_an_invalid_header(host: PlainHost) -> None:
     ("name", "value"),
     [("Width", 63), ("Width", 4096), ("PixelFormat", 1), ("ExposureTime", 1.0)],
 )
-def test_values_out_of_range_are_refused(host: PlainHost, name: str, value: float) -> None:
+def test_values_out_of_range_are_rejected(host: PlainHost, name: str, value: float) -> None:
     before = host.get(name)
     with pytest.raises(CommandError, match="8002"):
         host.put(name, value)

@@ -304,7 +304,7 @@ def test_single_frame_mode_gives_one_frame() -> None:
     ("offset", "value", "status"),
     [(0x1C, 1000, "A003"), (0x20, 0, "A004"), (0x18, 16, "A004"), (0x2C, 16, "A004")],
 )
-def test_transfer_sizes_that_do_not_fit_are_refused(offset: int, value: int, status: str) -> None:
+def test_transfer_sizes_that_do_not_fit_are_rejected(offset: int, value: int, status: str) -> None:
     _, (host,) = opened(Shape.SIDE_BY_SIDE)
     host.stream()
     sirm = host.number(host.number(0x1D8, 8) + 0x20, 8)

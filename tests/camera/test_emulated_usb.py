@@ -113,7 +113,7 @@ for host in cameras():
 
 
 @pytest.mark.parametrize("capabilities", [WHOLE, IN_PIECES], ids=["whole", "pieces"])
-def test_a_triggered_pair_arrives_whole(capabilities: int, tmp_path: Path) -> None:
+def test_triggered_pair_arrives_intact(capabilities: int, tmp_path: Path) -> None:
     if reason := find_unsupported_reason():
         pytest.skip(reason)
     script = f"""
@@ -140,7 +140,7 @@ open({str(tmp_path / "payload")!r}, "wb").write(block.payload)
     assert np.abs(both.astype(int) - np.hstack(SOURCE(2))).max() <= 6
 
 
-def test_unplugging_in_mid_frame_and_plugging_in_again(served_bus: PluggedBus) -> None:
+def test_unplugging_mid_frame_and_replugging(served_bus: PluggedBus) -> None:
     head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     head.plug()
     head.cameras[0].faults.arm(Fault.UNPLUG_MID_FRAME)

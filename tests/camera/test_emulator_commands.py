@@ -87,7 +87,7 @@ def test_addresses_are_unique_and_seven_bits(head: EmulatedRig) -> None:
     assert all(one != other for one, other in pairwise(addresses))
 
 
-def test_missing_preload_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_preload_gives_installation_instructions(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(plugged_bus, "PRELOAD", Path("/nowhere/preload.so"))
     reason = plugged_bus.find_unsupported_reason()
     assert reason

@@ -209,7 +209,7 @@ def ask_everything(data: bytes, registers: MemoryRegisters | NoCamera) -> None:
 
 
 @given(data=st.binary(max_size=200), head=st.sampled_from([b"", b"PK\x03\x04", HEAD.encode()]))
-def test_fuzz_random_bytes_are_read_or_refused(data: bytes, head: bytes) -> None:
+def test_fuzz_random_bytes_are_read_or_rejected(data: bytes, head: bytes) -> None:
     ask_everything(head + data, MemoryRegisters())
 
 
@@ -244,7 +244,7 @@ WORDS = [
 
 
 @given(data=st.data())
-def test_fuzz_changed_files_are_answered_or_refused(data: st.DataObject) -> None:
+def test_fuzz_mutated_files_are_evaluated_or_rejected(data: st.DataObject) -> None:
     content = bytearray(RICH)
     for _ in range(data.draw(st.integers(1, 5))):
         place = data.draw(st.integers(len(HEAD), len(content) - 1))

@@ -192,7 +192,7 @@ def test_an_unplugged_camera_is_reported_at_once() -> None:
         (lambda channel: channel.write(0x20, b"abc"), r"to write 3 bytes at 0x20: invalid address"),
     ],
 )
-def test_a_refusal_says_what_was_refused(
+def test_refusal_names_the_refused_request(
     act: Callable[[ControlChannel], object], words: str
 ) -> None:
     with pytest.raises(CameraRefusedError, match=words):

@@ -148,7 +148,7 @@ WIDTH = (
         (20.0, "integers"),
     ],
 )
-def test_an_integer_outside_its_range_is_refused(value: int, words: str) -> None:
+def test_an_integer_outside_its_range_is_rejected(value: int, words: str) -> None:
     features = node_map(*WIDTH)
     with pytest.raises(FeatureAccessError, match=words):
         features.integer("Width").value = value
@@ -176,7 +176,7 @@ def test_floats_are_bounded_but_ignore_their_increment() -> None:
             exposure.value = value
 
 
-def test_a_converter_shows_a_register_in_other_units() -> None:
+def test_converter_changes_the_units_of_a_register() -> None:
     features = node_map(
         register("Raw", 0, Length=1),
         constant("Scale", 4),
@@ -356,7 +356,7 @@ def test_one_read_serves_all_flags_of_a_register() -> None:
 @pytest.mark.parametrize(
     ("caching", "reads"), [("WriteThrough", 1), ("WriteAround", 2), ("NoCache", 3)]
 )
-def test_caching_is_as_declared(caching: str, reads: int) -> None:
+def test_caching_follows_the_declared_mode(caching: str, reads: int) -> None:
     registers = MemoryRegisters()
     features = node_map(register("X", 0, Cachable=caching), registers=registers)
     feature = features.integer("X")
@@ -377,7 +377,7 @@ def test_write_invalidates_overlapping_caches() -> None:
 @pytest.mark.parametrize(
     "reference", ["<pInvalidator>Sel</pInvalidator>", "<pInvalidator>SelReg</pInvalidator>"]
 )
-def test_an_invalidator_makes_a_node_read_again(reference: str) -> None:
+def test_invalidator_forces_a_reread(reference: str) -> None:
     registers = MemoryRegisters()
     features = node_map(
         '<Integer Name="Sel"><pValue>SelReg</pValue></Integer>',
@@ -422,7 +422,7 @@ def test_refresh_rereads_the_camera() -> None:
     assert features.integer("X").value == 5
 
 
-def test_a_polled_register_is_read_again_after_its_time() -> None:
+def test_polled_register_is_reread_after_its_polling_time() -> None:
     registers = MemoryRegisters()
     features = node_map(
         register("Now", 0, PollingTime=0),
@@ -559,7 +559,7 @@ def test_channel_errors_propagate() -> None:
             _ = features.integer("X").value
 
 
-def test_a_real_camera_is_set_up_by_its_file(real: Path) -> None:
+def test_real_camera_is_configured_through_its_feature_file(real: Path) -> None:
     """With all register bits set, every feature is available and no value is in range."""
     data = (real / "genicam" / "PGR_BlackflyS_16S2M.xml").read_bytes()
     features = NodeMap(load_feature_file(data), MemoryRegisters(bytearray(b"\xff" * 2**20)))

@@ -72,7 +72,7 @@ def test_flash_without_a_line_reserves_no_line() -> None:
 
 
 @given(st.binary(max_size=80))
-def test_fuzz_any_bytes_are_settings_or_refused(content: bytes) -> None:
+def test_fuzz_any_bytes_are_settings_or_rejected(content: bytes) -> None:
     try:
         assert isinstance(parse_settings(content, "camera.toml"), RigSettings)
     except CameraSettingsError as error:
@@ -94,7 +94,7 @@ def test_data_folder_file_overrides_the_user_file(
     assert load_settings(data).gain_db == 2
 
 
-def test_a_file_that_cannot_be_read_is_named(tmp_path: Path) -> None:
+def test_unreadable_file_is_reported(tmp_path: Path) -> None:
     (tmp_path / "camera.toml").mkdir()
     with pytest.raises(
         CameraSettingsError, match=r"camera\.toml is a folder, not a camera settings"

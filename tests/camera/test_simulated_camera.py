@@ -119,7 +119,7 @@ def test_slow_camera_misses_one_capture(
     assert camera.capture(PATIENCE_S).simulated
 
 
-def test_an_unplugged_camera_is_gone_until_it_is_plugged_in(camera: VirtualCamera) -> None:
+def test_unplugged_camera_is_unavailable_until_replugged(camera: VirtualCamera) -> None:
     camera.inject_fault(CameraFault.UNPLUGGED)
     for use in (camera.open, lambda: camera.capture(1), lambda: camera.preview(1)):
         with pytest.raises(CameraUnpluggedError) as caught:

@@ -70,7 +70,7 @@ def test_stream_events_and_serial_number_are_optional() -> None:
 
 
 @pytest.mark.parametrize(("register", "value"), [(0x14, 16), (0x18, 12), (0x14, 0), (0x18, 0)])
-def test_impossible_packet_lengths_are_refused(register: int, value: int) -> None:
+def test_impossible_packet_lengths_are_rejected(register: int, value: int) -> None:
     scripted = camera()
     scripted.put(SBRM + register, struct.pack("<I", value))
     with pytest.raises(
@@ -79,7 +79,7 @@ def test_impossible_packet_lengths_are_refused(register: int, value: int) -> Non
         read_bootstrap(opened(scripted))
 
 
-def test_an_impossible_alignment_is_refused() -> None:
+def test_an_impossible_alignment_is_rejected() -> None:
     scripted = camera()
     scripted.put(SIRM + 3, b"\xff")
     with pytest.raises(UnsupportedCameraError, match=r"2\^255"):
@@ -130,7 +130,7 @@ def test_the_newest_readable_description_is_chosen() -> None:
 
 
 @pytest.mark.parametrize("count", [0, 65, 1 << 40])
-def test_an_impossible_number_of_descriptions_is_refused(count: int) -> None:
+def test_an_impossible_number_of_descriptions_is_rejected(count: int) -> None:
     scripted = camera()
     scripted.put(MANIFEST, struct.pack("<Q", count))
     with pytest.raises(

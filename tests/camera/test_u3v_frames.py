@@ -99,7 +99,7 @@ def test_fuzz_any_transfer_is_a_leader_a_trailer_or_neither(transfer: bytes) -> 
         (0x0110002F, 0, 26_000),
     ],
 )
-def test_an_images_size_follows_from_its_leader(pixel_format: int, padding: int, size: int) -> None:
+def test_image_size_is_derived_from_its_leader(pixel_format: int, padding: int, size: int) -> None:
     assert ImageInfo(pixel_format, WIDTH, HEIGHT, padding).size_bytes == size
 
 
@@ -126,7 +126,7 @@ def test_every_plan_is_aligned_and_large_enough(size: int, log2: int, largest: i
     "sirm",
     [Sirm(1, 0, 52, 32), Sirm(1, 1 << 40, 52, 32), Sirm(1, 100, 1 << 20, 32)],
 )
-def test_an_impossible_stream_is_refused(sirm: Sirm) -> None:
+def test_an_impossible_stream_is_rejected(sirm: Sirm) -> None:
     with pytest.raises(UnsupportedCameraError):
         plan_transfers(sirm)
 
@@ -189,7 +189,7 @@ DAMAGE: dict[str, Callable[[list[bytes]], Sequence[bytes | TransferError]]] = {
 
 
 @pytest.mark.parametrize("damage", DAMAGE.values(), ids=DAMAGE)
-def test_damaged_frame_is_dropped_and_the_next_is_delivered(
+def test_corrupt_frame_is_dropped_and_the_next_is_delivered(
     damage: Callable[[list[bytes]], Sequence[bytes | TransferError]],
 ) -> None:
     outcomes = summarize_outcomes(assembled([*block(0), *damage(block(1)), *block(2), *block(3)]))
@@ -212,7 +212,7 @@ def test_finding_the_next_leader_takes_few_reads() -> None:
     assert len(outcomes) < 12
 
 
-def test_a_leader_inside_the_data_is_data() -> None:
+def test_leader_bytes_inside_the_payload_are_treated_as_data() -> None:
     payload = bytearray(PAYLOAD)
     payload[TRANSFER : TRANSFER + 52] = leader(8, 2, 2)
     payload[-40:-8] = trailer(2, 6, 2)

@@ -113,7 +113,7 @@ def test_non_image_payload_is_rejected(received: UsbFrame, words: str) -> None:
     st.integers(0, 40),
     st.integers(0, 9),
 )
-def test_fuzz_any_leader_gives_an_image_of_its_size_or_is_refused(
+def test_fuzz_any_leader_gives_an_image_of_its_size_or_is_rejected(
     value: int, width: int, height: int, padding: int
 ) -> None:
     info = ImageInfo(value, width, height, padding)

@@ -77,12 +77,14 @@ def test_stale_frame_from_a_crashed_session_is_discarded() -> None:
     assert setup.stream.receive(1.0).leader.block_id == 0
 
 
-def test_nothing_within_the_deadline_is_a_timeout() -> None:
+def test_no_frame_before_the_deadline_is_a_timeout() -> None:
     with pytest.raises(CaptureTimeoutError, match=r"within 0\.01 s"):
         Setup().stream.receive(0.01)
 
 
-def test_a_frame_that_began_in_time_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frame_that_starts_before_the_deadline_is_completed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     setup = Setup(*whole(0))
     ticks = itertools.count(0.0, 0.4)
     clock = SimpleNamespace(monotonic=lambda: next(ticks), monotonic_ns=lambda: 0)
@@ -161,7 +163,7 @@ def test_disarming_flushes_and_stops() -> None:
         setup.stream.receive(1.0)
 
 
-def test_a_camera_without_a_stream_is_refused() -> None:
+def test_a_camera_without_a_stream_is_rejected() -> None:
     control = ScriptedControl()
     with pytest.raises(UnsupportedCameraError):
         ImageStream(ScriptedStream(), ControlChannel(control, control), 0)

@@ -360,9 +360,7 @@ def test_device_with_unknown_configuration_is_not_reset() -> None:
         ("claim", errno.ENODEV, CameraUnpluggedError),
     ],
 )
-def test_a_camera_that_cannot_be_claimed_is_left_closed(
-    call: str, number: int, leaf: type[DeviceError]
-) -> None:
+def test_failed_claim_closes_the_camera(call: str, number: int, leaf: type[DeviceError]) -> None:
     device = FakeDevice(kernel_driver=True, failing={call: number})
     backend = FakeBackend(device)
     ((found, interfaces),) = find_camera_devices(backend)
@@ -465,7 +463,7 @@ def test_replugged_camera_is_not_the_listed_one() -> None:
         open_attached(camera, FakeBackend(FakeDevice(address=8)))
 
 
-def test_endpoints_are_those_of_the_descriptors() -> None:
+def test_endpoints_match_the_descriptors() -> None:
     link, _ = linked(FakeDevice())
     assert isinstance(link.stream_in, UsbEndpoint)
     assert (link.stream_in.address, link.event_in) == (0x8B, replace(link.stream_in, address=0x86))
@@ -479,7 +477,7 @@ def process(root: Path, number: int, name: str, opened: str) -> None:
     (folder / "fd" / "5").symlink_to(opened)
 
 
-def test_a_program_that_holds_a_camera_is_named(tmp_path: Path) -> None:
+def test_process_using_the_camera_is_named(tmp_path: Path) -> None:
     process(tmp_path, 10, "other", "/dev/bus/usb/002/008")
     process(tmp_path, 20, "viewer", "/dev/bus/usb/002/007")
     (tmp_path / "proc" / "self").symlink_to("10")
@@ -488,7 +486,7 @@ def test_a_program_that_holds_a_camera_is_named(tmp_path: Path) -> None:
     assert find_holder(2, 8, tmp_path) is None
 
 
-def test_a_kernel_driver_that_holds_a_camera_is_named(tmp_path: Path) -> None:
+def test_kernel_driver_using_the_camera_is_named(tmp_path: Path) -> None:
     for device, address, driver in (
         ("2-1", 6, "uvcvideo"),
         ("2-1.3", 7, "u3v"),

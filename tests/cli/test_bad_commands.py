@@ -95,7 +95,7 @@ def test_wrong_usage_gives_one_line_error(capsys: Capture, argv: list[str]) -> N
     assert_one_line_error(*run(capsys, *argv), ExitCode.BAD_INPUT)
 
 
-def test_a_changed_network_is_refused(
+def test_a_changed_network_is_rejected(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path
 ) -> None:
     (data / "models/net.onnx").write_bytes(b"another network")
@@ -109,7 +109,7 @@ def test_a_changed_network_is_refused(
     assert json.loads(out)["ok"] is False
 
 
-def test_a_network_that_cannot_be_run_is_refused(
+def test_unloadable_network_is_rejected(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path
 ) -> None:
     assert_one_line_error(*strip_progress(run(capsys, "segment", pair[0], "--data", data)))

@@ -198,7 +198,7 @@ def make_crowded_pair(scene: SimulatedCapture, count: int = 60) -> StereoPair:
     return StereoPair(left, right)
 
 
-def test_fruit_without_a_tag_is_in_no_target(size: Size, scene: SimulatedCapture) -> None:
+def test_fruit_without_a_tag_has_no_target_cluster(size: Size, scene: SimulatedCapture) -> None:
     reading = size(without_tag(scene), scene.calibration)
     assert reading["tag"] is None
     assert "no_tag" in codes(reading)
@@ -297,7 +297,7 @@ def test_every_command_rejects_corrupt_image(
 
 
 @pytest.mark.parametrize("role", ["segmentation", "stereo"])
-def test_a_network_with_one_changed_byte_is_refused(
+def test_a_network_with_one_changed_byte_is_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, role: str
 ) -> None:
     folder = tmp_path / "data" / "models"
@@ -332,7 +332,7 @@ def test_tiny_image_has_no_tag(
     assert json.loads(capsys.readouterr().out) == {"tags": []}
 
 
-def test_a_search_beyond_the_image_is_refused(
+def test_a_search_beyond_the_image_is_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     image, out = tmp_path / "image.png", tmp_path / "out.npy"

@@ -153,7 +153,7 @@ def test_without_camera_and_data_the_demo_is_offered(
         ("ctrl+c", None),
     ],
 )
-def test_the_offer_takes_one_key(key: str, choice: StartChoice | None) -> None:
+def test_demo_offer_is_answered_with_one_key(key: str, choice: StartChoice | None) -> None:
     async def press() -> StartChoice | None:
         offer = DemoPrompt("No camera: none was found.")
         async with offer.run_test(size=(80, 24)) as pilot:
@@ -259,7 +259,7 @@ def test_a_route_is_planned_from_a_table(capsys: Capture, tmp_path: Path) -> Non
         assert planned(store) == [5, 8]
 
 
-def test_last_years_block_gets_no_route_and_no_cards(capsys: Capture, tmp_path: Path) -> None:
+def test_last_years_block_rejects_routes_and_tag_printing(capsys: Capture, tmp_path: Path) -> None:
     data, table = tmp_path / "d", tmp_path / "route.csv"
     table.write_text("tree,tag\n1,5\n")
     with open_store(data, DataKind.FIELD) as store:

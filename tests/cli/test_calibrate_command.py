@@ -153,7 +153,7 @@ def test_pairs_are_found_in_each_layout(tmp_path: Path) -> None:
         (["board.png", "notes.txt"], "contains no pairs."),
     ],
 )
-def test_a_folder_without_pairs_says_what_is_missing(
+def test_folder_without_pairs_reports_the_missing_files(
     tmp_path: Path, capsys: Capture, names: list[str], words: str
 ) -> None:
     for name in names:
@@ -365,7 +365,7 @@ def test_enough_views_are_solved_immediately(
 
 
 @pytest.mark.usefixtures("usb_bus")
-def test_without_a_camera_it_is_a_device_error(tmp_path: Path, capsys: Capture) -> None:
+def test_missing_camera_is_a_device_error(tmp_path: Path, capsys: Capture) -> None:
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main(argv) == ExitCode.DEVICE
     assert "No camera" in capsys.readouterr().err

@@ -101,7 +101,9 @@ def test_terminal_escape_codes_are_not_printed(capsys: Capture, usb_bus: UsbBus)
     assert "?[31mRed" in run(capsys, "list")[1]
 
 
-def test_features_have_the_cameras_own_values(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
+def test_features_show_values_read_from_the_camera(
+    capsys: Capture, stereo_cameras: EmulatedRig
+) -> None:
     stereo_cameras.cameras[1].settings.register("ExposureTime").real = 321.5
     code, out, _ = run(capsys, "features", "--serial", RIGHT_SERIAL, "--json")
     features = {feature["name"]: feature for feature in json.loads(out)["features"]}
@@ -161,13 +163,13 @@ def test_camera_must_be_specified_unambiguously(
     assert found == code and words in err
 
 
-def test_without_a_camera_features_say_so(capsys: Capture, usb_bus: UsbBus) -> None:
+def test_features_command_reports_a_missing_camera(capsys: Capture, usb_bus: UsbBus) -> None:
     code, out, err = run(capsys, "features")
     assert (code, out) == (ExitCode.DEVICE, "") and "No USB3 Vision camera" in err
 
 
 @pytest.mark.parametrize("xml", [b"<a", b"<a/>", b""])
-def test_invalid_feature_file_is_blamed_on_camera(
+def test_invalid_feature_file_is_reported_as_a_camera_error(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, xml: bytes
 ) -> None:
     monkeypatch.setattr(support.emulated_camera.camera, "description", lambda *_: xml)
@@ -233,7 +235,7 @@ def test_doctor_reports_missing_libusb(monkeypatch: pytest.MonkeyPatch) -> None:
     assert health == "warning" and "libusb-1.0-0" in text
 
 
-def test_without_libusb_the_commands_say_what_to_install(
+def test_missing_libusb_gives_installation_instructions(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def find(**_: object) -> None:

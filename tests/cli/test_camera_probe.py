@@ -83,9 +83,7 @@ def test_text_output_matches_json(capsys: Capture, stereo_cameras: EmulatedRig) 
 
 
 @pytest.mark.parametrize("speed", list(Speed))
-def test_descriptors_are_those_that_the_camera_sends(
-    stereo_cameras: EmulatedRig, speed: Speed
-) -> None:
+def test_reported_descriptors_match_the_camera(stereo_cameras: EmulatedRig, speed: Speed) -> None:
     stereo_cameras.plug(speed)
     for device, camera in zip(survey_bus().candidates, stereo_cameras.cameras, strict=True):
         identity = camera.identity
@@ -185,7 +183,7 @@ def test_forbidden_camera_is_reported_with_udev_rule(capsys: Capture, usb_bus: U
 
 
 @pytest.mark.parametrize("xml", [b"<a", b"", b"<a/>"])
-def test_a_broken_feature_file_goes_into_the_bundle_as_it_is(
+def test_invalid_feature_file_is_bundled_unchanged(
     capsys: Capture, usb_bus: UsbBus, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, xml: bytes
 ) -> None:
     monkeypatch.setattr(support.emulated_camera.camera, "description", lambda *_: xml)
@@ -214,7 +212,7 @@ def test_bundle_has_files_needed_to_write_driver(
 
 
 @pytest.mark.parametrize("name", ["bundle.tar", "missing/bundle.zip", "folder.zip", "old.zip"])
-def test_a_bundle_that_cannot_be_written_is_refused_before_the_work(
+def test_unwritable_bundle_is_rejected_before_probing(
     capsys: Capture, stereo_cameras: EmulatedRig, tmp_path: Path, name: str
 ) -> None:
     (tmp_path / "folder.zip").mkdir()
@@ -254,7 +252,7 @@ def test_fuzz_any_descriptors_are_described(raw: bytes) -> None:
 
 
 @given(data=st.data())
-def test_fuzz_registers_hold_anything_or_are_refused(data: st.DataObject) -> None:
+def test_fuzz_arbitrary_register_values_and_errors_are_handled(data: st.DataObject) -> None:
     class Anything:
         def read(self, address: int, length: int) -> bytes:
             if data.draw(st.booleans()):

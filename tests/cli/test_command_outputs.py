@@ -17,7 +17,7 @@ GRAY = np.full((64, 64), 110, np.uint8)
 
 
 @pytest.mark.parametrize("name", ["picture.jpg", "missing/picture.png", "folder.png"])
-def test_an_overlay_that_cannot_be_written_is_refused_before_the_work(
+def test_unwritable_overlay_is_rejected_before_analysis(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, name: str
 ) -> None:
     (tmp_path / "folder.png").mkdir()

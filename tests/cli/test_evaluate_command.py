@@ -23,7 +23,7 @@ def field(tmp_path: Path) -> Path:
     return grown_field(tmp_path / "field")
 
 
-def test_clusters_that_only_one_side_has_are_named(
+def test_clusters_in_only_one_source_are_listed(
     capsys: Capture, field: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(evaluation, "MIN_CLUSTERS", 1)

@@ -138,7 +138,7 @@ def test_empty_output_folder_is_accepted(capsys: Capture, field: Path, tmp_path:
     assert len(list(out.iterdir())) == 2
 
 
-def test_a_full_disk_leaves_nothing(
+def test_full_disk_leaves_no_partial_output(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch, field: Path, tmp_path: Path
 ) -> None:
     sync, synced = os.fsync, iter(range(1000))

@@ -33,7 +33,9 @@ def test_one_cell_does_not_reverse_the_advice(capsys: Capture) -> None:
 @pytest.mark.parametrize(
     ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 199, "thin_again")]
 )
-def test_the_blank_flag_settles_it(capsys: Capture, blank: str, fruit: int, code: str) -> None:
+def test_blank_option_resolves_the_ambiguity(
+    capsys: Capture, blank: str, fruit: int, code: str
+) -> None:
     found = growth(capsys, "blanks_and_one_dropped.csv", *PLAN, "--blank", blank)
     assert (round(found["crop"]["fruit_per_tree"]), found["recommendation"]["code"]) == (
         fruit,
@@ -41,7 +43,7 @@ def test_the_blank_flag_settles_it(capsys: Capture, blank: str, fruit: int, code
     )
 
 
-def test_an_ambiguity_that_does_not_matter_keeps_the_advice(capsys: Capture) -> None:
+def test_irrelevant_ambiguity_keeps_the_advice(capsys: Capture) -> None:
     found = growth(capsys, "blanks_and_one_dropped.csv", "--bloom-clusters", "70", "--target", "50")
     assert found["recommendation"]["code"] == "thin_again"
 
@@ -60,7 +62,7 @@ def test_lost_digits_are_named_and_excluded(capsys: Capture) -> None:
     assert round(growth(capsys, "lost_digit_clean.csv")["set_pct_of_initial"]) == 35
 
 
-def test_an_unknown_set_is_never_zero(capsys: Capture, tmp_path: Path) -> None:
+def test_unknown_fruit_set_is_not_reported_as_zero(capsys: Capture, tmp_path: Path) -> None:
     found = growth(capsys, "nothing_to_judge.csv", *PLAN)
     unknown = found["set_pct_of_initial"], found["interval90_pct"], found["crop"]["fruit_per_tree"]
     assert unknown == (None, None, None)
@@ -72,7 +74,7 @@ def test_an_unknown_set_is_never_zero(capsys: Capture, tmp_path: Path) -> None:
         assert "NO RECOMMENDATION" in text and not re.search(r"[ >]0 ?(%|fruit/tree)", text)
 
 
-def test_the_interval_is_the_blocks_and_never_has_zero_width(
+def test_block_interval_is_reported_and_never_has_zero_width(
     capsys: Capture, tmp_path: Path
 ) -> None:
     assert [round(end) for end in growth(capsys, "blanks.csv")["interval90_pct"]] == [26, 34]
@@ -100,7 +102,7 @@ def test_a_hand_typed_sheet_needs_one_round_of_corrections(capsys: Capture, tmp_
     ("options", "cause"),
     [((), "no_bloom_count"), (PLAN[2:], "no_bloom_count"), (PLAN[:2], "no_target")],
 )
-def test_a_missing_plan_is_named(capsys: Capture, options: tuple[str, ...], cause: str) -> None:
+def test_missing_plan_is_reported(capsys: Capture, options: tuple[str, ...], cause: str) -> None:
     assert growth(capsys, "blanks.csv", *options)["recommendation"]["cause"] == cause
 
 

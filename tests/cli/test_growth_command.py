@@ -40,7 +40,7 @@ def calipers(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_table_gets_the_name_of_the_block(capsys: Capture, calipers: Path) -> None:
+def test_table_is_labeled_with_the_block_name(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers, "--block", "North", "--json")
     assert json.loads(out)["block"] == "North"
 

@@ -161,7 +161,7 @@ def test_every_pair_without_a_calibration_is_listed(
     ]
 
 
-def test_every_recording_that_cannot_be_used_is_listed(
+def test_every_unusable_recording_is_listed(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     for name in ("9999_2023-05-19-22-10-00", "17_2023-05-20-22-10-00", "18_2023-05-20-22-10-00"):
@@ -229,7 +229,7 @@ def test_captures_that_need_retake_are_listed(
     assert run(capsys, folder, "--block", "North")[1].count("retake") == 1
 
 
-def test_a_folder_of_bad_pairs_only_is_bad_input(
+def test_folder_with_only_invalid_pairs_is_an_input_error(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     (folder / "calibration.yml").write_text("nonsense")
@@ -293,7 +293,7 @@ def test_wrong_usage_gives_one_line_error(capsys: Capture, argv: list[str]) -> N
     assert len(err.splitlines()) == 1
 
 
-def test_an_empty_folder_is_bad_input(capsys: Capture, tmp_path: Path) -> None:
+def test_empty_folder_is_an_input_error(capsys: Capture, tmp_path: Path) -> None:
     (tmp_path / "empty").mkdir()
     code, _, err = run(capsys, tmp_path / "empty", "--block", "North")
     assert code == ExitCode.BAD_INPUT and "contains no captures" in err
@@ -313,7 +313,7 @@ def test_terminal_shows_progress_bar(capsys: Capture, monkeypatch: pytest.Monkey
     ("seconds", "told"),
     [(9, ""), (40, ", 40 s left"), (200, ", 3 min left"), (9000, ", 2 h left")],
 )
-def test_long_work_shows_time_left(seconds: float, told: str) -> None:
+def test_long_import_shows_remaining_time(seconds: float, told: str) -> None:
     assert format_time_left(seconds) == told
 
 

@@ -152,7 +152,9 @@ def test_two_added_networks_need_no_bundled_ones(shipped: Path, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("content", [None, b""])
-def test_adding_nothing_is_refused(shipped: Path, tmp_path: Path, content: bytes | None) -> None:
+def test_add_without_a_network_is_rejected(
+    shipped: Path, tmp_path: Path, content: bytes | None
+) -> None:
     own, data = tmp_path / "mine.onnx", tmp_path / "data"
     if content is not None:
         own.write_bytes(content)

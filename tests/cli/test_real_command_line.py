@@ -35,7 +35,7 @@ def document(capsys: pytest.CaptureFixture[str], *argv: object) -> dict[str, Any
         ("34139872896_defdb2f8d9_c", 8),
     ],
 )
-def test_tags_of_a_photograph(
+def test_tags_are_detected_in_a_photograph(
     capsys: pytest.CaptureFixture[str], real: Path, name: str, least: int
 ) -> None:
     photograph = real / "apriltag" / "nasa_swarmathon" / f"{name}.jpg"
@@ -50,7 +50,9 @@ def test_tags_of_a_photograph(
         assert np.hypot(*(corners.mean(axis=0) - tag["center_px"])) < 2
 
 
-def test_apples_of_a_photograph(capsys: pytest.CaptureFixture[str], real: Path) -> None:
+def test_apples_are_segmented_in_a_photograph(
+    capsys: pytest.CaptureFixture[str], real: Path
+) -> None:
     photograph = real / "apples_green" / "images" / "DSC_1060_17kv10r17k_3.jpg"
     instances = document(capsys, "segment", photograph)["instances"]
     assert instances
@@ -67,7 +69,7 @@ def test_apples_of_a_photograph(capsys: pytest.CaptureFixture[str], real: Path) 
 
 
 @pytest.mark.parametrize("matcher", ["raft", "sgbm"])
-def test_disparity_of_a_pair(
+def test_disparity_is_computed_for_a_real_pair(
     capsys: pytest.CaptureFixture[str], real: Path, tmp_path: Path, matcher: str
 ) -> None:
     folder, out = real / "stereo" / "middlebury2003_Teddy", tmp_path / "disparity.npy"

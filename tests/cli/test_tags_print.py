@@ -161,7 +161,9 @@ def test_size_too_large_for_paper_is_rejected(size_mm: float) -> None:
         make_tag_sheets(0, 1, SheetLayout(Paper.A4, size_mm))
 
 
-def test_the_command_says_what_it_wrote(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_command_reports_the_written_file(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     out = tmp_path / "tags.pdf"
     options = ["--first", "17", "--count", "25", "--paper", "letter"]
     assert main(["tags-print", str(out), *options, "--json"]) == ExitCode.OK

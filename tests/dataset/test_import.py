@@ -217,7 +217,7 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
 
 
 @pytest.mark.parametrize(("spoil", "words"), SPOILT.values(), ids=SPOILT)
-def test_bad_pairs_are_skipped_and_the_rest_is_not(
+def test_only_invalid_pairs_are_skipped(
     store: Store, folder: Path, spoil: Spoil, words: str
 ) -> None:
     found = read_capture_folder(folder).captures
@@ -351,7 +351,7 @@ def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
         assert list_blocks(store.database)[0].clusters == 12
 
 
-def test_a_simulated_folder_takes_no_recorded_pairs(tmp_path: Path, folder: Path) -> None:
+def test_simulated_folder_rejects_recorded_pairs(tmp_path: Path, folder: Path) -> None:
     with open_store(tmp_path / "demo", DataKind.SIMULATED) as demo:
         with pytest.raises(StorageError, match="simulated captures only"):
             run(demo, folder, FakeAnalyst())

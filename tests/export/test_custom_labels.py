@@ -119,7 +119,7 @@ def test_invalid_labels_are_reported_and_skipped(
         ((label(),), ("apple", "leaf"), ("leaf",), "no labels of class leaf"),
     ],
 )
-def test_classes_without_a_label_or_a_choice_are_refused(
+def test_classes_without_a_label_or_a_choice_are_rejected(
     tmp_path: Path,
     labels: tuple[dict[str, Any], ...],
     names: tuple[str, ...],
@@ -333,7 +333,7 @@ def test_invalid_numbers_are_rejected(
 
 
 @pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "To use it, run")])
-def test_a_network_that_became_worse_is_not_recommended(precision: float, said: str) -> None:
+def test_worse_network_is_not_recommended(precision: float, said: str) -> None:
     before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
     assert said in segmentation_finetune.format_advice(before, after)
 

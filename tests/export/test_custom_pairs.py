@@ -66,7 +66,7 @@ def test_disparities_round_trip(tmp_path: Path, content: object) -> None:
     np.testing.assert_allclose(np.nan_to_num(found), disparity)
 
 
-def test_infinite_disparities_are_unknown_ones(tmp_path: Path) -> None:
+def test_infinite_disparities_are_unknown(tmp_path: Path) -> None:
     (tmp_path / "d.pfm").write_bytes(pfm(np.array([[np.inf, 3.0]])))
     assert np.isnan(read_disparity(tmp_path / "d.pfm")[0, 0])
 
@@ -141,7 +141,7 @@ def test_unusable_pairs_are_reported_and_skipped(
 
 
 @pytest.mark.parametrize("name", ["missing", "."])
-def test_a_folder_without_pairs_is_refused(tmp_path: Path, name: str) -> None:
+def test_a_folder_without_pairs_is_rejected(tmp_path: Path, name: str) -> None:
     with pytest.raises(InputError, match=r"does not exist|no usable stereo pairs"):
         find_custom_pairs(tmp_path / name)
 

@@ -48,20 +48,20 @@ def test_some_fruit_has_the_color_of_its_leaves() -> None:
     assert max(gaps) > 0.1
 
 
-def test_the_sun_lights_what_the_lamps_do_not_reach() -> None:
+def test_sunlight_reaches_areas_that_the_flash_does_not() -> None:
     rng = np.random.default_rng(0)
     lights = [randomization.randomize_light(SceneLight.draw(rng, 60.0), rng) for _ in range(30)]
     assert any(light.sun is None for light in lights)
     assert any(light.sun is not None and light.lamp_strength == 0 for light in lights)
 
 
-def test_a_wild_window_has_its_truth() -> None:
+def test_out_of_distribution_window_has_ground_truth() -> None:
     window = next(render_scene_windows(500_003, True, render_stereo_window))
     assert window["left"].shape == window["right"].shape == (448, 448, 3)
     assert set(np.unique(window["labels"])) <= set(range(len(window["whole"]) + 1))
 
 
-def test_a_close_up_shows_fruit_within_its_whole_outlines() -> None:
+def test_close_up_fruit_lies_within_its_amodal_outline() -> None:
     window = next(render_scene_windows(500_003, True, render_close_up))
     labels, whole = window["labels"], np.unpackbits(window["whole"], axis=-1).astype(bool)
     assert window["left"].shape == (*labels.shape, 3) == (208, 208, 3)

@@ -29,7 +29,7 @@ def _window(side: int = 200) -> windows.Window:
 @pytest.mark.parametrize("turns", range(4))
 @pytest.mark.parametrize("flip", [False, True])
 @pytest.mark.parametrize(("side", "out"), [(160, 96), (100, 160), (128, 128)])
-def test_masks_follow_the_pixels(turns: int, flip: bool, side: int, out: int) -> None:
+def test_masks_stay_aligned_with_the_pixels(turns: int, flip: bool, side: int, out: int) -> None:
     sample = windows.cut_crop(_window(), windows.CropTransform(30, 35, side, out, turns, flip), 176)
     assert sample.image.shape == (176, 176, 3)
     bright, dim = sample.masks[0, 0], sample.masks[1, 0]
@@ -69,7 +69,7 @@ def test_barely_visible_fruitlets_are_ignored_and_last(
     assert len(target["masks"]) == expected.count(False)
 
 
-def test_fruitlets_outside_the_crop_are_left_out() -> None:
+def test_fruitlets_outside_the_crop_are_excluded() -> None:
     sample = windows.cut_crop(_window(), windows.CropTransform(0, 0, 90, 90, 0, False), 90)
     assert len(sample.boxes) == 1
 

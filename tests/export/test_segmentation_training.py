@@ -86,14 +86,14 @@ def test_run_survives_unwritable_weights(shards: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("option", ["--real", "--drawn", "--rendered"])
-def test_a_mistyped_folder_is_named(
+def test_mistyped_folder_is_reported(
     tmp_path: Path, option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert segmentation.main([option, "nowhere", "--out", str(tmp_path)]) != 0
     assert "nowhere" in capsys.readouterr().err
 
 
-def test_without_images_training_and_crops_stop(tmp_path: Path) -> None:
+def test_training_and_cropping_fail_without_images(tmp_path: Path) -> None:
     recipe = _recipe(tmp_path, tmp_path)
     with pytest.raises(InputError, match="Stage 1"):
         train.train_until_stopped(recipe)
@@ -225,7 +225,7 @@ def test_stage_ends_after_its_learning_rate_decays(shards: Path, tmp_path: Path)
         assert run.finished == finished
 
 
-def test_a_run_from_earlier_weights_keeps_their_norms(shards: Path, tmp_path: Path) -> None:
+def test_fine_tuning_keeps_the_normalization_statistics(shards: Path, tmp_path: Path) -> None:
     start = tmp_path / "start.safetensors"
     segmentation_state.save_weights(network.FruitletMaskRCNN(SHAPE), {}, start)
     run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), start=start))
@@ -271,7 +271,7 @@ def test_an_image_with_ignored_fruitlets_only_trains() -> None:
     assert float(losses["loss_mask"]) == 0.0
 
 
-def test_ignored_boxes_also_cover_what_lies_inside_them() -> None:
+def test_ignored_boxes_also_apply_to_boxes_inside_them() -> None:
     boxes = torch.tensor([[2.0, 2, 6, 6], [50, 50, 60, 60]])
     ignored = torch.tensor([[0.0, 0, 40, 40]])
     assert ignore.overlaps_ignored(boxes, ignored).tolist() == [True, False]

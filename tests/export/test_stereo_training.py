@@ -111,7 +111,7 @@ def test_learning_rate_warms_up_then_decays() -> None:
     assert rates == pytest.approx([0.1, 1.0, 0.52, 0.02, 0.02], abs=0.03)
 
 
-def test_a_stopped_run_continues_as_if_it_had_not_stopped(tmp_path: Path) -> None:
+def test_resumed_run_matches_an_uninterrupted_run(tmp_path: Path) -> None:
     batch = _batch()
     whole = states.TrainingState(raft.RaftStereo(TINY), 1e-3, 0)
     for _ in range(2):
@@ -152,7 +152,7 @@ def test_failed_weight_write_is_retried(tmp_path: Path, common: list[str]) -> No
 
 
 @pytest.mark.parametrize("option", ["--data", "--photographs"])
-def test_a_mistyped_folder_is_named(
+def test_mistyped_folder_is_reported(
     common: list[str], option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert command.main([*common, option, "nowhere"]) != 0
@@ -176,7 +176,7 @@ def test_command_trains_resumes_and_logs(tmp_path: Path, common: list[str]) -> N
     assert "recipe" in states.load_network(tmp_path / "stereo.safetensors")[1]
 
 
-def test_a_run_begins_with_the_weights_of_an_earlier_one(tmp_path: Path) -> None:
+def test_run_can_start_from_earlier_weights(tmp_path: Path) -> None:
     network = raft.RaftStereo(TINY)
     states.save_network(network, {"seed": 7}, tmp_path / "start.safetensors")
     again, about = states.load_network(tmp_path / "start.safetensors")

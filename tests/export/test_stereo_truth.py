@@ -62,7 +62,7 @@ def test_downscaled_pair_matches_the_downscaled_truth(plane: Path, size: int) ->
     assert _mismatch(small) < 2.0
 
 
-def test_truth_half_a_pixel_off_would_be_noticed(plane: Path) -> None:
+def test_half_pixel_ground_truth_error_is_detected(plane: Path) -> None:
     small = sample.shrink(data.read_shard(plane), 64, 64)
     moved = sample.StereoSample(
         small.left, small.right, small.disparity + 0.5, small.seen, small.decided, small.fruit
@@ -70,7 +70,7 @@ def test_truth_half_a_pixel_off_would_be_noticed(plane: Path) -> None:
     assert _mismatch(moved) > 2 * _mismatch(small) + 2
 
 
-def test_halving_takes_the_mean_of_four() -> None:
+def test_downscaling_by_two_averages_four_pixels() -> None:
     grid = np.arange(16, dtype=np.float32).reshape(4, 4) / 10
     grid[0, 0] = 90
     flags = np.ones((4, 4), bool)

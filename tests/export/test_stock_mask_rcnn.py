@@ -225,7 +225,7 @@ def test_a_network_that_does_not_resize_sees_all_pixels(trained: Path, tmp_path:
     )
 
 
-def test_a_threshold_in_percent_is_refused(
+def test_a_threshold_in_percent_is_rejected(
     trained: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     command = [str(trained), str(tmp_path), "--score-threshold", "40"]

@@ -33,7 +33,7 @@ def test_arrays_become_tensors(tmp_path: Path, protocol: int) -> None:
     ],
     ids=["code", "code of NumPy", "objects", "half"],
 )
-def test_anything_else_is_refused(tmp_path: Path, content: bytes, told: str) -> None:
+def test_other_pickled_objects_are_rejected(tmp_path: Path, content: bytes, told: str) -> None:
     (tmp_path / "model.pkl").write_bytes(content)
     with pytest.raises(WeightsError, match=told):
         read_weights(tmp_path / "model.pkl")

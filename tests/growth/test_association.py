@@ -300,7 +300,7 @@ def test_size_order_pairs_the_largest_with_the_largest() -> None:
 
 
 @given(st.lists(st.integers(0, 5), min_size=1, max_size=5), st.randoms(use_true_random=False))
-def test_groups_hold_each_sighting_once_and_no_capture_twice(
+def test_groups_contain_each_sighting_once_and_no_capture_twice(
     counts: list[int], random: st.DataObject
 ) -> None:
     rng = np.random.default_rng(random.getrandbits(32))  # type: ignore[attr-defined]

@@ -62,7 +62,7 @@ def joined(*pairs: tuple[int, int]) -> list[Track]:
     ],
     ids=["all right", "two swapped, one lost", "none"],
 )
-def test_matches_are_right_when_their_names_are_equal(
+def test_matches_are_correct_if_their_names_are_equal(
     pairs: list[tuple[int, int]], score: AssociationScore
 ) -> None:
     assert score_association(GROWN, joined(*pairs)) == score

@@ -104,7 +104,7 @@ def test_calipers_use_the_uncorrected_spreadsheet_reference() -> None:
 
 
 @pytest.mark.parametrize(("grown", "corrects"), [(19, False), (20, True)])
-def test_the_mean_of_all_needs_no_correction(grown: int, corrects: bool) -> None:
+def test_mean_of_all_fruitlets_needs_no_bias_correction(grown: int, corrects: bool) -> None:
     """Occluded fruitlets are imputed for the interval but do not enter the reference."""
     rates = np.linspace(-0.4, 0.4, grown)
     seen = [

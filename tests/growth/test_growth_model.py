@@ -188,7 +188,7 @@ def test_reference_uses_all_fruitlets_if_fewer_than_twenty(count: int) -> None:
     assert found.set_pct == 100.0
 
 
-def test_where_all_shrink_none_persists() -> None:
+def test_no_fruitlet_persists_if_all_shrink() -> None:
     found = compute_forecast(made_block(fast_ones(25, rate=-0.2)), on(0), on(4))
     assert found.reference.cutoff_mm_per_day == 0.0
     assert found.set_pct == 0.0
@@ -347,7 +347,7 @@ SIZES = st.integers(30, 200).map(lambda tenths: tenths / 10)
 
 @settings(max_examples=25)
 @given(st.lists(st.tuples(SIZES, st.none() | SIZES), min_size=21, max_size=60))
-def test_agrees_with_the_rule_of_the_spreadsheets(pairs: list[tuple[float, float | None]]) -> None:
+def test_forecast_matches_the_spreadsheet_rule(pairs: list[tuple[float, float | None]]) -> None:
     """The rule is reimplemented exactly in tenths of a millimeter; there, ties persist."""
     if not any(after is not None for _, after in pairs):
         return
@@ -376,7 +376,7 @@ def test_the_trend_has_a_forecast_for_each_visit_after_the_first(planned: BlockR
     assert steps == [(day_date(a), day_date(b)) for a, b in days]
 
 
-def test_without_errors_the_forecast_is_the_truth() -> None:
+def test_noise_free_forecast_matches_ground_truth() -> None:
     block = BlockPlan.plan(42, 70)
     record = measured_block(block, Measuring(SizeSource.CALIPERS, (0, 4), noisy=False), 42)
     found = compute_forecast(record, day_date(0), day_date(4))
@@ -505,7 +505,7 @@ def test_fruit_per_tree_counts_clusters_that_lost_everything() -> None:
     assert crop.fruit_by_potential == pytest.approx(0.8 * 50 * 5)
 
 
-def test_the_difference_from_the_target_is_given_in_fruit_and_in_money() -> None:
+def test_difference_from_target_is_given_as_fruit_count_and_value() -> None:
     block = made_block(fast_ones())
     trunk = trunk_cm2(girth_mm=math.pi * 40)
     assert trunk == pytest.approx(4 * math.pi)

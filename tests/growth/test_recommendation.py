@@ -67,11 +67,13 @@ def advice(
         (50, 300, Cause.WIDE_INTERVAL),
     ],
 )
-def test_the_interval_decides(low: float, high: float, expected: object) -> None:
+def test_confidence_interval_determines_the_recommendation(
+    low: float, high: float, expected: object
+) -> None:
     assert outcome(recommend(evidence(low, high))) is expected
 
 
-def test_a_wide_interval_says_how_many_clusters_are_needed_and_whether_there_is_time() -> None:
+def test_wide_interval_reports_clusters_needed_and_time_left() -> None:
     wide = evidence(50, 150)
     assert recommend(wide).obstacle == Obstacle(Cause.WIDE_INTERVAL, 70, 280)
     assert "210 more clusters" in format_reason(recommend(wide))
@@ -113,7 +115,7 @@ def test_an_alternative_matters_only_if_it_changes_the_code() -> None:
     ("diameter_mm", "today", "wording"),
     [(10.0, 4, "work until about May 19"), (10.0, 10, "Hand-thin"), (16.0, 4, "Hand-thin")],
 )
-def test_thin_again_says_until_when_thinners_work(
+def test_thin_again_reports_the_thinning_window(
     diameter_mm: float, today: int, wording: str
 ) -> None:
     window = ThinningWindow.extrapolate(on(4), diameter_mm, 1.0)

@@ -651,7 +651,7 @@ def test_sizes_by_camera_and_by_calipers_do_not_mix(tmp_path: Path) -> None:
 
 
 @given(content=st.binary(max_size=200))
-def test_fuzz_any_table_is_read_or_refused(
+def test_fuzz_any_table_is_read_or_rejected(
     content: bytes, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     try:
@@ -675,7 +675,7 @@ def test_archive_without_a_workbook_part_is_rejected(good_workbook: bytes, tmp_p
 
 
 @given(data=st.data())
-def test_fuzz_a_damaged_workbook_is_read_or_refused(
+def test_fuzz_a_corrupt_workbook_is_read_or_rejected(
     data: st.DataObject, good_workbook: bytes, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """Bytes are changed in one of its parts, or in the file itself if no part is chosen."""
@@ -883,7 +883,7 @@ def test_a_sheet_title_names_the_tree(tmp_path: Path) -> None:
     assert record.tree_of == {11: "1", 12: "1", 21: "2", 22: "2"}
 
 
-def test_a_date_that_only_one_row_has_is_named(tmp_path: Path) -> None:
+def test_date_in_only_one_row_is_reported(tmp_path: Path) -> None:
     rows = [f"2026-05-{day},{tag},1,{day}\n" for day in (10, 14) for tag in range(120)]
     rows[130] = rows[130].replace("-05-", "-06-")
     with pytest.raises(InputError, match="line 132"):

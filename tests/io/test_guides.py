@@ -24,7 +24,7 @@ def shown(heading: str) -> str:
     "heading",
     ["date,cluster,fruit,diameter_mm", "tree,cluster,fruit,diam.2026-05-10,diam.2026-05-14"],
 )
-def test_the_caliper_tables_of_the_guide(tmp_path: Path, heading: str) -> None:
+def test_caliper_tables_in_the_guide_are_read(tmp_path: Path, heading: str) -> None:
     path = tmp_path / "gala.csv"
     path.write_text(shown(heading))
     first, second = read_calipers(path).record.fruitlets
@@ -32,7 +32,7 @@ def test_the_caliper_tables_of_the_guide(tmp_path: Path, heading: str) -> None:
     assert [each.presence for each in second.sightings.values()][-1] is Presence.FALLEN
 
 
-def test_the_route_of_the_guide(tmp_path: Path) -> None:
+def test_route_in_the_guide_is_read(tmp_path: Path) -> None:
     path = tmp_path / "route.csv"
     path.write_text(shown("row,tree,tag"))
     assert [(each.tree, each.tag_id) for each in read_route(path).stops] == [

@@ -57,7 +57,7 @@ def test_lossless_images_are_read_as_rgb(
 
 
 @pytest.mark.parametrize("options", [[], [cv2.IMWRITE_JPEG_PROGRESSIVE, 1]])
-def test_jpegs_come_back_nearly_unchanged(tmp_path: Path, options: list[int]) -> None:
+def test_jpegs_round_trip_with_little_loss(tmp_path: Path, options: list[int]) -> None:
     smooth = cv2.GaussianBlur(RGB, (0, 0), 4)
     quality = [cv2.IMWRITE_JPEG_QUALITY, 98, *options]
     content = cv2.imencode(".jpg", smooth[..., ::-1], quality)[1].tobytes()
@@ -69,7 +69,7 @@ def test_a_jpeg_with_trailing_bytes_is_read(tmp_path: Path) -> None:
     assert read_image(saved(tmp_path, encode(".jpg", RGB) + b"\0" * 9)).shape == RGB.shape
 
 
-def test_a_pnm_header_may_hold_comments(tmp_path: Path) -> None:
+def test_pnm_header_may_contain_comments(tmp_path: Path) -> None:
     content = b"P5\n# made by hand\n32 # wide\n24\n255\n" + GRAY.tobytes()
     assert np.array_equal(read_image(saved(tmp_path, content)), GRAY_AS_RGB)
 
@@ -159,14 +159,14 @@ def test_thumbnail_end_marker_does_not_end_the_image(tmp_path: Path) -> None:
         read_image(saved(tmp_path, whole[: -len(JPEG) // 3]))
 
 
-def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
+def test_missing_files_and_folders_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(ImageReadError, match="does not exist"):
         read_image(tmp_path / "absent.png")
     with pytest.raises(ImageReadError, match="is a folder"):
         read_image(tmp_path)
 
 
-def test_a_pair_must_have_one_size(tmp_path: Path) -> None:
+def test_images_of_a_pair_must_have_the_same_size(tmp_path: Path) -> None:
     left = saved(tmp_path, PNG, "left.png")
     right = saved(tmp_path, encode(".png", RGB[:-1]), "right.png")
     assert [image.shape for image in read_pair(left, left)] == [RGB.shape, RGB.shape]
@@ -207,7 +207,7 @@ MUTATIONS: dict[str, Mutation] = {
     share=st.floats(0, 1, exclude_max=True),
     value=st.integers(0, 255),
 )
-def test_fuzz_damaged_images_are_read_or_refused(
+def test_fuzz_corrupt_images_are_read_or_rejected(
     tmp_path: Path, content: bytes, mutation: str, share: float, value: int
 ) -> None:
     damaged = MUTATIONS[mutation](content, int(share * len(content)), value)
@@ -223,7 +223,7 @@ def test_fuzz_damaged_images_are_read_or_refused(
 
 @settings(suppress_health_check=list(HealthCheck))
 @given(head=st.sampled_from([b"", PNG[:33], JPEG[:2], b"P6\n3 4\n255\n"]), tail=st.binary())
-def test_fuzz_random_bytes_are_read_or_refused(tmp_path: Path, head: bytes, tail: bytes) -> None:
+def test_fuzz_random_bytes_are_read_or_rejected(tmp_path: Path, head: bytes, tail: bytes) -> None:
     try:
         assert read_image(saved(tmp_path, head + tail)).ndim == 3
     except ImageReadError as error:

@@ -61,7 +61,7 @@ def test_missing_folder_is_not_created(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_link_stays_a_link(tmp_path: Path) -> None:
+def test_symlink_is_preserved(tmp_path: Path) -> None:
     (tmp_path / "real.csv").write_bytes(b"old")
     (tmp_path / "link.csv").symlink_to("real.csv")
     write_target(tmp_path / "link.csv", b"new")
@@ -69,7 +69,7 @@ def test_a_link_stays_a_link(tmp_path: Path) -> None:
     assert (tmp_path / "real.csv").read_bytes() == b"new"
 
 
-def test_a_pipe_stays_a_pipe(tmp_path: Path) -> None:
+def test_named_pipe_is_preserved(tmp_path: Path) -> None:
     pipe, heard = tmp_path / "out.csv", []
     os.mkfifo(pipe)
     reader = threading.Thread(target=lambda: heard.append(pipe.read_bytes()))

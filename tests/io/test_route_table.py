@@ -38,7 +38,7 @@ def test_spreadsheet_exports_are_read(tmp_path: Path, content: bytes) -> None:
 
 
 @pytest.mark.parametrize("name", ["route.xlsx", "route.csv"])
-def test_a_workbook_is_read_whatever_its_name(tmp_path: Path, name: str) -> None:
+def test_workbook_is_read_regardless_of_its_name(tmp_path: Path, name: str) -> None:
     book = Workbook()
     sheet = book.worksheets[0]
     sheet.title = "Sheet1"
@@ -86,7 +86,7 @@ def test_error_names_the_line(tmp_path: Path, content: bytes) -> None:
     assert str(found.value).startswith(BAD[content])
 
 
-def test_files_that_cannot_be_read(tmp_path: Path) -> None:
+def test_unreadable_files_are_rejected(tmp_path: Path) -> None:
     for path in (tmp_path / "absent.csv", tmp_path):
         with pytest.raises(InputError):
             read_route(path)

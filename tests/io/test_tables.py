@@ -114,7 +114,7 @@ def test_date_order_is_inferred_from_all_dates(
         (("",), "line 2: '' is not a date."),
     ],
 )
-def test_dates_that_are_refused(texts: tuple[str, ...], message: str) -> None:
+def test_invalid_dates_are_rejected(texts: tuple[str, ...], message: str) -> None:
     with pytest.raises(InputError) as refused:
         read(*texts)
     assert refused.value.message == message
@@ -174,7 +174,7 @@ DAYS = st.lists(st.dates(date(2020, 1, 1), date(2030, 12, 31)), min_size=1, max_
 
 
 @given(DAYS, st.sampled_from(["%d/%m/%Y", "%m/%d/%Y"]))
-def test_slashed_dates_are_read_right_or_refused(days: list[date], form: str) -> None:
+def test_slashed_dates_are_parsed_correctly_or_rejected(days: list[date], form: str) -> None:
     try:
         assert read(*(day.strftime(form) for day in days)) == days
     except InputError as refused:
@@ -183,7 +183,7 @@ def test_slashed_dates_are_read_right_or_refused(days: list[date], form: str) ->
 
 
 @given(st.text(max_size=30))
-def test_fuzz_any_text_is_a_date_or_refused(text: str) -> None:
+def test_fuzz_any_text_is_a_date_or_rejected(text: str) -> None:
     try:
         read(text)
     except InputError as refused:

@@ -22,7 +22,7 @@ def readers_of_this_module(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(map(str, folders)))
 
 
-def test_a_file_is_read_whole(tmp_path: Path) -> None:
+def test_file_is_read_completely(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"0123456789")
     assert read_untrusted(path, SMALL) == b"0123456789"

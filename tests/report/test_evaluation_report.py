@@ -33,7 +33,7 @@ def document() -> dict[str, Any]:
     return found
 
 
-def test_the_document_holds_both_tables_and_every_pair() -> None:
+def test_document_contains_both_tables_and_every_pair() -> None:
     found = document()
     (readings,) = found["result_sets"]
     assert found["calipers"] == {"persist_pct": 40.0, "abscise_pct": 60.0}
@@ -53,7 +53,7 @@ def test_the_document_holds_both_tables_and_every_pair() -> None:
     assert found["seconds_per_cluster"]["at the cluster"]["times_faster_than_calipers"] == 6.0
 
 
-def test_the_table_repeats_the_document_row_by_row() -> None:
+def test_table_rows_match_the_document() -> None:
     rows = list(csv.DictReader(io.StringIO(evaluation_csv(FOUND))))
     assert tuple(rows[0]) == CSV_COLUMNS
     values = {

@@ -85,7 +85,7 @@ def test_a_fruitlet_without_a_size_is_drawn_dashed() -> None:
 @pytest.mark.parametrize(
     "shape", [(48, 64, 3), (480, 640, 3), (480, 640), (1080, 1440, 3), (900, 1800, 3)]
 )
-def test_any_image_size_is_drawn_on(shape: tuple[int, ...]) -> None:
+def test_overlay_works_at_any_image_size(shape: tuple[int, ...]) -> None:
     picture = overlay(make_analysis_result(CLUSTER), np.full(shape, 90, np.uint8))
     assert picture.shape[1] == max(1440, shape[1])
     assert picture.dtype == np.uint8
@@ -125,7 +125,7 @@ def around(fruits: list[tuple[float, float]]) -> tuple[list[PlacedLabel], list[R
     return place_labels(wishes, Rect(0, 0, 600, 600), discs), discs
 
 
-def test_labels_cover_neither_each_other_nor_a_fruit() -> None:
+def test_labels_overlap_neither_each_other_nor_fruit() -> None:
     placed, discs = around([(280, 290), (325, 280), (300, 325), (340, 330), (260, 335), (300, 250)])
     rects = [p.rect for p in placed]
     for i, rect in enumerate(rects):

@@ -42,7 +42,7 @@ def browsed(page: Path, *options: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
 
 
-def test_a_heading_stays_with_what_follows_it() -> None:
+def test_headings_are_not_orphaned() -> None:
     rows = table(["a", "b", "c", "d"], [["1", "2", "3", "4"]], "<<<<")
     drawn = figure(element("svg", ""), "says")
     for first, kept in ((drawn, True), (element("p", "it"), True), (rows, False)):

@@ -95,7 +95,7 @@ def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
     assert walk.heard.next(Previewed).cue.visible_tags == (11,)
 
 
-def test_a_camera_that_is_plugged_in_again_is_found(walk: WalkHarness) -> None:
+def test_replugged_camera_is_found(walk: WalkHarness) -> None:
     walk.start()
     walk.live.submit(StartPreview())
     walk.heard.next(Previewed)

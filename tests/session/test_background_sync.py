@@ -58,7 +58,7 @@ def test_an_unreachable_remote_does_not_block_the_others(laptop: Laptop, tmp_pat
     assert run_query(laptop.path, summarize_sync).waiting == 0
 
 
-def test_a_new_remote_gets_the_photos_once(laptop: Laptop, tmp_path: Path) -> None:
+def test_captures_are_pushed_once_to_a_new_remote(laptop: Laptop, tmp_path: Path) -> None:
     stick = tmp_path / "stick"
     assert sync(laptop, str(stick)) == (SyncResult(str(stick), SyncOutcome.SENT, 1),)
     assert run_query(laptop.path, summarize_sync).target == str(stick)
@@ -66,7 +66,7 @@ def test_a_new_remote_gets_the_photos_once(laptop: Laptop, tmp_path: Path) -> No
     assert sync(laptop) == (SyncResult(str(stick), SyncOutcome.NO_NEW_PHOTOS),)
 
 
-def test_a_photo_that_cannot_be_sent_is_a_failure(laptop: Laptop, tmp_path: Path) -> None:
+def test_failed_upload_is_reported_as_a_failure(laptop: Laptop, tmp_path: Path) -> None:
     name = min(images(laptop.path))
     next(laptop.path.glob(f"objects/*/{name}")).unlink()
     (result,) = sync(laptop, str(tmp_path / "stick"))

@@ -24,5 +24,5 @@ def test_only_system_batteries_count(tmp_path: Path) -> None:
     assert read_batteries(tmp_path) == (Battery(87, "discharging"), Battery(4, "charging"))
 
 
-def test_a_machine_without_a_battery_has_none(tmp_path: Path) -> None:
+def test_missing_battery_gives_no_status(tmp_path: Path) -> None:
     assert read_batteries(tmp_path) == read_batteries(tmp_path / "absent") == ()

@@ -24,7 +24,7 @@ assert AIM.tag_id == DUE
         (FARTHEST_MM + 1, Zone.FAR),
     ],
 )
-def test_the_tag_is_near_good_or_far(range_mm: float, zone: Zone) -> None:
+def test_tag_range_is_classified_as_near_good_or_far(range_mm: float, zone: Zone) -> None:
     cue = compute_cue(DUE, [tag(DUE, range_mm)], None, flash_ready=True)
     assert (cue.zone, cue.range_mm) == (zone, range_mm)
 

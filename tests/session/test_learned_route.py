@@ -69,7 +69,7 @@ def test_tags_of_unknown_trees_have_no_next_tree(walk: WalkHarness) -> None:
     assert (state.tag_id, state.route) == (before.tag_id, before.route)
 
 
-def test_a_new_tag_shows_its_verdict_and_is_decided_on_like_any_other(walk: WalkHarness) -> None:
+def test_new_tag_gets_a_normal_verdict_and_decision(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot()
     assert state.tag_id is None and state.shown is not None

@@ -173,7 +173,7 @@ def test_lost_camera_is_reported_before_closing(walk: WalkHarness) -> None:
         assert (state.camera, walk.camera.closed) == (CameraState.LOST, 0)
 
 
-def test_a_walk_begins_without_a_camera(walk: WalkHarness) -> None:
+def test_walk_can_start_without_a_camera(walk: WalkHarness) -> None:
     walk.camera.plugged = False
     if walk.start().camera is not CameraState.LOST:
         walk.heard.until(lambda state: state.camera is CameraState.LOST)
@@ -270,7 +270,7 @@ def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     assert state.shown is not None and state.shown.stage is Stage.ANALYZED
 
 
-def test_fewer_fruitlets_ask_one_question(later: WalkHarness) -> None:
+def test_lower_fruitlet_count_prompts_once(later: WalkHarness) -> None:
     assert later.start().previous_count == 5
     state = later.shoot(
         make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
@@ -317,7 +317,7 @@ def test_nothing_can_have_dropped_on_first_visit(walk: WalkHarness) -> None:
     assert "This cluster has no earlier visit, so" in refused.message and state.marks == ()
 
 
-def test_each_missing_fruitlet_has_an_answer_of_its_own(later: WalkHarness) -> None:
+def test_each_missing_fruitlet_is_answered_separately(later: WalkHarness) -> None:
     later.start()
     state = later.shoot(
         make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
@@ -551,7 +551,7 @@ def test_every_decision_can_be_undone(walk: WalkHarness, name: str) -> None:
     assert refused.message == "There is nothing to undo."
 
 
-def test_marks_of_the_history_can_be_undone(walk: WalkHarness) -> None:
+def test_history_annotations_can_be_undone(walk: WalkHarness) -> None:
     walk.start()
     before = walk.shoot(make_walk_result(11, 3))
     assert before.shown is not None and before.shown.record.result is not None
@@ -591,7 +591,7 @@ def snapshot_state(state: WalkState) -> tuple[object, ...]:
     return (state.tag_id, state.route, shown.record, state.marks)
 
 
-def test_a_correction_of_the_tag_can_be_undone(walk: WalkHarness) -> None:
+def test_tag_correction_can_be_undone(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     walk.analysis.outcomes.append(make_walk_result(12))
@@ -634,7 +634,7 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
     assert walk.camera.taken == 0
 
 
-def test_all_clusters_are_done_where_all_were_accepted(walk: WalkHarness) -> None:
+def test_walk_is_complete_if_all_clusters_are_accepted(walk: WalkHarness) -> None:
     walk.store.append(Route(walk.made.block, walk.made.tags))
     for tag_id in walk.made.tags:
         walk.made.accept(walk.visit, tag_id)

@@ -58,7 +58,7 @@ def start_monitor(folder: Path) -> Iterator[RecordingMonitor]:
         yield found
 
 
-def test_each_step_of_a_walk_is_seen(tmp_path: Path) -> None:
+def test_monitor_sees_each_step_of_a_walk(tmp_path: Path) -> None:
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         seen.unseen("No walk has been started yet.")
         made = StoredWalk(store)
@@ -114,7 +114,7 @@ def test_unreadable_preview_is_skipped(content: bytes, tmp_path: Path) -> None:
     assert file.load() is None and file.get_mtime_s() is not None
 
 
-def test_a_folder_that_comes_later_is_found(tmp_path: Path) -> None:
+def test_folder_created_later_is_found(tmp_path: Path) -> None:
     folder = tmp_path / "data"
     with start_monitor(folder) as seen:
         seen.unseen(f"There is no data folder at {folder}.")
@@ -137,7 +137,7 @@ def test_monitor_recovers_when_database_returns(tmp_path: Path) -> None:
         seen.walk(lambda state: True)
 
 
-def test_a_database_that_is_locked_is_waited_for(tmp_path: Path) -> None:
+def test_monitor_waits_for_a_locked_database(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         StoredWalk(store).visit()
     with closing(sqlite3.connect(tmp_path / DATABASE_NAME, isolation_level=None)) as other:

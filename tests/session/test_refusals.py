@@ -39,7 +39,7 @@ SENTENCES = {
 
 
 @pytest.mark.parametrize("refused", SENTENCES, ids=str)
-def test_a_refusal_says_which_keys_help(refused: tuple[str, Alternative | None]) -> None:
+def test_refusal_message_names_the_relevant_keys(refused: tuple[str, Alternative | None]) -> None:
     told = to_notice(Refused(*refused))
     assert told is not None and told.bad and told.text == SENTENCES[refused]
 

@@ -45,7 +45,7 @@ def save(walk: WalkHarness, tag_id: int | None, retake_of: EntryId | None = None
         (Status.ACCEPT, False, SecondView(), 0),
     ],
 )
-def test_a_second_photo_during_a_walk(
+def test_second_capture_counts_as_a_retake(
     walk: WalkHarness, status: Status, presses_r: bool, command: Shoot | SecondView, expected: int
 ) -> None:
     walk.start()
@@ -59,7 +59,7 @@ def test_a_second_photo_during_a_walk(
     assert count_retaken(walk) == expected
 
 
-def test_an_accepted_capture_counts_only_when_it_is_taken_again(walk: WalkHarness) -> None:
+def test_accepted_capture_counts_only_if_retaken(walk: WalkHarness) -> None:
     walk.made.accept(walk.visit, 11)
     other_crew = walk.made.accept(walk.visit, 11)
     assert count_retaken(walk) == 0
@@ -80,7 +80,7 @@ def test_a_replacement_of_another_tag_or_a_discarded_one_does_not_count(walk: Wa
     assert count_retaken(walk) == 0
 
 
-def test_a_failed_analysis_is_settled_by_a_new_photo(walk: WalkHarness) -> None:
+def test_new_capture_resolves_a_failed_analysis(walk: WalkHarness) -> None:
     failed = save(walk, None)
     walk.store.append(AnalysisFailure(failed, "crashed", "The analysis crashed."))
     assert count_failed(walk.store.database, walk.visit) == 1

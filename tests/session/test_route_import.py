@@ -56,7 +56,7 @@ def import_with_confirmation(setup: WalkSetup, route: PlannedRoute) -> None:
 
 
 @pytest.mark.parametrize("labels", ["ABC", "123", "456", "ABCDEFG"])
-def test_trees_without_values_are_replaced_without_a_question(
+def test_trees_without_values_are_replaced_without_confirmation(
     setup: WalkSetup, labels: str
 ) -> None:
     setup.set_trees(5)
@@ -73,7 +73,7 @@ def test_trees_without_values_are_replaced_without_a_question(
         ("456", {"4": 63, "5": 64, "6": None}),
     ],
 )
-def test_counts_end_up_on_the_route_and_undo_restores_them(
+def test_counts_move_to_the_route_and_undo_restores_them(
     setup: WalkSetup, labels: str, expected: dict[str, float | None]
 ) -> None:
     setup.set_trees(5)
@@ -94,7 +94,7 @@ def test_counts_end_up_on_the_route_and_undo_restores_them(
     ],
     ids=["renamed", "split", "merged", "other tags"],
 )
-def test_counts_follow_the_tags_only_if_that_is_unambiguous(
+def test_counts_move_with_tags_only_if_unambiguous(
     setup: WalkSetup, labels: str, first_tag: int, expected: dict[str, float | None]
 ) -> None:
     setup.plan_route(make_route("AABC"))

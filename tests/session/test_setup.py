@@ -50,7 +50,7 @@ def north(told: DatedSetup) -> WalkSetup:
     return told.setup
 
 
-def test_at_first_nothing_is_set_up(told: DatedSetup) -> None:
+def test_initial_setup_is_empty(told: DatedSetup) -> None:
     setup = told.reload()
     state = setup.get_state()
     assert (setup.block, setup.visit, setup.operator, state.block) == (None, None, None, None)
@@ -60,7 +60,7 @@ def test_at_first_nothing_is_set_up(told: DatedSetup) -> None:
         setup.undo()
 
 
-def test_it_resumes_with_operator_block_and_visit(told: DatedSetup) -> None:
+def test_setup_resumes_with_operator_block_and_visit(told: DatedSetup) -> None:
     told.setup.sign_in("Ana")
     told.setup.sign_in("Bo")
     told.setup.sign_in("Ana")
@@ -107,7 +107,7 @@ def test_full_disk_does_not_prevent_start(
         assert (setup.block, setup.visit) == (north.block, None)
 
 
-def test_the_next_day_gets_a_visit_of_its_own(told: DatedSetup, north: WalkSetup) -> None:
+def test_next_day_starts_a_new_visit(told: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
     told.day += timedelta(days=3)
     setup = told.reload()
@@ -166,7 +166,7 @@ def test_date_may_advance_during_visit(told: DatedSetup, north: WalkSetup) -> No
     assert north.check_date() is None, "the clock was put right"
 
 
-def test_overridden_clock_is_not_questioned_again(told: DatedSetup, north: WalkSetup) -> None:
+def test_overridden_clock_warning_is_not_repeated(told: DatedSetup, north: WalkSetup) -> None:
     told.day = date(2000, 1, 1)
     north.open_visit(FIRST_DAY)
     assert north.check_date() is None
@@ -182,7 +182,7 @@ def test_a_walk_past_midnight_stays_one_visit(hour: int, minute: int, expected: 
     assert to_visit_date(Moment(local - timedelta(hours=2), 120, "boot", 0)) == expected
 
 
-def test_trees_numbers_and_sprays(told: DatedSetup, north: WalkSetup) -> None:
+def test_trees_numbers_and_sprays_are_stored(told: DatedSetup, north: WalkSetup) -> None:
     north.set_trees(3)
     trees = north.get_state().trees
     north.set_setting(BLOOM, 120)
@@ -227,7 +227,9 @@ def route_file(folder: Path, text: str = "tree,tag\nA,5\nA,3\nB,8\n") -> Path:
     return path
 
 
-def test_a_route_is_one_change(told: DatedSetup, north: WalkSetup, tmp_path: Path) -> None:
+def test_route_import_is_a_single_change(
+    told: DatedSetup, north: WalkSetup, tmp_path: Path
+) -> None:
     assert north.plan_route(read_route(route_file(tmp_path))) == "The route has 3 tags in 2 trees."
     north.open_visit(FIRST_DAY)
     assert north.visit is not None

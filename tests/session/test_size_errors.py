@@ -100,7 +100,7 @@ SECOND_VIEW = ((11.6, 0.05), (9.3, 0.3), (9.1, None), (None, None))
 COUNT = [(11.6, 0.05), (9.0, 0.1), (9.5, 0.1), (8.9, 0.1)]
 
 
-def test_growth_and_screens_take_the_same_view(capsys: Capture, tmp_path: Path) -> None:
+def test_growth_and_screens_use_the_same_view(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "field", sd_mm=0.1)
     with small_store(field) as store:
         walk = StoredWalk(store)

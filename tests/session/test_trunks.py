@@ -38,7 +38,7 @@ def test_girths_and_diameters_with_their_unit(written: str, expected_mm: float) 
         ("900 cm", "A girth of 900.0 cm is implausible"),
     ],
 )
-def test_nothing_is_guessed(written: str, why: str) -> None:
+def test_ambiguous_trunk_size_is_rejected(written: str, why: str) -> None:
     with pytest.raises(InputError, match=why):
         parse_girth_mm(written)
 

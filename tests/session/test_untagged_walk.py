@@ -79,7 +79,7 @@ def test_capture_can_be_retaken_and_decision_undone(free: WalkHarness) -> None:
     assert undone.tag_id == first.tag_id
 
 
-def test_commands_that_need_tag_are_refused(free: WalkHarness) -> None:
+def test_commands_that_need_tag_are_rejected(free: WalkHarness) -> None:
     free.start()
     refused, _ = free.after(SecondView(), Refused)
     assert refused.message == "This cluster has no photo yet."

@@ -77,7 +77,7 @@ def test_correction_records_author_and_reason_in_new_row(store: Store, setup: Wa
     assert kept == [{"day": "2000-01-01"}]
 
 
-def test_the_corrected_day_counts_everywhere(store: Store, setup: WalkSetup) -> None:
+def test_corrected_date_applies_everywhere(store: Store, setup: WalkSetup) -> None:
     database = store.database
     wrong = [visit.day for visit in list_visits(database, block(setup))]
     visit = correct(setup)
@@ -120,7 +120,7 @@ def test_two_halves_of_a_day_count_as_one(store: Store, setup: WalkSetup) -> Non
     assert [each.days for each in group_visits(record)] == [(FIRST_DAY,)]
 
 
-def test_sizes_by_caliper_go_with_their_visit(store: Store, setup: WalkSetup) -> None:
+def test_caliper_sizes_move_with_their_visit(store: Store, setup: WalkSetup) -> None:
     def matched() -> list[date]:
         sizes = list_caliper_sizes(store.database, block(setup))
         return [

@@ -40,7 +40,7 @@ def posed(seed: int) -> Renderer:
 
 
 @given(seed=st.integers(0, 10**6))
-def test_a_block_is_the_same_from_the_same_seed(seed: int) -> None:
+def test_equal_seeds_give_equal_blocks(seed: int) -> None:
     assert BlockPlan.plan(seed, 3) == BlockPlan.plan(seed, 3)
 
 
@@ -108,7 +108,7 @@ def test_disparity_finds_the_same_surface_in_the_other_image(
     assert np.median(np.abs(right.depth_mm[rows, there] - left.depth_mm[rows, columns])) < 0.3
 
 
-def test_visible_masks_lie_inside_whole_ones_and_do_not_overlap(
+def test_visible_masks_lie_inside_amodal_masks_and_do_not_overlap(
     renderer: Renderer, left: CameraView
 ) -> None:
     taken = np.zeros((WINDOW.height, WINDOW.width), int)
@@ -153,7 +153,7 @@ def test_captures_of_a_day_have_distinct_times() -> None:
     assert len(times) == 300
 
 
-def test_the_printed_tag_reads_as_its_id() -> None:
+def test_printed_tag_decodes_to_its_id() -> None:
     print_u8 = np.pad((tag_image(17) * 255).astype(np.uint8), 40, constant_values=255)
     assert [tag.id for tag in detect_tags(print_u8)] == [17]
 

@@ -55,7 +55,7 @@ def test_fewer_fruitlets_than_before_require_confirmation() -> None:
 
 
 @pytest.mark.parametrize("eye", ["left", "right"])
-def test_tag_is_detected_where_the_result_says(eye: str) -> None:
+def test_tag_is_detected_at_its_reported_position(eye: str) -> None:
     (sketch,) = drawn(1, 0)
     reading = load_result(sketch.text)
     assert reading.tag is not None

@@ -87,7 +87,7 @@ def test_second_run_copies_only_new_rows(walk: StoredWalk, address: str) -> None
     assert run_mirror(walk, address) == MirrorResult(first.rows + 2, 2)
 
 
-def test_rows_that_come_late_fill_the_gap(walk: StoredWalk, address: str) -> None:
+def test_late_rows_fill_the_gap(walk: StoredWalk, address: str) -> None:
     """At the office, one USB drive may arrive days after a later one."""
     store = walk.store
     entry = fetch_rows(store.database, "SELECT * FROM entry ORDER BY seq DESC LIMIT 1")[0]
@@ -116,9 +116,7 @@ def test_rows_that_come_late_fill_the_gap(walk: StoredWalk, address: str) -> Non
         f"mysql://me:{SECRET}@office",
     ],
 )
-def test_a_password_in_the_address_is_refused_and_not_repeated(
-    walk: StoredWalk, written: str
-) -> None:
+def test_password_in_the_url_is_rejected_and_not_printed(walk: StoredWalk, written: str) -> None:
     with pytest.raises(InputError) as caught:
         run_mirror(walk, written)
     assert SECRET not in str(caught.value)
@@ -178,7 +176,7 @@ def test_command_reports_row_count(capsys: Capture, walk: StoredWalk, address: s
     assert json.loads(out)["new"] == 0
 
 
-def test_the_command_never_repeats_a_password(capsys: Capture, tmp_path: Path) -> None:
+def test_command_never_prints_a_password(capsys: Capture, tmp_path: Path) -> None:
     address = f"postgresql://me:{SECRET}@office/orchard"
     found = run(capsys, "office", "mirror", address, "--db", tmp_path / "none.db")
     assert_one_line_error(*found, ExitCode.BAD_INPUT)

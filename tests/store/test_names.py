@@ -69,7 +69,7 @@ def test_route_import_finds_the_block_and_tree(capsys: Capture, tmp_path: Path) 
         assert list(get_trees(store.database, block)) == [tree]
 
 
-def test_an_invisible_tree_name_is_refused(tmp_path: Path) -> None:
+def test_an_invisible_tree_name_is_rejected(tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n\u200b,1\n", encoding="utf-8")
     with pytest.raises(InputError):

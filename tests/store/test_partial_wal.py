@@ -11,7 +11,7 @@ from fieldcam.store.rows.orchard import Block
 
 
 @pytest.mark.parametrize("written_bytes", [0, 31, 32, 56])
-def test_the_folder_opens_with_all_that_was_committed(tmp_path: Path, written_bytes: int) -> None:
+def test_folder_opens_with_all_committed_rows(tmp_path: Path, written_bytes: int) -> None:
     running, killed = tmp_path / "running", tmp_path / "killed"
     with small_store(running) as store:
         north = store.ensure_block(Block("North"))

@@ -125,7 +125,7 @@ def test_blocks_with_same_name_stay_separate(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("opened", [lambda path: open_store(path, DataKind.FIELD), open_read_only])
-def test_nothing_is_written_where_the_database_is_lost(
+def test_nothing_is_written_if_the_database_is_lost(
     tmp_path: Path, opened: Callable[[Path], object]
 ) -> None:
     store_two_visits(tmp_path)
@@ -257,7 +257,7 @@ def test_recovery_needs_exclusive_access(tmp_path: Path) -> None:
         recover(tmp_path)
 
 
-def test_there_must_be_something_to_recover(tmp_path: Path) -> None:
+def test_recovery_without_data_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(StorageError, match="no data folder"):
         recover(tmp_path)
 
@@ -299,7 +299,9 @@ def test_unreadable_database_is_reported(tmp_path: Path) -> None:
     assert "0 lost" not in lines
 
 
-def test_the_command_says_what_it_did(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_recover_command_reports_its_changes(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     store_two_visits(tmp_path, pictures=1)
     (tmp_path / DATABASE_NAME).unlink()
     with small_store(tmp_path / "other"):

@@ -28,7 +28,7 @@ def rows_of(kind: type[Row]) -> st.SearchStrategy[Row]:
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.table)
-def test_what_is_written_is_read_back(kind: type[Row]) -> None:
+def test_rows_round_trip(kind: type[Row]) -> None:
     @settings(max_examples=25)
     @given(rows_of(kind))
     def check(row: Row) -> None:

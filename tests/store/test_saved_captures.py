@@ -23,7 +23,7 @@ from fieldcam.types import DataKind, ImageU8, PixelFormat, RawPair
     ("shape", "pixel_format"),
     [((6, 8), PixelFormat.BAYER_RG8), ((6, 8, 3), PixelFormat.RGB8)],
 )
-def test_a_saved_pair_comes_back_unchanged(
+def test_saved_pair_round_trips(
     tmp_path: Path, shape: tuple[int, ...], pixel_format: PixelFormat
 ) -> None:
     taken_at = START + timedelta(milliseconds=250)
@@ -34,7 +34,7 @@ def test_a_saved_pair_comes_back_unchanged(
         np.testing.assert_array_equal(getattr(back, field.name), getattr(raw, field.name))
 
 
-def test_the_same_image_is_kept_once(tmp_path: Path) -> None:
+def test_identical_images_are_deduplicated(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.FIELD) as store:
         first, second = store.save(raw_pair()), store.save(raw_pair())
     assert first.left == second.left
@@ -71,7 +71,7 @@ def test_row_is_written_after_images_and_sidecar(
 
 
 @pytest.mark.parametrize("text", ["", "{}", "[]", '{"kind": "other"}'])
-def test_a_damaged_marker_is_refused(tmp_path: Path, text: str) -> None:
+def test_a_corrupt_marker_is_rejected(tmp_path: Path, text: str) -> None:
     (tmp_path / "fieldcam-data.json").write_text(text)
     with pytest.raises(StorageError):
         open_data_folder(tmp_path, DataKind.FIELD)
@@ -88,7 +88,7 @@ def test_data_folder_location(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     assert resolve_data_path(tmp_path / "option") == tmp_path / "option"
 
 
-def test_a_capture_whose_files_are_gone_is_a_storage_error(tmp_path: Path) -> None:
+def test_missing_capture_files_raise_a_storage_error(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.FIELD) as store:
         saved = store.save(raw_pair())
     saved.right.unlink()
@@ -119,7 +119,7 @@ def test_fuzz_raw_images_decode_or_give_clean_error(noise: bytes, cut: int) -> N
             assert image.dtype == np.uint8
 
 
-def test_a_damaged_copy_is_not_read(tmp_path: Path) -> None:
+def test_a_corrupt_copy_is_not_read(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.FIELD) as store:
         saved = store.save(raw_pair())
         content = bytearray(saved.right.read_bytes())

@@ -54,7 +54,7 @@ steps = st.lists(
 
 @settings(max_examples=25)
 @given(steps)
-def test_the_last_decision_that_was_not_undone_counts(
+def test_latest_active_decision_applies(
     walk: StoredWalk,
     steps: list[Action | tuple[bool, int]],
 ) -> None:
@@ -118,7 +118,7 @@ def test_each_row_has_author_time_and_reason(tmp_path: Path) -> None:
         assert (found[after]["utc_offset_min"], found[after]["boot"]) == (120, "boot")
 
 
-def test_a_failed_append_leaves_nothing_and_no_gap(tmp_path: Path) -> None:
+def test_failed_append_rolls_back_without_a_gap(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         before = numbers(store)
         with pytest.raises(sqlite3.IntegrityError):
@@ -139,7 +139,7 @@ def test_current_row_does_not_depend_on_clock(tmp_path: Path) -> None:
     assert found == [{"action": "accept"}]
 
 
-def test_the_same_block_operator_and_visit_are_made_once(tmp_path: Path) -> None:
+def test_block_operator_and_visit_are_created_only_once(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         walk = StoredWalk(store)
         assert store.ensure_block(Block("North")) == walk.block

@@ -49,7 +49,7 @@ def size(walk: StoredWalk, fruit: str, diameter_mm: float, tag_id: int = 11) -> 
     return CaliperSize(walk.block, tag_id, FIRST_DAY, fruit, diameter_mm)
 
 
-def test_the_last_size_of_a_fruit_on_a_day_counts(walk: StoredWalk) -> None:
+def test_latest_daily_size_of_a_fruit_applies(walk: StoredWalk) -> None:
     store = walk.store
     later = CaliperSize(walk.block, 11, FIRST_DAY + timedelta(2), "fl1", 11.0, "sizes.csv")
     store.append(size(walk, "fl1", 9.0), size(walk, "fl2", 8.0), later)
@@ -89,7 +89,7 @@ NAMES = st.lists(st.tuples(st.integers(0, 2), st.sampled_from("abc"), st.boolean
 
 @settings(max_examples=25)
 @given(said=NAMES)
-def test_a_fruitlet_has_one_name_and_a_name_one_fruitlet(
+def test_fruitlets_and_names_are_one_to_one(
     crowded: StoredWalk, said: list[tuple[int, str, bool]]
 ) -> None:
     """The store is compared with a simple model of the annotations that were not undone."""
@@ -208,7 +208,7 @@ def test_later_clock_wins_between_concurrent_devices(
     assert get_fruit_names(database, reading) == {0: "late"}
 
 
-def test_captures_that_count_on_each_visit(walk: StoredWalk) -> None:
+def test_active_captures_of_each_visit(walk: StoredWalk) -> None:
     store, first, second, third = walk.store, walk.visit(), walk.visit(2), walk.visit(4)
     fewest, early, late = (walk.accept(first, 11, n) for n in (3, 5, 4))
     discarded = walk.accept(first, 11, 6)

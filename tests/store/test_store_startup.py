@@ -86,7 +86,7 @@ def test_orphaned_pair_waits_if_disk_is_full(
         assert len(run_startup_check(store).cleanup.captures) == 1
 
 
-def test_files_that_make_no_pair_stay_as_they_are(tmp_path: Path) -> None:
+def test_unpaired_files_are_unchanged(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         single = store.objects.save(b"P5\n1 1\n255\n0", ".pgm")
         report = run_startup_check(store)
@@ -100,7 +100,7 @@ def test_files_that_make_no_pair_stay_as_they_are(tmp_path: Path) -> None:
         assert run_startup_check(store).problems[0].fault is FileFault.CHANGED
 
 
-def test_temporary_files_are_swept_unless_someone_writes(tmp_path: Path) -> None:
+def test_temporary_files_are_removed_unless_a_writer_is_active(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         store.save(raw_pair())
         left_over = next((tmp_path / "objects").iterdir()) / ".x.pgm.123.part"
@@ -165,7 +165,7 @@ def test_captures_with_missing_files_are_named_by_tag_and_day(
     assert "Restore them" in sentence and saved.left.name[:8] not in sentence
 
 
-def test_only_first_of_many_damaged_files_are_named(tmp_path: Path) -> None:
+def test_only_first_of_many_corrupt_files_are_named(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
         for days_later in (0, 1):
@@ -194,7 +194,7 @@ def test_corrupt_page_gives_one_line_error(tmp_path: Path) -> None:
         small_store(tmp_path)
 
 
-def test_a_database_of_a_newer_version_is_refused(tmp_path: Path) -> None:
+def test_a_database_of_a_newer_version_is_rejected(tmp_path: Path) -> None:
     small_store(tmp_path).close()
     with sqlite3.connect(tmp_path / "fieldcam.db") as connection:
         connection.execute(f"PRAGMA user_version={SCHEMA_VERSION + 1}")
@@ -203,7 +203,7 @@ def test_a_database_of_a_newer_version_is_refused(tmp_path: Path) -> None:
         small_store(tmp_path)
 
 
-def test_a_database_of_another_program_is_refused(tmp_path: Path) -> None:
+def test_a_database_of_another_program_is_rejected(tmp_path: Path) -> None:
     with sqlite3.connect(tmp_path / "fieldcam.db") as connection:
         connection.execute("CREATE TABLE theirs (x)")
     connection.close()
@@ -211,7 +211,7 @@ def test_a_database_of_another_program_is_refused(tmp_path: Path) -> None:
         small_store(tmp_path)
 
 
-def test_a_database_older_than_0_1_0_is_refused(tmp_path: Path) -> None:
+def test_a_database_older_than_0_1_0_is_rejected(tmp_path: Path) -> None:
     small_store(tmp_path).close()
     with closing(sqlite3.connect(tmp_path / "fieldcam.db")) as connection:
         connection.execute("PRAGMA user_version=3")
@@ -294,7 +294,7 @@ def test_another_process_can_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may write to any folder")
-def test_a_read_only_folder(tmp_path: Path) -> None:
+def test_read_only_folder(tmp_path: Path) -> None:
     small_store(tmp_path).close()
     modes = {p: stat.S_IMODE(p.stat().st_mode) for p in (tmp_path, *tmp_path.iterdir())}
     try:

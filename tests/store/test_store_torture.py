@@ -62,7 +62,7 @@ def test_a_full_disk_loses_nothing(small_disk: Path) -> None:
     assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, False)
 
 
-def test_a_disk_that_is_full_at_the_start_can_be_read(small_disk: Path) -> None:
+def test_disk_that_is_full_at_startup_is_readable(small_disk: Path) -> None:
     result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} begin-full {small_disk}")
     assert result["opened"] and result["left"] > 0
     assert result["loose"] == result["left"]

@@ -104,7 +104,7 @@ HAPPENED: dict[str, tuple[Callable[[StoredWalk, str], object], ClusterState, int
 
 
 @pytest.mark.parametrize(("happened", "state", "next_tag"), HAPPENED.values(), ids=HAPPENED)
-def test_the_state_of_a_cluster(
+def test_cluster_state(
     walk: StoredWalk,
     happened: Callable[[StoredWalk, str], object],
     state: ClusterState,
@@ -186,7 +186,7 @@ MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], in
 @pytest.mark.parametrize(
     ("mark", "expected"), [case[1:] for case in MARKS], ids=[c[0] for c in MARKS]
 )
-def test_what_to_expect_of_a_cluster(
+def test_cluster_expectation(
     walk: StoredWalk,
     mark: Callable[[str, str], FruitletMark | TargetCorrection],
     expected: int,
@@ -213,7 +213,7 @@ def test_expectation_uses_only_earlier_accepted_captures(walk: StoredWalk) -> No
     assert get_expectation(walk.store.database, third, 11) == Expectation(11, 5)
 
 
-def test_a_clusters_history(walk: StoredWalk) -> None:
+def test_cluster_history(walk: StoredWalk) -> None:
     first, second = walk.visit(), walk.visit(3)
     early = walk.accept(first, 11, fruitlets=5)
     late = walk.take(second, 11).key

@@ -135,7 +135,7 @@ def test_rows_sent_by_both_versions_agree_at_the_office(old: Path) -> None:
     assert content(office.path).keys() >= content(laptop.path).keys()
 
 
-def test_a_damaged_old_database_is_salvaged(old: Path) -> None:
+def test_a_corrupt_old_database_is_salvaged(old: Path) -> None:
     database = old / "annotated" / "fieldcam.db"
     ((page,),) = query(database, "SELECT rootpage FROM sqlite_schema WHERE name = 'event_visit'")
     ((page_bytes,),) = query(database, "PRAGMA page_size")
@@ -148,7 +148,7 @@ def test_a_damaged_old_database_is_salvaged(old: Path) -> None:
     assert query(database, "SELECT * FROM fruitlet_match ORDER BY id") == matches
 
 
-def test_the_flat_views_answer_the_usual_questions(old: Path) -> None:
+def test_flat_views_support_common_queries(old: Path) -> None:
     small_store(old / "laptop").close()
     database = old / "laptop" / "fieldcam.db"
     assert query(database, "SELECT date, clusters, captures FROM visits ORDER BY date") == [

@@ -115,7 +115,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
 
 
 @pytest.mark.parametrize(("harm", "said"), FAULTS.values(), ids=FAULTS)
-def test_each_fault_is_named_and_left_as_it_is(
+def test_each_fault_is_reported_and_not_repaired(
     folder: Path, capsys: Capture, harm: Callable[[Path], object], said: str
 ) -> None:
     harm(folder)

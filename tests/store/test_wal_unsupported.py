@@ -72,6 +72,6 @@ def test_doctor_reports_unsupported_disk(
     assert check["health"] == "bad" and "write-ahead log" in check["text"]
 
 
-def test_a_good_disk_is_left_as_it_was(tmp_path: Path) -> None:
+def test_supported_disk_is_unchanged(tmp_path: Path) -> None:
     check_disk(tmp_path)
     assert list(tmp_path.iterdir()) == []

@@ -39,7 +39,7 @@ def test_invalid_key_is_rejected(tmp_path: Path, content: str, said: str) -> Non
 
 
 @pytest.mark.parametrize("name", ['a"b', "a\\b", "a\nb"])
-def test_a_folder_cannot_break_out_of_its_line(tmp_path: Path, name: str) -> None:
+def test_folder_name_cannot_inject_into_authorized_keys(tmp_path: Path, name: str) -> None:
     key = tmp_path / "id.pub"
     key.write_text(KEY)
     with pytest.raises(InputError, match="Choose one without quotes"):

@@ -122,7 +122,7 @@ def test_rows_in_many_files_all_arrive(
     assert content(spare.path).items() >= content(laptop.path).items()
 
 
-def test_a_device_waits_until_the_office_knows_it(tmp_path: Path, inbox: Path) -> None:
+def test_device_is_not_ingested_until_admitted(tmp_path: Path, inbox: Path) -> None:
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
     laptop.send(inbox)

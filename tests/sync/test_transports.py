@@ -112,7 +112,7 @@ def test_existing_and_corrupt_files_are_not_sent(target: str, tmp_path: Path) ->
     assert (back / paths[1]).read_bytes() == b"two"
 
 
-def test_a_damaged_file_is_sent_again(target: str, tmp_path: Path) -> None:
+def test_a_corrupt_file_is_sent_again(target: str, tmp_path: Path) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
     laptop.walk(11)
     laptop.send(target)
@@ -172,7 +172,7 @@ def test_option_like_target_is_treated_as_path(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "text", ["s3://id:sesame@bucket/x", "s3://id:a/sesame@bucket", "sftp://crew:sesame@office/x"]
 )
-def test_a_secret_in_an_address_is_neither_kept_nor_repeated(text: str) -> None:
+def test_secret_in_a_url_is_neither_stored_nor_printed(text: str) -> None:
     with pytest.raises(InputError) as refused:
         normalize_address(text)
     assert "sesame" not in str(refused.value)

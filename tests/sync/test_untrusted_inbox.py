@@ -134,7 +134,7 @@ def test_invalid_row_blocks_only_dependent_rows(
     assert laptop.get_sync_status().confirmed == 1
 
 
-def test_hostile_names_and_links_are_not_followed(inbox: Path, tmp_path: Path) -> None:
+def test_malicious_paths_and_symlinks_are_not_followed(inbox: Path, tmp_path: Path) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
     laptop.send(inbox)
     office.admit(laptop)

@@ -50,7 +50,7 @@ def analyzed(root: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 
 @needs_systemd
 @pytest.mark.parametrize("unit", NAMES)
-def test_systemd_finds_nothing_wrong(installed: Path, unit: str) -> None:
+def test_units_pass_systemd_verification(installed: Path, unit: str) -> None:
     done = analyzed(installed, "verify", unit)
     assert (done.returncode, done.stdout + done.stderr) == (0, "")
 
@@ -91,7 +91,9 @@ def files(root: Path) -> set[Path]:
     return {path.relative_to(root) for path in root.rglob("*") if not path.is_dir()}
 
 
-def test_install_is_repeatable_and_remove_takes_all_of_it(tmp_path: Path, capsys: Capture) -> None:
+def test_install_is_idempotent_and_remove_deletes_everything(
+    tmp_path: Path, capsys: Capture
+) -> None:
     def run(action: str) -> set[str]:
         assert main(["systemd", action, "--root", str(tmp_path)]) == ExitCode.OK
         return set(placings(capsys).values())

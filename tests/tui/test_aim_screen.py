@@ -76,7 +76,7 @@ COLUMNS = 46
 
 
 @pytest.mark.parametrize("sentence", CUES)
-def test_the_cue_says_what_to_do_next(sentence: str) -> None:
+def test_cue_shows_the_next_action(sentence: str) -> None:
     banner = build_aim_banner(AIM, CUES[sentence], AutoCapture())
     assert sentence in banner.message
     assert (
@@ -184,7 +184,7 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
     assert drive(SMALL, script).walk.asked == [Shoot()] * 4
 
 
-def test_arrows_and_big_buttons_work_here_too() -> None:
+def test_arrow_keys_and_big_buttons_work_while_aiming() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a", "left", "right", "k")
@@ -220,7 +220,7 @@ def test_auto_capture_fires_when_enabled() -> None:
     drive(SMALL, script)
 
 
-def test_nothing_fires_behind_another_screen() -> None:
+def test_auto_capture_does_not_fire_behind_another_screen() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a", "g", "question_mark")
@@ -260,7 +260,7 @@ def test_camera_loss_and_recovery_are_shown() -> None:
 
 
 @pytest.mark.parametrize("automatic", [True, False])
-def test_after_an_acceptance_automatic_aiming_goes_on(tmp_path: Path, automatic: bool) -> None:
+def test_automatic_aiming_continues_after_acceptance(tmp_path: Path, automatic: bool) -> None:
     stops = tuple(
         replace(stop, state=ClusterState.ACCEPTED) if stop.tag_id == DUE else stop
         for stop in ROUTE.stops

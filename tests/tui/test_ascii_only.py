@@ -48,19 +48,19 @@ def test_utf8_is_detected_from_locale(environ: dict[str, str], expected: bool) -
         ("\x1b[1;31mRETAKE\x1b[0m", "\x1b[1;31mRETAKE\x1b[0m"),
     ],
 )
-def test_the_nearest_ascii(text: str, expected: str) -> None:
+def test_text_is_transliterated_to_ascii(text: str, expected: str) -> None:
     assert to_ascii(text) == expected
 
 
 @given(st.text())
-def test_fuzz_any_text_becomes_ascii_of_its_width(text: str) -> None:
+def test_fuzz_ascii_transliteration_preserves_width(text: str) -> None:
     found = to_ascii(text)
     assert found.isascii()
     if text.isprintable():
         assert cell_len(found) == sum(map(cell_len, text))
 
 
-def test_the_app_in_a_locale_without_utf8(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_app_runs_in_a_non_utf8_locale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LC_ALL", "C")
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
         terminal.wait_for("aim and press Space")

@@ -53,7 +53,7 @@ def chosen(driven: AppDriver) -> int | None:
     return driven.app.screen.query_one(SizesView).chosen
 
 
-def test_a_fruitlet_is_picked_by_key_and_measured(at_tag: AtTag) -> None:
+def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         await driven.press("v", "down", "down", "c")
@@ -138,7 +138,7 @@ def test_agreement_line_text(found: Agreement | None, words: str) -> None:
 @SIZES
 @pytest.mark.parametrize("pictures", [ImageStyle.BLOCKS, ImageStyle.CELLS])
 @pytest.mark.parametrize("screen", ["Walk", "Cluster"])
-def test_a_click_on_a_fruitlet_picks_it(
+def test_clicking_a_fruitlet_selects_it(
     at_tag: AtTag, size: tuple[int, int], pictures: ImageStyle, screen: str
 ) -> None:
     async def script(driven: AppDriver) -> None:

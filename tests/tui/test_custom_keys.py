@@ -20,7 +20,7 @@ def read(folder: Path, text: str) -> CustomKeys:
     return read_keys(path, BINDING_GROUPS)
 
 
-def test_commands_get_the_keys_that_the_file_names(tmp_path: Path) -> None:
+def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
     assert read_keys(tmp_path / "keys.toml", BINDING_GROUPS) == CustomKeys()
     found = read(
         tmp_path,
@@ -102,7 +102,7 @@ def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
     assert len(found.problems) == 2 and not found.keymap
 
 
-def test_help_footer_and_buttons_name_the_keys_of_the_file(tmp_path: Path) -> None:
+def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
     found = read(tmp_path, 'accept = "f5"\nretake = "j"\nnote = "f6"\ncapture = "f7"\n')
     assert found.problems == ()
 

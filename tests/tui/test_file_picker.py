@@ -13,7 +13,7 @@ from fieldcam.tui.dialogs.setup import SetupDialogs
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
-def test_a_table_is_found_by_keys(
+def test_table_can_be_selected_by_keyboard(
     size: tuple[int, int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = tmp_path / "media/home"

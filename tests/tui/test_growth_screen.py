@@ -192,7 +192,7 @@ def test_only_changed_clusters_are_tracked_again(
     drive(SMALL, script)
 
 
-def test_a_cluster_of_the_list_is_opened(grown: Grown) -> None:
+def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")

@@ -51,7 +51,7 @@ KEYS = {
 
 
 @pytest.mark.parametrize("title", OPENED)
-def test_help_explains_the_screen_that_it_is_pressed_on(title: str) -> None:
+def test_help_describes_the_current_screen(title: str) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press(*KEYS[title], "question_mark")

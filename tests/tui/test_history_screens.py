@@ -169,7 +169,7 @@ def test_key_information_fits_in_80_columns(past: Past, view: int) -> None:
     assert "undecided: Enter goes to Walk" in line[:79]
 
 
-def test_what_was_marked_is_shown(past: Past) -> None:
+def test_annotations_are_shown(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v")
@@ -241,7 +241,7 @@ def test_no_missing_clusters_is_reported(past: Past) -> None:
     )
 
 
-def test_the_analysis_can_be_started_again(past: Past) -> None:
+def test_analysis_can_be_restarted(past: Past) -> None:
     off = AnalysisStatus(AnalysisState.STOPPED, pending=2, restarts=5, last_error="It hung.")
 
     async def script(driven: AppDriver) -> None:
@@ -290,7 +290,7 @@ def test_unreadable_store_is_reported(past: Past) -> None:
     drive(SMALL, script)
 
 
-def test_each_screen_is_reached_in_three_ways_and_left_in_two(past: Past) -> None:
+def test_each_screen_can_be_opened_three_ways_and_closed_two_ways(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         for key, name in NAMES.items():
@@ -324,7 +324,7 @@ def test_history_screens_link_to_each_other(past: Past) -> None:
     drive(SMALL, script)
 
 
-def test_bars_of_sizes_by_day() -> None:
+def test_daily_size_bars() -> None:
     days = [
         (date(2026, 5, 21), [7.2, 7.9, 8.0, 9.5]),
         (date(2026, 5, 23), []),

@@ -24,7 +24,7 @@ async def burst(driven: AppDriver, text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["North\rHome\rGala\r", "Norx\bth\tHome\tGala\r"])
-def test_each_text_gets_into_its_field(text: str) -> None:
+def test_typed_text_reaches_the_correct_field(text: str) -> None:
     taken: list[object] = []
 
     async def script(driven: AppDriver) -> None:
@@ -49,7 +49,7 @@ def test_letters_of_note_are_not_commands(key: str) -> None:
     ]
 
 
-def test_a_question_that_is_asked_again_begins_empty() -> None:
+def test_reopened_prompt_is_empty() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await burst(driven, "nab\rnc\rk1k1k\r")

@@ -93,7 +93,7 @@ def normalize_spaces(text: str) -> str:
 
 
 @SIZES
-def test_a_long_name_of_a_block_leaves_room_for_the_day(size: tuple[int, int]) -> None:
+def test_long_block_name_does_not_hide_the_date(size: tuple[int, int]) -> None:
     named = replace(AIM, block="Row 5, 3 clusters, walked without a screen", simulated=True)
 
     async def script(driven: AppDriver) -> None:

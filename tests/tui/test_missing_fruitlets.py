@@ -103,7 +103,7 @@ def test_fruitlet_without_table_row_can_be_answered(
     assert asked_for == [ExplainMissing(asked.capture, None, Answer.HIDDEN)]
 
 
-def test_after_the_last_answer_the_walk_goes_on(asked: PendingConfirmation) -> None:
+def test_walk_continues_after_the_last_answer(asked: PendingConfirmation) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")

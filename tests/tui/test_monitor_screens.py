@@ -80,7 +80,7 @@ def render_updates(size: tuple[int, int], *sights: MonitorUpdate) -> list[str]:
     return texts
 
 
-def test_the_phones_layout(tmp_path: Path) -> None:
+def test_phone_layout(tmp_path: Path) -> None:
     sights: dict[str, MonitorUpdate] = {
         "accept": verdict(tmp_path, Status.ACCEPT),
         "confirm": verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3),
@@ -156,7 +156,7 @@ def test_old_numbers_are_cleared_when_nothing_is_shown(tmp_path: Path) -> None:
     assert "aim and press Space" in after
 
 
-def test_a_window_that_is_too_small_says_so() -> None:
+def test_too_small_window_shows_a_message() -> None:
     (text,) = render_updates((43, 20), AIM)
     assert "needs a window of 44x20, but this one is 43x20." in " ".join(text.split())
 

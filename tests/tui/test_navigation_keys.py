@@ -93,7 +93,7 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
     drive(SMALL, script, NO_PICTURES, setup)
 
 
-def test_the_opening_key_asks_until_it_is_confirmed(state: WalkState) -> None:
+def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("2", "2", "2", "n", "down", "2")

@@ -12,7 +12,7 @@ from fieldcam.types.commands import SkipCluster, WriteNote
 USUAL = ("Scab",)
 
 
-def test_the_list_of_the_file_is_used(tmp_path: Path) -> None:
+def test_presets_are_loaded_from_the_file(tmp_path: Path) -> None:
     path = tmp_path / "notes.txt"
     assert read_presets(path, USUAL) == Presets(USUAL)
     path.write_text("# ours\n\n  Hail   marks \nBirds\n")

@@ -50,7 +50,7 @@ def test_ten_trees_fit_on_screen(size: tuple[int, int], clusters: int, words: bo
     drive(size, script)
 
 
-def test_a_state_that_becomes_longer_is_not_cut() -> None:
+def test_longer_cluster_status_is_not_truncated() -> None:
     first, *others = block(1, 2).stops
 
     async def script(driven: AppDriver) -> None:

@@ -40,7 +40,7 @@ def test_status_colors_are_readable_in_sunlight(theme: Theme, name: str) -> None
 
 
 @pytest.mark.parametrize("theme", appearance.ALL_THEMES, ids=lambda theme: theme.name)
-def test_bars_can_be_read_in_the_sun(theme: Theme) -> None:
+def test_bars_are_readable_in_sunlight(theme: Theme) -> None:
     assert contrast(theme.foreground, theme.panel) >= MIN_CONTRAST
     key, ground = (theme.variables[f"footer-{name}"] for name in ("key-foreground", "background"))
     assert contrast(key, ground) >= MIN_CONTRAST
@@ -73,7 +73,7 @@ def test_indicator_is_unknown_if_not_measured(tmp_path: Path) -> None:
     assert coarse == {"tag": True, "sharpness": False, "light": True, "depth": True}
 
 
-def test_one_key_leads_to_the_other_theme_and_back() -> None:
+def test_theme_toggle_round_trips() -> None:
     for theme in appearance.ALL_THEMES:
         other = appearance.OPPOSITE_THEME[theme.name]
         assert other != theme.name and appearance.OPPOSITE_THEME[other] == theme.name
@@ -105,7 +105,7 @@ def test_letters_are_full_blocks_of_one_width(word: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["tick", "query", "cross", "dots", "none"])
-def test_shapes_are_as_high_as_letters(name: str) -> None:
+def test_shapes_have_the_same_height_as_letters(name: str) -> None:
     lines = render_shape(name)
     assert len(lines) == HEIGHT and len({len(line) for line in lines}) == 1
 
@@ -185,11 +185,11 @@ def test_no_two_verdicts_sound_alike() -> None:
     assert len({synthesize(tune) for tune in Tune}) == len(Tune)
 
 
-def test_a_player_that_is_missing_stops_nothing() -> None:
+def test_missing_audio_player_is_not_an_error() -> None:
     Player(["/nonexistent/player"]).run(Tune.GOOD)
 
 
-def test_a_tune_never_waits_for_its_player() -> None:
+def test_playing_a_sound_does_not_block() -> None:
     """A pipe buffers 64 KiB without a reader."""
     assert max(len(synthesize(tune)) for tune in Tune) < 1 << 16
 

@@ -183,7 +183,7 @@ def decided(folder: Path, action: Action) -> WalkState:
     return replace(AIM, shown=shown_with(folder, make_walk_result(12), action=action))
 
 
-def test_a_struck_fruitlet_is_marked(tmp_path: Path) -> None:
+def test_removed_fruitlet_is_marked(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path, make_walk_result(12), struck=(1,)))
     text = screen_of(SMALL, state)
     assert "B  struck out" in text and "4 fruitlets, last visit 5" in text
@@ -211,7 +211,7 @@ def test_tag_warnings_are_shown(tmp_path: Path) -> None:
     assert "tag BAD" in text and "depth good" in text
 
 
-def test_what_is_not_marked_as_simulated_is_real() -> None:
+def test_real_data_has_no_simulated_label() -> None:
     assert "SIMULATED" not in screen_of(SMALL, replace(AIM, simulated=False))
 
 
@@ -229,12 +229,12 @@ def test_low_disk_space_is_shown_in_megabytes(free_bytes: int, shown: str) -> No
 
 
 @pytest.mark.parametrize("size", [(40, 10), (79, 24), (80, 23)])
-def test_a_window_that_is_too_small_says_so(size: tuple[int, int]) -> None:
+def test_too_small_window_shows_a_message(size: tuple[int, int]) -> None:
     text = " ".join(screen_of(size, AIM).split())
     assert text == f"fieldcam needs a window of 80x24, but this one is {size[0]}x{size[1]}."
 
 
-def test_a_window_may_grow_and_shrink() -> None:
+def test_window_can_be_resized() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.pilot.resize_terminal(40, 10)
@@ -292,7 +292,7 @@ KEYS = {
 }
 
 
-def test_each_key_is_one_command(tmp_path: Path) -> None:
+def test_each_key_sends_one_command(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         for key in KEYS:
@@ -301,7 +301,7 @@ def test_each_key_is_one_command(tmp_path: Path) -> None:
     assert drive(SMALL, script).walk.asked == list(KEYS.values())
 
 
-def test_arrows_choose_the_fruitlet_that_is_marked(tmp_path: Path) -> None:
+def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         await driven.press("down", "down", "x", "up", "x", "up", "up", "x")
@@ -310,7 +310,7 @@ def test_arrows_choose_the_fruitlet_that_is_marked(tmp_path: Path) -> None:
     assert asked == [Strike(2), Strike(1), Strike(4)]
 
 
-def test_a_note_and_a_tag_are_typed(tmp_path: Path) -> None:
+def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         await driven.press("n", *"a", "space", *"leaf", "enter")
@@ -348,7 +348,9 @@ def test_tag_correction_needs_capture() -> None:
 
 
 @SIZES
-def test_big_buttons_do_what_their_keys_do(size: tuple[int, int], tmp_path: Path) -> None:
+def test_big_buttons_send_the_same_commands_as_their_keys(
+    size: tuple[int, int], tmp_path: Path
+) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
         for action in ("shoot", "accept", "retake"):
@@ -434,7 +436,7 @@ def test_verdict_of_earlier_capture_is_labeled(tmp_path: Path) -> None:
     assert told(SAVED) == "Tag 12: RETAKE (6.4 s)."
 
 
-def test_the_route_goes_to_any_cluster() -> None:
+def test_route_screen_jumps_to_any_cluster() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("o", "down", "enter")
@@ -443,7 +445,7 @@ def test_the_route_goes_to_any_cluster() -> None:
     assert drive(SMALL, script).walk.asked == [GoTo(22)]
 
 
-def test_the_route_has_a_cursor_where_no_cluster_is_due() -> None:
+def test_route_has_a_cursor_even_if_no_cluster_is_due() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(make_finished_state(*[ClusterState.ACCEPTED] * 4))
         await driven.press("o", "enter", "o", "down", "enter", "o", "left", "enter")
@@ -490,7 +492,7 @@ def test_camera_error_is_shown_and_sounded() -> None:
     assert drive(SMALL, script).sound.played == [Tune.BAD]
 
 
-def test_one_key_switches_between_day_and_night() -> None:
+def test_one_key_toggles_day_and_night_themes() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("d")
@@ -523,7 +525,7 @@ def test_late_keys_do_not_close_another_screen(keys: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize("keys", ["", "o", "l", "a", "v", "b", "i"])
-def test_ctrl_c_says_which_key_ends_the_app(keys: str) -> None:
+def test_ctrl_c_shows_the_quit_key(keys: str) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press(*keys, "ctrl+c")
@@ -533,7 +535,7 @@ def test_ctrl_c_says_which_key_ends_the_app(keys: str) -> None:
     drive(SMALL, script)
 
 
-def test_letters_mean_the_same_with_caps_lock() -> None:
+def test_letter_keys_work_with_caps_lock() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("F", "H", "U")

@@ -91,7 +91,7 @@ def test_settings_are_shown(north: WalkSetup, size: tuple[int, int]) -> None:
     drive(size, script, setup=north)
 
 
-def test_the_first_start_is_set_up_by_keys(setup: WalkSetup) -> None:
+def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("o", "l", "escape")
         assert "Choose or create a block first." in driven.text
@@ -109,7 +109,7 @@ def test_the_first_start_is_set_up_by_keys(setup: WalkSetup) -> None:
     assert setup.visit is not None
 
 
-def test_every_line_is_changed_and_undone(north: WalkSetup, tmp_path: Path) -> None:
+def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,6\n2,8\n")
 
@@ -158,7 +158,7 @@ def test_per_tree_target_is_not_accepted_per_cm2(north: WalkSetup) -> None:
     assert north.get_state().get_setting(Setting.TARGET_FRUIT_PER_CM2) is None
 
 
-def test_trunks_and_prices_are_taken_as_written(north: WalkSetup) -> None:
+def test_trunk_sizes_and_prices_are_parsed_as_entered(north: WalkSetup) -> None:
     north.set_trees(2)
 
     async def script(driven: AppDriver) -> None:
@@ -309,7 +309,7 @@ def test_form_labels_enter_and_validates_on_leaving_field(north: WalkSetup) -> N
     drive(SMALL, script, setup=north)
 
 
-def test_a_block_is_named_before_the_rest(north: WalkSetup) -> None:
+def test_block_name_is_required_before_other_settings(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.BLOCK)
@@ -322,7 +322,7 @@ def test_a_block_is_named_before_the_rest(north: WalkSetup) -> None:
     drive(SMALL, script, setup=north)
 
 
-def test_a_bad_route_keeps_its_question_open(north: WalkSetup, tmp_path: Path) -> None:
+def test_invalid_route_keeps_the_prompt_open(north: WalkSetup, tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,5\n")
 
@@ -441,7 +441,7 @@ def test_outlier_trunk_needs_confirmation(north: WalkSetup) -> None:
     assert "One trunk girth is 82.0 cm, but the median is 12.6 cm" in said
 
 
-def test_another_block_is_another_walk(north: WalkSetup) -> None:
+def test_switching_blocks_starts_a_new_walk(north: WalkSetup) -> None:
     north.create_block("South")
     north.choose_block("North")
     north.open_visit(FIRST_DAY)
@@ -456,7 +456,7 @@ def test_another_block_is_another_walk(north: WalkSetup) -> None:
     drive(SMALL, script, setup=north)
 
 
-def test_an_operator_is_asked_for_once_and_never_needed(setup: WalkSetup, store: Store) -> None:
+def test_operator_name_is_requested_once_and_is_optional(setup: WalkSetup, store: Store) -> None:
     setup.create_block("North")
     setup.open_visit(FIRST_DAY)
 
@@ -565,7 +565,7 @@ def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock
     drive(SMALL, script, setup=north)
 
 
-def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
+def test_tag_size_can_be_set(north: WalkSetup) -> None:
     """A walk in progress restarts, because its previews must use the new tag size."""
 
     async def script(driven: AppDriver) -> None:
@@ -583,7 +583,7 @@ def test_the_size_of_the_cards_is_set_up(north: WalkSetup) -> None:
     assert north.get_state().get_setting(Setting.TAG_SIZE_MM) == 30.0
 
 
-def test_the_day_of_a_visit_is_corrected(north: WalkSetup, store: Store) -> None:
+def test_visit_date_can_be_corrected(north: WalkSetup, store: Store) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.VISITS)
@@ -638,7 +638,7 @@ def test_full_disk_is_reported(north: WalkSetup, monkeypatch: pytest.MonkeyPatch
     drive(SMALL, script, setup=north)
 
 
-def test_a_small_window_says_so(north: WalkSetup) -> None:
+def test_small_window_shows_a_message(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         assert "fieldcam needs a window of 80x24" in " ".join(driven.text.split())

@@ -91,7 +91,7 @@ def test_window_shrinks_during_capture(tmp_path: Path) -> None:
         assert terminal.left_on() == []
 
 
-def test_a_terminal_that_is_closed_ends_the_app(
+def test_closing_the_terminal_exits_the_app(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))

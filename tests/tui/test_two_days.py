@@ -216,7 +216,7 @@ def test_changes_on_other_days_are_reported(tmp_path: Path) -> None:
     assert told(before, after) == "Also changed: fruitlets on other days were rematched."
 
 
-def test_clicks_choose_on_the_left_and_match_on_the_right(walked: Walked) -> None:
+def test_clicks_select_on_the_left_and_match_on_the_right(walked: Walked) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t")

@@ -53,7 +53,7 @@ def test_mask_overlap_counts_common_pixels(one: Mask, two: Mask, region: Region)
 
 
 @given(masks())
-def test_a_tight_mask_holds_the_same_pixels(mask: Mask) -> None:
+def test_tight_mask_keeps_the_same_pixels(mask: Mask) -> None:
     tight = mask.tight
     assert drawn(tight) == drawn(mask)
     if mask.area_px:

@@ -266,7 +266,7 @@ def with_change(place: tuple[str | int, ...], value: object) -> dict[str, Any]:
 
 
 @given(place=st.sampled_from(PLACES), value=st.sampled_from(ODD))
-def test_fuzz_a_changed_document_is_read_or_refused(
+def test_fuzz_a_changed_document_is_read_or_rejected(
     place: tuple[str | int, ...], value: object
 ) -> None:
     try:
@@ -278,7 +278,7 @@ def test_fuzz_a_changed_document_is_read_or_refused(
 
 
 @given(place=st.integers(0, 10**6), length=st.integers(0, 40), insert=st.text(max_size=3))
-def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: str) -> None:
+def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: str) -> None:
     text = dump_result(make_sample_result())
     start = place % len(text)
     try:
@@ -288,7 +288,7 @@ def test_fuzz_damaged_text_is_read_or_refused(place: int, length: int, insert: s
 
 
 @pytest.mark.parametrize("name", [f.name for f in fields(Fruitlet) if f.name != "sd_mm"])
-def test_a_missing_entry_is_refused(name: str) -> None:
+def test_missing_key_is_rejected(name: str) -> None:
     document = document_of(make_sample_result())
     document["fruitlets"][0].pop({"cloud_mm": "cloud"}.get(name, name))
     with pytest.raises(InvalidResultError, match="corrupted"):

@@ -122,7 +122,7 @@ def test_features_of_another_scene_are_not_matched() -> None:
     assert found.matched_fraction < 0.2
 
 
-def test_a_pair_is_measured_on_its_fruit() -> None:
+def test_image_quality_is_measured_on_the_fruit() -> None:
     gray = texture()
     gray[100:136, 300:336] = 250
     pair = StereoPair(np.dstack([gray] * 3), np.dstack([moved(gray, 90.0, 0.0)] * 3))

@@ -243,7 +243,7 @@ def test_whole_image_modes_search_the_whole_image(settings: Settings) -> None:
     assert len(reading.target) == 4
 
 
-def test_the_papers_method_gives_the_papers_bias() -> None:
+def test_paper_method_reproduces_the_published_bias() -> None:
     reading = analyze_scene(NEAR, settings=Settings(method=Method.PAPER))
     errors = [
         f.diameter_mm - t.diameter_mm
@@ -314,7 +314,7 @@ def test_detection_without_a_reliable_outline_joins_no_cluster(
 
 
 @pytest.mark.parametrize("size_px", [(720, 540), (2880, 2160), (1080, 1440), (1440, 1079)])
-def test_calibration_for_another_image_size_is_refused(size_px: tuple[int, int]) -> None:
+def test_calibration_for_another_image_size_is_rejected(size_px: tuple[int, int]) -> None:
     pipeline, _ = opened(draw([]))
     with pytest.raises(PairMismatchError):
         pipeline.analyze(
@@ -322,7 +322,7 @@ def test_calibration_for_another_image_size_is_refused(size_px: tuple[int, int])
         )
 
 
-def test_right_image_of_another_size_is_refused() -> None:
+def test_right_image_of_another_size_is_rejected() -> None:
     pipeline, pair = opened(draw([]))[0], coordinate_pair()
     with pytest.raises(PairMismatchError):
         pipeline.analyze(replace(pair, right=pair.right[:-8]), CAMERA)
@@ -336,7 +336,7 @@ def test_right_image_of_another_size_is_refused() -> None:
         replace(CAMERA, cx_px=float("nan")),
     ],
 )
-def test_impossible_calibration_is_refused(calibration: Calibration) -> None:
+def test_impossible_calibration_is_rejected(calibration: Calibration) -> None:
     pipeline, _ = opened(draw([]))
     with pytest.raises(CalibrationError):
         pipeline.analyze(coordinate_pair(), calibration)

@@ -19,7 +19,7 @@ FRUIT = Fruit((12.0, -8.0, 440.0), 12.0)
 PARAMETERS = CloudParameters()
 
 
-def test_a_cloud_lies_on_the_near_side_of_its_fruitlet() -> None:
+def test_point_cloud_lies_on_the_near_side_of_its_fruitlet() -> None:
     drawn = draw([FRUIT])
     cloud = compute_cloud(drawn.instances[0].visible, drawn.window, CAMERA)
     assert cloud.centroid_mm is not None

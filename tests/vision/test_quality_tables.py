@@ -42,7 +42,7 @@ def test_ablation_rows_are_compared_on_commonly_sized_fruitlets() -> None:
     assert cells(fine) == ["fine", "3", "0.200", "+0.200", "0.46", "0.050", "33.3%", "37.5%"]
 
 
-def test_every_correction_is_switched_on_once_and_left_out_once() -> None:
+def test_ablation_enables_and_omits_each_correction_once() -> None:
     fruits = [Fruit((0.0, 0.0, 440.0), 9.0, 1.1), Fruit((14.0, 3.0, 446.0), 11.0)]
     drawn = draw(fruits, covers=[(Region(690, 400, 720, 485), 400.0)])
     clouds = [compute_cloud(i.visible, drawn.window, CAMERA) for i in drawn.instances]
@@ -57,7 +57,7 @@ def test_every_correction_is_switched_on_once_and_left_out_once() -> None:
         assert len(outlines) >= 4
 
 
-def test_the_benchmarks_table_adds_up_the_papers_networks() -> None:
+def test_benchmark_table_sums_the_paper_networks() -> None:
     def figures(stage: str, ms: float, mib: float) -> dict[str, object]:
         return {
             "stages_ms": {stage: ms},

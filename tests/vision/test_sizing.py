@@ -152,7 +152,7 @@ def test_unreliable_size_is_withheld(drawn: object, flag: Flag) -> None:
     assert flag in result.flags
 
 
-def test_visible_fraction_is_relative_to_the_whole_outline() -> None:
+def test_visible_fraction_is_relative_to_the_amodal_outline() -> None:
     drawn = draw([Fruit((0.0, 0.0, 440.0), 12.0)], covers=[(Region(640, 400, 692, 600), 400.0)])
     (result,) = sizes(drawn)
     assert result.visible_fraction == pytest.approx(drawn.visible_fraction[0], abs=0.04)

@@ -56,7 +56,7 @@ def step(near: int, far: int, shape: tuple[int, int] = (120, 400)) -> npt.NDArra
 
 
 @pytest.mark.parametrize("offset", [60, 75, 90])
-def test_a_region_is_matched_around_any_offset_within_reach(offset: int) -> None:
+def test_region_is_matched_around_any_offset_in_range(offset: int) -> None:
     truth = step(90, 70)
     region = Region(150, 10, 390, 110)
     window = match_region(dotted_pair(truth), region, offset, SgbmMatcher(32))

@@ -110,7 +110,7 @@ def test_network_beats_sgbm_on_a_real_scene(real: Path, scene: str, tmp_path: Pa
 
 @pytest.mark.real
 @pytest.mark.parametrize("bound", [32, 40])
-def test_a_bound_below_the_scene_leaves_the_near_part_unknown(real: Path, bound: int) -> None:
+def test_low_disparity_bound_leaves_near_pixels_unknown(real: Path, bound: int) -> None:
     truth = read(real / "stereo" / "middlebury2003_Cones")
     found = match_whole(truth.pair, SgbmMatcher(), bound).disparity_px
     assert np.nanmax(found) <= bound

@@ -45,7 +45,7 @@ def test_color_and_gray_images_give_the_same_tags() -> None:
 
 
 @pytest.mark.parametrize("light", [15, 30, 60])
-def test_a_dark_tag_is_still_read(light: int) -> None:
+def test_dark_tag_is_still_decoded(light: int) -> None:
     picture = draw_tag(square(100, (80, 80)), (160, 160), dark=3, light=light, noise=1)
     assert [tag.id for tag in detect_tags(picture)] == [17]
 
@@ -128,7 +128,7 @@ def test_detector_is_thread_safe() -> None:
     assert [[tag.id for tag in tags] for tags in found] == [[i] for i in range(8)] * 4
 
 
-def test_the_process_ends_cleanly_after_detecting() -> None:
+def test_process_exits_cleanly_after_detection() -> None:
     program = (
         "import numpy as np\n"
         "from fieldcam.vision.tags import detect_tags\n"
@@ -172,7 +172,7 @@ def test_photographed_tags_match_the_reference(real: Path, name: str, count: int
         assert found[nearest].id == tag_id
 
 
-def test_photographs_of_apples_hold_no_tags(real: Path) -> None:
+def test_photographs_of_apples_contain_no_tags(real: Path) -> None:
     photographs = sorted((real / "apples_green" / "images").glob("*.jpg"))
     assert len(photographs) == 15
     assert [path.name for path in photographs if detect_tags(read_image(path))] == []

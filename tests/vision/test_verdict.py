@@ -188,7 +188,7 @@ def test_feature_matches_are_used_if_one_image_lacks_the_tag(
 @pytest.mark.parametrize(
     ("x_px", "y_px"), [(250.0, 540.0), (1425.0, 540.0), (860.0, 20.0), (860.0, 1065.0)]
 )
-def test_cluster_at_the_border_of_either_image_is_cut(x_px: float, y_px: float) -> None:
+def test_cluster_at_the_border_of_either_image_is_truncated(x_px: float, y_px: float) -> None:
     """The right camera cannot see the first 234 columns of the left image."""
     scale = CAMERA.focal_px / 440.0
     toward = (np.array([x_px, y_px]) - (CAMERA.cx_px, CAMERA.cy_px)) / scale
@@ -215,7 +215,7 @@ def test_neighbor_at_the_border_is_ignored() -> None:
         (60.0, False, {"no_fruitlets"}),
     ],
 )
-def test_a_tag_at_the_border_has_its_cluster_cut(
+def test_tag_at_the_border_means_a_truncated_cluster(
     gap_mm: float, found: bool, wanted: set[str]
 ) -> None:
     scale = CAMERA.focal_px / 440.0

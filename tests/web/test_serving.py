@@ -130,7 +130,7 @@ def test_access_is_denied_without_code() -> None:
     run_with_server(CodeDisplay().gate, script)
 
 
-def test_the_code_lets_one_browser_in() -> None:
+def test_access_code_admits_one_browser() -> None:
     shown = CodeDisplay()
 
     async def script(client: Client) -> None:
@@ -151,7 +151,7 @@ def test_the_code_lets_one_browser_in() -> None:
     run_with_server(shown.gate, script)
 
 
-def test_wrong_codes_lock_nobody_out() -> None:
+def test_wrong_codes_cause_no_lockout() -> None:
     """While an attacker tries codes nonstop, the operator's code is still accepted at once."""
     shown = CodeDisplay()
 
@@ -182,7 +182,7 @@ def test_wrong_codes_do_not_delay_other_clients() -> None:
     asyncio.run(tries())
 
 
-def test_an_address_tries_one_code_at_a_time() -> None:
+def test_code_attempts_are_serialized_per_address() -> None:
     async def tries() -> None:
         codes: list[str] = []
         gate = Gate(codes.append, lockout_s=0.05)
@@ -288,7 +288,7 @@ def test_browser_disconnect_ends_its_app() -> None:
     run_with_server(None, script)
 
 
-def test_an_app_that_does_not_end_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_app_that_does_not_exit_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.web.server.STOP_TIMEOUT_S", 0.05)
     pids: list[int] = []
 
@@ -358,7 +358,7 @@ def children(pid: int) -> list[int]:
     [signal.SIGINT, pytest.param(signal.SIGKILL, marks=pytest.mark.slow)],
     ids=lambda number: number.name,
 )
-def test_the_command_shows_the_walk_and_ends_with_its_apps(
+def test_serve_shows_the_walk_and_stops_its_apps_on_exit(
     number: signal.Signals, tmp_path: Path
 ) -> None:
     with small_store(tmp_path) as store:
@@ -386,7 +386,7 @@ def test_port_in_use_gives_one_line_error(capsys: pytest.CaptureFixture[str]) ->
     assert main(["serve", "--port", "65536"]) == ExitCode.BAD_INPUT
 
 
-def test_other_machines_are_asked_for_a_code(
+def test_remote_clients_need_an_access_code(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     gates: list[Gate | None] = []
