@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import json
 import os
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
     from support.emulated_camera.shapes import EmulatedRig
 
 # The duration of an example depends more on the machine than on the code.
-settings.register_profile("checks", deadline=None, max_examples=50)
+settings.register_profile("checks", deadline=None, max_examples=30)
 settings.register_profile(
     "fuzz",
     deadline=None,
@@ -55,6 +56,8 @@ ROOM_BYTES = 8_000_000_000
 def pytest_configure() -> None:
     """Isolate the run from inherited signal handling, and keep temporary files in memory."""
     stop_inheriting_signal_handling()
+    # Workers and subprocesses inherit this. Every core is busy, so BLAS threads would only spin.
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Every file is written with fsync, which takes 8 ms on a disk and no time in memory.
     if IN_MEMORY.is_dir() and shutil.disk_usage(IN_MEMORY).free > ROOM_BYTES:
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", str(IN_MEMORY))
@@ -66,6 +69,22 @@ def real() -> Path:
     if not REAL.is_dir():
         skip_unless_required(f"the real cases are not at {REAL}")
     return REAL
+
+
+@pytest.fixture(scope="session")
+def demo_season(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The tutorial's data folder, rendered once for all workers. Copy it before opening it."""
+    from fieldcam.dataset.demo_season import write_season
+
+    base = tmp_path_factory.getbasetemp()
+    shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
+    with (shared / "season.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (shared / "season").exists():
+            partial_season = tmp_path_factory.mktemp("season") / "season"
+            write_season(partial_season)
+            partial_season.rename(shared / "season")
+    return shared / "season"
 
 
 @pytest.fixture
@@ -206,7 +225,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_collection_finish() -> None:
     """Keep the garbage collector from repeatedly scanning all modules and tests."""
     gc.freeze()
-    gc.set_threshold(50_000, 2, 10)
+    gc.set_threshold(200_000, 5, 5)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -10,11 +10,13 @@ from collections.abc import Callable
 from contextlib import chdir
 from datetime import date, datetime
 from pathlib import Path
+from shutil import copytree
 from typing import Any
 
 import numpy as np
 import pytest
 from support.cli import Capture, run
+from support.walks.grown import grown_field
 
 import fieldcam
 from fieldcam import api
@@ -25,9 +27,16 @@ ROOT = Path(__file__).parents[1]
 PAIR = ("left.png", "right.png", "camera.yml")
 
 
+@pytest.fixture(scope="module", autouse=True)
+def fresh_networks() -> None:
+    """Override the per-test fixture, so that this module loads the networks only once."""
+    api._loaded_pipeline.clear()  # noqa: SLF001
+
+
 @pytest.fixture(scope="module")
-def sample_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def sample_folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:
     folder = tmp_path_factory.mktemp("samples")
+    copytree(demo_season, folder / "season")
     with chdir(folder):
         runpy.run_path(str(ROOT / "examples" / "make_sample_data.py"))
     return folder
@@ -98,15 +107,17 @@ def test_paths_arrays_and_the_command_give_the_same_sizes(
 
 
 @pytest.mark.usefixtures("samples")
-def test_forecasts_match_the_command(capsys: Capture) -> None:
+def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
     table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
     options = ("--calipers", "gala.csv", "--bloom-clusters", 70, "--target", 110, "--json")
     assert table.to_dict() == json.loads(run(capsys, "growth", *options)[1])
-    with fieldcam.open("season") as data:
-        block = data.block("Hollow")
+    folder = grown_field(tmp_path / "field")
+    with fieldcam.open(folder) as data:
+        block = data.block("North")
         stored = block.forecast()
-    assert stored.to_dict() == json.loads(run(capsys, "--data", "season", "growth", "--json")[1])
-    assert "ON TARGET" in stored._repr_html_()
+    assert stored.to_dict() == json.loads(run(capsys, "--data", folder, "growth", "--json")[1])
+    assert "THIN AGAIN" in table._repr_html_()
+    assert "NO RECOMMENDATION" in stored._repr_html_()
     with pytest.raises(fieldcam.InputError, match="closed"):
         block.forecast()
 

@@ -99,7 +99,7 @@ def test_legacy_charuco_layout_is_detected(head: Rig, pictures: Pictures) -> Non
 
 
 def test_wrong_marker_family_is_named(head: Rig) -> None:
-    other = printed_charuco(9, 6, 20.0, cv2.aruco.DICT_ARUCO_ORIGINAL)
+    other = printed_charuco(4, 4, 30.0, cv2.aruco.DICT_ARUCO_ORIGINAL)
     pair = BoardPair("1", *photograph(head, other, held(), np.random.default_rng(1)))
     with pytest.raises(CalibrationError) as refused:
         calibrate(CHARUCO, detect_boards(CHARUCO, [pair]))

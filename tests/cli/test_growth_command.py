@@ -35,7 +35,7 @@ BINDING = (
 @pytest.fixture
 def calipers(tmp_path: Path) -> Path:
     path = tmp_path / "gala.csv"
-    record = measured_block(BlockPlan.plan(61, 60), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 61)
+    record = measured_block(BlockPlan.plan(61, 30), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 61)
     path.write_text(format_wide_table(record))
     return path
 
@@ -99,7 +99,7 @@ def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
     assert lines[0] == "Block gala, 2026-05-14 to 2026-05-18"
     assert lines[1].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[1]
     assert [line for line in lines if "The last spray was 6 days before" in line]
-    assert len(lines[lines.index("Clusters, most influential first:") :]) == 62
+    assert len(lines[lines.index("Clusters, most influential first:") :]) == 32
 
 
 @pytest.mark.parametrize(

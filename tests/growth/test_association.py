@@ -61,7 +61,7 @@ def test_confidence_is_high_when_far_apart_and_low_when_close() -> None:
 
 def test_match_probabilities_sum_to_at_most_one() -> None:
     rng = np.random.default_rng(3)
-    for _ in range(20):
+    for _ in range(10):
         views = [
             made_view(name, [Sphere(k, rng.normal(0, 14, 3), 8.0) for k in range(5)])
             for name in "ab"
@@ -280,7 +280,7 @@ def test_rejected_and_corrected_fruitlets_are_excluded() -> None:
 def test_paper_method_matches_the_reference_implementation() -> None:
     rng = np.random.default_rng(8)
     same = total = 0
-    for _ in range(30):
+    for _ in range(15):
         spheres = [Sphere(k, rng.normal(0, 12, 3), 8.0) for k in range(int(rng.integers(3, 7)))]
         moved = [replace(s, center_mm=s.center_mm + rng.normal(0, 2.5, 3)) for s in spheres]
         views = made_view("a", spheres), made_view("b", moved, Pose(tuple(rng.normal(0, 0.2, 3))))

@@ -220,8 +220,7 @@ def corrupt_page(file: Path, seed: int) -> None:
     file.write_bytes(content)
 
 
-@pytest.mark.parametrize("command", [True, False])
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize(("seed", "command"), [(0, True), (1, False), (2, True), (3, False)])
 def test_readable_rows_of_corrupt_database_are_salvaged(
     tmp_path: Path, seed: int, command: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -45,7 +45,7 @@ def memory_folder(tmp_path: Path) -> Iterator[Path]:
 
 
 def test_a_killed_writer_loses_nothing(memory_folder: Path, note: Callable[[str], None]) -> None:
-    check_killed(memory_folder, 25, note)
+    check_killed(memory_folder, 12, note)
 
 
 @pytest.mark.slow

@@ -8,10 +8,12 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 from weakref import WeakKeyDictionary
 
 import textual.app
 import textual.pilot
+from textual._compositor import Compositor
 from textual.app import App
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
@@ -35,6 +37,7 @@ WRITE = "FIELDCAM_WRITE_GOLDEN"
 ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
+_render_update = Compositor.render_update
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
 """Two concurrent waiters would keep each other's event loop busy."""
 
@@ -150,7 +153,10 @@ class AppDriver:
         await self.press("enter")
 
     async def settle(self) -> None:
+        """Wait until the app is idle, and then render the one frame that a user would see."""
         await settled(self.pilot)
+        if self.app.is_running and self.app.screen_stack:
+            _render_update(self.app.screen._compositor, screen_stack=self.app._background_screens)
 
     @property
     def text(self) -> str:
@@ -185,7 +191,9 @@ def drive(
             await script(driven)
         return driven
 
-    return asyncio.run(run())
+    # A headless app discards its frames, so `settle` renders only the last one of each step.
+    with patch.object(Compositor, "render_update", lambda *_, **__: None):
+        return asyncio.run(run())
 
 
 def text_of(app: App[None]) -> str:

@@ -42,15 +42,18 @@ def draw_tag(
     to_tag = cv2.getPerspectiveTransform(
         corners_px.astype(np.float32), IMAGE_CORNERS.astype(np.float32)
     )
-    rows, columns = np.mgrid[0 : height * SUPERSAMPLING, 0 : width * SUPERSAMPLING]
-    x, y = ((grid + 0.5) / SUPERSAMPLING - 0.5 for grid in (columns, rows))
-    u, v, w = np.tensordot(to_tag, np.stack((x, y, np.ones_like(x))), axes=1)
-    cells = tag_cells(tag_id)
-    column, row = (np.floor((value / w + 1) * 4).astype(int) + WHITE_CELLS for value in (u, v))
-    inside = (column >= 0) & (column < len(cells)) & (row >= 0) & (row < len(cells))
-    fine = np.full(inside.shape, 128.0, np.float32)
-    fine[inside] = cells[row[inside], column[inside]]
-    picture = fine.reshape(height, SUPERSAMPLING, width, SUPERSAMPLING).mean((1, 3)) / 255
-    picture = cv2.GaussianBlur(dark + (light - dark) * picture, (0, 0), blur_px)
+    step, origin = 1 / SUPERSAMPLING, 0.5 / SUPERSAMPLING - 0.5
+    from_samples = np.array([[step, 0, origin], [0, step, origin], [0, 0, 1]])
+    center = 4 + WHITE_CELLS - 0.5
+    to_cells = np.array([[4, 0, center], [0, 4, center], [0, 0, 1]])
+    fine = cv2.warpPerspective(
+        tag_cells(tag_id).astype(np.float32),
+        to_cells @ to_tag @ from_samples,
+        (width * SUPERSAMPLING, height * SUPERSAMPLING),
+        flags=cv2.INTER_NEAREST | cv2.WARP_INVERSE_MAP,
+        borderValue=(128.0,),
+    )
+    sharp = cv2.resize(fine, size_px, interpolation=cv2.INTER_AREA) / 255
+    picture = cv2.GaussianBlur(dark + (light - dark) * sharp, (0, 0), blur_px)
     picture = picture + np.random.default_rng(tag_id).normal(0, noise, picture.shape)
     return np.asarray(np.clip(np.rint(picture), 0, 255), np.uint8)

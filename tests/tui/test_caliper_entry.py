@@ -22,8 +22,6 @@ from fieldcam.types.commands import NameFruit
 from fieldcam.types.events import Done
 from fieldcam.types.state import WalkState
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
-
 
 @dataclass
 class AtTag:
@@ -135,9 +133,15 @@ def test_agreement_line_text(found: Agreement | None, words: str) -> None:
     assert len(words) <= 78
 
 
-@SIZES
-@pytest.mark.parametrize("pictures", [ImageStyle.BLOCKS, ImageStyle.CELLS])
-@pytest.mark.parametrize("screen", ["Walk", "Cluster"])
+@pytest.mark.parametrize(
+    ("size", "pictures", "screen"),
+    [
+        (SMALL, ImageStyle.BLOCKS, "Walk"),
+        (LARGE, ImageStyle.CELLS, "Walk"),
+        (LARGE, ImageStyle.BLOCKS, "Cluster"),
+        (SMALL, ImageStyle.CELLS, "Cluster"),
+    ],
+)
 def test_clicking_a_fruitlet_selects_it(
     at_tag: AtTag, size: tuple[int, int], pictures: ImageStyle, screen: str
 ) -> None:

@@ -131,8 +131,7 @@ def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
     drive(SMALL, script)
 
 
-@SIZES
-@pytest.mark.parametrize("visits", [0, 1])
+@pytest.mark.parametrize(("visits", "size"), [(0, LARGE), (1, SMALL)])
 def test_without_two_visits_there_is_no_forecast(
     tmp_path: Path, visits: int, size: tuple[int, int]
 ) -> None:

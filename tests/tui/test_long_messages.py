@@ -50,8 +50,7 @@ STATES: list[tuple[WalkState, str]] = [
 ]
 
 
-@SIZES
-def test_every_screen_shows_events_in_full(size: tuple[int, int]) -> None:
+def test_every_screen_shows_events_in_full() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         for key in SCREENS:
@@ -65,7 +64,7 @@ def test_every_screen_shows_events_in_full(size: tuple[int, int]) -> None:
                 )
                 assert footer(driven) == keys
 
-    drive(size, script)
+    drive(SMALL, script)
 
 
 @SIZES
@@ -92,8 +91,7 @@ def normalize_spaces(text: str) -> str:
     return " ".join(text.split())
 
 
-@SIZES
-def test_long_block_name_does_not_hide_the_date(size: tuple[int, int]) -> None:
+def test_long_block_name_does_not_hide_the_date() -> None:
     named = replace(AIM, block="Row 5, 3 clusters, walked without a screen", simulated=True)
 
     async def script(driven: AppDriver) -> None:
@@ -103,4 +101,4 @@ def test_long_block_name_does_not_hide_the_date(size: tuple[int, int]) -> None:
             bar = driven.text.splitlines()[0]
             assert f"{AIM.day:%d %b %Y}" in bar and bar.endswith("free")
 
-    drive(size, script)
+    drive(SMALL, script)

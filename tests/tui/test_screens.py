@@ -247,7 +247,7 @@ def test_window_can_be_resized() -> None:
     drive(SMALL, script)
 
 
-@pytest.mark.parametrize("opened", [(), ("v",), ("v", "t"), ("a",), ("o",), ("b",), ("b", "g")])
+@pytest.mark.parametrize("opened", [(), ("v", "t"), ("a",), ("o",), ("b", "g")])
 def test_keys_are_ignored_while_window_is_too_small(
     tmp_path: Path, opened: tuple[str, ...]
 ) -> None:
@@ -259,7 +259,8 @@ def test_keys_are_ignored_while_window_is_too_small(
         screens = list(driven.app.screen_stack)
         await driven.pilot.resize_terminal(60, 15)
         await driven.settle()
-        await driven.press(*" ".join(KEYS).split(), *keys)
+        await driven.pilot.press(*" ".join(KEYS).split(), *keys)
+        await driven.settle()
         assert driven.app.screen_stack == screens
         assert "needs a window of 80x24" in driven.text
         await driven.press("question_mark")

@@ -9,7 +9,7 @@ from shutil import copytree
 import pytest
 
 from fieldcam.cli import main
-from fieldcam.dataset.demo_season import BLOCK, write_season
+from fieldcam.dataset.demo_season import BLOCK
 from fieldcam.dataset.forecast import ForecastOutcome, forecast_block
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.growth.crop import compute_crop_forecast
@@ -25,10 +25,8 @@ from fieldcam.types import DataKind, Setting
 
 
 @pytest.fixture(scope="module")
-def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    path = tmp_path_factory.mktemp("data") / "season"
-    write_season(path)
-    return path
+def folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:
+    return copytree(demo_season, tmp_path_factory.mktemp("data") / "season")
 
 
 def test_season_passes_verification(folder: Path) -> None:
