@@ -112,6 +112,7 @@ class SizeResult:
         return f"<SizeResult {self.verdict.status}, {where}, {sized} of {len(target)} sized>"
 
     def _repr_html_(self) -> str:
+        """Return the annotated image as an HTML element for display in Jupyter."""
         from fieldcam.io.images import encode_png
 
         png = b64encode(encode_png(self.overlay())).decode()
@@ -269,6 +270,7 @@ class Forecast:
         return f"<Forecast {self.recommendation.code}, set {format_percent(self.set_pct)}{fruit}>"
 
     def _repr_html_(self) -> str:
+        """Return the recommendation, key figures and warnings as HTML for Jupyter."""
         from fieldcam.report.growth_text import figure_lines, format_recommendation
         from fieldcam.report.growth_warnings import format_warnings
 
@@ -492,7 +494,10 @@ class DataFolder:
 
     @property
     def store(self) -> ReadOnlyStore:
-        """The internal store. Its interface may change."""
+        """The internal read-only store, whose interface may change.
+
+        Access raises InputError after the folder has been closed.
+        """
         if self._store is None:
             raise InputError(f"{self.path} has been closed.", "Use it inside the `with` block.")
         return self._store
@@ -621,12 +626,17 @@ def _to_plain(document: Mapping[str, object]) -> Record:
 
 
 def _check_path(name: str, value: object, expected: str = "a path") -> Path:
+    """Convert the argument called `name` to a Path, or raise InputError.
+
+    `expected` describes the accepted types in the error message.
+    """
     if not isinstance(value, str | os.PathLike) or "\0" in str(value):
         raise InputError(f"{name} must be {expected}, not {type(value).__name__}.")
     return Path(value)
 
 
 def _check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
+    """Return the enum member that equals `value`, or raise InputError naming `name`."""
     for choice in choices:
         if isinstance(value, str) and value == choice:
             return choice
@@ -634,6 +644,10 @@ def _check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
 
 
 def _check_count(name: str, value: object, highest: float = math.inf) -> int | None:
+    """Return `value` as an int from 0 to `highest`, or raise InputError naming `name`.
+
+    None is returned unchanged.
+    """
     if value is None:
         return None
     if isinstance(value, bool) or not isinstance(value, Integral) or not 0 <= int(value) <= highest:
@@ -643,16 +657,19 @@ def _check_count(name: str, value: object, highest: float = math.inf) -> int | N
 
 
 def _check_positive(name: str, value: object) -> float:
+    """Return `value` as a finite positive float, or raise InputError naming `name`."""
     if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) < math.inf:
         raise InputError(f"{name} must be a positive number, not {value!r}.")
     return float(value)
 
 
 def _check_optional(name: str, value: object) -> float | None:
+    """Return None or a finite positive float, or raise InputError naming `name`."""
     return None if value is None else _check_positive(name, value)
 
 
 def _check_day(name: str, value: object) -> date:
+    """Convert a date, datetime or ISO text to a date, or raise InputError naming `name`."""
     if isinstance(value, date):
         return value.date() if isinstance(value, datetime) else value
     try:
@@ -668,6 +685,7 @@ def _check_days(name: str, values: object) -> Sequence[date]:
 
 
 def _check_interval(start: object, end: object) -> tuple[date | None, date | None]:
+    """Convert the start and end arguments to dates, keeping None, or raise InputError."""
     return (
         None if start is None else _check_day("start", start),
         None if end is None else _check_day("end", end),

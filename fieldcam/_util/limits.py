@@ -42,7 +42,7 @@ class FileLimits:
 
     @property
     def name_with_article(self) -> str:
-        """The name with its indefinite article."""
+        """The name of this kind of file, preceded by "a" or "an" for use in messages."""
         return f"{'an' if self.name[0] in 'aeiou' else 'a'} {self.name}"
 
     def make_error(self, message: str, hint: str = "") -> InputError:
@@ -154,6 +154,7 @@ def make_size_error(name: str, limits: FileLimits) -> Exception:
 
 
 def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:
+    """Raise the limits' error if the `stat` mode denotes a folder, pipe or device."""
     if stat.S_ISDIR(mode):
         raise _make_folder_error(path, limits)
     if not stat.S_ISREG(mode):
@@ -163,6 +164,7 @@ def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:
 
 
 def _make_folder_error(path: Path, limits: FileLimits) -> Exception:
+    """Build the error for a path that is a folder where a file was expected."""
     return limits.make_error(f"{path} is a folder, not {limits.name_with_article}.")
 
 

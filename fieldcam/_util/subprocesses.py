@@ -77,7 +77,7 @@ def open_log(path: Path | None) -> IO[bytes]:
 
 
 def encode_frame(reply: bytes) -> bytes:
-    """Prefix a reply with its length."""
+    """Prefix a reply with its length, raising ProtocolError if it is empty or too long."""
     if not 0 < len(reply) <= MAX_REPLY_BYTES:
         raise ProtocolError(f"Invalid reply length: {len(reply)} bytes.")
     return _LENGTH.pack(len(reply)) + reply
@@ -98,7 +98,11 @@ class FrameDecoder:
             yield reply
 
     def _frame_end(self) -> int:
-        """Return the number of bytes that the first frame is known to need."""
+        """Return how many buffered bytes the first length-prefixed reply needs.
+
+        Until the length prefix is complete, this is a lower bound. An invalid length raises
+        ProtocolError.
+        """
         if len(self._buffer) < _LENGTH.size:
             return _LENGTH.size + 1
         length: int = _LENGTH.unpack_from(self._buffer)[0]
@@ -240,6 +244,10 @@ class Subprocess:
         return self._replies.fileno() in ready
 
     def _make_exit_error(self) -> SubprocessExitedError:
+        """Wait briefly for the process to end, and return an error with its exit status.
+
+        The status is None if the process is still running.
+        """
         try:
             return SubprocessExitedError(self._process.wait(_EXIT_TIMEOUT_S))
         except TimeoutExpired:

@@ -144,7 +144,10 @@ def install_units(root: Path, program: Path) -> Iterator[tuple[Path, FileOutcome
 
 
 def link_program(root: Path, program: Path) -> tuple[Path, FileOutcome]:
-    """Link the program into /usr/local/bin, unless another one has that name."""
+    """Link the program into /usr/local/bin under `root`, unless that name is taken.
+
+    Return the link's path and what was done to it.
+    """
     link = root / PROGRAM
     if link.resolve() == program.resolve():
         return link, FileOutcome.UNCHANGED
@@ -157,7 +160,10 @@ def link_program(root: Path, program: Path) -> tuple[Path, FileOutcome]:
 
 
 def unlink_program(root: Path, program: Path) -> Iterator[tuple[Path, FileOutcome]]:
-    """Remove the link if it points to this program."""
+    """Remove the /usr/local/bin link under `root` if it points to `program`.
+
+    Yield the link's path and the outcome if it was removed, and nothing otherwise.
+    """
     link = root / PROGRAM
     if link.is_symlink() and link.readlink() == program:
         link.unlink()
@@ -205,6 +211,7 @@ def _is_unmodified(text: str) -> bool:
 
 
 def _hash_text(text: str) -> str:
+    """Return the SHA-256 digest of the text in hexadecimal."""
     return sha256(text.encode()).hexdigest()
 
 
@@ -251,5 +258,6 @@ def pop_unit_messages() -> tuple[str, ...]:
 
 
 def _get_message_folder() -> Path | None:
+    """Return the folder for saved systemd unit messages, or None without a home folder."""
     state = get_user_folder(UserFolder.STATE)
     return None if state is None else state / "fieldcam" / "units"

@@ -68,6 +68,7 @@ def count_markers(gray: ImageU8, min_side_px: float) -> dict[str, int]:
 
 @lru_cache(maxsize=1)
 def _marker_detector() -> cv2.aruco.ArucoDetector:
+    """Return an ArUco detector for all known marker families, without error correction."""
     parameters = cv2.aruco.DetectorParameters()
     parameters.errorCorrectionRate = 0.0
     dictionaries = [cv2.aruco.getPredefinedDictionary(each) for each in MARKER_FAMILIES.values()]
@@ -190,6 +191,7 @@ def match_corners(board: Board, name: str, left: Corners, right: Corners) -> Boa
 
 
 def _find_checkerboard(board: Board, gray: ImageU8) -> Corners:
+    """Detect and refine all checkerboard corners, or return an empty set on failure."""
     for flags in DETECTION_FLAGS:
         found, positions = cv2.findChessboardCornersSB(gray, board.grid, flags=flags)
         if found:
@@ -213,6 +215,7 @@ def _find_charuco(board: Board, gray: ImageU8) -> Corners:
 
 
 def _no_corners() -> Corners:
+    """Return the empty set of corners that means that no board was found."""
     return Corners(np.zeros(0, np.intp), np.zeros((0, 2), np.float32))
 
 

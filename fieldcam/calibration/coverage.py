@@ -259,12 +259,12 @@ class Guide:
 
     @property
     def kept(self) -> int:
-        """The number of views kept."""
+        """The number of board image pairs accepted so far."""
         return len(self._seen)
 
     @property
     def coverage(self) -> Coverage:
-        """The coverage of the views so far."""
+        """The image regions, tilts and distances covered by the accepted board images."""
         return compute_coverage(self._seen, self._size_px)
 
     @property

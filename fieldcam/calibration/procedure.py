@@ -127,6 +127,7 @@ class CalibrationResult:
         return tuple(self._warnings())
 
     def _warnings(self) -> Iterator[str]:
+        """Yield warnings about high reprojection or epipolar error and missing board poses."""
         if self.rms_px > POOR_PX:
             yield (
                 f"The reprojection error is {self.rms_px:.2f} px. Is the board flat, and are"
@@ -140,7 +141,7 @@ class CalibrationResult:
 
 
 def detect_board(board: Board, pair: BoardPair) -> BoardView | FailedDetection:
-    """Detect the board in one pair."""
+    """Return the board corners found in both images, or a record of the failed detection."""
     left, right = find_corners(board, pair.left), find_corners(board, pair.right)
     if view := match_corners(board, pair.name, left, right):
         return view
@@ -275,6 +276,7 @@ def _format_opencv_yaml(
     matrices: Mapping[str, Array],
     serials: tuple[str, str] | None = None,
 ) -> bytes:
+    """Serialize the image size, matrices and any camera serial numbers as OpenCV YAML."""
     storage = cv2.FileStorage(".yml", cv2.FILE_STORAGE_WRITE | cv2.FILE_STORAGE_MEMORY)
     storage.write("image_width", size_px[0])
     storage.write("image_height", size_px[1])

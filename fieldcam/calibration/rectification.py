@@ -66,6 +66,7 @@ def _compute_maps(rig: StereoRig, lens: RigLens) -> Maps:
 
 
 def _remap(image: ImageU8, maps: Maps) -> ImageU8:
+    """Rectify an image with precomputed pixel maps, using bicubic interpolation."""
     # Use bicubic interpolation, because bilinear blurs the edges used for sizing.
     return np.asarray(cv2.remap(image, *maps, cv2.INTER_CUBIC), np.uint8)
 

@@ -180,6 +180,7 @@ def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
 
 
 def _is_fisheye(views: Sequence[BoardView], size_px: tuple[int, int]) -> bool:
+    """Return whether the left lens fits a fisheye model but not the standard model."""
     boards, left = [view.board_mm for view in views], [view.left_px for view in views]
     try:
         rms_px, *_ = cv2.calibrateCamera(
@@ -309,6 +310,10 @@ def _solve_lens(
 
 
 def _make_lens(matrix: object, distortion: object, focal_sigma_px: float) -> Lens:
+    """Build a Lens from OpenCV's output, raising CalibrationError if it is not finite.
+
+    `focal_sigma_px` is the standard deviation of the estimated focal length.
+    """
     arrays = np.asarray(matrix, np.float64), np.asarray(distortion, np.float64).ravel()
     if not all(np.isfinite(numbers).all() for numbers in arrays):
         raise _make_solver_error()
@@ -316,6 +321,7 @@ def _make_lens(matrix: object, distortion: object, focal_sigma_px: float) -> Len
 
 
 def _make_solver_error() -> CalibrationError:
+    """Build the error saying that no camera model fits the board images."""
     return CalibrationError(
         "The solver found no camera model that fits these views.",
         "Check the number of squares per side, and tilt the board differently in each view.",
@@ -365,6 +371,7 @@ def _explain_outlier(camera: RawStereo, view: BoardView, limit_px: float) -> str
 
 
 def _require_pose(lens: Lens, board_mm: Pixels, corners_px: Pixels) -> BoardPose:
+    """Estimate the board's pose as seen through `lens`, or raise CalibrationError."""
     pose = find_pose(board_mm, corners_px, lens.camera_matrix, lens.distortion)
     if pose is None:
         raise _make_solver_error()
@@ -448,6 +455,7 @@ def _check_baseline(camera: RawStereo) -> None:
 
 
 def _make_rectified_lens(lens: Lens, rotation: object) -> RigLens:
+    """Combine a lens's intrinsics with its (3, 3) rectifying rotation."""
     return RigLens(lens.camera_matrix, lens.distortion, np.asarray(rotation, np.float64))
 
 

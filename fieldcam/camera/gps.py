@@ -220,6 +220,7 @@ class Receiver:
         self._closed.set()
 
     def _run(self) -> None:
+        """Read the receiver until closed, reporting each failure and retrying after a pause."""
         while not self._closed.is_set():
             self._error = self._listen()
             self._notify()
@@ -315,6 +316,7 @@ def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:
 
 
 def _open_port(path: Path, speed: int) -> Serial:
+    """Open a serial port at the baud rate `speed`, or raise GpsError."""
     from serial import Serial, SerialException
 
     try:
@@ -325,6 +327,7 @@ def _open_port(path: Path, speed: int) -> Serial:
 
 
 def _read_chunks(line: Serial) -> Iterator[bytes]:
+    """Yield bytes as they arrive on a serial port, raising TimeoutError on silence."""
     while chunk := line.read(max(1, line.in_waiting)):
         yield chunk
     raise TimeoutError
@@ -491,7 +494,11 @@ def find_receiver(environ: Mapping[str, str]) -> Source | None:
 
 
 def _plugged_in_fixes(speeds: deque[int]) -> Iterator[Fix | None]:
-    """Read from whichever receiver is connected now, which may have changed."""
+    """Return the fixes of the USB receiver now connected, through gpsd if it is present.
+
+    `speeds` holds the baud rates to try when reading directly. Raise GpsError if no receiver is
+    connected.
+    """
     plugged = _find_usb_receiver()
     if plugged is None:
         raise GpsError("The GPS receiver was unplugged.", "Plug it in again.")
@@ -500,6 +507,7 @@ def _plugged_in_fixes(speeds: deque[int]) -> Iterator[Fix | None]:
 
 
 def _raise_invalid_setting(named: str) -> Iterator[Fix | None]:
+    """Raise GpsError for `named`, an invalid value of the GPS environment variable."""
     raise GpsError(
         f"{GPS_VARIABLE} has the invalid value {named!a}.",
         "Use gpsd, gpsd://HOST:PORT, a serial port such as /dev/ttyUSB0, or none.",
@@ -507,6 +515,7 @@ def _raise_invalid_setting(named: str) -> Iterator[Fix | None]:
 
 
 def _find_usb_receiver() -> Path | None:
+    """Return the first serial device whose name suggests a GPS receiver, or None."""
     named = sorted(DEVICES.glob("serial/by-id/*"))
     found = (path for path in named if any(hint in path.name.lower() for hint in _GPS_NAME_HINTS))
     return next(found, None)

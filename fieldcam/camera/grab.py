@@ -76,6 +76,7 @@ def grab_pairs(
 
 
 def _measure_brightness(image: ImageU8) -> Brightness:
+    """Return an image's mean pixel value and the fraction of saturated values."""
     return Brightness(float(np.mean(image)), float(np.mean(image >= SATURATED)))
 
 
@@ -112,6 +113,6 @@ def _write_pair(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int)
 
 
 def _next_view(day: Path, tag_id: int) -> int:
-    """Return the next unused view number for a tag in the folder `day`, starting at 1."""
+    """Return the next photo number for a tag in the folder `day`, starting at 1."""
     names = (VIEW_FILE.fullmatch(path.stem) for path in day.glob("*"))
     return 1 + max((int(n[2]) for n in names if n and int(n[1]) == tag_id), default=0)

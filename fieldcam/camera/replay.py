@@ -34,7 +34,7 @@ class RecordedDay:
         return tuple(self._views)
 
     def make(self, request: CaptureRequest) -> RawPair:
-        """Load a recorded pair of the requested tag, cycling through its recorded views."""
+        """Load a recorded image pair of the requested tag, cycling through that tag's pairs."""
         views = self._views[request.tag_id]
         return self._process.capture(read_recorded, views[request.view % len(views)])
 

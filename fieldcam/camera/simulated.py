@@ -145,6 +145,7 @@ def _require_simulator() -> Iterator[None]:
 
 
 def _render(block: BlockPlan, visit: SimulatedVisit) -> SimulatedCapture:
+    """Render one simulated stereo capture of the cluster, day and fault that `visit` names."""
     from fieldcam.simulator import FaultKind, Faults, render_capture
 
     faults = Faults(FaultKind(visit.fault))

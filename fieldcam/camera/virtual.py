@@ -132,7 +132,10 @@ class VirtualCamera:
         return self
 
     def aim(self, tag_id: int | None) -> None:
-        """Move to a cluster, or stay at the current one if `tag_id` is None."""
+        """Point the virtual camera at a tag's cluster, and prepare it and the next one.
+
+        The camera stays at the current cluster if `tag_id` is None or unknown.
+        """
         with self._lock:
             if tag_id in self._source.tag_ids:
                 self._aim = tag_id
@@ -184,7 +187,10 @@ class VirtualCamera:
         return Preview(left, PREVIEW_DOWNSAMPLE, monotonic() - self._flashed_s > FLASH_S)
 
     def capture(self, deadline_s: float) -> RawPair:
-        """Return the next view of the current cluster."""
+        """Return the next stereo pair of the current cluster, waiting up to `deadline_s`.
+
+        An injected fault can make this raise a camera error instead.
+        """
         with self._lock:
             self._check_cable()
             deadline_s = min(deadline_s, SLOW_S) if self._fault is CameraFault.SLOW else deadline_s
@@ -212,6 +218,7 @@ class VirtualCamera:
 
     @property
     def _next_tag(self) -> int:
+        """The tag after the current one in walking order, wrapping around at the end."""
         tags = self._source.tag_ids
         return tags[(tags.index(self._aim) + 1) % len(tags)]
 

@@ -78,12 +78,12 @@ def add_blank(parser: Parser) -> None:
 
 
 def add_json(parser: Parser) -> None:
-    """Add `--json`."""
+    """Add `--json`, which prints the result as one JSON document instead of text."""
     parser.add_argument("--json", action="store_true", help="print one JSON document")
 
 
 def add_method(parser: Parser) -> None:
-    """Add `--method`."""
+    """Add `--method`, which selects the default or the research paper's sizing method."""
     parser.add_argument(
         "--method",
         type=Method,
@@ -118,7 +118,7 @@ def _parse_precision(precision: str) -> Path:
 
 
 def add_stereo(parser: Parser) -> None:
-    """Add `--stereo`."""
+    """Add `--stereo`, which selects the stereo matcher: RAFT-Stereo or SGBM."""
     parser.add_argument(
         "--stereo",
         type=Matcher,
@@ -129,7 +129,7 @@ def add_stereo(parser: Parser) -> None:
 
 
 def add_paper(parser: Parser) -> None:
-    """Add `--paper`."""
+    """Add `--paper`, which selects the page size for printing: A4 or Letter."""
     parser.add_argument(
         "--paper",
         choices=("a4", "letter"),

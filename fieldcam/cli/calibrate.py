@@ -57,6 +57,7 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
 
 
 def _check_empty(folder: Path) -> None:
+    """Raise InputError if the folder has contents, or StorageError if it is unreadable."""
     from fieldcam.io.atomic import to_storage_error
 
     try:
@@ -67,6 +68,7 @@ def _check_empty(folder: Path) -> None:
 
 
 def _create_folder(folder: Path) -> None:
+    """Create a folder, converting an OSError to StorageError."""
     from fieldcam.io.atomic import make_folder, to_storage_error
 
     try:
@@ -264,6 +266,7 @@ def _get_default_output(arguments: argparse.Namespace) -> Path:
 
 
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
+    """Load and yield each stereo pair of calibration board images in a scanned folder."""
     from fieldcam.calibration.procedure import BoardPair
     from fieldcam.io.images import read_pair
 
@@ -291,6 +294,10 @@ def _write_calibration(
 
 
 def _print_result(arguments: argparse.Namespace, result: CalibrationResult, out: Path) -> None:
+    """Print the calibration's per-image errors and summary, as text or JSON.
+
+    `out` is the folder to which the calibration was written.
+    """
     from fieldcam.report.documents.calibration import calibration_report
 
     document = {"out": str(out), **calibration_report(result)}
@@ -317,6 +324,7 @@ def _format_views(result: CalibrationResult) -> list[list[str]]:
 
 
 def _format_summary(result: CalibrationResult) -> Iterator[str]:
+    """Yield summary lines with the pairs used, the errors, baseline and focal length."""
     camera, (left, right) = result.rig.rectified, (result.camera.left, result.camera.right)
     used, taken = len(result.kept), len(result.views) + len(result.unseen)
     yield (

@@ -21,6 +21,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_completion(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam completion`: print the completion script for the chosen shell."""
     import shtab
 
     parser: Parser = arguments.whole_parser

@@ -248,6 +248,7 @@ def _stop_to_dict(stop: _Stop) -> dict[str, Any]:
 
 
 def _fruitlet_to_dict(scored: Scored) -> dict[str, Any]:
+    """Convert one fruitlet's measured and true values to a JSON object."""
     measured, truth = scored.detection, scored.truth
     return {
         "in_target": truth is not None and truth.in_target,

@@ -60,6 +60,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_doctor(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam doctor`: print the result of every readiness check as text or JSON."""
     checks = list(run_checks(resolve_data_path(arguments.data)))
     healthy = all(check.health is not Health.BAD for check in checks)
     document = {"ok": healthy, "checks": [asdict(check) for check in checks]}
@@ -121,6 +122,7 @@ def check_data_folder(data: Path) -> Check:
 
 
 def _check_free_space(data: Path) -> Check:
+    """Report the free disk space for the data folder, with a warning if it is low."""
     existing = next(folder for folder in (data, *data.parents) if folder.exists())
     free_gb = shutil.disk_usage(existing).free / 1e9
     health = Health.GOOD if free_gb >= MIN_FREE_GB else Health.WARNING
@@ -128,6 +130,7 @@ def _check_free_space(data: Path) -> Check:
 
 
 def _load_verified_models(data: Path) -> Models:
+    """Find the data folder's networks and verify their hashes, or raise ModelError."""
     models = find_models(data)
     for model in models.files:
         verify_model(model)
@@ -157,7 +160,7 @@ def _run_self_test(models: Models) -> Check:
 
 
 def check_calibration(data: Path) -> Check:
-    """Check the current calibration."""
+    """Check that the data folder has a current calibration and that it can be loaded."""
     from fieldcam.calibration.formats.readers import load_camera
     from fieldcam.store.calibrations import find_current_calibration
 
@@ -204,6 +207,7 @@ def check_cameras() -> Iterator[Check]:
 
 
 def _check_camera(camera: AttachedCamera) -> Check:
+    """Rate a camera as bad if inaccessible, a warning if not on USB 3, or else good."""
     if camera.error is not None:
         return Check("camera", Health.BAD, str(camera.error))
     name = sanitize(f"{camera.names.model} {camera.names.serial}".strip() or camera.port)

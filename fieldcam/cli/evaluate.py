@@ -45,6 +45,10 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_evaluate(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam evaluate`: compare a block with a caliper table and print the scores.
+
+    The `--csv` and `--report` files are also written if requested.
+    """
     from fieldcam.cli.evaluation_text import format_evaluation
     from fieldcam.dataset.evaluation import evaluate_block
     from fieldcam.io.calipers.tables import read_calipers

@@ -47,6 +47,7 @@ def _format_sizes(results: ResultSetScore) -> list[str]:
 
 
 def _format_size_row(visit: str, score: SizingScore) -> tuple[str, ...]:
+    """Return the table cells of size error statistics for the row labeled `visit`."""
     agreed = score.agreement
     limits = None if agreed is None else agreed.limits_mm
     return (

@@ -78,6 +78,10 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_csv(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam export csv`: write the table of fruitlets in each photo.
+
+    Tables of annotations and of captures are also written if requested.
+    """
     from fieldcam.dataset.export import (
         iter_annotation_rows,
         iter_capture_rows,
@@ -202,12 +206,14 @@ def _track_block(database: Database, block: BlockSummary) -> BlockRecord:
 
 
 def _run_coco(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam export coco`: write the photos and fruitlet masks as a COCO dataset."""
     from fieldcam.io.coco import coco_files
 
     _write_folder(arguments, coco_files)
 
 
 def _run_ply(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam export ply`: write the captures as PLY point clouds to a folder."""
     from fieldcam.io.ply import ply_files
 
     _write_folder(arguments, ply_files)

@@ -71,6 +71,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _add_crop_options(parser: Parser) -> None:
+    """Add the bloom count, crop load target and trunk options used with `--calipers`."""
     crop = parser.add_argument_group("with --calipers (a stored block uses its Setup values)")
     crop.add_argument(
         "--bloom-clusters",
@@ -104,6 +105,10 @@ def _add_crop_options(parser: Parser) -> None:
 
 
 def _run_growth(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam growth`: print the fruit set forecast of a block or caliper table.
+
+    An HTML page is also written if `--report` is given.
+    """
     from fieldcam.cli.growth_text import format_growth, format_untagged_growth
     from fieldcam.growth.report import GrowthReport
     from fieldcam.io.atomic import check_target, write_target
@@ -205,6 +210,7 @@ def _reject_capture_options(arguments: argparse.Namespace) -> None:
 
 
 def _warn_about_implausible_options(arguments: argparse.Namespace, girth_mm: float | None) -> None:
+    """Warn on stderr about each bloom count, crop target or girth that is implausible."""
     from fieldcam.types import Setting
     from fieldcam.types.plausibility import SETTING_RANGES
 
@@ -220,4 +226,5 @@ def _warn_about_implausible_options(arguments: argparse.Namespace, girth_mm: flo
 
 
 def _parse_dates(text: str) -> tuple[date, ...]:
+    """Parse a comma-separated list of ISO 8601 dates (an argparse type)."""
     return tuple(parse_day(part.strip()) for part in text.split(","))

@@ -58,6 +58,7 @@ def _add_periods(lines: Iterable[str]) -> Iterator[str]:
 
 
 def _format_section(heading: str, items: Sequence[str]) -> Iterator[str]:
+    """Yield a blank line, a heading and the indented items, or nothing without items."""
     if items:
         yield from ("", f"{heading}:")
         yield from (f"  {item}" for item in items)

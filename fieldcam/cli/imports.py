@@ -46,6 +46,7 @@ def register_import(commands: Subparsers[Parser]) -> None:
 
 
 def _run_import(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam import`: store and analyze a folder's pairs and print a summary."""
     from fieldcam.io.capture_folders import read_capture_folder
 
     found = read_capture_folder(arguments.folder)
@@ -164,6 +165,7 @@ def _count_outcomes(
 
 
 def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Iterator[str]:
+    """Yield summary lines with the numbers of pairs stored, analyzed and accepted."""
     yield (
         f"Block {arguments.block}: {format_count(counts['pairs'], 'pair')}; {counts['added']}"
         f" added, {counts['known']} already stored, {counts['skipped']} skipped."
@@ -192,6 +194,7 @@ def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Ite
 def _format_section(
     heading: str, arguments: argparse.Namespace, problems: Sequence[FolderProblem]
 ) -> Iterator[str]:
+    """Yield a heading and one indented line per problem, or nothing if there are none."""
     if problems:
         yield f"\n{heading}:"
         yield from (f"  {_format_problem(arguments.folder, problem)}" for problem in problems)
@@ -221,6 +224,7 @@ def register_route(commands: Subparsers[Parser]) -> None:
 
 
 def _run_route_import(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam route import`: store a table's tree and tag order as a block's route."""
     from fieldcam.io.route_table import read_route
     from fieldcam.session.blocks import check_season, import_route
     from fieldcam.session.errors import SetupConfirmationError

@@ -65,12 +65,14 @@ def describe_problems(path: Path) -> Iterator[str]:
 
 
 def _verify_with_progress(path: Path) -> VerifyReport:
+    """Check the data folder's files and records while showing progress on stderr."""
     from fieldcam.store.recovery.verify import verify_folder
 
     return verify_folder(path, lambda files: show_progress(files, len(files), "file"))
 
 
 def _format_verification(found: VerifyReport) -> Iterator[str]:
+    """Yield one line per problem found in the data folder, followed by the totals."""
     for problem in found.problems:
         yield f"{problem.fault}: {problem.name} ({problem.belongs_to})"
     yield from found.messages
@@ -105,6 +107,10 @@ def register_recover(commands: Subparsers[Parser]) -> None:
 
 
 def _run_recover(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam recover`: repair the data folder and analyze unanalyzed captures.
+
+    Without `--yes`, it asks for confirmation first.
+    """
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.recovery.repair import recover
 
@@ -158,6 +164,7 @@ def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
 def _format_recovery_result(
     found: RecoveryResult, outcomes: tuple[BacklogOutcome, ...]
 ) -> Iterator[str]:
+    """Yield lines on what was repaired and how many photos were or were not analyzed."""
     from fieldcam.store.recovery.repair import format_recovery
 
     yield from format_recovery(found)
@@ -172,6 +179,7 @@ def _format_recovery_result(
 def _recovery_to_dict(
     found: RecoveryResult, outcomes: tuple[BacklogOutcome, ...]
 ) -> dict[str, object]:
+    """Convert the repair results and the counts of analyzed photos to a JSON object."""
     repair = found.repair
     return {
         "kept_as": found.backup_name,
@@ -195,6 +203,7 @@ def register_backup(commands: Subparsers[Parser]) -> None:
 
 
 def _run_backup(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam backup`: copy the data folder's records and images to a folder."""
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.store import open_store
     from fieldcam.sync.backup import back_up, find_missing_from_backup

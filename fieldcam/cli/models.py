@@ -41,6 +41,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_list(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam models list`: print each network's role, origin, hash and file."""
     models = find_models(find_data_path(arguments.data))
     if arguments.json:
         emit_json({"models": [_model_to_dict(model) for model in models.files]})
@@ -52,6 +53,7 @@ def _run_list(arguments: argparse.Namespace) -> None:
 
 
 def _run_verify(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam models verify`: check each network file's hash and print the result."""
     models = find_models(find_data_path(arguments.data))
     problems = {model.role: _find_problem(model) for model in models.files}
     entries = [
@@ -65,6 +67,7 @@ def _run_verify(arguments: argparse.Namespace) -> None:
 
 
 def _run_add(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam models add`: check a network file and install it in the data folder."""
     role, data = NetworkRole(arguments.role), resolve_data_path(arguments.data)
     check_network(describe_model(role, arguments.file, data), arguments.file)
     added = add_model(role, arguments.file, data)
@@ -87,6 +90,7 @@ def _find_problem(model: ModelFile) -> ModelError | None:
 
 
 def _model_to_dict(model: ModelFile) -> dict[str, Any]:
+    """Convert a network file's role, origin, path and hash to a JSON object."""
     return {
         "role": model.role,
         "origin": model.origin,

@@ -32,6 +32,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_monitor(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam monitor`: show the running walk, or raise InputError if no terminal."""
     if not (is_terminal() or DRIVER_VARIABLE in os.environ):
         raise InputError(
             "`fieldcam monitor` needs an interactive terminal.",
@@ -43,6 +44,10 @@ def _run_monitor(arguments: argparse.Namespace) -> None:
 
 
 def _run_serve(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam serve`: serve a read-only web page of the walk until stopped.
+
+    Raise MissingExtraError if the web server's dependencies are not installed.
+    """
     try:
         from fieldcam.web.access import Gate, get_page_url, is_loopback, listen
         from fieldcam.web.server import PhoneServer, redirect_logs, run_server

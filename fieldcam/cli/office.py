@@ -92,6 +92,7 @@ def _run_name(arguments: argparse.Namespace) -> None:
 
 
 def _run_status(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam office status`: print what each laptop has synced, as text or JSON."""
     found = _load_statuses(resolve_office_database(arguments))
     if arguments.json:
         emit_json({"devices": [_status_to_dict(each) for each in found]})
@@ -100,6 +101,7 @@ def _run_status(arguments: argparse.Namespace) -> None:
 
 
 def _load_statuses(database: Path) -> tuple[DeviceStatus, ...]:
+    """Open the office database read-only and return each laptop's sync status."""
     from fieldcam.store.read_only import open_database_read_only
     from fieldcam.sync.office import list_device_statuses
 
@@ -108,6 +110,7 @@ def _load_statuses(database: Path) -> tuple[DeviceStatus, ...]:
 
 
 def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
+    """Yield lines describing each laptop's synced data, or how to admit an unnamed one."""
     if not found:
         yield "No device has synced yet."
     for each in found:
@@ -127,6 +130,7 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
 
 
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
+    """Convert one laptop's sync status to a JSON object."""
     document, at = asdict(status), status.rows.last_at
     document["rows"]["last_at"] = None if at is None else at.isoformat()
     return document

@@ -31,6 +31,7 @@ def build_reference() -> str:
 
 
 def _format_common_options(parser: Parser) -> Iterator[str]:
+    """Yield the Markdown section on the options that all commands share."""
     yield "## Common options\n"
     yield from _format_table(action for action in parser._actions if not _is_group(action))
     yield "`--json` prints one JSON document, for the commands that support it.\n"
@@ -93,14 +94,17 @@ def _format_value(action: argparse.Action) -> str:
 
 
 def _format_help(action: argparse.Action) -> str:
+    """Format an argument's help text, with its default filled in, as a Markdown cell."""
     return _escape_cell((action.help or "").replace("%(default)s", str(action.default)))
 
 
 def _escape_cell(text: str) -> str:
+    """Escape vertical bars so that the text fits in a Markdown table cell."""
     return text.replace("|", "\\|")
 
 
 def _format_exit_codes() -> Iterator[str]:
+    """Yield the Markdown section that lists each exit status and its meaning."""
     yield "## Exit status\n"
     lines = [f"| {code.value} | {_punctuate(code.meaning)} |" for code in ExitCode]
     yield "\n".join(["| status | meaning |", "| --- | --- |", *lines, ""])

@@ -104,6 +104,7 @@ class _RunSummary:
 
 
 def _run_reprocess(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam reprocess`: reanalyze stored photos, or undo that with `--back`."""
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.store import open_store
 
@@ -209,6 +210,7 @@ def _open_pool(
 
 
 def _format_summary(done: _RunSummary) -> Iterator[str]:
+    """Yield the reanalysis counts, any failures and a comparison of old and new results."""
     known = done.captures - done.analyzed - len(done.problems)
     yield (
         f"{format_count(done.captures, 'photo')}: {done.analyzed} analyzed now, {known} earlier,"
@@ -258,6 +260,7 @@ def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str
 
 
 def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
+    """Convert a reanalysis run's counts, failures and old and new totals to JSON."""
     return {
         "captures": done.captures,
         "analyzed": done.analyzed,

@@ -88,6 +88,10 @@ def register_size(commands: Subparsers[Parser]) -> None:
 
 
 def _run_size(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam size`: measure one stereo pair and print the verdict and sizes.
+
+    An annotated image is also written if `--overlay` is given.
+    """
     from fieldcam.io.images import check_png_target, write_png
 
     if arguments.overlay is not None:
@@ -116,7 +120,7 @@ def _run_size(arguments: argparse.Namespace) -> None:
 
 
 def format_result(result: AnalysisResult) -> list[str]:
-    """Format a result as text."""
+    """Format an analysis result as lines: the verdict, its reasons and a fruitlet table."""
     tag = result.tag
     where = "no tag" if tag is None else f"tag {tag.id}"
     if tag is not None and tag.range_mm is not None:
@@ -137,6 +141,7 @@ def format_result(result: AnalysisResult) -> list[str]:
 
 
 def _format_fruitlet(fruitlet: Fruitlet) -> list[str]:
+    """Return a fruitlet's cells: ID, diameter, its SD, visible fraction, range and flags."""
     return [
         str(fruitlet.id),
         format_optional(fruitlet.diameter_mm, ".2f"),
@@ -176,6 +181,7 @@ def register_stages(commands: Subparsers[Parser]) -> None:
 
 
 def _run_tags(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam tags`: print the AprilTags detected in an image."""
     from fieldcam.io.images import read_image
     from fieldcam.vision.tags import detect_other_family, detect_tags
 
@@ -200,6 +206,7 @@ def _run_tags(arguments: argparse.Namespace) -> None:
 
 
 def _run_segment(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam segment`: print the fruitlets that the network finds in an image."""
     from fieldcam.io.images import read_image
 
     models = load_verified_models(arguments.data)
@@ -219,6 +226,7 @@ def _run_segment(arguments: argparse.Namespace) -> None:
 
 
 def _run_disparity(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam disparity`: compute and output a stereo pair's disparity map."""
     from fieldcam.io.images import read_pair
     from fieldcam.vision.stereo import default_max_disparity, match_whole
 
@@ -238,6 +246,10 @@ def _run_disparity(arguments: argparse.Namespace) -> None:
 
 
 def _open_matcher(arguments: argparse.Namespace) -> StereoMatcher:
+    """Return the stereo matcher chosen by `--stereo`.
+
+    For RAFT-Stereo, this verifies and loads the network and prints its notice to stderr.
+    """
     from fieldcam.vision.stereo import SgbmMatcher
 
     if arguments.stereo is Matcher.SGBM:
@@ -269,6 +281,7 @@ def _tag_to_dict(tag: TagPose) -> dict[str, Any]:
 
 
 def _instance_to_dict(instance: Instance) -> dict[str, Any]:
+    """Convert a segmented fruitlet's box, score, area and outline to a JSON object."""
     from fieldcam.vision.outline import trace_pixel_outline
 
     return {
@@ -280,6 +293,7 @@ def _instance_to_dict(instance: Instance) -> dict[str, Any]:
 
 
 def _save_disparity(path: Path, disparity: FloatMap) -> None:
+    """Write a disparity map to a file in NumPy's .npy format."""
     import numpy as np
 
     from fieldcam.io.atomic import write_target

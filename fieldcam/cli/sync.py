@@ -42,6 +42,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_sync(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam sync`: push to or pull from a remote, forget one, or print the status."""
     from fieldcam.store.folder import read_data_kind, resolve_data_path
     from fieldcam.sync.remotes import normalize_address, normalize_existing_address
 
@@ -147,6 +148,7 @@ def _pull(data: Path, target: str) -> None:
 
 
 def _load_status(data: Path) -> SyncStatus:
+    """Open the data folder read-only and return how much of it has been synced."""
     from fieldcam.store.folder import find_database, open_existing_folder
     from fieldcam.store.read_only import open_database_read_only
     from fieldcam.sync.status import compute_sync_status
@@ -220,6 +222,7 @@ def _group_rejected(refused: Mapping[LogName, str]) -> dict[tuple[str, str], lis
 
 
 def _status_to_dict(status: SyncStatus) -> dict[str, object]:
+    """Convert the sync status to a JSON object with ISO 8601 times."""
     document = asdict(status)
     for target in document["targets"]:
         at = target["reached_at"]

@@ -62,6 +62,11 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_install(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam systemd install`: write the units, udev rules and program link.
+
+    On the real system root, also create the service's users and folders and reload systemd and
+    udev.
+    """
     root, program = arguments.root.absolute(), _get_program()
     _check_permissions(root, "install", program)
     _report([*install_units(root, program), link_program(root, program)])
@@ -78,6 +83,7 @@ def _run_install(arguments: argparse.Namespace) -> None:
 
 
 def _run_remove(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam systemd remove`: disable and stop the units, and delete their files."""
     root, program = arguments.root.absolute(), _get_program()
     _check_permissions(root, "remove", program)
     enabled = [file.path.name for file in load_unit_files() if "\n[Install]\n" in file.text]

@@ -179,7 +179,7 @@ def load_last_visit(
 
 
 def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCapture:
-    """Load for display the visit's capture that shows the most living fruitlets."""
+    """Load for display the visit's capture with the most fruitlets not marked as fallen."""
     capture = max(visit.captures, key=lambda capture: capture.living)
     record = find_capture_record(database, capture.capture)
     assert record is not None  # Accepted captures exist.

@@ -187,4 +187,5 @@ def _get_tree_label(cluster: int) -> str:
 
 
 def _get_fruit_name(fruit: FruitletPlan) -> str:
+    """Return a simulated fruitlet's name, which is its number counting from 1."""
     return str(fruit.id + 1)

@@ -72,7 +72,7 @@ def load_size_samples(database: Database, block: EntryId) -> tuple[SizeSample, .
 
 
 def _sample_clusters(records: tuple[CaptureRecord, ...]) -> tuple[SampledCluster, ...]:
-    """Return the sampled clusters, each from its view with the most fruitlets."""
+    """Return one size sample per tag, from its accepted capture with the most fruitlets."""
 
     def tag(record: CaptureRecord) -> int:
         return record.tag_id or 0

@@ -172,7 +172,10 @@ _size_cache: dict[ClusterRows, Mapping[date, Sequence[float | None]]] = {}
 
 
 def _track_sizes(database: Database, rows: ClusterRows) -> Mapping[date, Sequence[float | None]]:
-    """Return the diameter, or None, of each living fruitlet by day."""
+    """Track a cluster and return, by day, the diameters in mm of the fruitlets seen.
+
+    A fruitlet that was seen but not sized gives None. Results are cached in memory.
+    """
     if rows not in _size_cache:
         if len(_size_cache) >= MAX_CACHED:
             _size_cache.clear()

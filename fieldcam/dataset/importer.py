@@ -126,6 +126,10 @@ class PairWriter:
             self.store.append(Cluster(block, tag_id))
 
     def _build_capture(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> Capture:
+        """Build the database row for an imported pair, creating its day's visit if needed.
+
+        `left` and `right` are the names of its saved image files.
+        """
         return Capture(
             visit=self.ensure_visit(file.day),
             tag_expected=file.tag_id,
@@ -149,6 +153,7 @@ class PairWriter:
 
 
 def _format_duplicate(file: CaptureFile, pair: KnownPair) -> str:
+    """Say under which tag, day and block a pair's image files are already stored."""
     where = f"tag {pair.tag_expected} on {pair.day} in block {pair.block_name}"
     return f"{file.left.name} and {file.right.name} are already stored as {where}."
 

@@ -43,7 +43,7 @@ def reanalyze_clusters(
 def _reanalyze(
     database: Database, view: View, pipeline: Pipeline, settings: Settings
 ) -> AnalysisResult | None:
-    """Analyze a view's capture again, or return None if its images cannot be loaded."""
+    """Analyze a stored capture again, or return None if its images cannot be loaded."""
     saved = find_saved_capture(database, get_row(database, "result", view.id)["capture"])
     if saved is None:
         return None
@@ -66,7 +66,11 @@ def _transfer_names(
 
 
 def _transfer_view(view: View, result: AnalysisResult, id_map: Mapping[int, int]) -> View:
-    """Build a view of the new result, transferring marks and any corrected target."""
+    """Return `view` with a new analysis result, keeping the operator's annotations.
+
+    The marks and any corrected target cluster are transferred by `id_map`, which maps old to new
+    fruitlet IDs.
+    """
     return View(
         view.id,
         result,

@@ -171,6 +171,7 @@ def line_r2(x: Floats, y: Floats) -> float | None:
 
 
 def _reportable_mean(errors: Floats) -> float | None:
+    """Return the mean error, or None if there are fewer than `MIN_CASES` values."""
     return if_reportable(float(errors.mean()), len(errors)) if len(errors) else None
 
 

@@ -188,6 +188,10 @@ class Poses:
         return self._precision_from_jacobian(self._jacobian(source, matched), sd_mm)
 
     def _precision_from_jacobian(self, jacobian: F64, sd_mm: float) -> F64:
+        """Return the (H, 7, 7) posterior precision matrices from an (H, N, 3, 7) Jacobian.
+
+        `sd_mm` is the per-axis standard deviation of a fruitlet's position.
+        """
         flat = jacobian.reshape(len(self), -1, jacobian.shape[-1])
         held = flat.transpose(0, 2, 1) @ flat / sd_mm**2
         return np.asarray(held + np.diag(self.prior.sd**-2))

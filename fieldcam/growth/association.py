@@ -216,6 +216,7 @@ def match_by_size_order(first: ClusterPoints, second: ClusterPoints) -> F64:
 
 
 def _largest_first(points: ClusterPoints) -> list[int]:
+    """Return the indices of the sized fruitlets in order of decreasing diameter."""
     sizes = points.diameters_mm
     known = np.flatnonzero(np.isfinite(sizes))
     return [int(i) for i in known[np.argsort(-sizes[known], kind="stable")]]
@@ -264,6 +265,7 @@ def compute_log_odds(
 
 
 def _match_views(first: PreparedView, second: PreparedView, method: Association) -> F64:
+    """Return the (N, M) confidences that fruitlets of two captures match, by `method`."""
     match method:
         case Association.GEOMETRY:
             days = float((second.day - first.day).days)
@@ -300,6 +302,7 @@ def _chained_pairs(captures: Sequence[PreparedView]) -> Iterator[tuple[int, int]
 
 
 def _to_bounded_log_odds(certainty: F64) -> F64:
+    """Convert probabilities to log odds, clipped to plus or minus `MAX_LOG_ODDS`."""
     with np.errstate(divide="ignore"):
         odds = np.log(certainty) - np.log1p(-certainty.clip(max=1.0))
     return np.asarray(odds.clip(-MAX_LOG_ODDS, MAX_LOG_ODDS))

@@ -248,6 +248,7 @@ def _estimate_fallen_fraction(fruitlets: Sequence[FruitletInterval], weights: Fl
 
 
 def _sum_where(weights: Floats, chosen: BoolMask) -> Floats:
+    """Return the (R,) sums of (R, N) resample weights over the N-element mask `chosen`."""
     return np.asarray(weights[:, chosen].sum(axis=1))
 
 

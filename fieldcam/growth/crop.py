@@ -80,6 +80,7 @@ def warn_unusual_trees(trees: Sequence[TreeSettings]) -> Iterator[ForecastWarnin
 
 
 def _values(trees: Sequence[TreeSettings], setting: Setting) -> list[float]:
+    """Return one setting's value for each tree that has it."""
     return [tree[setting] for tree in trees if setting in tree]
 
 

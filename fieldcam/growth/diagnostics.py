@@ -62,7 +62,10 @@ def tag_warnings(forecast: Forecast) -> Iterator[ForecastWarning]:
 
 
 def _find_wrong_cluster_visits(forecast: Forecast) -> tuple[tuple[int, BlockVisit], ...]:
-    """Find visits that may show a neighboring cluster. This cannot happen with calipers."""
+    """Return the (tag, visit) pairs whose photos may show a neighboring cluster.
+
+    The result is empty for caliper data, where this cannot happen.
+    """
     if forecast.block.source is not SizeSource.CAMERA:
         return ()
     return tuple(
@@ -118,7 +121,7 @@ def _has_shrunk(fruitlets: Sequence[FruitletForecast]) -> bool:
 
 
 def _find_emptied_clusters(forecast: Forecast) -> list[int]:
-    """Return the clusters that had several fruitlets at the start and have lost them all."""
+    """Return the tags of clusters that had several fruitlets at the start and lost all."""
     return [
         tag
         for tag, fruitlets in forecast.by_tag.items()
@@ -129,6 +132,7 @@ def _find_emptied_clusters(forecast: Forecast) -> list[int]:
 
 
 def _was_sized_at_start(each: FruitletForecast, forecast: Forecast) -> bool:
+    """Return whether a fruitlet has a diameter on the earlier of the forecast's visits."""
     sighting = forecast.start.sighting(each.fruitlet)
     return sighting is not None and sighting[1].diameter_mm is not None
 
@@ -184,6 +188,7 @@ def _warn_too_early(forecast: Forecast) -> Iterator[ForecastWarning]:
 
 
 def _warn_small_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Warn if there are too few clusters or growth rates, or many fruitlets were not seen."""
     clusters, counts = len(group_visits(forecast.block)[0].clusters), forecast.counts
     if clusters < RECOMMENDED_CLUSTERS:
         yield warnings.FewClusters(clusters, RECOMMENDED_CLUSTERS)
@@ -194,6 +199,7 @@ def _warn_small_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
 
 
 def _warn_missing_data(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Warn about skipped clusters and unanalyzed, undecided or differently analyzed photos."""
     initial = group_visits(forecast.block)[0].clusters
     missed = {
         visit: count
@@ -241,6 +247,7 @@ def _warn_implausible_reference(forecast: Forecast) -> Iterator[ForecastWarning]
 
 
 def _warn_flagged_fruitlets(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Warn about fruitlets that grew too fast, shrank or may be mismatched between visits."""
     too_fast = _find_flagged(forecast, GrowthFlag.GROWTH, FruitletState.IGNORED)
     shrunk = _find_flagged(forecast, GrowthFlag.SHRUNK, FruitletState.ABSCISE)
     if too_fast or shrunk:

@@ -108,6 +108,7 @@ def build_ground_truth_records(
 
 
 def _true_absence(fruit: FruitletRecord | None, day: date) -> Presence:
+    """Return FALLEN if the calipers record the fruit as fallen on `day`, else NOT_SEEN."""
     known = None if fruit is None else fruit.sightings.get(day)
     fallen = known is not None and known.presence is Presence.FALLEN
     return Presence.FALLEN if fallen else Presence.NOT_SEEN
@@ -156,7 +157,7 @@ class FateScore:
 
     @property
     def right(self) -> int:
-        """The number of correct classifications."""
+        """The number of missing fruitlets correctly classified as fallen or as not seen."""
         return self.fallen + self.not_seen
 
     @property
@@ -255,6 +256,7 @@ def _sized_names(cluster: NamedCluster, day: date) -> set[str]:
 
 
 def _lookup_names(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> set[str]:
+    """Return the fruit names given to these detections, skipping unnamed ones."""
     return {names[ref] for ref in refs if ref in names}
 
 
@@ -389,4 +391,5 @@ class _Run:
 
 
 def _days(pairs: Iterable[SizePair]) -> list[date]:
+    """Return the distinct days of the size pairs in ascending order."""
     return sorted({pair.day for pair in pairs})

@@ -211,12 +211,18 @@ def compute_trend(block: BlockRecord) -> tuple[Forecast, ...]:
 
 
 def _has_growth(summary: Sequence[FruitletInterval]) -> bool:
+    """Return whether any fruitlet has a growth rate between the two visits."""
     return any(each.growth is not None for each in summary)
 
 
 def _build_forecast(
     block: BlockRecord, before: BlockVisit, after: BlockVisit, summary: Sequence[FruitletInterval]
 ) -> Forecast:
+    """Classify each fruitlet by its growth between two visits and build the forecast.
+
+    `summary` holds each fruitlet's growth and status from `before` to `after`. It is resampled for
+    the confidence intervals.
+    """
     growth = [each.growth for each in summary if each.growth is not None]
     resampled = resample(summary, NOISE[block.source])
     rates = np.array([each.rate_mm_per_day for each in select_reference_growth(summary)])
@@ -266,6 +272,7 @@ def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap
 
 
 def _predict_fruitlet(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletForecast:
+    """Return a fruitlet's predicted state, such as persisting, given the growth cutoff."""
     state = _classify(summary, cutoff_mm_per_day)
     return FruitletForecast(summary.fruitlet, summary.growth, state, summary.flags)
 
@@ -290,6 +297,7 @@ def _classify(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletSt
 def _explain_no_growth(
     block: BlockRecord, summary: Sequence[FruitletInterval], start: BlockVisit, end: BlockVisit
 ) -> str:
+    """Return an error message on why no fruitlet has a usable rate between two visits."""
     if any(GrowthFlag.GROWTH in each.flags for each in summary):
         return (
             f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
@@ -335,6 +343,7 @@ def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
 
 
 def _make_uncertain_match(each: FruitletForecast, forecast: Forecast) -> UncertainMatch:
+    """Describe a possibly mismatched fruitlet by its least confident sighting."""
     record = each.fruitlet
     day, seen = min(record.sightings.items(), key=lambda visit: visit[1].confidence)
     return UncertainMatch(

@@ -73,10 +73,12 @@ class _Interval:
 
     @property
     def start(self) -> BlockVisit:
+        """The earlier of the two visits being compared."""
         return self.visits[0]
 
     @property
     def end(self) -> BlockVisit:
+        """The later of the two visits being compared."""
         return self.visits[-1]
 
 
@@ -116,6 +118,7 @@ def visits_between(
 
 
 def _summarize_fruitlet(fruitlet: FruitletRecord, interval: _Interval) -> FruitletInterval:
+    """Work out one fruitlet's growth, flags and fallen status between two visits."""
     by_camera = interval.block.source is SizeSource.CAMERA
     missed = fruitlet.tag_id in interval.missed
     fallen = not missed and _has_fallen_by(fruitlet, interval.end.days[-1])
@@ -172,15 +175,18 @@ def select_reference_growth(fruitlets: Sequence[FruitletInterval]) -> list[Growt
 
 
 def _get_size(fruitlet: FruitletRecord, visit: BlockVisit) -> float | None:
+    """Return a fruitlet's diameter in mm on a visit, or None if it was not measured."""
     found = visit.sighting(fruitlet)
     return None if found is None else found[1].diameter_mm
 
 
 def _was_present(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
+    """Return whether a fruitlet was seen on the tree on a visit, with or without a size."""
     return is_present(visit.sighting(fruitlet))
 
 
 def _was_sized_by(fruitlet: FruitletRecord, day: date) -> bool:
+    """Return whether a fruitlet's diameter was measured on or before `day`."""
     return any(
         seen.presence is Presence.SIZED for on, seen in fruitlet.sightings.items() if on <= day
     )
@@ -199,6 +205,7 @@ def _find_missed_clusters(block: BlockRecord, visit: BlockVisit) -> frozenset[in
 
 
 def _has_fallen_by(fruitlet: FruitletRecord, day: date) -> bool:
+    """Return whether a fruitlet's last known state on or before `day` is fallen."""
     return _last_known_presence(fruitlet, day) is Presence.FALLEN
 
 

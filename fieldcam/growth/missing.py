@@ -285,7 +285,10 @@ def _inspect_capture(
 def _find_new_fruitlets(
     other: int, last: int, captures: Sequence[PreparedView], fruitlets: Sequence[PointIndices]
 ) -> F64:
-    """Return the (M, 3) centers of a capture's fruitlets that first appear after `last`."""
+    """Return the (M, 3) centers of fruitlets first seen after the visit index `last`.
+
+    Only fruitlets in the capture with index `other` are included.
+    """
     own = captures[other].points.centers_mm
     new = [
         indices[other]
@@ -309,7 +312,10 @@ def _find_partners(
 def predict_missing_outlines(
     tracks: Sequence[Track], earlier: tuple[date, View], later: tuple[date, View]
 ) -> dict[int, Ellipse]:
-    """Predict the outlines, by track number, of fruitlets that only the earlier view shows."""
+    """Predict where fruitlets seen only in the earlier capture would be in the later one.
+
+    The result maps each track number to an outline in the later image.
+    """
     first, second = extract_points(earlier[1]), extract_points(later[1])
     here, there = (
         {seen.ref: index for index, seen in enumerate(points.seen)} for points in (first, second)

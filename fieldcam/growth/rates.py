@@ -251,7 +251,10 @@ class FlaggedSize:
 def find_flagged_sizes(
     fruitlet: FruitletRecord, days: Sequence[date], source: SizeSource = SizeSource.CAMERA
 ) -> Iterator[FlaggedSize]:
-    """Yield the flags of a fruitlet's sizes on some days, comparing each with the previous one."""
+    """Yield a fruitlet's uncertain matches and implausible growth on the given days.
+
+    Each size is compared with the previous one.
+    """
     seen_on = [(day, seen) for day in days if (seen := fruitlet.sightings.get(day)) is not None]
     before: Measured | None = None
     for day, seen in seen_on:

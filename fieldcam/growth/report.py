@@ -144,6 +144,7 @@ def _select_walks(
 
 
 def _find_walk(block: str, walks: Sequence[SizeSample], day: date) -> SizeSample:
+    """Return the size sample taken on `day`, or raise InputError naming the block."""
     found = next((each for each in walks if each.day == day), None)
     if found is None:
         days = ", ".join(str(each.day) for each in walks) or "never"

@@ -83,6 +83,7 @@ def compute_scenarios(
 
 
 def _count_persisting(fruitlets: Sequence[FruitletForecast]) -> int:
+    """Count the fruitlets that are predicted to stay on the tree."""
     return sum(each.state is FruitletState.PERSIST for each in fruitlets)
 
 
@@ -94,6 +95,7 @@ def _is_unseen(each: FruitletForecast, forecast: Forecast) -> bool:
 
 
 def _is_near_cutoff(each: FruitletForecast, forecast: Forecast) -> bool:
+    """Return whether a fruitlet's growth rate is within measurement error of the cutoff."""
     cutoff, noise = forecast.reference.cutoff_mm_per_day, NOISE[forecast.block.source]
     return each.growth is not None and is_near_cutoff(each.growth, cutoff, noise)
 
@@ -178,6 +180,7 @@ def _set_without(
 
 
 def _judged_rates(fruitlets: Sequence[FruitletForecast]) -> list[float]:
+    """Return the growth rates in mm/day of the fruitlets predicted to persist or drop."""
     return [
         each.rate_mm_per_day
         for each in fruitlets

@@ -72,6 +72,7 @@ def _group_fruitlets(captures: Sequence[PreparedView], odds: ByPair) -> list[Poi
 
 
 def _appearance_key(captures: Sequence[PreparedView], indices: PointIndices) -> tuple[int, float]:
+    """Return a key that sorts fruitlets by first visit seen, then by decreasing size."""
     first = min(indices)
     return captures[first].visit, -(captures[first].points.seen[indices[first]].diameter_mm or 0.0)
 
@@ -132,6 +133,11 @@ def _build_track(
 def _make_sighting(
     seen: Sequence[SeenFruitlet], fallen: bool, confidence: float, size_rule: SizeRule
 ) -> Sighting:
+    """Combine a fruitlet's detections on one visit, or record it as fallen without a size.
+
+    `size_rule` picks the detection whose size is used, and `confidence` is that of the match with
+    earlier visits.
+    """
     if fallen:
         return Sighting(Presence.FALLEN, None, confidence)
     return replace(combine_views(seen, size_rule), confidence=confidence)

@@ -55,7 +55,7 @@ class SizeRule(StrEnum):
     """The largest size, as in the paper."""
 
     def choose(self, views: Iterable[AnySized]) -> AnySized | None:
-        """Return the view whose size is used, or None if no view has a size."""
+        """Return the measurement whose size this rule prefers, or None if none has a size."""
         sized = (view for view in views if view.diameter_mm is not None)
         return min(sized, key=self._sort_key, default=None)
 
@@ -66,7 +66,10 @@ class SizeRule(StrEnum):
 
 
 def combine_views(views: Iterable[Sized], rule: SizeRule) -> Sighting:
-    """Combine a fruitlet's views from one visit into a sighting."""
+    """Combine a fruitlet's measurements from one visit's captures into one sighting.
+
+    `rule` picks the size to use. If none has a size, the fruitlet counts as seen but unsized.
+    """
     chosen = rule.choose(views)
     if chosen is None:
         return Sighting(Presence.SEEN)
@@ -177,6 +180,7 @@ class ClusterPoints:
 
 
 def _or_nan(values: Sequence[float | None]) -> F64:
+    """Convert values to a float64 array, replacing None with NaN."""
     return np.array([np.nan if value is None else value for value in values], np.float64)
 
 
@@ -201,7 +205,10 @@ def extract_points(view: View) -> ClusterPoints:
 
 
 def select_target_fruitlets(view: View) -> Sequence[Fruitlet]:
-    """Return the target cluster's fruitlets that the operator did not strike out."""
+    """Return the target cluster's detections, except those marked as not a fruitlet.
+
+    If the operator chose another cluster as the target, that one is used.
+    """
     chosen = (
         view.result.target
         if view.cluster is None
@@ -213,6 +220,10 @@ def select_target_fruitlets(view: View) -> Sequence[Fruitlet]:
 def _make_seen_fruitlet(
     result: str, fruitlet: Fruitlet, calibration: Calibration
 ) -> SeenFruitlet | None:
+    """Return a detection with its 3D center, or None if that cannot be determined.
+
+    `result` is the ID of the analysis result that contains it.
+    """
     center = _center_mm(fruitlet, calibration)
     if center is None:
         return None
@@ -274,5 +285,6 @@ def build_block_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRe
 
 
 def _track_to_record(tag_id: int, track: Track) -> FruitletRecord:
+    """Convert a tracked fruitlet to the growth model's record of sightings by day."""
     sightings = {day: visit.sighting for day, visit in track.visits.items()}
     return FruitletRecord(tag_id, str(track.number), sightings)

@@ -126,6 +126,8 @@ def find_suspect_trees(found: Forecast) -> list[str]:
 
 
 def _replace_sizes(block: BlockRecord, replacements: Mapping[SizeKey, Sighting]) -> BlockRecord:
+    """Return a copy of the block with sightings replaced by (tag, fruitlet, day) key."""
+
     def corrected(each: FruitletRecord) -> FruitletRecord:
         sightings = {
             day: replacements.get((each.tag_id, each.fruitlet, day), seen)
@@ -199,6 +201,7 @@ class _Distribution:
 
 
 def _sizes(fruitlet: FruitletRecord) -> list[Size]:
+    """List a fruitlet's measured diameters with their tag, name and day."""
     return [
         Size(fruitlet.tag_id, fruitlet.fruitlet, day, seen.diameter_mm)
         for day, seen in fruitlet.seen_on

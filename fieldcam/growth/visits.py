@@ -70,6 +70,7 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
 
 
 def _is_continuation(visit: BlockVisit, day: date, clusters: frozenset[int]) -> bool:
+    """Return whether `day` continues a visit: the next day, with mostly other clusters."""
     again = len(clusters & visit.clusters)
     fewer = min(len(clusters), len(visit.clusters))
     return day - visit.days[-1] == timedelta(days=1) and again < MAX_REPEATED * max(fewer, 1)
@@ -147,16 +148,19 @@ def find_days_in_other_year(days: Set[date], others: Set[date]) -> list[date]:
 
 
 def _format_counts(clusters_by_day: Mapping[date, int]) -> str:
+    """Format cluster counts by day, as in "3 on 2026-05-14, 2 on 2026-05-18"."""
     return ", ".join(f"{count} on {day}" for day, count in sorted(clusters_by_day.items()))
 
 
 def _format_next_step(visits: Sequence[BlockVisit]) -> str:
+    """Return a phrase saying when to measure: once more, or twice if there are no visits."""
     if visits:
         return f"again at least {MIN_DAYS} days later"
     return f"twice, at least {MIN_DAYS} days apart"
 
 
 def _format_visit_count(visits: Sequence[BlockVisit]) -> str:
+    """Describe fewer than two visits as "no visits" or "only one visit" with its date."""
     return f"only one visit ({visits[0]})" if visits else "no visits"
 
 
@@ -191,4 +195,5 @@ def _rank_sightings(
 
 
 def _rank_key(sighting: Sighting) -> tuple[int, float]:
+    """Return a key that sorts sightings by presence state, then by decreasing diameter."""
     return _PRESENCE_ORDER.index(sighting.presence), -(sighting.diameter_mm or 0.0)

@@ -121,6 +121,7 @@ def translate_disk_errors(path: Path) -> Iterator[None]:
 
 
 def _write_and_sync(path: Path, content: bytes) -> None:
+    """Write a file and flush it to disk with fsync."""
     with path.open("wb") as stream:
         stream.write(content)
         stream.flush()
@@ -194,6 +195,7 @@ def copy_durably(source: Path, target: Path) -> None:
 
 
 def _read_into(chunk: memoryview, stream: FileIO) -> int:
+    """Read into `chunk` and return the byte count, raising SourceReadError on failure."""
     with _translate_source_errors():
         return stream.readinto(chunk)
 
@@ -272,6 +274,7 @@ def _check_access(path: Path) -> None:
 
 
 def _is_empty_folder(path: Path) -> bool:
+    """Return whether a path is a readable, empty folder and not a symbolic link."""
     try:
         return not path.is_symlink() and not any(path.iterdir())
     except OSError:  # A file or an unreadable folder.
@@ -298,6 +301,7 @@ def write_target(path: Path, content: bytes) -> None:
 
 
 def _make_write_error(path: Path, error: OSError | StorageError) -> InputError | StorageError:
+    """Return an InputError if a write failed due to a bad path, or else a StorageError."""
     cause = error if isinstance(error, OSError) else error.__cause__
     if isinstance(cause, OSError) and cause.errno in _BAD_PATH_ERRNOS:
         return InputError(f"Cannot write {path}: {cause.strerror}.")

@@ -130,6 +130,7 @@ class BlockRows:
         }
 
     def _cluster_cells(self, tag_id: int | None, day: date | None) -> TableRow:
+        """Return the export columns that identify the block, tree, cluster and date."""
         return {
             "block": self.block.name,
             "orchard": self.block.orchard,
@@ -143,6 +144,7 @@ class BlockRows:
 
 
 def _capture_cells(record: CaptureRecord) -> TableRow:
+    """Return the export columns for a capture's time, decision, files and GPS position."""
     return {
         "view": record.view,
         "taken_at": record.taken_at.isoformat(),
@@ -160,6 +162,7 @@ def _capture_cells(record: CaptureRecord) -> TableRow:
 
 
 def _position_cells(position: Position | None) -> TableRow:
+    """Return the latitude, longitude and accuracy columns, or none without a position."""
     if position is None:
         return {}
     return {
@@ -170,6 +173,7 @@ def _position_cells(position: Position | None) -> TableRow:
 
 
 def _result_cells(result: ResultSchema) -> TableRow:
+    """Return the export columns for an analysis result's verdict, tag and settings."""
     return {
         "verdict": result.verdict.status,
         "reasons": LIST_SEPARATOR.join(reason.code for reason in result.verdict.reasons),
@@ -181,6 +185,7 @@ def _result_cells(result: ResultSchema) -> TableRow:
 
 
 def _fruitlet_cells(seen: FruitletSummary, detected: FruitletSchema) -> TableRow:
+    """Return the export columns for a fruitlet's size, marks and detection details."""
     x_px, y_px = detected.center_px
     return {
         "in_target": seen.in_target,
@@ -198,6 +203,7 @@ def _fruitlet_cells(seen: FruitletSummary, detected: FruitletSchema) -> TableRow
 
 
 def _color_cells(ratio: ColorRatio | None) -> TableRow:
+    """Return the red-to-green color ratio columns, or none if the ratio is unknown."""
     if ratio is None:
         return {}
     return {

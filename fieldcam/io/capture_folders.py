@@ -192,6 +192,7 @@ def _read_members(folder: Path) -> Found:
 
 
 def _parse_time(text: str, pattern: str) -> datetime | None:
+    """Parse text with a `strptime` pattern, or return None if it does not match."""
     with suppress(ValueError):
         return datetime.strptime(text, pattern)
     return None
@@ -203,6 +204,7 @@ def _is_sidecar(path: Path) -> bool:
 
 
 def _find_calibration(*folders: Path) -> Path | None:
+    """Return the first calibration file with a standard name in these folders, or None."""
     candidates = (folder / name for folder in folders for name in CALIBRATION_NAMES)
     return next((path for path in candidates if path.is_file()), None)
 

@@ -75,6 +75,7 @@ def read_checksums(folder: Path) -> Checksums:
 
 
 def _read_list(path: Path) -> Iterator[tuple[Path, ChecksumEntry]]:
+    """Yield the absolute path and expected digest of each file in a checksum list."""
     with path.open("rb") as stream:
         text = stream.read(MAX_BYTES).decode("utf-8-sig", errors="surrogateescape")
     for line in text.splitlines():

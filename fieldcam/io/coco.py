@@ -52,6 +52,7 @@ def coco_files(captures: Iterable[tuple[ReviewedCapture, ImageU8]]) -> Iterator[
 
 
 def _image_entry(capture: ReviewedCapture) -> Json:
+    """Return the COCO image fields for a capture: size, date and identifying attributes."""
     record, region = capture.record, capture.region
     attributes = {
         "cluster": record.tag_id,
@@ -72,6 +73,7 @@ def _image_entry(capture: ReviewedCapture) -> Json:
 
 
 def _annotations(capture: ReviewedCapture) -> Iterator[Json]:
+    """Yield a COCO annotation for each fruitlet with a mask in the exported image region."""
     for fruitlet in capture.result.fruitlets:
         mask = Mask(0, 0, fruitlet.mask.crop_to(capture.region)).tight
         outlines = trace_polygons(mask)
@@ -88,6 +90,7 @@ def _annotations(capture: ReviewedCapture) -> Iterator[Json]:
 
 
 def _fruitlet_attributes(capture: ReviewedCapture, fruitlet: Fruitlet) -> Json:
+    """Return a fruitlet's letter, name, target membership, diameter and score for COCO."""
     return {
         "fruitlet": capture.letter(fruitlet.id),
         "fruit": capture.names.get(fruitlet.id, ""),

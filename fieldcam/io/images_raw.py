@@ -127,6 +127,7 @@ def _parse_jpeg_header(data: bytes) -> ImageHeader:
 
 
 def _parse_pnm_header(data: bytes) -> ImageHeader:
+    """Parse a binary PGM or PPM header, raising MalformedImageError if the file is bad."""
     match = PNM_HEADER.match(data[:MAX_PNM_HEADER_BYTES])
     if match is None:
         raise MalformedImageError(CORRUPTED)
@@ -196,7 +197,10 @@ def read_image_file(path: Path) -> ImageFile:
 
 
 def validate_image(content: bytes, name: str) -> ImageFile:
-    """Validate the content of a PNG, JPEG, PGM or PPM file."""
+    """Return a PNG, JPEG, PGM or PPM file's content with its header, without decoding it.
+
+    Raise ImageReadError, using `name` in the message, if it is malformed or unsupported.
+    """
     if not content:
         raise ImageReadError(f"{name} is empty.")
     try:

@@ -68,6 +68,7 @@ def _find_route_table(path: Path) -> Table:
 
 
 def _is_heading(names: Sequence[str]) -> bool:
+    """Return whether these column names include both a tree and a tag column."""
     return any(name in TREE for name in names) and any(name in TAG for name in names)
 
 
@@ -100,6 +101,7 @@ def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:
 
 
 def _parse_tags(table: Table, rows: Sequence[TableRow]) -> list[int]:
+    """Return each row's tag ID, raising InputError for an invalid or repeated one."""
     column = table.column(TAG) or ""
     locations: dict[int, str] = {}
     for row in rows:

@@ -138,6 +138,7 @@ class Canvas:
         self._fill(circle(at, radius_px), color, alpha)
 
     def _fill(self, corners: Sequence[Point], color: Color, alpha: float) -> None:
+        """Fill the polygon with these corners, anti-aliased and with opacity `alpha`."""
         window, x, y = self._window(corners, 1.0)
         cv2.fillPoly(window, [_to_fixed_point(corners, x, y)], 255, cv2.LINE_AA, _SHIFT)
         self.tint(x, y, window, color, alpha)
@@ -178,6 +179,7 @@ def to_point(xy: Floats) -> Point:
 
 
 def _font() -> cv2.FontFace:
+    """Return OpenCV's built-in sans-serif font."""
     return cv2.FontFace("sans")
 
 
@@ -188,6 +190,7 @@ def _to_fixed_point(points: Sequence[Point], x0: int, y0: int) -> npt.NDArray[np
 
 
 def _rounded_rect(rect: Rect, radius: float) -> list[Point]:
+    """Return a polygon that approximates a rectangle with rounded corners."""
     centers = [
         (rect.x1 - radius, rect.y1 - radius, 0.0),
         (rect.x0 + radius, rect.y1 - radius, 0.5),

@@ -125,6 +125,7 @@ def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
 
 
 def _agreement_figures(name: str, pairs: Sequence[SizePair]) -> Iterator[Html]:
+    """Yield the linear fit and Bland-Altman figures, with captions that start with `name`."""
     caption = f"{name}: the dotted line marks equality, and the solid line is the linear fit."
     yield figure(plot_line_fits(pairs), caption)
     yield figure(
@@ -133,6 +134,7 @@ def _agreement_figures(name: str, pairs: Sequence[SizePair]) -> Iterator[Html]:
 
 
 def _size_rows(found: Evaluation) -> Iterator[list[str]]:
+    """Yield size error table rows for each result set: a title, each day and all days."""
     for each in found.result_sets:
         yield [f"{found.block}, {each.name}"]
         for day, score in each.by_day.items():
@@ -141,6 +143,7 @@ def _size_rows(found: Evaluation) -> Iterator[list[str]]:
 
 
 def _size_row(visit: str, score: SizingScore) -> list[str]:
+    """Return the table cells of size error statistics for the row labeled `visit`."""
     agreed = score.agreement
     limits = None if agreed is None else agreed.limits_mm
     return [
@@ -159,6 +162,7 @@ def _size_row(visit: str, score: SizingScore) -> list[str]:
 
 
 def _forecast_section(found: Sequence[Evaluation]) -> Html:
+    """Return the page section that compares forecasts and fruitlet matching accuracy."""
     head = ["Association", "Set", "Drop", "AAPD", "Precision", "Recall"]
     rows = [row for each in found for row in _forecast_rows(each)]
     return section(
@@ -169,6 +173,7 @@ def _forecast_section(found: Sequence[Evaluation]) -> Html:
 
 
 def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
+    """Yield a block's forecast table rows: calipers, matched by name and each method."""
     yield [found.block]
     yield ["calipers", *_format_set_and_drop(found.persist_pct), "", "", ""]
     for each in found.result_sets:
@@ -235,6 +240,7 @@ def _fate_rows(fates: FateScore) -> Iterator[list[str]]:
 
 
 def _time_section(found: Sequence[Evaluation]) -> Html:
+    """Return the page section on time per cluster, or empty HTML if there are no times."""
     head = ["Time per cluster", "Clusters", "Mean", "Median", "Calipers take"]
     rows = [
         [
@@ -297,6 +303,7 @@ def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
 
 
 def _format_number(value: float | None, digits: int, unit: str = "") -> str:
+    """Format a number with `digits` decimals and a unit, or a placeholder for None."""
     return NO_VALUE if value is None else f"{value:.{digits}f}{unit}"
 
 

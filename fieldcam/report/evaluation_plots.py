@@ -132,6 +132,7 @@ def _panels(figure: Figure, count: int) -> list[Axes]:
 
 
 def _draw_boxes(axes: Axes, pairs: Sequence[SizePair]) -> None:
+    """Draw camera and caliper box plots of sizes for each day, or a placeholder if none."""
     days = _days(pairs)
     if not days:
         draw_placeholder(axes, "no sizes")
@@ -158,6 +159,7 @@ def _draw_boxes(axes: Axes, pairs: Sequence[SizePair]) -> None:
 
 
 def _draw_cdfs(axes: Axes, pairs: Sequence[SizePair]) -> None:
+    """Draw each day's cumulative camera and caliper size distributions, or a placeholder."""
     days = _days(pairs)
     if not days:
         draw_placeholder(axes, "no sizes")
@@ -218,8 +220,10 @@ def _sizes(pairs: Sequence[SizePair], by: str, day: date) -> Floats:
 
 
 def _days(pairs: Sequence[SizePair]) -> list[date]:
+    """Return the distinct days of the size pairs in ascending order."""
     return sorted({pair.day for pair in pairs})
 
 
 def _format_day(day: date) -> str:
+    """Format a date without its year, as in "7 May"."""
     return f"{day.day} {day:%b}"

@@ -134,6 +134,7 @@ def render_growth_page(
 
 
 def _format_subtitle(report: GrowthReport) -> str:
+    """Describe the forecast's dates, measuring method, sample size and last spray."""
     forecast = report.forecast
     clusters = len(group_visits(forecast.block)[0].clusters)
     return (
@@ -145,6 +146,7 @@ def _format_subtitle(report: GrowthReport) -> str:
 
 
 def _format_last_spray(report: GrowthReport) -> str:
+    """Return a sentence on how long before the later visit the last spray was, or ""."""
     spray, since = report.last_spray, report.days_since_spray
     if spray is None or since is None:
         return ""
@@ -187,6 +189,7 @@ def _counts_table(report: GrowthReport) -> Html:
 
 
 def _trend_section(report: GrowthReport) -> Html:
+    """Return the section that plots the forecast by visit, or a note if there is only one."""
     if len(report.trend) < 2:
         text = "There is only one forecast so far. Another visit will show whether it holds."
         return section("Trend", element("p", text))
@@ -198,6 +201,7 @@ def _trend_section(report: GrowthReport) -> Html:
 
 
 def _rate_section(forecast: Forecast) -> Html:
+    """Return the page section with the histogram of growth rates."""
     caption = (
         "Fruitlets growing faster than the cutoff will set. Not shown:"
         f" {forecast.counts.fallen} dropped and {forecast.counts.not_seen} without a growth rate."
@@ -206,6 +210,7 @@ def _rate_section(forecast: Forecast) -> Html:
 
 
 def _tree_section(trees: Sequence[TreeForecast]) -> Html:
+    """Return the section with the map of fruit per tree, or empty HTML without a map."""
     plot = plot_tree_map(trees)
     if plot is None:
         return Html("")
@@ -216,7 +221,10 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
 
 
 def _match_section(forecast: Forecast) -> Html:
-    """List the uncertain matches briefly enough to fit in columns."""
+    """Return the section that lists possibly mismatched fruitlets, or empty HTML if none.
+
+    The entries are brief enough to fit in columns.
+    """
     items = [
         f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure, {STATE_LABELS[each.state]}"
         for each in find_uncertain_matches(forecast)
@@ -256,6 +264,10 @@ def _cluster_row(
     forecast: Forecast,
     thumbnails: Mapping[int, bytes],
 ) -> list[str]:
+    """Return a cluster's table cells: name, fruitlets, counts and forecast influence.
+
+    If any thumbnails are given, an image cell comes first.
+    """
     name = [f"tag {cluster.tag_id}", *([] if cluster.tree is None else [f"tree {cluster.tree}"])]
     row = [
         _lines(name),
@@ -319,6 +331,7 @@ def _format_size(known: Measured | None) -> str:
 
 
 def _method_notes(forecast: Forecast) -> Iterator[str]:
+    """Yield sentences that explain the growth model and its confidence interval."""
     yield (
         "Fruitlet Growth Model (Greene et al. 2013): a fruitlet is predicted to set if it"
         f" grows faster than {CUTOFF_FRACTION:.0%} of the mean rate of the block's"
@@ -354,6 +367,7 @@ def _describe_denominator(forecast: Forecast) -> str:
 
 
 def _format_visit(visit: BlockVisit) -> str:
+    """Format a visit's days, as in "7 May 2026 and 8 May 2026"."""
     return " and ".join(f"{day.day} {day:%B %Y}" for day in visit.days)
 
 
@@ -377,6 +391,7 @@ def render_untagged_page(
 
 
 def _walks_table(forecast: SizeForecast) -> Html:
+    """Return a table of the two walks' dates, cluster and fruitlet counts and mean sizes."""
     rows = [
         [
             str(walk.day),
@@ -390,6 +405,8 @@ def _walks_table(forecast: SizeForecast) -> Html:
 
 
 def _plot_size_histogram(forecast: SizeForecast) -> Html:
+    """Plot the fruitlet size distributions of the two walks on shared axes."""
+
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
         walks = [(walk.day, walk.diameters_mm) for walk in (forecast.before, forecast.after)]

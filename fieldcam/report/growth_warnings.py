@@ -60,6 +60,7 @@ def format_flag(flagged: FlaggedSize) -> str:
 
 
 def _format_date_warning(warning: warnings.DateWarning) -> str:
+    """Return the text of a warning about implausible visit dates."""
     match warning:
         case warnings.FutureDates(days, today):
             return (
@@ -80,6 +81,7 @@ def _format_date_warning(warning: warnings.DateWarning) -> str:
 
 
 def _format_timing_warning(warning: warnings.TimingWarning) -> str:
+    """Return the text of a warning about when the block was measured."""
     match warning:
         case warnings.ShortInterval(days):
             return (
@@ -109,6 +111,7 @@ def _format_timing_warning(warning: warnings.TimingWarning) -> str:
 
 
 def _format_sample_warning(warning: warnings.SampleWarning) -> str:
+    """Return the text of a warning about too few or missing clusters or fruitlets."""
     match warning:
         case warnings.FewClusters(clusters, recommended):
             return (
@@ -146,6 +149,7 @@ def _format_sample_warning(warning: warnings.SampleWarning) -> str:
 
 
 def _format_capture_warning(warning: warnings.CaptureWarning) -> str:
+    """Return the text of a warning about excluded or differently analyzed photos."""
     match warning:
         case warnings.UnanalyzedCaptures(clusters):
             return f"{_format_captures(clusters, 'not analyzed')}, so their sizes are unknown."
@@ -163,6 +167,7 @@ def _format_capture_warning(warning: warnings.CaptureWarning) -> str:
 
 
 def _format_growth_warning(warning: warnings.GrowthWarning) -> str:
+    """Return the text of a warning about implausible growth or uncertain matches."""
     match warning:
         case warnings.OddReference(rate):
             low, high = PLAUSIBLE_MM_PER_DAY
@@ -188,6 +193,7 @@ def _format_growth_warning(warning: warnings.GrowthWarning) -> str:
 
 
 def _format_odd_growth(warning: warnings.OddGrowth) -> Iterator[str]:
+    """Yield one sentence each for the fruitlets that grew too fast and those that shrank."""
     if too_fast := warning.too_fast:
         yield (
             f"{format_count(len(too_fast), 'fruitlet')} grew more than {MAX_MM_PER_DAY} mm/day,"
@@ -203,6 +209,7 @@ def _format_odd_growth(warning: warnings.OddGrowth) -> Iterator[str]:
 
 
 def _format_tag_warning(warning: warnings.TagWarning) -> str:
+    """Return the text of a warning that tags or clusters may have been mixed up."""
     match warning:
         case warnings.MixedUpClusters(tags):
             return (
@@ -231,6 +238,7 @@ def _format_tag_warning(warning: warnings.TagWarning) -> str:
 
 
 def _format_entry_warning(warning: warnings.EntryWarning) -> str:
+    """Return the text of a warning about ambiguous or suspect values entered by hand."""
     match warning:
         case warnings.AmbiguousBlanks(set_pct, meaning, other_pct):
             return (
@@ -257,6 +265,7 @@ def _format_entry_warning(warning: warnings.EntryWarning) -> str:
 
 
 def _format_untagged_warning(warning: warnings.UntaggedWarning) -> str:
+    """Return the text of a warning about a forecast made from size distributions alone."""
     match warning:
         case warnings.FewClustersBySizes(clusters, recommended):
             counts = " and ".join(f"{count} on {day}" for day, count in clusters.items())
@@ -297,6 +306,7 @@ def _format_list(items: Sequence[object]) -> str:
 
 
 def _format_fruitlets(fruitlets: Iterable[FruitletRecord]) -> str:
+    """List the first few fruitlets by name and cluster, and count the rest."""
     return _format_list(
         [f"fruitlet {each.fruitlet} of cluster {each.tag_id}" for each in fruitlets]
     )
@@ -307,10 +317,12 @@ def _format_dates(days: Iterable[date]) -> str:
 
 
 def _format_gap(before: date, after: date) -> str:
+    """Return a clause that says how many days apart two visits are."""
     between = format_count((after - before).days, "day")
     return f"The visits on {before} and {after} are {between} apart"
 
 
 def _format_captures(clusters: Mapping[date, int], state: str) -> str:
+    """Say how many clusters have photos in `state`, given cluster counts by day."""
     days = ", ".join(f"{count} on {day}" for day, count in sorted(clusters.items()))
     return f"Photos of {format_count(sum(clusters.values()), 'cluster')} are {state} ({days})"

@@ -82,10 +82,12 @@ class _Styled:
 
     @property
     def center(self) -> Point:
+        """The fruitlet's center in canvas pixels."""
         return _to_canvas(self.fruitlet.center_px, self.zoom)
 
     @property
     def bounds(self) -> Rect:
+        """The bounding box of the fruitlet's outline in canvas pixels."""
         return Rect.around(self.outline)
 
 
@@ -107,7 +109,10 @@ class _Overlay:
         ]
 
     def draw(self, footnote: str) -> ImageU8:
-        """Return the (H, W, 3) overlay, which is at least the design width."""
+        """Paint all annotations and return the (H, W, 3) image, with `footnote` in its footer.
+
+        The image is at least as wide as the reference layout.
+        """
         self._dim_surroundings()
         for styled in self._styled:
             self._paint_mask(styled)
@@ -149,6 +154,7 @@ class _Overlay:
         image[:] = np.rint(weight * image + (1 - weight) * dimmed).astype(np.uint8)
 
     def _paint_mask(self, styled: _Styled) -> None:
+        """Tint a fruitlet's pixels with its color, more strongly in the target cluster."""
         mask = styled.fruitlet.mask
         if mask.area_px == 0:
             return
@@ -159,6 +165,7 @@ class _Overlay:
         self._canvas.tint(*corner, np.asarray(soft, np.uint8), styled.color, alpha)
 
     def _paint_outline(self, styled: _Styled) -> None:
+        """Outline a fruitlet: dashed if unsized, else bold in the target cluster, else thin."""
         outline = styled.outline
         if styled.fruitlet.diameter_mm is None:
             for dash in _dashes(outline, self._px(6)):
@@ -200,6 +207,7 @@ class _Overlay:
         return Rect(min(drawn.x0, x), drawn.y0, max(drawn.x1, placed.x1), placed.y1)
 
     def _paint_labels(self, avoid: Sequence[Rect]) -> None:
+        """Lay out and draw all fruitlet labels, keeping them clear of the `avoid` rectangles."""
         target = [styled for styled in self._styled if styled.fruitlet.in_target]
         others = [styled for styled in self._styled if not styled.fruitlet.in_target]
         bounds, edge = self._canvas.bounds, self._px(8)
@@ -238,6 +246,7 @@ class _Overlay:
         )
 
     def _paint_label(self, styled: _Styled, placement: PlacedLabel) -> None:
+        """Draw a fruitlet's size label, with a leader line if it is in the target cluster."""
         text = _label(styled.fruitlet)
         if not styled.fruitlet.in_target:
             self._chip(placement.rect, text, self._face(14), styled.color, 0.35)
@@ -259,6 +268,7 @@ class _Overlay:
         self._canvas.text(at, text, face, color)
 
     def _paint_scale_bar(self) -> None:
+        """Draw a 10 mm scale bar for the target cluster's distance, if that is known."""
         range_mm = _target_range_mm(self._result)
         if range_mm is None:
             return
@@ -297,6 +307,7 @@ class _Overlay:
         )  # fmt: skip
 
     def _paint_footer(self, footnote: str) -> None:
+        """Draw the bottom strip with `footnote`, the analysis settings and the version."""
         bounds = self._canvas.bounds
         top, pad, face = bounds.y1 - self._footer_px, self._px(14), self._face(14)
         self._canvas.panel(Rect(0, top, bounds.x1, bounds.y1), INK, 0.82)
@@ -311,6 +322,7 @@ class _Overlay:
 
 
 def _upscale(image: ImageU8, zoom: float) -> ImageU8:
+    """Return a copy of the image resized by the factor `zoom` with bicubic interpolation."""
     if zoom == 1.0:
         return image.copy()
     size = (round(image.shape[1] * zoom), round(image.shape[0] * zoom))
@@ -350,6 +362,7 @@ def _dashes(outline: Sequence[Point], length_px: float) -> list[list[Point]]:
 
 
 def _centroid(fruitlets: Sequence[_Styled]) -> Point:
+    """Return the mean canvas position of the fruitlets, or (0, 0) if there are none."""
     return (
         to_point(np.mean([styled.center for styled in fruitlets], axis=0))
         if fruitlets
@@ -365,6 +378,7 @@ def _label(fruitlet: Fruitlet) -> str:
 
 
 def _tag_name(tag: TagPose) -> str:
+    """Return a tag's label text: its ID and, if known, its distance in mm."""
     return f"tag {tag.id}" if tag.range_mm is None else f"tag {tag.id}  ·  {tag.range_mm:.0f} mm"
 
 

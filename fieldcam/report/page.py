@@ -30,7 +30,7 @@ def render_page(title: str, parts: Iterable[str], simulated: bool = False) -> st
 
 
 def element(name: str, text: str, css_class: str = "") -> Html:
-    """Return an element, such as a paragraph."""
+    """Return the HTML element `name`, such as "p", with this content and CSS class."""
     return _call_macro("element", name, text, css_class)
 
 

@@ -209,6 +209,7 @@ def _trend_values(
 
 
 def _mark_sprays(axes: Axes, sprays: Sequence[date]) -> None:
+    """Draw a labeled vertical line at each spray date."""
     for position, spray in zip(_to_ordinals(sprays), sprays, strict=True):
         axes.axvline(position, color=QUIET, linestyle=":", linewidth=1.4)
         axes.annotate(
@@ -218,6 +219,7 @@ def _mark_sprays(axes: Axes, sprays: Sequence[date]) -> None:
 
 
 def _mark_target(axes: Axes, plan: CropPlan | None) -> None:
+    """Draw a labeled horizontal line at the target crop load, if there is one."""
     if plan is None or plan.target_fruit is None:
         return
     axes.axhline(plan.target_fruit, color=GOOD, linestyle="--", linewidth=1.6)
@@ -241,6 +243,7 @@ def _date_axis(axes: Axes, first: date, days: Sequence[date]) -> None:
 
 
 def _to_ordinals(days: Sequence[date]) -> list[float]:
+    """Convert dates to day numbers for use as plot coordinates."""
     return [float(day.toordinal()) for day in days]
 
 

@@ -121,6 +121,7 @@ def make_tag_sheets(first: int, count: int, layout: SheetLayout) -> tuple[PaperS
 
 
 def _make_tag_sheet(ids: range, layout: SheetLayout) -> PaperSheet:
+    """Lay out one page of numbered tags with cut marks, a title and a ruler."""
     rectangles = [*_cut_marks(len(ids), layout), *ruler_rectangles()]
     texts = [_tag_title(ids, layout), *ruler_texts()]
     for index, tag_id in enumerate(ids):
@@ -184,6 +185,7 @@ def ruler_texts() -> Iterator[Text]:
 
 
 def _tag_title(ids: range, layout: SheetLayout) -> Text:
+    """Return the page caption with the tag IDs, their size and the printing instruction."""
     text = (
         f"tag36h11 {ids[0]} to {ids[-1]}, black square {layout.tag_size_mm:g} mm. Print at"
         " 100%: this ruler must be 100 mm long."
@@ -229,11 +231,13 @@ def _board_pattern(board: Board) -> tuple[ImageU8, float]:
 
 
 def _fits(cells: ImageU8, cell_mm: float, free_mm: tuple[float, float]) -> bool:
+    """Return whether a pattern with cells of `cell_mm` fits in the free (width, height)."""
     rows, columns = cells.shape
     return bool(columns * cell_mm <= free_mm[0] and rows * cell_mm <= free_mm[1])
 
 
 def _board_rectangles(cells: ImageU8, cell_mm: float, paper: Paper) -> Iterator[Rectangle]:
+    """Yield the black rectangles of a board pattern, centered on the page above the ruler."""
     rows, columns = cells.shape
     width_mm, height_mm = paper.value
     x0_mm = (width_mm - columns * cell_mm) / 2
@@ -244,6 +248,7 @@ def _board_rectangles(cells: ImageU8, cell_mm: float, paper: Paper) -> Iterator[
 
 
 def _board_title(board: Board) -> Text:
+    """Return the page caption with the board's type, size and the printing instruction."""
     text = (
         f"{board.kind} {board.columns}x{board.rows}, squares {board.square_mm:g} mm. Print"
         " at 100%: this ruler must be 100 mm long."
@@ -276,6 +281,7 @@ def _pdf_page(content: int, paper: Paper) -> str:
 
 
 def _pdf_stream(text: str) -> str:
+    """Wrap drawing commands in a PDF stream object."""
     return f"<< /Length {len(text)} >>\nstream\n{text}\nendstream"
 
 
@@ -289,10 +295,12 @@ def _pdf_content(sheet: PaperSheet) -> Iterator[str]:
 
 
 def _pdf_rectangle(box: Rectangle) -> str:
+    """Return the PDF command that adds a rectangle to the current path."""
     return f"{box.x_mm:.4f} {box.y_mm:.4f} {box.width_mm:.4f} {box.height_mm:.4f} re"
 
 
 def _pdf_text(line: Text) -> str:
+    """Return the PDF commands that draw one line of text."""
     escaped = line.text.replace("\\", r"\\").replace("(", r"\(").replace(")", r"\)")
     position = f"{line.x_mm:.4f} {line.y_mm:.4f}"
     return f"BT /F {line.height_mm:g} Tf {position} Td ({escaped}) Tj ET"

@@ -95,6 +95,7 @@ def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
 
 
 def _coordinates(spots: Sequence[_Spot]) -> tuple[list[float], list[float]]:
+    """Return the trees' map positions in meters as a list of x and a list of y values."""
     return [spot.x_m for spot in spots], [spot.y_m for spot in spots]
 
 
@@ -116,6 +117,7 @@ def _split_rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
 
 
 def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
+    """Draw a marker for each tree by its recommendation, with labels if there are few."""
     for code, mark in _MARKS.items():
         chosen = [spot for spot in spots if spot.tree.recommendation.code is code]
         if chosen:

@@ -48,11 +48,13 @@ def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
 
 
 def _format_size(day: date, fruitlet: FruitletRecord) -> str:
+    """Format a fruitlet's diameter in mm on `day`, or return "" if it has none."""
     seen = fruitlet.sightings.get(day)
     return "" if seen is None or seen.diameter_mm is None else f"{seen.diameter_mm:.2f}"
 
 
 def _format_state(day: date, fruitlet: FruitletRecord) -> str:
+    """Format a fruitlet's presence state on `day`, or return "" if it has no sighting."""
     seen = fruitlet.sightings.get(day)
     return "" if seen is None else str(seen.presence)
 
@@ -66,6 +68,7 @@ def _format_confidence(day: date, fruitlet: FruitletRecord) -> str:
 
 
 def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
+    """List a fruitlet's uncertain matches and implausible sizes as comma-separated notes."""
     return ", ".join(map(format_flag, find_flagged_sizes(fruitlet, record.visits, record.source)))
 
 
@@ -84,6 +87,7 @@ def _needs_states(record: BlockRecord) -> bool:
 
 
 def _presences(record: BlockRecord) -> dict[tuple[int, str], dict[date, Presence]]:
+    """Return each fruitlet's presence state by day, keyed by (tag, fruitlet name)."""
     return {
         (each.tag_id, each.fruitlet): {day: seen.presence for day, seen in each.sightings.items()}
         for each in record.fruitlets

@@ -77,7 +77,7 @@ class PreviewFile:
         return self._write(CUE_NAME, json.dumps(document).encode() + b"\n")
 
     def get_mtime_s(self) -> float | None:
-        """Return the cue file's modification time as a Unix timestamp, or None if it is missing."""
+        """Return when the aiming feedback file was written, in Unix time, or None if missing."""
         with suppress(OSError):
             return (self.folder / CUE_NAME).stat().st_mtime
         return None
@@ -123,7 +123,7 @@ class PreviewDetector(Protocol):
     def find_tags(
         self, image: Path, shrunk: int, calibration: Path | None
     ) -> Future[tuple[TagPose, ...]]:
-        """Start detecting the tags in a preview image."""
+        """Start detecting the tags in a preview image that was downsampled by `shrunk`."""
 
 
 class Aiming:

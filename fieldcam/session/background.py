@@ -238,6 +238,7 @@ def verify_old_files(
 
 
 def _format_problem(problem: FileProblem) -> str:
+    """Return the message that tells the operator about a missing or corrupted old image."""
     return (
         f"An old image file ({problem.belongs_to}) is {problem.fault}."
         " Restore it from a copy of this data folder. The measured sizes are kept."

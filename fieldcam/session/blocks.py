@@ -162,6 +162,7 @@ def _describe_effect_on_settings(
 
 
 def _format_trees(labels: Iterable[str]) -> str:
+    """Format tree labels as in "trees 1, 2 and 5 more", truncating a long list."""
     names = list(labels)
     unlisted = len(names) - MAX_LISTED_TREES
     more = f" and {unlisted} more" if unlisted > 0 else ""

@@ -56,12 +56,12 @@ class LatestCalibration:
 
     @property
     def file(self) -> Path | None:
-        """The stored, immutable calibration file."""
+        """The stored, immutable calibration file, or None if there is no usable one."""
         name = self.name
         return None if name is None else self._store.objects.path(name)
 
     def check_serials(self, serials: tuple[str, str]) -> str:
-        """Return a warning if the calibration is not for these left and right serial numbers."""
+        """Return a warning if the calibration is for other (left, right) serials, or else ""."""
         calibrated = self._refresh().serials
         if calibrated is None or calibrated == serials:
             return ""
@@ -73,7 +73,7 @@ class LatestCalibration:
         )
 
     def attach_to(self, saved: SavedCapture) -> SavedCapture | None:
-        """Add this calibration to a capture that has none. Return None if there is none to add."""
+        """Return the capture with its own calibration, or else this one, or else None."""
         if saved.calibration is not None:
             return saved
         file = self.file
@@ -143,6 +143,7 @@ def store_fixed_calibration(
 
 
 def _format_problem(error: FieldcamError) -> str:
+    """Return the warning that photos are saved but not analyzed because of `error`."""
     return f"Photos are saved but not analyzed: {error}"
 
 

@@ -81,6 +81,10 @@ def is_battery_low(found: Sequence[Battery]) -> bool:
 
 
 def _read_battery(supply: Path) -> Battery | None:
+    """Read a sysfs power supply folder, or return None if it is not a system battery.
+
+    The result is also None if the charge is unknown.
+    """
     if (
         _read_attribute(supply / "type") != "battery"
         or _read_attribute(supply / "scope") == "device"

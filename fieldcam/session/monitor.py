@@ -62,6 +62,7 @@ class WalkMonitor:
         self._thread.join()
 
     def _run(self) -> None:
+        """Poll the data folder until closed, then report that monitoring has stopped."""
         try:
             while not self._closed.is_set():
                 self._open_and_poll()
@@ -107,7 +108,10 @@ class WalkMonitor:
 
 
 def _get_current_view(store: ReadOnlyStore, before: VisitView | None) -> VisitView | None:
-    """Return a view of the current visit, reusing the old one and its decoded result."""
+    """Return a reader of the current visit's state, or None if there is no such visit.
+
+    `before` is reused, with its decoded result, if it is for the same visit.
+    """
     found = load_resume_state(store.database)
     if found is None:
         return None

@@ -39,7 +39,11 @@ class CaptureAnalyzer(Protocol):
         urgent: bool = False,
         again: bool = False,
     ) -> Future[EncodedResult]:
-        """Queue a saved capture and return a future for its result."""
+        """Queue a saved capture for analysis and return a future for its result.
+
+        `expectation` holds the expected tag and fruitlet count. An `urgent` capture goes to the
+        front of the queue, and `again` retries one that crashed the worker too often.
+        """
 
 
 class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
@@ -61,7 +65,7 @@ class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
 
 
 def _never_accept(saved: SavedCapture, result: EncodedResult) -> bool:
-    """Leave the decision to the operator."""
+    """Return False, so that no capture is accepted without the operator's decision."""
     return False
 
 
@@ -84,7 +88,11 @@ class ResultRecorder:
         expectation: Expectation,
         retryable: RetryableErrors = (),
     ) -> VerdictReady | AnalysisFailed:
-        """Analyze a capture, wait for the outcome and pass it to `record`."""
+        """Analyze a capture, wait, store the outcome with `record` and return its event.
+
+        `expectation` holds the expected tag and fruitlet count. WorkerStoppedError and the
+        `retryable` errors are raised without storing anything.
+        """
         started = perf_counter()
         done = analyzer.submit(saved, expectation)
         return self.record(saved, expectation, started, done, retryable)
@@ -183,6 +191,11 @@ class AnalysisQueue:
     def _submit(
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool
     ) -> None:
+        """Queue a capture for analysis and arrange for its outcome to be recorded later.
+
+        `expectation` holds the expected tag and fruitlet count. An `urgent` capture goes to the
+        front of the queue, and `again` retries one that crashed the worker too often.
+        """
         started = perf_counter()
         future = self.analysis.submit(saved, expectation, urgent=urgent, again=again)
         self.in_progress.add(saved.key)

@@ -193,14 +193,17 @@ class WalkSetup:
         return state if block is None else self._with_block(state, block.id)
 
     def sign_in(self, name: str) -> str:
-        """Make this person the current operator."""
+        """Make this person the current operator and return a status message."""
         self._store.sign_in(name)
         self._store.append(Event(EventKind.SIGNED_IN))
         self.operator = name
         return f"{name} is signed in."
 
     def choose_block(self, name: str) -> str:
-        """Switch to another block without opening a visit."""
+        """Switch to the named block without opening a visit, and return a status message.
+
+        Raise CommandRefusedError if there is no such block.
+        """
         found = find_block(self._store.database, name)
         if found is None:
             raise CommandRefusedError(f"There is no block named {name}.")
@@ -209,7 +212,10 @@ class WalkSetup:
         return f"Block {name}."
 
     def create_block(self, name: str, orchard: str = "", variety: str = "", season: int = 0) -> str:
-        """Create a block and switch to it."""
+        """Create a block, switch to it and return a status message.
+
+        Raise CommandRefusedError if the name is taken.
+        """
         check_new_block(name, [each.name for each in list_blocks(self._store.database)])
         self.block, self.visit = (
             self._store.ensure_block(Block(name, orchard, variety, season)),
@@ -218,13 +224,16 @@ class WalkSetup:
         return f"Created block {name}."
 
     def correct_block(self, orchard: str, variety: str, season: int, reason: str = "") -> str:
-        """Correct the block's orchard, variety and season."""
+        """Correct the block's orchard, variety and season, and return a status message."""
         details = BlockDetails(self._require_block(), orchard, variety, season)
         self._store.append(details, why=reason or None)
         return "Saved."
 
     def set_trees(self, count: int) -> str:
-        """Add numbered trees until the block has `count` of them."""
+        """Add numbered trees until the block has `count`, and return a status message.
+
+        Raise CommandRefusedError if it has more already or a planned route defines its trees.
+        """
         block = self._require_block()
         labels = set(get_trees(self._store.database, block).values())
         check_trees(count, len(labels), is_planned(self._store.database, block))
@@ -256,7 +265,10 @@ class WalkSetup:
         return " ".join(("Saved.", *format_warnings(odd)))
 
     def set_untagged(self, wanted: bool) -> str:
-        """Switch between untagged and tagged sampling. A block with tags must stay tagged."""
+        """Turn sampling without tags on or off, and return a status message.
+
+        Turning it on for a block that has tags raises CommandRefusedError.
+        """
         block = self._require_block()
         if wanted and get_tree_by_tag(self._store.database, block):
             raise CommandRefusedError(
@@ -273,21 +285,24 @@ class WalkSetup:
         return self.visit, get_tag_size_mm(self._store.database, self.block)
 
     def add_spray(self, day: date, product: str, rate: str) -> str:
-        """Record a thinning spray."""
+        """Record a thinning spray and return a status message."""
         self._store.append(Spray(self._require_block(), day, product, rate))
         return f"Recorded {product} on {day}."
 
     def remove_spray(self, spray: EntryId) -> str:
-        """Revoke a spray that was recorded by mistake."""
+        """Revoke a spray that was recorded by mistake and return a status message."""
         self._store.undo(spray)
         return "The spray was removed."
 
     def plan_route(self, route: PlannedRoute) -> str:
-        """Import a planned route for the block."""
+        """Import a planned route for the block and return a summary message."""
         return import_route(self._store, self._require_block(), route)
 
     def undo(self) -> str:
-        """Undo the block's last change since the app started."""
+        """Undo the block's last change since the app started and return a status message.
+
+        Raise CommandRefusedError if there is none.
+        """
         undone = undo_last_setup(self._store, self._require_block(), self._start_time)
         if undone is None:
             raise CommandRefusedError("There is nothing to undo since the app started.")
@@ -327,12 +342,15 @@ class WalkSetup:
         return None if visit_date == day else DateChange(visit_date, day)
 
     def keep_day(self) -> str:
-        """Continue the current visit although the date has changed."""
+        """Continue the current visit although the date has changed; return a status message."""
         self._opened_on = self.today()
         return "Continuing the visit."
 
     def correct_day(self, visit: EntryId, day: date, reason: str = "") -> str:
-        """Change the date of a visit and of the caliper sizes entered on it."""
+        """Change the date of a visit and its caliper sizes, and return a status message.
+
+        Raise CommandRefusedError if the visit already has that date.
+        """
         database = self._store.database
         before = date.fromisoformat(get_row(database, "current_visit", visit)["day"])
         if day == before:
@@ -349,11 +367,13 @@ class WalkSetup:
         self._store.append(VisitDay(visit, day), *rows, *map(Undo, typed), why=reason)
 
     def _get_visit_days(self) -> tuple[date, ...]:
+        """Return the dates of the chosen block's visits in ascending order."""
         return tuple(
             visit.day for visit in list_visits(self._store.database, self._require_block())
         )
 
     def _require_block(self) -> EntryId:
+        """Return the chosen block's ID, or raise CommandRefusedError if none is chosen."""
         if self.block is None:
             raise CommandRefusedError("Choose or create a block first.")
         return self.block

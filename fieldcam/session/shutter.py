@@ -127,6 +127,7 @@ class Shutter:
         self._thread.join(CLOSE_TIMEOUT_S)
 
     def _run(self) -> None:
+        """Run the camera thread's loop, reporting an unexpected error as a crash of the walk."""
         try:
             self._serve()
         except Exception as error:
@@ -192,6 +193,7 @@ class Shutter:
         return (problem,) if problem else ()
 
     def _reopen(self) -> None:
+        """Try to open the camera again, ignoring any error."""
         # The loss was reported already, and the next capture reports why opening fails.
         with suppress(Exception):
             self._open()
@@ -203,14 +205,17 @@ class Shutter:
             self._last_error = ""
 
     def _start_previews(self) -> None:
+        """Turn periodic previews on and take the first one, in the camera thread."""
         self._previewing = True
         self._take_preview()
 
     def _stop_previews(self) -> None:
+        """Turn periodic previews off and remove the preview files, in the camera thread."""
         self._previewing = False
         self._aiming.stop()
 
     def _take_preview(self) -> None:
+        """Get one preview from the camera, if it is open, and pass it on for aiming feedback."""
         if self._camera is None:
             return
         preview = self._camera.preview(PREVIEW_DEADLINE_S)
@@ -303,6 +308,7 @@ class Shutter:
         return (Event(EventKind.WENT_TO, self._visit, tag_id=tag_id, tree=tree),)
 
     def _close_camera(self) -> None:
+        """Close and forget the camera if it is open, reporting any error without raising it."""
         # Forget the camera first, so that it is reopened even if closing fails.
         camera, self._camera = self._camera, None
         if camera is None:

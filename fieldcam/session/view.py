@@ -124,7 +124,7 @@ class VisitView:
         return self.get_location()[0]
 
     def get_location(self) -> Location:
-        """Return the operator's current tag and tree."""
+        """Return the operator's current (tag ID, tree ID), either of which may be None."""
         return self._load_current()[1]
 
     def get_route(self) -> WalkRoute:
@@ -206,6 +206,7 @@ class VisitView:
         return tuple(mark for mark in found if mark.visit == on)
 
     def _build_displayed(self, record: CaptureRecord) -> DisplayedCapture:
+        """Load a capture's full result, if it has one, and combine the two for display."""
         result = None if record.result is None else self._load_result(record.result.id)
         return build_displayed_capture(self.store.database, record, result)
 

@@ -179,7 +179,10 @@ class LiveWalk:
         return done
 
     def _apply(self, command: c.WriteCommand, confirmed: bool) -> str:
-        """Apply a command, canceling any queued capture if it moves to another cluster."""
+        """Apply a command that writes to the store, and return a status message.
+
+        If the command moves to another cluster, any queued capture is canceled.
+        """
         before = self._view.get_location()
         done = apply_command(self._view, command, confirmed)
         here, shot = self._view.get_location(), self._in_flight

@@ -99,7 +99,10 @@ def render_capture(
 def render_views(
     block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults
 ) -> StereoViews:
-    """Frame and render a cluster. Only the faults in `FRAMING` have an effect here."""
+    """Position the camera at a cluster and ray-trace it from both sides, before exposure.
+
+    Only the faults in `FRAMING` have an effect here.
+    """
     return render_both_sides(frame_cluster(block, cluster_index, day, view, faults))
 
 
@@ -193,6 +196,7 @@ def expose(
 
 
 def _shifted_rows(radiance: F32, shift_px: float) -> F32:
+    """Shift an image down by a fractional number of pixels, repeating its border."""
     matrix = np.array([[1, 0, 0], [0, 1, shift_px]], np.float32)
     size = (radiance.shape[1], radiance.shape[0])
     return np.asarray(
@@ -204,6 +208,7 @@ def _shifted_rows(radiance: F32, shift_px: float) -> F32:
 
 
 def _make_shot_rng(plan: ClusterPlan, day: float, view: int) -> np.random.Generator:
+    """Return a random generator seeded by the cluster, the day and the photo number."""
     return np.random.default_rng([plan.seed, 4, round(day * 24), view])
 
 

@@ -111,6 +111,7 @@ class Variety:
 
 
 def _draw_fruitlets(rng: np.random.Generator, variety: Variety) -> tuple[FruitletPlan, ...]:
+    """Randomly generate growth plans for a cluster of 3 to 7 fruitlets, king fruit first."""
     count = int(rng.choice([3, 4, 5, 6, 7], p=[0.12, 0.22, 0.32, 0.22, 0.12]))
     mean_mm = variety.mean_diameter_mm * rng.lognormal(0.0, 0.12)
     return tuple(
@@ -121,7 +122,10 @@ def _draw_fruitlets(rng: np.random.Generator, variety: Variety) -> tuple[Fruitle
 def _draw_fruitlet(
     rng: np.random.Generator, variety: Variety, index: int, mean_mm: float
 ) -> FruitletPlan:
-    """Draw one fruitlet. Index 0 is the king fruit, which is larger and persists more often."""
+    """Randomly generate one fruitlet's growth plan around the diameter `mean_mm`.
+
+    Index 0 is the king fruit, which is larger and persists more often.
+    """
     persists = bool(rng.random() < variety.persist_fraction + (0.2 if index == 0 else -0.04))
     size_factor = rng.lognormal(0.04 if persists else -0.06, 0.13)
     early = rng.normal(0.68 if persists else 0.42, 0.2)

@@ -326,9 +326,14 @@ class Renderer:
         return color
 
     def _object_ids(self, hits: Hits) -> I32:
+        """Return the index of the mesh that each ray hit, or `MISS`."""
         return np.where(hits.found, self.soup.object_id[hits.triangle], MISS).astype(np.int32)
 
     def _cast(self, camera_x_mm: float, positions: F32) -> tuple[F32, Hits]:
+        """Cast rays through (N, 2) image positions; return their (N, 3) directions and hits.
+
+        The camera is at (camera_x_mm, 0, 0).
+        """
         rays = self._rays(positions)
         return rays, self.caster.first_hits(np.array([camera_x_mm, 0, 0], np.float32), rays)
 

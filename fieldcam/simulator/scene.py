@@ -178,6 +178,7 @@ def make_blade(
 
 
 def _unit(vector: Floats) -> F32:
+    """Scale a vector to unit length as float32, leaving a zero vector unchanged."""
     return np.asarray(vector / max(float(np.linalg.norm(vector)), 1e-9), dtype=np.float32)
 
 
@@ -207,7 +208,7 @@ class SceneFruitlet:
 
     @property
     def in_target(self) -> bool:
-        """Whether it belongs to the tagged cluster."""
+        """Whether the fruitlet belongs to the tagged cluster rather than a neighboring one."""
         return self.id != NEIGHBOR_ID
 
 
@@ -425,6 +426,7 @@ def _make_clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
 def _make_limb(
     start: F32, end: F32, start_radius: float, end_radius: float, color: F32, sides: int = 14
 ) -> Mesh:
+    """Build a slightly sagging, tapered branch between two (3,) points in mm."""
     path = shapes.make_arc(start, end, 6.0, 16)
     radius = np.linspace(start_radius, end_radius, len(path))
     return shapes.make_tube(path, radius, color, MeshPart.BARK, sides)
@@ -475,10 +477,12 @@ def _move_clear(center_mm: F32, fruitlets: list[SceneFruitlet]) -> F32:
 
 
 def _random_direction(rng: np.random.Generator) -> F32:
+    """Return a uniformly random (3,) unit vector."""
     vector = rng.normal(size=3)
     return (vector / np.linalg.norm(vector)).astype(np.float32)
 
 
 def _small_rotation(rng: np.random.Generator, angle_rad: float) -> F32:
+    """Return a random (3, 3) rotation matrix whose RMS angle is `angle_rad`."""
     vector = rng.normal(0, angle_rad / np.sqrt(3), 3)
     return Rotation.from_rotvec(vector).as_matrix().astype(np.float32)

@@ -113,6 +113,7 @@ def _paint_leaves(camera: Calibration, seed: int) -> F32:
 def _paint_card(
     canvas: F32, depth: F32, camera: Calibration, corners_mm: Floats, tag_id: int
 ) -> None:
+    """Paint the tag with these (4, 3) corners into the color and depth maps in place."""
     printed = tag_image(tag_id)
     side = printed.shape[0]
     of_print = np.array([[0, 0], [side, 0], [side, side], [0, side]], np.float32) - 0.5
@@ -186,7 +187,7 @@ def sketch_visits(
 
 
 def downsample_calibration(camera: Calibration) -> Calibration:
-    """Return a calibration downsampled to the sketch resolution."""
+    """Return the calibration for images that are `DOWNSAMPLE` times smaller."""
     return Calibration(
         camera.width_px // DOWNSAMPLE,
         camera.height_px // DOWNSAMPLE,
@@ -304,6 +305,7 @@ def _sample_surface(center_mm: F32, radius_mm: float) -> Points:
 
 
 def _make_tag_pose(tag_id: int, center_mm: F32, rotation: F32, camera: Calibration) -> TagPose:
+    """Build the detection of a tag from its true 3D center and (3, 3) rotation."""
     corners = camera.project(card_corners_mm(center_mm, rotation * 0.8))
     x, y = camera.project(center_mm).tolist()
     return TagPose(
@@ -317,5 +319,6 @@ def _make_tag_pose(tag_id: int, center_mm: F32, rotation: F32, camera: Calibrati
 
 
 def _make_window(seen: PaintedView, camera: Calibration) -> DisparityWindow:
+    """Convert a painted image's depth map to a disparity map of the whole image."""
     whole = Region.whole(*camera.size_px)
     return DisparityWindow(whole, camera.disparity_px(seen.depth_mm).astype(np.float32))

@@ -175,5 +175,6 @@ def _fill_polygon(outline: F32, view: CameraView) -> Mask | None:
 
 
 def _box(mask: Mask) -> tuple[float, float, float, float]:
+    """Return the tight bounding box of a mask as (x0, y0, x1, y1) in pixels."""
     seen = mask.tight.region
     return float(seen.x0), float(seen.y0), float(seen.x1), float(seen.y1)

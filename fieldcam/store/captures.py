@@ -107,6 +107,7 @@ def make_corrupt_result_error(database: Database, key: EntryId) -> CorruptResult
 
 
 def _iter_corrupt_ids(database: Database) -> Iterator[EntryId]:
+    """Yield the ID of each active result that fails its integrity check."""
     sql = f"SELECT id, {_COLUMNS}, ({_IS_VALID}) AS sound FROM result JOIN active_entry USING (id)"
     with translate_sqlite_errors(get_database_path(database)):
         for row in database.query(sql):
@@ -123,6 +124,7 @@ def _is_intact(row: dict[str, Any]) -> bool:
 
 
 def _describe_corrupt_result(database: Database, key: EntryId) -> CorruptResult:
+    """Return a corrupted result's ID with a label that identifies its photo."""
     sql = (
         "SELECT capture.view, capture.tag_expected, correction.tag_id,"
         " coalesce(visit.day, capture.taken_at) AS day"
@@ -326,6 +328,7 @@ def dump_sidecar(sidecar: Sidecar) -> bytes:
 
 
 def _moment_to_dict(moment: Moment) -> dict[str, Any]:
+    """Convert a clock reading to a JSON object, with its UTC time as text."""
     return asdict(moment) | {"utc": format_utc(moment.utc)}
 
 
@@ -361,6 +364,7 @@ def iter_intact_sidecars(objects: Objects) -> Iterator[Sidecar]:
 
 
 def _parse_sidecar(document: Mapping[str, Any]) -> Sidecar:
+    """Build a capture's metadata sidecar from JSON; raise ValueError for another schema."""
     if document["schema"] != SIDECAR_SCHEMA:
         raise ValueError("unsupported sidecar schema")
     shutter, visit, block = document["shutter"], document["visit"], document["block"]

@@ -191,6 +191,7 @@ def check_application_id(database: Database, path: Path) -> None:
 
 
 def _roll_back(database: Database) -> None:
+    """Roll back the open transaction, if there is one."""
     # A full disk may have ended the transaction already.
     if database.conn.in_transaction:
         database.execute("ROLLBACK")
@@ -219,6 +220,7 @@ def _fetch_with_retry(connection: sqlite3.Connection, sql: str, busy_timeout_s: 
 
 
 def _open_read_only(path: Path, options: str, busy_timeout_s: float) -> Database:
+    """Open a query-only connection with these SQLite URI options, and test it with a read."""
     uri = f"{path.resolve().as_uri()}?{options}"
     connection = sqlite3.connect(
         uri, uri=True, timeout=busy_timeout_s, isolation_level=None, check_same_thread=False
@@ -286,6 +288,7 @@ def make_corruption_error(path: Path) -> CorruptDatabaseError:
 
 
 def _is_disk_full(path: Path) -> bool:
+    """Return whether the disk that holds `path` is almost full, or False if unknown."""
     with suppress(OSError):
         return shutil.disk_usage(path.parent).free < _DISK_FULL_BYTES
     return False

@@ -108,6 +108,7 @@ def _next_numbers(database: Database, device: EntryId) -> tuple[int, int]:
 
 
 def _to_time_columns(at: Moment) -> dict[str, Any]:
+    """Convert a clock reading to a journal entry's UTC, time zone and boot time columns."""
     return {
         "at_utc": format_utc(at.utc),
         "utc_offset_min": at.utc_offset_min,

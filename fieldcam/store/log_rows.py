@@ -95,10 +95,12 @@ def _parse_row(row: LogRow) -> Row:
 
 @cache
 def _get_column_names(table: str) -> tuple[str, ...]:
+    """Return the field names of the row class that belongs to a table."""
     return tuple(each.name for each in fields(KIND_BY_TABLE[table]))
 
 
 def _to_dict(row: Row) -> dict[str, Any]:
+    """Return a row's field values by column name."""
     return {name: getattr(row, name) for name in _get_column_names(row.table)}
 
 

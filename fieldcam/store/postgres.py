@@ -97,6 +97,7 @@ def derive_schema(database: Database) -> MirrorSchema:
 
 
 def _derive_table(database: Database, name: str) -> MirrorTable:
+    """Describe a SQLite table's columns with their PostgreSQL types and NOT NULL flags."""
     hints = get_type_hints(KIND_BY_TABLE[name]) if name in KIND_BY_TABLE else {}
     json = {column for column, hint in hints.items() if get_origin(hint) in (tuple, dict)}
     found = fetch_rows(database, f"SELECT * FROM pragma_table_info('{name}')")
@@ -437,6 +438,7 @@ def _replace_nul(value: object) -> object:
 def _fetch_one(
     connection: Connection, query: LiteralString, *parameters: object
 ) -> tuple[Any, ...]:
+    """Run a query that always returns a row, and return its first row."""
     found = connection.execute(query, parameters).fetchone()
     assert found is not None  # Scalar queries always return a row.
     return found

@@ -109,6 +109,7 @@ def open_database_read_only(file: Path) -> Iterator[Database]:
 
 
 def _check_schema(database: Database, file: Path) -> None:
+    """Raise StorageError if the database is empty, foreign or of an unsupported version."""
     check_version(database, file)
     if not is_schema_current(database):
         raise StorageError(f"{file} is empty.", "Run `fieldcam recover` to rebuild it.")

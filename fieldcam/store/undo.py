@@ -57,7 +57,10 @@ def undo_last(store: Store, visit: EntryId) -> Undone | None:
 def undo_for_cluster(
     store: Store, visit: EntryId, tag_id: int, kinds: Sequence[type[Row]]
 ) -> Undone | None:
-    """Undo the latest annotation of these kinds on one cluster, ignoring walk decisions."""
+    """Undo a cluster's latest annotation of these kinds, or return None if there is none.
+
+    Decisions made on the walk are ignored.
+    """
     candidates = _list_undoable(store.database, store.identity.device, visit, kinds)
     fruit = (
         annotation
@@ -119,6 +122,7 @@ def _is_fruit_mark(store: Store, mark: Undoable) -> bool:
 
 
 def _get_tag(database: Database, annotation: Undoable) -> int | None:
+    """Return the tag of the cluster that an annotation is about, or None if unknown."""
     sql = (
         f"SELECT {ANNOTATION_KINDS[annotation.kind].tag} AS tag_id FROM {annotation.kind.table} AS"
         " item WHERE id = ?"

@@ -60,7 +60,10 @@ def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
 
 
 def read_suspects(data: Path) -> frozenset[str]:
-    """Return the names of the suspect files. Some may have been repaired since."""
+    """Return the names of the files that verification recorded as damaged.
+
+    Some may have been repaired since.
+    """
     try:
         return frozenset((data / _SUSPECTS_FILE).read_text("utf-8", "replace").split())
     except OSError:
@@ -218,6 +221,7 @@ def _ingest_logs(
 
 
 def _read_log(store: Store, name: LogName, folder: Path) -> RowBatch:
+    """Read and parse a log downloaded to `folder`, or raise InvalidLogError."""
     try:
         content = read_untrusted(folder / name.path, LOG)
     except InputError as error:

@@ -81,6 +81,7 @@ def refresh_remote_state(
 
 
 def _fetch_receipts(transport: Transport, receipts: Sequence[str]) -> dict[str, Receipt]:
+    """Download and parse the offices' receipts at these remote paths, keyed by path."""
     with TemporaryDirectory() as name:
         folder = Path(name)
         return {path: read_receipt(folder / path) for path in transport.get(receipts, folder)}
@@ -198,6 +199,7 @@ def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> in
 
 
 def _count_remaining_bytes(database: Database, state: RemoteState, uploaded: set[str]) -> int:
+    """Return the size of the files still to be pushed, excluding the `uploaded` paths."""
     sent = state.rows
     left = {
         each.name: each.bytes

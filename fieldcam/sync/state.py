@@ -128,11 +128,13 @@ def save_state(data: Path, state: RemoteState) -> None:
 
 
 def _get_state_path(data: Path, target: str, remote_id: str) -> Path:
+    """Return the file for a remote's saved state, named by a hash of its address and ID."""
     name = sha256(f"{target}\n{remote_id}".encode() if remote_id else target.encode()).hexdigest()
     return data / SYNC_STATE_FOLDER / f"{name[:16]}.json"
 
 
 def _read_state(path: Path) -> RemoteState | None:
+    """Read a remote's saved state, or return None if the file is missing or invalid."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=RemoteState)
     except (OSError, msgspec.DecodeError, UnicodeDecodeError):
@@ -140,4 +142,5 @@ def _read_state(path: Path) -> RemoteState | None:
 
 
 def _get_reached_timestamp(state: RemoteState) -> float:
+    """Return when a remote was last reached as a Unix timestamp, or 0 if never."""
     return 0.0 if state.reached_at is None else state.reached_at.timestamp()

@@ -293,6 +293,7 @@ class FieldcamApp(NavigationApp):
         self.theme = appearance.theme
 
     def on_mount(self) -> None:
+        """Set up the keys and timers, then start the walk or open the Setup screen."""
         if self._date_prompts is not None:
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
         self.set_keymap({**self.custom_keymap, "capture": self._get_shutter_keys()})
@@ -441,6 +442,7 @@ class FieldcamApp(NavigationApp):
             self._ask_about_new_day()
 
     def _ask_about_new_day(self) -> None:
+        """Ask whether to start a new visit if the date has changed since this one began."""
         if self._date_prompts is not None:
             self._date_prompts.ask_if_date_changed()
 
@@ -485,6 +487,7 @@ class FieldcamApp(NavigationApp):
         return join_shutter_keys(self.custom_keymap.get("capture", ""), learned)
 
     def _run_extra_command(self, command: ExtraCommand) -> None:
+        """Run an additional command palette entry and show the message that it returns."""
         self._announce(Notice(command.run()))
 
     def _show_state(self, state: WalkState) -> None:

@@ -160,6 +160,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         return TerminalDriver if found is LinuxDriver else found
 
     def on_mount(self) -> None:
+        """Record the event loop for signal handlers, and exit if a signal already arrived."""
         self._signal_loop = asyncio.get_running_loop()
         if self._should_exit:
             self.exit()

@@ -219,6 +219,7 @@ def run_simulated_visit(
 
 
 def _format_demo_end(path: Path, days: Sequence[int]) -> str:
+    """Return the message that the demo has no more days and how to start over."""
     return (
         f"The demo ends after {format_count(len(days), 'day')}. To start over, delete {path}"
         " or choose another folder with --data."
@@ -329,6 +330,7 @@ def run_season(data: Path | None) -> None:
 
 
 def _write_season(path: Path) -> None:
+    """Write the simulated demo season to a new data folder, importing the writer lazily."""
     from fieldcam.dataset.demo_season import write_season
 
     write_season(path)

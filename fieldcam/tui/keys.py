@@ -108,6 +108,7 @@ def set_key_labels(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> No
 
 
 def _format_first_key(keys: str) -> str:
+    """Return the display name of the first key in a comma-separated list."""
     return format_key(keys.split(",")[0])
 
 
@@ -189,6 +190,7 @@ def _parse_line(line: str, number: int) -> dict[str, object]:
 
 
 def _to_command_id(description: str) -> str:
+    """Convert a command's label to its binding ID: lowercase with underscores."""
     return description.lower().replace(" ", "_").replace("-", "_")
 
 

@@ -43,11 +43,13 @@ class MonitorApp(BaseApp[None]):
         self.theme = DARK.name
 
     def on_mount(self) -> None:
+        """Show the Walk screen, start monitoring and begin checking the parent process."""
         self.set_interval(PARENT_CHECK_S, self._exit_if_orphaned)
         self.push_screen(MonitorWalkScreen(self._latest, self._preview))
         self._stop = self._start(self._post_update)
 
     def on_unmount(self) -> None:
+        """Stop monitoring the walk."""
         if self._stop is not None:
             self._stop()
 
@@ -81,11 +83,13 @@ class MonitorApp(BaseApp[None]):
         self.call_next(self._show)
 
     def _switch_to(self, kind: type[MonitorScreen]) -> None:
+        """Replace the current screen with a new one of this class, showing the latest state."""
         # Not awaited, because the outgoing screen may be the caller.
         self.switch_screen(kind(self._latest, self._preview))
         self.call_after_refresh(self._show)
 
     def _show(self) -> None:
+        """Redraw the current monitor screen with the latest walk state and preview."""
         if isinstance(self.screen, MonitorScreen) and self.screen.is_mounted:
             self.screen.show(self._latest, self._preview)
 

@@ -60,6 +60,7 @@ def iter_palette_commands(
 def _iter_app_commands(
     app: App[None], commands: Sequence[tuple[str, str, str]]
 ) -> Iterator[SystemCommand]:
+    """Yield a palette entry for each (name, description, app action name) triple."""
     for name, description, action in commands:
         yield SystemCommand(name, description, getattr(app, f"action_{action}"))
 

@@ -200,7 +200,7 @@ class WalkRoute:
         return all(stop.state in SETTLED_STATES for stop in self.stops)
 
     def find_stop(self, tag_id: int) -> Stop | None:
-        """Return the stop for a tag, or None if the tag is not on the route."""
+        """Return the route's entry for a tag's cluster, or None if it is not on the route."""
         return next((stop for stop in self.stops if stop.tag_id == tag_id), None)
 
     def next_tag(self, after: int | None = None) -> int | None:

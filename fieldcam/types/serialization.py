@@ -148,6 +148,7 @@ def _delta_encode(steps: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
 
 
 def _delta_decode(differences: npt.NDArray[np.uint16]) -> npt.NDArray[np.uint16]:
+    """Reverse `_delta_encode` by summing along columns and rows, wrapping as uint16."""
     down = np.cumsum(differences, axis=0, dtype=np.uint16)
     return np.cumsum(down, axis=1, dtype=np.uint16)
 
@@ -361,10 +362,12 @@ class ResultSchema(Schema, frozen=True, kw_only=True):
 
 
 def _struct_to_dict(record: Schema) -> dict[str, Any]:
+    """Return a msgspec struct's fields by name, without converting nested values."""
     return msgspec.structs.asdict(record)
 
 
 def _dataclass_to_dict(value: TagPose | Fruitlet | AnalysisResult) -> dict[str, Any]:
+    """Return a dataclass's fields by name, without converting nested values."""
     return {each.name: getattr(value, each.name) for each in fields(value)}
 
 

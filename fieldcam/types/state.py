@@ -146,7 +146,10 @@ class DisplayedCapture:
 
     @property
     def living(self) -> int | None:
-        """The number of living fruitlets in the target cluster."""
+        """The number of target cluster fruitlets not marked as fallen or as not a fruitlet.
+
+        Those added by hand are included. It is None if the capture has no result.
+        """
         return None if self.record.result is None else self.record.result.living
 
     @property

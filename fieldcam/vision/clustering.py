@@ -352,5 +352,6 @@ def _is_compact(points: Floats, members: Sequence[int], limit_mm: float) -> bool
 
 
 def _unassigned(indices: Sequence[int], groups: Sequence[Sequence[int]]) -> list[int]:
+    """Return the fruitlet indices that belong to none of the groups."""
     taken = {i for group in groups for i in group}
     return [i for i in indices if i not in taken]

@@ -209,6 +209,10 @@ def get_sidecar_path(source: Path) -> Path:
 
 
 def _read_sidecar(source: Path) -> dict[str, Any] | None:
+    """Read the JSON parameters next to a network file, or return None if there are none.
+
+    Raise InputError if the file is unreadable or not a JSON object.
+    """
     path = get_sidecar_path(source)
     if not path.exists():
         return None
@@ -222,6 +226,7 @@ def _read_sidecar(source: Path) -> dict[str, Any] | None:
 
 
 def _load_model_folder(folder: Path) -> dict[NetworkRole, ModelFile]:
+    """Return a folder's networks by role, raising InputError if it lists none."""
     shipped = folder in [precision.folder for precision in Precision]
     origin = Origin.SHIPPED if shipped else Origin.USER
     found = _load_entries(folder, origin) if (folder / MANIFEST_NAME).is_file() else {}
@@ -235,6 +240,7 @@ def _load_model_folder(folder: Path) -> dict[NetworkRole, ModelFile]:
 
 
 def _load_entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
+    """Return the networks in a folder's manifest by role, or raise ModelError."""
     manifest = _read_manifest(folder)
     return {
         role: _parse_entry(folder, role, manifest[role], origin)
@@ -244,6 +250,7 @@ def _load_entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
 
 
 def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Origin) -> ModelFile:
+    """Convert one manifest entry to a ModelFile, raising ModelError if it is invalid."""
     if not isinstance(metadata, dict):
         raise ModelError(f"The manifest in {folder} has no valid entry for {role}.")
     name, digest = metadata.get("file"), metadata.get("sha256")
@@ -253,6 +260,7 @@ def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Orig
 
 
 def _read_manifest(folder: Path) -> dict[str, Any]:
+    """Read a model folder's JSON manifest, raising ModelError if missing or corrupted."""
     path = folder / MANIFEST_NAME
     try:
         manifest = json.loads(path.read_bytes())
@@ -272,6 +280,7 @@ def _read_manifest(folder: Path) -> dict[str, Any]:
 
 
 def _parse_segmentation(model: ModelFile) -> SegmentationModel:
+    """Read a segmentation network's parameters from its metadata, or raise ModelError."""
     threshold = _get_positive(model, "score_threshold")
     if threshold >= 1:
         raise ModelError(f"The {model.role} network's score_threshold must be below 1.")
@@ -309,6 +318,7 @@ def _parse_uncertainty(model: ModelFile) -> Uncertainty:
 
 
 def _parse_stereo(model: ModelFile) -> StereoModel:
+    """Read a stereo network's parameters from its metadata, or raise ModelError."""
     return StereoModel(
         model.role, model.path, model.sha256, model.origin, model.metadata,
         search_px=_get_positive(model, "search_px"),
@@ -319,24 +329,28 @@ def _parse_stereo(model: ModelFile) -> StereoModel:
 
 
 def _get_integer(model: ModelFile, name: str) -> int:
+    """Return the metadata value `name` as a positive integer, or raise ModelError."""
     if not (value := _get_positive(model, name)).is_integer():
         raise ModelError(f"The {model.role} network's {name} must be a whole number.")
     return int(value)
 
 
 def _get_positive(model: ModelFile, name: str) -> float:
+    """Return the metadata value `name` as a positive number, or raise ModelError."""
     if (value := _require_finite(model, name, model.metadata.get(name))) <= 0:
         raise ModelError(f"The {model.role} network's {name} must be above zero.")
     return value
 
 
 def _require_finite(model: ModelFile, name: str, value: object) -> float:
+    """Return `value` as a finite float, or raise ModelError naming the parameter `name`."""
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
         raise ModelError(f"The manifest has no valid {name} for the {model.role} network.")
     return float(value)
 
 
 def _hash_file(path: Path) -> str:
+    """Return a model file's SHA-256 in hexadecimal, raising ModelError if unreadable."""
     try:
         with path.open("rb") as stream:
             return file_digest(stream, "sha256").hexdigest()
@@ -348,6 +362,7 @@ def _hash_file(path: Path) -> str:
 
 
 def _read(source: Path) -> bytes:
+    """Return a file's bytes, raising InputError if it cannot be read."""
     try:
         return source.read_bytes()
     except OSError as error:

@@ -111,6 +111,7 @@ class OnnxModel:
         return session
 
     def _open(self) -> onnxruntime.InferenceSession:
+        """Load the network for CPU inference, raising ModelError if the file is unusable."""
         try:
             return onnxruntime.InferenceSession(
                 str(self.path),
@@ -129,10 +130,12 @@ class OnnxModel:
 
 
 def _format_names(names: frozenset[str]) -> str:
+    """Join tensor names in alphabetical order, separated by commas."""
     return ", ".join(sorted(names))
 
 
 def _make_session_options(threads: int) -> onnxruntime.SessionOptions:
+    """Return ONNX Runtime options for `threads` threads, without spinning or warnings."""
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = threads
     options.inter_op_num_threads = 1

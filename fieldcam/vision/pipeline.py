@@ -258,6 +258,7 @@ def discard_invalid_depth(
 
 
 def _strip_depth(fruitlet: Fruitlet) -> Fruitlet:
+    """Return a fruitlet without its size, 3D data and cluster, flagged as NO_DEPTH."""
     return replace(
         fruitlet, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
         flags=(Flag.NO_DEPTH,), cluster=None, centroid_mm=None, cloud_mm=fruitlet.cloud_mm[:0],
@@ -410,6 +411,10 @@ class Pipeline:
 
 
 def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:
+    """Raise an error unless the calibration is valid and matches both images' size.
+
+    A different size raises PairMismatchError, and invalid values raise CalibrationError.
+    """
     for image in (pair.left, pair.right):
         check_size((image.shape[1], image.shape[0]), calibration.size_px)
     scales = calibration.focal_px, calibration.baseline_mm

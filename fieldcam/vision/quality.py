@@ -308,6 +308,7 @@ def measure_edge_blur_px(gray: ImageU8) -> float | None:
 
 
 def _compute_gradients(image: FloatMap, blur_px: float) -> tuple[FloatMap, FloatMap]:
+    """Return the x and y gradients of an image after a Gaussian blur of `blur_px`."""
     soft = cv2.GaussianBlur(image, (0, 0), blur_px)
     columns = np.asarray(cv2.Sobel(soft, cv2.CV_32F, 1, 0, scale=1 / 8), np.float32)
     rows = np.asarray(cv2.Sobel(soft, cv2.CV_32F, 0, 1, scale=1 / 8), np.float32)
@@ -420,5 +421,6 @@ def _measure_depth_fraction(window: DisparityWindow, fruitlets: tuple[Fruitlet, 
 
 
 def _fruit_pixels(image: ImageU8, fruitlets: tuple[Fruitlet, ...]) -> ImageU8:
+    """Return the image's pixel values under all fruitlet masks, concatenated."""
     parts = [image[f.mask.region.slices][f.mask.window] for f in fruitlets]
     return np.concatenate(parts)

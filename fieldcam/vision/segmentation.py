@@ -121,6 +121,7 @@ def find_faint_centers(
 
 
 def _is_inside_any(x: float, y: float, found: Sequence[Instance]) -> bool:
+    """Return whether an image point lies within the bounding box of any instance."""
     boxes = (instance.box_px for instance in found)
     return any(x0 <= x <= x1 and y0 <= y <= y1 for x0, y0, x1, y1 in boxes)
 
@@ -208,5 +209,6 @@ def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
 
 
 def _with_logits(instance: Instance, logits: FloatMap) -> Instance:
+    """Return the instance with new mask logits and the visible mask where they exceed 0."""
     mask = instance.visible
     return replace(instance, visible=Mask(mask.x0, mask.y0, logits > 0), visible_logits=logits)

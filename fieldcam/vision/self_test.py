@@ -40,6 +40,7 @@ def make_synthetic_pair() -> StereoPair:
 
 
 def _draw_card(side_px: int) -> npt.NDArray[np.uint8]:
+    """Return a grayscale image of the test AprilTag, `side_px` wide, plus a light margin."""
     family = cv2.aruco.getPredefinedDictionary(cv2.aruco.DICT_APRILTAG_36h11)
     tag = cv2.aruco.generateImageMarker(family, TAG_ID, side_px)
     margin = round(_MARGIN_FRACTION * side_px)
@@ -57,6 +58,7 @@ def try_network(model: ModelFile, pair: StereoPair) -> None:
 
 
 def _try_crop(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
+    """Run a segmentation or stereo network on test images; raise ModelError if it fails."""
     if model.role is NetworkRole.SEGMENTATION:
         _try_segmentation(model, left)
     elif isinstance(model, StereoModel):
@@ -64,6 +66,7 @@ def _try_crop(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
 
 
 def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
+    """Run a segmentation network once, raising ModelError if its outputs are invalid."""
     network = OnnxModel(model.path, segmentation.SIGNATURE)
     output = network.run({"image": to_network_input(image)})
     found = len(output["boxes"]) if output["boxes"].ndim else 0
@@ -88,6 +91,7 @@ def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
 
 
 def _try_stereo(model: StereoModel, left: ImageU8, right: ImageU8) -> None:
+    """Run a stereo network once, raising ModelError if its outputs are invalid."""
     network = OnnxModel(model.path, stereo.SIGNATURE)
     rows, columns = (side // model.multiple * model.multiple for side in left.shape[:2])
     images = {"left": left, "right": right}
@@ -118,6 +122,7 @@ def _check_outputs(
 
 
 def _make_trial_error(model: ModelFile, problem: str) -> ModelError:
+    """Build the error for a network that failed its test on a synthetic image."""
     return ModelError(
         f"{model.path.name} failed a test on a synthetic image: {problem}.",
         "Export it again. The current network remains in use.",

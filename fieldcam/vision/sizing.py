@@ -504,6 +504,10 @@ def _label_from_nearest(points: Floats, outline: Outline, is_edge: BoolMask) -> 
 
 
 def _fit_with_opencv(points: Floats) -> EllipseFit | None:
+    """Fit an ellipse to (N, 2) points with OpenCV, without robust weighting.
+
+    Return None for fewer than six points or a minor axis below one pixel.
+    """
     if len(points) < 6:
         return None
     ellipse = _opencv_ellipse(points)
@@ -517,6 +521,7 @@ def _fit_with_opencv(points: Floats) -> EllipseFit | None:
 
 
 def _opencv_ellipse(points: Floats) -> Ellipse:
+    """Fit an ellipse to (N, 2) points with `cv2.fitEllipse`, with the major axis first."""
     (x, y), (width, height), degrees = cv2.fitEllipse(points.astype(np.float32))
     angle = np.deg2rad(degrees if width >= height else degrees + 90.0)
     return Ellipse((float(x), float(y)), max(width, height), min(width, height), float(angle))

@@ -164,6 +164,7 @@ def _find_layer_offsets(guess: FloatMap, search_px: float) -> list[int]:
 
 
 def _make_tiles(width: int, height: int) -> list[Region]:
+    """Cover an image with overlapping tiles of at most `TILE_PX` per side."""
     return [
         Region(x, y, min(x + TILE_PX, width), min(y + TILE_PX, height))
         for y in _tile_starts(height)
@@ -172,6 +173,7 @@ def _make_tiles(width: int, height: int) -> list[Region]:
 
 
 def _tile_starts(length: int) -> list[int]:
+    """Return the offsets of overlapping tiles along one axis; the last ends at its edge."""
     step = TILE_PX - TILE_OVERLAP_PX
     last = max(length - TILE_PX, 0)
     return [*range(0, last, step), last]
@@ -275,6 +277,7 @@ def upsample_disparity(disparity: FloatMap, known: BoolMask, size: tuple[int, in
 
 
 def _resize_nearest(values: FloatMap, size: tuple[int, int]) -> FloatMap:
+    """Resize a float map to (width, height) with nearest-neighbor sampling."""
     return np.asarray(cv2.resize(values, size, interpolation=cv2.INTER_NEAREST_EXACT), np.float32)
 
 

@@ -103,6 +103,7 @@ def _fit_edge(patch: FloatMap, start: Floats, end: Floats) -> Floats:
 
 
 def _sample(patch: FloatMap, points: Floats) -> Floats:
+    """Interpolate an image bilinearly at a grid of (..., 2) x, y points."""
     columns, rows = (np.ascontiguousarray(points[..., i], np.float32) for i in range(2))
     sampled = cv2.remap(patch, columns, rows, cv2.INTER_LINEAR)
     return np.asarray(sampled, np.float64)
@@ -119,6 +120,7 @@ def _fit_line(points: Floats, strength: Floats) -> Floats:
 
 
 def _total_least_squares(points: Floats) -> Floats:
+    """Fit a line to (N, 2) points; return (a, b, c) of ax + by + c = 0 with a unit normal."""
     center = points.mean(axis=0)
     normal = np.linalg.svd(points - center, full_matrices=False)[2][1]
     return np.array([normal[0], normal[1], -normal @ center])
@@ -166,6 +168,7 @@ class SharedDetector:
 
 @lru_cache
 def _shared_detector(decimation: float) -> SharedDetector:
+    """Return the thread-safe tag36h11 detector that downsamples images by `decimation`."""
     return SharedDetector(FAMILY, decimation)
 
 
@@ -222,6 +225,7 @@ def choose_tag(
 def _make_tag_pose(
     detection: Detection, gray: ImageU8, calibration: Calibration | None, tag_size_mm: float
 ) -> TagPose:
+    """Refine a detection's corners and, given a calibration, estimate the tag's 3D pose."""
     corners = refine_corners(gray, detection.corners - HALF_PIXEL)
     center = _intersect_diagonals(corners)
     pose = None if calibration is None else _solve_pose(corners, calibration, tag_size_mm)
@@ -289,6 +293,7 @@ def detect_other_family(image: ImageU8) -> str:
 
 
 def _detect_aruco_family(gray: ImageU8) -> str:
+    """Return the most common ArUco marker family in an image, or "" if there is none."""
     small = cv2.resize(gray, None, fx=ARUCO_SCALE, fy=ARUCO_SCALE, interpolation=cv2.INTER_AREA)
     counts = count_markers(np.asarray(small, np.uint8), MIN_ARUCO_SIDE_PX)
     seen = {name: count for name, count in counts.items() if count and name not in IGNORED_FAMILIES}

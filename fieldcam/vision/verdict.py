@@ -211,6 +211,7 @@ def _is_near_target(position: PointPx, range_mm: float | None, evidence: Evidenc
 
 
 def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> float | None:
+    """Return the median distance to the target fruitlets, else to the tag, else None."""
     ranges = [f.range_mm for f in target if f.range_mm is not None]
     if ranges:
         return float(np.median(ranges))
@@ -358,6 +359,7 @@ def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
+    """Yield retake findings for a photo that is too dark, overexposed or blurred."""
     if _is_too_dark(quality):
         what = "photo" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
         yield retake(
@@ -373,6 +375,7 @@ def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
 
 
 def _is_too_dark(quality: Quality) -> bool:
+    """Return whether the fruit, or the image if no fruit was found, is too dark."""
     if quality.fruit_brightness is not None:
         return quality.fruit_brightness < MIN_FRUIT_BRIGHTNESS
     return quality.white_level < MIN_WHITE_LEVEL
@@ -384,6 +387,7 @@ def _get_clipping_limit(quality: Quality) -> float:
 
 
 def _is_blurred(quality: Quality) -> bool:
+    """Return whether the tag's edges, or else the image's other edges, are too blurred."""
     if quality.tag_blur_px is not None:
         return quality.tag_blur_px > MAX_TAG_BLUR_PX
     return quality.edge_blur_px is not None and quality.edge_blur_px > MAX_EDGE_BLUR_PX

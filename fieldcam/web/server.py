@@ -51,6 +51,7 @@ class BrowserApp(AppService):
 
     @cached_property
     def _stop_lock(self) -> asyncio.Lock:
+        """The lock that keeps concurrent calls of `stop` from overlapping."""
         return asyncio.Lock()
 
     async def stop(self) -> None:
@@ -109,13 +110,16 @@ class PhoneServer:
         return response
 
     def _is_authorized(self, request: web.Request) -> bool:
+        """Return whether the request has a valid token cookie, or no access code is required."""
         return self.gate is None or self.gate.is_valid_token(request.cookies.get(TOKEN_COOKIE, ""))
 
     async def _serve_page(self, request: web.Request) -> web.Response:
+        """Serve the monitor page, or the access code form to an unauthorized browser."""
         name = "phone.html" if self._is_authorized(request) else "code.html"
         return web.Response(text=_read_page(name), content_type="text/html")
 
     async def _serve_script(self, request: web.Request) -> web.Response:
+        """Serve the monitor page's JavaScript."""
         return web.Response(text=_read_page("phone.js"), content_type="text/javascript")
 
     async def _serve_ping(self, request: web.Request) -> web.Response:
@@ -174,6 +178,7 @@ class PhoneServer:
             self._open.pop(websocket, None)
 
     async def _close_all(self, app: web.Application) -> None:
+        """Stop every browser's monitor app and close its WebSocket at server shutdown."""
         for websocket in tuple(self._open):
             await self._end(websocket)
             await websocket.close(code=WSCloseCode.GOING_AWAY)
@@ -188,10 +193,12 @@ def run_server(server: PhoneServer, listener: socket.socket) -> None:
 
 
 def _make_error_response(message: str, status: int = 403) -> web.Response:
+    """Return a plain-text HTTP error response with the server's standard headers."""
     return web.Response(status=status, text=f"{message}\n", headers=HEADERS)
 
 
 def _read_page(name: str) -> str:
+    """Return the text of a bundled HTML or JavaScript file."""
     return (PAGES / name).read_text(encoding="utf-8")
 
 

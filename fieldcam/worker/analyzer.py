@@ -54,7 +54,7 @@ class VisionBackend:
         _ = self.analyzer
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
-        """Analyze a saved pair."""
+        """Analyze a saved stereo pair, given the expected tag and fruitlet count."""
         return self.analyzer.analyze(saved, expectation)
 
     def find_tags(
@@ -73,6 +73,7 @@ class VisionBackend:
 
     @functools.cached_property
     def _pipeline(self) -> Pipeline:
+        """The analysis pipeline, whose networks are found and verified on first use."""
         models = find_models(self._setup.data, named=self._setup.models)
         for model in models.files:
             verify_model(model)
@@ -115,7 +116,10 @@ class CaptureAnalyzer:
         self._settings = settings
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
-        """Analyze a saved pair."""
+        """Load and analyze a saved stereo pair, using its block's tag size if one is set.
+
+        `expectation` holds the expected tag and fruitlet count.
+        """
         tag_size_mm = read_tag_size_mm(saved.record, saved.key)
         return self.analyze_content(
             read_capture(saved), saved.calibration, tag_size_mm, expectation
@@ -147,11 +151,16 @@ class CaptureAnalyzer:
         )
 
     def _get_settings(self, tag_size_mm: float | None) -> Settings:
+        """Return the analysis settings, with the tag size replaced unless it is None."""
         if tag_size_mm is None:
             return self._settings
         return replace(self._settings, tag_size_mm=tag_size_mm)
 
     def _get_camera(self, calibration: Path | None, size_px: tuple[int, int]) -> CalibratedCamera:
+        """Return the camera of the capture's calibration file, or else the default camera.
+
+        Raise CalibrationError if there is neither.
+        """
         if calibration is not None:
             return load_cached_camera(calibration, size_px)
         if self._camera is None:

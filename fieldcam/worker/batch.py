@@ -148,6 +148,7 @@ def _serialize_result(analyze: Callable[[], AnalysisResult]) -> str:
 
 @lru_cache(maxsize=1)
 def _get_backend(setup: WorkerConfig) -> VisionBackend:
+    """Return this process's vision backend for a configuration, importing it lazily."""
     # Imported lazily so that the sender does not load OpenCV and onnxruntime.
     from fieldcam.worker.analyzer import VisionBackend
 
@@ -178,6 +179,10 @@ class _Workspace:
         ).analyzer
 
     def analyze(self, packed: PackedCapture, expectation: Expectation) -> AnalysisResult:
+        """Analyze a capture sent to this remote worker, saving its calibration to a file.
+
+        `expectation` holds the expected tag and fruitlet count.
+        """
         calibration = (
             None if packed.calibration is None else self._write_calibration(packed.calibration)
         )
@@ -208,7 +213,11 @@ class Pool:
     """A function that converts an executor's exception to the pair's error."""
 
     def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[str]:
-        """Submit a pair, raising StorageError if its files are missing."""
+        """Submit a pair for analysis and return a future for its result as JSON.
+
+        `expectation` holds the expected tag and fruitlet count. Raise StorageError if the pair's
+        files are missing.
+        """
         return self.executor.submit(self.task, self.setup, self.pack(saved), expectation)
 
     def outcome(self, done: Future[str]) -> EncodedResult:
@@ -255,6 +264,7 @@ class _PebbleExecutor(Executor):
     def submit(
         self, fn: Callable[_Given, _Result], /, *args: _Given.args, **kwargs: _Given.kwargs
     ) -> Future[_Result]:
+        """Schedule a call in the process pool with a time limit of `PAIR_TIMEOUT_S`."""
         return self._pool.schedule(fn, args, kwargs, timeout=PAIR_TIMEOUT_S)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
@@ -275,6 +285,7 @@ def _init_process(parent_pid: int, log: Path) -> None:
 
 
 def _explain_local_error(error: BaseException) -> FieldcamError:
+    """Convert a local pool process's timeout or crash to an error for the user."""
     if isinstance(error, TimeoutError):
         return AnalysisTimeoutError(
             f"The analysis took longer than {PAIR_TIMEOUT_S:g} s and was stopped."
@@ -323,6 +334,7 @@ def dask_pool(setup: WorkerConfig, address: str) -> Iterator[Pool]:
 
 
 def _explain_dask_error(error: BaseException) -> FieldcamError:
+    """Convert a Dask cancellation, killed worker or other failure to an error for the user."""
     from distributed import KilledWorker
 
     if isinstance(error, CancelledError):

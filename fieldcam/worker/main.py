@@ -45,6 +45,7 @@ def prepare_worker(parent_pid: int) -> None:
 
 
 def _open_vision_backend(setup: WorkerConfig) -> Backend:
+    """Create the vision backend, importing its heavy libraries only now."""
     from fieldcam.worker.analyzer import VisionBackend
 
     return VisionBackend(setup)

@@ -146,7 +146,7 @@ class Backend(Protocol):
         """Run the networks once, so that the first capture is fast."""
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
-        """Analyze a saved capture."""
+        """Analyze a saved capture, given the expected tag and fruitlet count."""
 
     def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> Tags:
         """Detect the tags in a preview image."""
@@ -173,6 +173,10 @@ class Service:
             return encode_reply(AnalysisError(message, hint))
 
     def _dispatch(self, request: Request) -> Answer:
+        """Carry out a request and return its result, or None for a warm-up or ping.
+
+        A warm-up replaces the backend with one for the new configuration.
+        """
         match request:
             case WarmUp(setup):
                 self._setup, self._backend = setup, None

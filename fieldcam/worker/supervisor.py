@@ -125,7 +125,10 @@ class WorkQueue:
             superseded.future.cancel()
 
     def take(self) -> PairJob | None:
-        """Make the next pair that was not canceled the current one, and return it."""
+        """Return the current pair, first taking the next uncanceled one if there is none.
+
+        The result is None if no pair is waiting.
+        """
         with self._lock:
             while self._waiting and self._current is None:
                 pair = self._waiting.popleft()
@@ -134,13 +137,13 @@ class WorkQueue:
             return self._current
 
     def take_preview(self) -> PreviewJob | None:
-        """Remove and return the pending preview."""
+        """Remove and return the pending preview, or None if there is none."""
         with self._lock:
             taken, self._preview = self._preview, None
         return taken
 
     def complete(self, outcome: EncodedResult | FieldcamError) -> None:
-        """Complete the current pair."""
+        """Resolve the current pair's future with a result or an error, if there is a pair."""
         with self._lock:
             pair, self._current = self._current, None
             self._update_pending()
@@ -205,10 +208,12 @@ class WorkQueue:
             self._listener(changed)
 
     def _enqueue(self, pair: PairJob, first: bool) -> None:
+        """Add a pair to the front of the queue if `first`, or else to the back."""
         (self._waiting.appendleft if first else self._waiting.append)(pair)
         self._update_pending()
 
     def _update_pending(self) -> None:
+        """Update the status's count of waiting and running pairs, without notifying."""
         pending = len(self._waiting) + (self._current is not None)
         self._status = replace(self._status, pending=pending)
 
@@ -223,6 +228,7 @@ class WorkQueue:
         return self._get_stopped_error()
 
     def _get_stopped_error(self) -> WorkerStoppedError | None:
+        """Return the error for rejecting a job if the worker is stopped, or else None."""
         if self._status.state is not AnalysisState.STOPPED:
             return None
         return WorkerStoppedError(
@@ -384,6 +390,7 @@ class Supervisor:
         self.close()
 
     def _start(self) -> None:
+        """Start the background thread that runs and restarts the worker process."""
         # Use a daemon thread so that an app that forgets to call `close` can still exit.
         self._thread = threading.Thread(target=self._run, name="analysis", daemon=True)
         self._thread.start()
@@ -487,6 +494,7 @@ class RestartWindow:
 
 
 def _make_restart_limit_error(limits: WorkerLimits) -> WorkerStoppedError:
+    """Build the error saying that analysis has stopped after crashing too often."""
     return WorkerStoppedError(
         f"The analysis crashed {limits.restarts + 1} times within {limits.span_s:g} s and"
         " has stopped.",

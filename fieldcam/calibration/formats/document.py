@@ -54,21 +54,21 @@ class CalibrationDocument:
         return CalibrationError(f"{self.path} {message}", hint)
 
     def entry(self, *names: str) -> object:
-        """Return the first of the named entries that exists."""
+        """Return the first of the named entries that exists, or raise CalibrationError."""
         for name in names:
             if name in self.entries:
                 return self.entries[name]
         raise self.make_error(f"has no entry {' or '.join(names)}.")
 
     def section(self, name: str) -> CalibrationDocument:
-        """Return a nested mapping as a document."""
+        """Return the nested mapping `name` as a document, or raise CalibrationError."""
         entry = self.entry(name)
         if not isinstance(entry, Mapping):
             raise self.make_error(f"has an entry {name} that is not a mapping.")
         return CalibrationDocument(self.path, entry)
 
     def text(self, name: str) -> str:
-        """Return a text entry, or an empty string if it is missing."""
+        """Return a text entry, or "" if it is missing; raise CalibrationError if not text."""
         entry = self.entries.get(name, "")
         if not isinstance(entry, str):
             raise self.make_error(f"has a list under {name} instead of text.")
@@ -89,7 +89,10 @@ class CalibrationDocument:
         return values
 
     def matrix(self, shape: tuple[int, ...], *names: str) -> Array:
-        """Return an entry as a float64 array of the given shape."""
+        """Return the first existing entry of `names` as a float64 array of this shape.
+
+        Raise CalibrationError if there is none or it has the wrong number of values.
+        """
         values = self.numbers(*names)
         if values.size != math.prod(shape):
             raise self.make_error(

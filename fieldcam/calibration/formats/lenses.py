@@ -142,4 +142,5 @@ def convert_kalibr(document: CalibrationDocument) -> CalibrationDocument:
 
 
 def _to_strings(values: Array) -> list[str]:
+    """Flatten an array to number strings, the form in which parsed YAML holds numbers."""
     return [repr(float(value)) for value in values.ravel()]

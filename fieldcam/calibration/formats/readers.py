@@ -271,6 +271,7 @@ def _reject_unknown_keys(document: CalibrationDocument) -> None:
 
 
 def _is_camera_matrix(document: CalibrationDocument, name: str) -> bool:
+    """Return whether the entry `name` looks like a 3 x 3 intrinsic camera matrix."""
     try:
         values = document.numbers(name)
     except CalibrationError:
@@ -286,6 +287,10 @@ def _is_single_lens(document: CalibrationDocument) -> bool:
 def _require_size(
     document: CalibrationDocument, fallback: tuple[int, int] | None
 ) -> tuple[int, int]:
+    """Return the file's image (width, height), or else `fallback`.
+
+    Raise CalibrationError if neither is given.
+    """
     size = document.size_px() or fallback
     if size is None:
         raise document.make_error(

@@ -25,7 +25,7 @@ def wrap(value: int) -> int:
 
 
 def to_int(value: Number) -> int:
-    """Truncate toward zero, as C does."""
+    """Truncate toward zero, as C does; raise OverflowError for a float beyond 64 bits."""
     if isinstance(value, int):
         return value
     if not MIN_INT <= value <= MAX_INT:  # NaN also fails this test.
@@ -123,6 +123,7 @@ def _with_domain_check(function: Callable[..., float]) -> Callable[..., float]:
 
 
 def _sign(value: Number) -> Number:
+    """Return -1, 0 or 1 according to the sign of `value`, in the same numeric type."""
     sign = (value > 0) - (value < 0)
     return sign if isinstance(value, int) else float(sign)
 

@@ -101,6 +101,7 @@ class IntegerFeature(Ranged[int]):
         return self.increment
 
     def _convert(self, value: Number) -> int:
+        """Round a number to a 64-bit integer, or raise FeatureAccessError."""
         return self._to_int(value)
 
     def _check(self, value: int) -> None:
@@ -200,9 +201,11 @@ class DelegatingNumber(DelegatingNode, Ranged[NumberType]):
     """A delegating numeric feature that inherits any missing limits from its delegate."""
 
     def _read(self) -> NumberType:
+        """Read the value from the file's constant or the backing node, in this node's type."""
         return self._convert(self._read_number())
 
     def _write(self, value: NumberType) -> None:
+        """Write the value to its constant or backing node, and to all `pValueCopy` nodes."""
         self._write_number(value)
 
     def _bound(self, end: int) -> Number:
@@ -218,6 +221,7 @@ class DelegatingNumber(DelegatingNode, Ranged[NumberType]):
         return next(delegate_bounds, super()._bound(end))
 
     def _increment(self) -> Number | None:
+        """Return the declared step between values, or else the backing node's, or None."""
         found = self._number_under("Inc")
         return next((c.step() for c in self._delegates()), None) if found is None else found
 
@@ -270,6 +274,7 @@ class RegisterNode(Feature):
         self._scope.changed(self.name)
 
     def _own_access(self) -> Access:
+        """Return the register's declared `AccessMode`, which defaults to read-only."""
         return parse_enum(Access, self._element.child_text("AccessMode"), Access.READ_ONLY)
 
     def _access_now(self) -> Access:
@@ -290,6 +295,7 @@ class RegisterNode(Feature):
 
     @property
     def _port(self) -> str:
+        """The name of the GenApi port through which the register is accessed."""
         return self._element.child_text("pPort")
 
     def _registers(self) -> Registers:
@@ -310,6 +316,7 @@ class RegisterNode(Feature):
         return None if child is None else parse_integer(child) / 1000
 
     def _compute_address(self) -> int:
+        """Sum the address terms in the node's XML element, wrapping at 64 bits."""
         return sum(self._address_term(child) for child in self._element.children) & MAX_ADDRESS
 
     def _address_term(self, child: Element) -> int:

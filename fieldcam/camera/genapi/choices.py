@@ -25,7 +25,7 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return int(self.value)
 
     def assign(self, value: Number) -> None:
-        """Set the feature on if the value is nonzero."""
+        """Turn the feature on if the value is nonzero, and off otherwise."""
         self.value = bool(value)
 
     def bounds(self) -> tuple[int, int]:
@@ -33,10 +33,12 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return 0, 1
 
     def _check(self, value: bool) -> None:
+        """Raise FeatureAccessError unless the value is a bool."""
         if not isinstance(value, bool):
             raise self._make_value_error(value, "True and False")
 
     def _read(self) -> bool:
+        """Read the on/off state, raising FeatureAccessError if the raw value is neither."""
         found = self._read_number()
         if found not in (self._code(True), self._code(False)):
             raise FeatureAccessError(
@@ -45,6 +47,7 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return found == self._code(True)
 
     def _write(self, value: bool) -> None:
+        """Write the integer that the camera uses for on or off."""
         self._write_number(self._code(value))
 
     def _code(self, value: bool) -> int:
@@ -53,6 +56,7 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return int(value) if child is None else parse_integer(child)
 
     def _constant(self, child: Element) -> Number:
+        """Parse an XML element's text as a Boolean literal or else as a number."""
         literal = BOOLEAN_LITERALS.get(child.text.lower())
         return parse_number(child) if literal is None else literal
 
@@ -82,6 +86,7 @@ class EnumEntry(Feature):
         return self.code if child is None else parse_number(child)
 
     def _own_access(self) -> Access:
+        """Return read-only, because an enumeration entry cannot be written."""
         return Access.READ_ONLY
 
 
@@ -110,7 +115,7 @@ class EnumerationFeature(DelegatingNode, Valued[str], Numeric):
         return self._memoize("number", lambda: self._chosen().numeric)
 
     def assign(self, value: Number) -> None:
-        """Select the entry with this integer value."""
+        """Select the entry with this integer value, or raise FeatureAccessError."""
         symbol = next((entry.symbol for entry in self.entries if entry.code == value), None)
         if symbol is None:
             raise self._make_value_error(
@@ -132,9 +137,14 @@ class EnumerationFeature(DelegatingNode, Valued[str], Numeric):
         return Access.NOT_IMPLEMENTED if missing else Access.NOT_AVAILABLE
 
     def _read(self) -> str:
+        """Read the camera's value and return the symbolic name of the matching entry."""
         return self._chosen().symbol
 
     def _write(self, value: str) -> None:
+        """Select the available entry named `value`, or raise FeatureAccessError.
+
+        If the entry clears itself, the next read queries the camera again.
+        """
         for entry in self.entries:
             if entry.symbol == value and entry.available:
                 self._write_number(entry.code)
@@ -205,12 +215,15 @@ class String(StringFeature):
     """A string that is a constant or is delegated to another node."""
 
     def _delegates(self) -> Sequence[Feature]:
+        """Return the node that holds this string, or nothing if the file gives a constant."""
         return (self._delegate,) if self._delegate else ()
 
     def _read(self) -> str:
+        """Return the backing node's text, or the locally held text if there is no such node."""
         return self._delegate.value if self._delegate else self._text
 
     def _write(self, value: str) -> None:
+        """Write to the backing node, or else keep the text locally and invalidate dependents."""
         if self._delegate:
             self._delegate.value = value
         else:
@@ -219,6 +232,7 @@ class String(StringFeature):
 
     @cached_property
     def _text(self) -> str:
+        """The locally held text, initially the `Value` in the feature file."""
         return self._element.child_text("Value")
 
     @cached_property
@@ -240,6 +254,7 @@ class StringReg(RegisterNode, StringFeature):
     """A string in a register, NUL-terminated unless it fills the register."""
 
     def _read(self) -> str:
+        """Decode the register up to its first NUL byte as UTF-8, or else as Latin-1."""
         data = self._load().partition(b"\0")[0]
         try:
             return data.decode("utf-8")
@@ -247,6 +262,7 @@ class StringReg(RegisterNode, StringFeature):
             return data.decode("latin-1")
 
     def _write(self, value: str) -> None:
+        """Write NUL-padded UTF-8, raising FeatureAccessError if it is too long or has a NUL."""
         data, length = value.encode("utf-8"), self.length
         if len(data) > length or b"\0" in data:
             raise self._make_value_error(value, f"text of at most {length} bytes")
@@ -259,13 +275,16 @@ class RegisterFeature(RegisterNode, Valued[bytes]):
     kind = "register"
 
     def _check(self, value: bytes) -> None:
+        """Raise FeatureAccessError unless the value has exactly the register's length."""
         if len(value) != self.length:
             raise self._make_value_error(value, f"{self.length} bytes")
 
     def _read(self) -> bytes:
+        """Return the register's bytes from the cache or the camera."""
         return self._load()
 
     def _write(self, value: bytes) -> None:
+        """Write the bytes to the camera's register and update the cache."""
         self._store(value)
 
 
@@ -301,9 +320,11 @@ class CategoryFeature(Feature):
 
     @property
     def _names(self) -> Iterator[str]:
+        """The names of the features that this category lists."""
         return (child.text for child in self._element.all("pFeature"))
 
     def _own_access(self) -> Access:
+        """Return read-only, because a category cannot be written."""
         return Access.READ_ONLY
 
     def _access_now(self) -> Access:

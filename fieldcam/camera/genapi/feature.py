@@ -177,6 +177,7 @@ def _make_refusal_error(node: str, query: str, error: CameraRefusedError) -> Cam
 
 
 def _make_complexity_error(node: str) -> FeatureFileError:
+    """Build the error for a node whose evaluation depends on too many other nodes."""
     return FeatureFileError(
         f"In the camera's feature file, {node} depends on too many other nodes."
     )
@@ -288,16 +289,22 @@ class Feature:
         self._scope.refresh(self.name)
 
     def _compute_declared_access(self) -> Access:
+        """Return the access that the feature file allows, without querying the camera."""
         access = self._own_access().intersect(self._imposed_access())
         for delegate in self._declared_delegates():
             access = access.intersect(delegate.declared_access)
         return access
 
     def _compute_conditional(self) -> bool:
+        """Return whether this node's or a backing node's access depends on camera state."""
         own = self._element.first("pIsImplemented", "pIsAvailable", "pIsLocked")
         return own is not None or any(c.conditional for c in self._declared_delegates())
 
     def _compute_access(self) -> Access:
+        """Work out the current access mode from the node's conditions and dependencies.
+
+        This may read registers from the camera.
+        """
         if not self._holds("pIsImplemented"):
             return Access.NOT_IMPLEMENTED
         access = self._access_now().intersect(self._imposed_access())
@@ -349,6 +356,7 @@ class Feature:
         return child is None or self._is_true(child.text)
 
     def _locked(self) -> bool:
+        """Return whether the node's `pIsLocked` condition currently forbids writing."""
         child = self._element.first("pIsLocked")
         return child is not None and self._is_true(child.text)
 
@@ -374,14 +382,14 @@ class Feature:
         return None if child is None else parse_number(child)
 
     def _require_child(self, *tags: str) -> Element:
-        """Return the first child with one of these tags, which is required."""
+        """Return the first XML child with one of these tags, or raise FeatureFileError."""
         child = self._element.first(*tags)
         if child is None:
             raise FeatureFileError(f"The camera's feature file has no {tags[-1]} for {self.name}.")
         return child
 
     def _to_int(self, value: Number) -> int:
-        """Round a value to a 64-bit integer."""
+        """Round a value to a 64-bit integer, raising FeatureAccessError if it does not fit."""
         try:
             return nearest_int(value)
         except ArithmeticError as error:
@@ -390,16 +398,19 @@ class Feature:
             ) from error
 
     def _require_readable(self) -> None:
+        """Raise FeatureAccessError with the reason if the feature cannot be read now."""
         access = self.access
         if not access.readable:
             raise FeatureAccessError(f"{self.name} cannot be read: {_UNREADABLE_REASONS[access]}.")
 
     def _require_writable(self) -> None:
+        """Raise FeatureAccessError with the reason if the feature cannot be written now."""
         access = self.access
         if not access.writable:
             raise FeatureAccessError(f"{self.name} cannot be set: {_UNWRITABLE_REASONS[access]}.")
 
     def _make_value_error(self, value: object, allowed: str) -> FeatureAccessError:
+        """Build the error for a rejected value; `allowed` describes the accepted values."""
         return FeatureAccessError(f"{self.name} cannot be {value!r}: it accepts {allowed}.")
 
 

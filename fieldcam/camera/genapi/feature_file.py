@@ -114,6 +114,7 @@ def _integer(element: Element) -> int:
 
 
 def _float(element: Element) -> float:
+    """Parse an element's text as a float, raising FeatureFileError if invalid or NaN."""
     try:
         value = float(element.text)
     except ValueError as error:
@@ -124,6 +125,7 @@ def _float(element: Element) -> float:
 
 
 def _make_number_error(element: Element) -> FeatureFileError:
+    """Build the error for an XML element whose text should be a number but is not."""
     return FeatureFileError(
         f"The camera's feature file has {element.text[:40]!r} under {element.tag} instead"
         " of a number."
@@ -147,6 +149,7 @@ class _Member:
 
     @property
     def is_xml(self) -> bool:
+        """Whether this zip member is an XML file other than macOS metadata."""
         return self.name.lower().endswith(".xml") and not self.name.startswith("__MACOSX/")
 
     @property
@@ -193,6 +196,10 @@ def _members(data: bytes) -> Iterator[_Member]:
 
 
 def _extract_member(member: _Member) -> bytes:
+    """Return a zip member's uncompressed bytes.
+
+    Raise FeatureFileError if it is encrypted, corrupted or compressed by an unsupported method.
+    """
     if member.flags & _ENCRYPTED or member.method not in (_STORED, _DEFLATED):
         raise FeatureFileError(
             "The zip archive is encrypted or uses an unsupported compression method.",
@@ -247,6 +254,7 @@ def escape_ampersands(text: str) -> str:
 
 
 def _decode_bytes(data: bytes) -> str:
+    """Decode XML bytes as UTF-16 if they look like it, or else as declared or as UTF-8."""
     if data.startswith(UTF16_BOMS):
         return data.decode("utf-16", errors="replace")
     if data[:2] in (b"<\0", b"\0<"):
@@ -266,7 +274,10 @@ def _decode_bytes(data: bytes) -> str:
 
 
 def _latin_1(error: UnicodeError) -> tuple[str, int]:
-    """Decode bytes that are invalid UTF-8 as Latin-1."""
+    """Decode invalid UTF-8 bytes as Latin-1, acting as a `codecs` error handler.
+
+    Return the replacement text and the position at which decoding resumes.
+    """
     assert isinstance(error, UnicodeDecodeError)
     bad = error.object[error.start : error.end]
     return bad.decode("latin-1"), error.end
@@ -309,6 +320,7 @@ class _TreeBuilder:
         self._parser.CharacterDataHandler = self._text
 
     def parse(self, text: str) -> Element:
+        """Parse XML and return its root element, ignoring errors after the root has closed."""
         try:
             self._parser.Parse(text.encode("utf-8", errors="replace"), True)
         except expat.ExpatError:
@@ -318,6 +330,7 @@ class _TreeBuilder:
         return self._root
 
     def _reject_declaration(self, *_declared: object) -> None:
+        """Raise FeatureFileError when the XML parser meets a declaration in the DOCTYPE."""
         raise FeatureFileError(
             "The feature file's DOCTYPE contains declarations, which are not allowed.",
             ASK_MANUFACTURER_HINT,
@@ -387,6 +400,7 @@ def extract_xml(data: bytes) -> bytes:
 
 
 def _build_feature_file(root: Element) -> FeatureFile:
+    """Collect the vendor, model, schema version and nodes from the XML root element."""
     attributes = root.attributes
     # The last declaration of a name wins, as in other implementations.
     nodes = {element.name: element for element in _iter_nodes(root)}
@@ -401,6 +415,7 @@ def _build_feature_file(root: Element) -> FeatureFile:
 
 
 def _iter_nodes(parent: Element) -> Iterator[Element]:
+    """Yield the named node elements, flattening `Group` and expanding `StructReg`."""
     for element in parent.children:
         if element.tag == "Group":
             yield from _iter_nodes(element)

@@ -171,6 +171,7 @@ def parse_formula(text: str, domain: Domain) -> Formula:
 
 
 def _truncate(text: str) -> str:
+    """Collapse whitespace and shorten the text to 80 characters for an error message."""
     plain = " ".join(text.split())
     return plain if len(plain) <= 80 else f"{plain[:79]}…"
 
@@ -185,15 +186,18 @@ class _Parser:
         self._advance()
 
     def parse(self) -> Term:
+        """Parse the whole formula into a callable term, or raise FeatureFileError."""
         term = self._conditional()
         if self._kind:
             raise self.make_error(f"has {self._token!r} where it should end")
         return term
 
     def make_error(self, complaint: str) -> FeatureFileError:
+        """Build an error that quotes the formula, followed by `complaint`."""
         return FeatureFileError(f"The formula {_truncate(self._text)!r} {complaint}.")
 
     def _tokenize(self) -> Iterator[tuple[str, str]]:
+        """Yield each token as (kind, text), raising FeatureFileError at invalid input."""
         position, end = 0, len(self._text.rstrip())
         while position < end:
             found = _TOKEN.match(self._text, position)
@@ -204,6 +208,7 @@ class _Parser:
             position = found.end()
 
     def _advance(self) -> None:
+        """Move to the next token, whose kind and text are empty at the end of the formula."""
         self._kind, self._token = next(self._tokens, ("", ""))
 
     def _take(self, sign: str) -> bool:
@@ -214,6 +219,7 @@ class _Parser:
         return True
 
     def _expect(self, sign: str) -> None:
+        """Consume the operator or punctuation mark `sign`, or raise FeatureFileError."""
         if not self._take(sign):
             raise self.make_error(f"has {self._token or 'its end'!r} where {sign!r} is expected")
 

@@ -178,27 +178,27 @@ class NodeMap:
         return self._get_typed(name, IntegerFeature)
 
     def floating(self, name: str) -> FloatFeature:
-        """Return a float feature."""
+        """Return the named float feature, or raise MissingFeatureError."""
         return self._get_typed(name, FloatFeature)
 
     def boolean(self, name: str) -> choices.BooleanFeature:
-        """Return a Boolean feature."""
+        """Return the named Boolean feature, or raise MissingFeatureError."""
         return self._get_typed(name, choices.BooleanFeature)
 
     def enumeration(self, name: str) -> choices.EnumerationFeature:
-        """Return an enumeration feature."""
+        """Return the named enumeration feature, or raise MissingFeatureError."""
         return self._get_typed(name, choices.EnumerationFeature)
 
     def command(self, name: str) -> choices.CommandFeature:
-        """Return a command feature."""
+        """Return the named command feature, or raise MissingFeatureError."""
         return self._get_typed(name, choices.CommandFeature)
 
     def string(self, name: str) -> texts.StringFeature:
-        """Return a string feature."""
+        """Return the named string feature, or raise MissingFeatureError."""
         return self._get_typed(name, texts.StringFeature)
 
     def register(self, name: str) -> texts.RegisterFeature:
-        """Return a raw register feature."""
+        """Return the named raw register feature, or raise MissingFeatureError."""
         return self._get_typed(name, texts.RegisterFeature)
 
     def node(self, name: str, wanted_by: str) -> Feature:
@@ -332,6 +332,7 @@ def _entry(depth: int, feature: Feature, state: Callable[[Feature], Entry]) -> E
 
 
 def _raise_skipped(feature: Feature) -> Entry:
+    """Raise FeatureAccessError in place of reading a feature once the listing is too slow."""
     raise FeatureAccessError("Skipped because the previous features took too long.")
 
 

@@ -48,6 +48,7 @@ class FormulaNode(Ranged[NumberType]):
         )
 
     def _inputs(self) -> Sequence[Feature]:
+        """Return the nodes that the formula's variables refer to."""
         return [self._numeric(node) for node in self._variables.values()]
 
     @cached_property
@@ -67,6 +68,10 @@ class FormulaNode(Ranged[NumberType]):
         return {}
 
     def _evaluate(self, text: str, lookup: Lookup) -> Number:
+        """Evaluate the formula `text`, resolving its variable names with `lookup`.
+
+        The parsed formula is cached, and its length counts toward the limit on evaluation work.
+        """
         if text not in self._parsed:
             self._parsed[text] = parse_formula(text, self.domain)
         self._scope.visits.charge(self.name, len(text))
@@ -105,12 +110,15 @@ class Computed(FormulaNode[NumberType]):
     """A read-only node whose value is computed by a formula."""
 
     def _own_access(self) -> Access:
+        """Return read-only, because a formula's result cannot be written."""
         return Access.READ_ONLY
 
     def _read(self) -> NumberType:
+        """Evaluate the node's `Formula` and convert the result to the node's type."""
         return self._convert(self._result("Formula"))
 
     def _write(self, value: NumberType) -> None:
+        """Raise AssertionError, because a formula's result is never writable."""
         raise AssertionError("a formula's result is never writable")
 
 
@@ -122,15 +130,19 @@ class Converted(FormulaNode[NumberType]):
 
     @property
     def _delegate(self) -> Numeric:
+        """The node named by `pValue`, which holds the raw, unconverted value."""
         return self._numeric(self._require_child("pValue").text)
 
     def _delegates(self) -> Sequence[Feature]:
+        """Return the one node that holds the raw value."""
         return (self._delegate,)
 
     def _read(self) -> NumberType:
+        """Read the raw value and convert it with `FormulaFrom`."""
         return self._convert(self._shown(self._delegate.number()))
 
     def _write(self, value: NumberType) -> None:
+        """Convert the value with `FormulaTo` and write it to the node with the raw value."""
         self._delegate.assign(self._result("FormulaTo", FROM=value))
 
     def _bound(self, end: int) -> Number:
@@ -195,21 +207,26 @@ class IntReg(RegisterNode, IntegerFeature):
     """An integer that fills a whole register."""
 
     def _read(self) -> int:
+        """Decode the register's bytes as an integer, wrapped to signed 64 bits."""
         return wrap(int.from_bytes(self._data(), self._order, signed=self._signed))
 
     def _write(self, value: int) -> None:
+        """Encode the integer in the register's width and byte order, and write it."""
         bits = self._bits()
         self._store((value % 2**bits).to_bytes(bits // 8, self._order))
 
     def _bound(self, end: int) -> int:
+        """Return the register's smallest value if `end` is 0, or its largest if it is 1."""
         return _bounds_of_bits(self._bits(), self._signed)[end]
 
     @property
     def _order(self) -> Literal["big", "little"]:
+        """The register's byte order."""
         return "big" if self._big_endian else "little"
 
     @property
     def _signed(self) -> bool:
+        """Whether the register holds a signed integer."""
         return self._element.child_text("Sign") == "Signed"
 
     def _data(self) -> bytes:
@@ -232,12 +249,17 @@ class MaskedIntReg(IntReg):
     """A bit field of a register. In a big-endian register, bit 0 is the most significant."""
 
     def _read(self) -> int:
+        """Extract this node's bit field from the register, sign-extending it if signed."""
         shift, bits = self._field()
         found = int.from_bytes(self._data(), self._order) >> shift & 2**bits - 1
         negative = self._signed and found >> bits - 1
         return wrap(found - 2**bits if negative else found)
 
     def _write(self, value: int) -> None:
+        """Write this node's bit field, keeping the other bits if the register is readable.
+
+        In a write-only register, the other bits are set to zero.
+        """
         shift, bits = self._field()
         mask = 2**bits - 1 << shift
         # The other bits of a write-only register are unknown.
@@ -246,6 +268,7 @@ class MaskedIntReg(IntReg):
         self._store(bits_value.to_bytes(self.length, self._order))
 
     def _bound(self, end: int) -> int:
+        """Return the bit field's smallest value if `end` is 0, or its largest if it is 1."""
         return _bounds_of_bits(self._field()[1], self._signed)[end]
 
     def _field(self) -> tuple[int, int]:
@@ -267,13 +290,16 @@ class FloatReg(RegisterNode, FloatFeature):
     """A register that holds an IEEE 754 float."""
 
     def _read(self) -> float:
+        """Decode the register's bytes as an IEEE 754 float."""
         layout = self._layout()
         return float(struct.unpack(layout, self._load())[0])
 
     def _write(self, value: float) -> None:
+        """Encode the value as an IEEE 754 float and write it to the register."""
         self._store(struct.pack(self._layout(), value))
 
     def _bound(self, end: int) -> Number:
+        """Return the float type's lowest value if `end` is 0, or its highest if it is 1."""
         single = self._layout().endswith("f")
         return (-MAX_SINGLE, MAX_SINGLE)[end] if single else super()._bound(end)
 
@@ -288,6 +314,7 @@ class FloatReg(RegisterNode, FloatFeature):
 
 
 def _bounds_of_bits(bits: int, signed: bool) -> tuple[int, int]:
+    """Return the (minimum, maximum) of an integer of this width, within signed 64 bits."""
     if signed:
         return -(2 ** (bits - 1)), 2 ** (bits - 1) - 1
     return 0, min(2**bits - 1, MAX_INT)

@@ -99,6 +99,7 @@ class RigCamera:
         return adjust(self.features, wanted)
 
     def _load_defaults(self) -> None:
+        """Reset the camera to its power-on user set and discard all cached feature values."""
         started = "UserSetDefault"
         name = (
             str(read_feature(self.features, started))
@@ -189,7 +190,10 @@ class RigCamera:
         return ", ".join(found)
 
     def _format_feature(self, name: str) -> list[str]:
-        """Format a feature if it exists, raising only if the camera is unreachable."""
+        """Return a list with one "name value" text, or an empty list if the feature is absent.
+
+        Errors are raised only if the camera is unreachable; other read errors appear in the text.
+        """
         try:
             if has_feature(self.features, name):
                 return [f"{name} {read_feature(self.features, name)}"]
@@ -234,6 +238,7 @@ class RigCamera:
 
 
 def _make_timeout_error(received: int, wanted: int) -> CaptureTimeoutError:
+    """Build the error for a capture in which only `received` of `wanted` images arrived."""
     if received == 0:
         return CaptureTimeoutError("The camera did not send an image in time.", "Retake the photo.")
     return CaptureTimeoutError(

@@ -119,7 +119,11 @@ def _collect_frames(waiting: Sequence[Future[Received]]) -> list[Received]:
 
 
 def _rank_error(error: BaseException) -> int:
-    """Rank errors. A disconnection explains all others, and a timeout explains none."""
+    """Return a sort key: 0 for a disconnection, 2 for a timeout and 1 for other errors.
+
+    Lower is more informative: a disconnection explains all other errors, and a timeout explains
+    none.
+    """
     if isinstance(error, CameraUnpluggedError):
         return 0
     return 2 if isinstance(error, CaptureTimeoutError) else 1
@@ -338,11 +342,15 @@ class UsbStereoRig:
         self._light = light
 
     def _await_flash(self, ends_s: float) -> None:
-        """Wait for the flash to recharge, to avoid a dark image."""
+        """Sleep until the flash has recharged, but not past the monotonic time `ends_s`.
+
+        This avoids a dark image.
+        """
         ready_s = self._flashed_s + self._settings.flash_pause_s
         time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
 
     def _flash_is_ready(self, rig: OpenRig) -> bool:
+        """Return whether the flash has recharged, by its signal line or else by elapsed time."""
         if self._settings.charged_line:
             return is_line_high(rig.leader.features, self._settings.charged_line)
         return time.monotonic() - self._flashed_s >= self._settings.flash_pause_s
@@ -398,6 +406,7 @@ class UsbStereoRig:
 
 
 def _make_power_error() -> CameraPowerError:
+    """Build the error for a camera that disconnected when its flash fired."""
     return CameraPowerError(
         "The camera disconnected when its flash fired. Its port probably cannot supply"
         " enough power.",

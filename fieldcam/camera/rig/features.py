@@ -134,6 +134,11 @@ def _choose_entry(features: NodeMap, wanted: Adjustment, selector: str, entry: s
 
 
 def _write(features: NodeMap, name: str, value: Value) -> None:
+    """Write a value to an enumeration, Boolean or numeric feature.
+
+    Booleans and "On"/"Off" are interchangeable. Raise MissingFeatureError if the feature's type
+    does not accept the value.
+    """
     feature, plain = features[name], _normalize_switch(value)
     if isinstance(feature, EnumerationFeature):
         feature.value = ("Off", "On")[value] if isinstance(value, bool) else str(value)
@@ -152,6 +157,7 @@ def read_feature(features: NodeMap, name: str) -> Value:
 
 
 def _is_close(found: Value, wanted: Value) -> bool:
+    """Return whether a value read back matches the requested one, within a tolerance."""
     found, wanted = _normalize_switch(found), _normalize_switch(wanted)
     if isinstance(found, str) or isinstance(wanted, str):
         return found == wanted
@@ -314,4 +320,5 @@ def _timer(settings: RigSettings) -> list[Adjustment]:
 
 
 def _line_mode(line: str, mode: str, need: Need) -> Adjustment:
+    """Return the adjustment that sets an I/O line's direction to "Input" or "Output"."""
     return Adjustment("LineMode", mode, ("LineSelector", line), need)

@@ -114,7 +114,11 @@ def choose_cameras(
 def _choose_by_serial(
     settings: RigSettings, left: str, attached: Sequence[AttachedCamera]
 ) -> tuple[list[AttachedCamera], list[str]]:
-    """Select the named cameras. If only `left` is named, a single other one is the right."""
+    """Return the cameras with the configured serial numbers, left first, and warnings.
+
+    If only the serial number `left` is configured, a single other attached camera is taken as the
+    right one.
+    """
     units, notes = [_find_camera(attached, Side.LEFT, left)], []
     others = [camera for camera in attached if camera.names.serial != left]
     if settings.right is not None:
@@ -129,6 +133,10 @@ def _choose_by_serial(
 
 
 def _find_camera(attached: Sequence[AttachedCamera], unit: Side, serial: str) -> AttachedCamera:
+    """Return the camera with this serial number, or raise CameraUnpluggedError.
+
+    `unit` is the side, left or right, to name in the error.
+    """
     for camera in attached:
         if camera.names.serial == serial:
             return camera
@@ -199,13 +207,14 @@ def _choose_leader(settings: RigSettings, units: Sequence[RigCamera]) -> RigCame
 
 
 def _get_role(unit: RigCamera, leader: RigCamera, cameras: int) -> CameraRole:
+    """Return whether `unit` works alone, leads or follows in a rig of `cameras` cameras."""
     if cameras == 1:
         return CameraRole.ALONE
     return CameraRole.LEADER if unit is leader else CameraRole.FOLLOWER
 
 
 def _speed_warnings(unit: RigCamera) -> list[str]:
-    """Warn about USB 2, which works but is slower."""
+    """Return a warning if the camera is on the slower USB 2, or else an empty list."""
     if unit.speed is LinkSpeed.UNKNOWN or unit.speed.is_usb3:
         return []
     message = f"{unit.serial} is on a USB 2 port or cable, so each photo takes longer."

@@ -133,6 +133,7 @@ def describe_status(status: int) -> str:
 
 
 def _pack_command(command: GencpCommand, request_id: int, payload: bytes) -> bytes:
+    """Prefix a payload with a GenCP header that requests an acknowledgment."""
     header = HEADER.pack(COMMAND_PREFIX, _WITH_ACK, command, len(payload), request_id)
     return header + payload
 
@@ -225,6 +226,7 @@ class ControlChannel:
             self._write_attempts = ATTEMPTS
 
     def _read_in_chunks(self, address: int, length: int) -> bytes:
+        """Read camera memory in as many requests as the camera's reply size limit requires."""
         step = _align_down(self._limits.ack_bytes - HEADER_BYTES)
         return b"".join(
             self._read_chunk(address + offset, min(step, length - offset))
@@ -232,6 +234,7 @@ class ControlChannel:
         )
 
     def _read_chunk(self, address: int, length: int) -> bytes:
+        """Read camera memory in one request, raising CameraRefusedError if it is refused."""
         command = partial(pack_read, address=address, length=length)
         ack = self._transact(command, HEADER_BYTES + length, ATTEMPTS)
         if ack.status != GencpStatus.OK or len(ack.payload) != length:
@@ -317,6 +320,10 @@ def _align_down(length: int) -> int:
 
 
 def _make_refusal_error(ack: Ack, action: str) -> CameraRefusedError:
+    """Build the error for an acknowledgment with a failure status or the wrong length.
+
+    `action` describes the request, as in "to read 4 bytes at 0x10".
+    """
     if ack.status == GencpStatus.OK:
         return CameraRefusedError(f"The camera was asked {action} but returned {len(ack.payload)}.")
     error_type = _AlignmentError if ack.status == GencpStatus.BAD_ALIGNMENT else CameraRefusedError

@@ -120,6 +120,7 @@ def fetch_description(registers: Registers, entry: ManifestEntry, cache: Path) -
 
 
 def _read_cached(entry: ManifestEntry, cache: Path) -> bytes | None:
+    """Return the cached feature file for a manifest entry, or None if absent or corrupt."""
     if entry.sha1 is None:
         return None
     with suppress(OSError):
@@ -137,10 +138,12 @@ def _write_cached(entry: ManifestEntry, content: bytes, cache: Path) -> None:
 
 
 def _has_valid_hash(content: bytes, entry: ManifestEntry) -> bool:
+    """Return whether the content's SHA-1 digest matches the manifest entry's."""
     return hashlib.sha1(content, usedforsecurity=False).digest() == entry.sha1
 
 
 def _cache_path(sha1: bytes, cache: Path) -> Path:
+    """Return the path of the cached feature file with this SHA-1 digest."""
     return cache / sha1.hex()
 
 

@@ -166,6 +166,7 @@ class FramePool:
         return array
 
     def _give_back(self, block: bytearray) -> None:
+        """Keep a released buffer for reuse, unless the pool is already full."""
         if len(self._free) < self._count:
             self._free.append(block)
 
@@ -221,7 +222,10 @@ def plan_transfers(sirm: Sirm, largest_transfer: int = MAX_TRANSFER_BYTES) -> Tr
 
 
 def write_plan(registers: Registers, sirm_address: int, plan: TransferPlan) -> None:
-    """Write a plan to the camera. The stream must be off."""
+    """Write the USB transfer sizes to the camera's stream registers at `sirm_address`.
+
+    The stream must be off.
+    """
     layout = (plan.leader, plan.payload, plan.payload_count, plan.final, 0, plan.trailer)
     for index, value in enumerate(layout):
         write_u32(registers, sirm_address + _SIZES + 4 * index, value)
@@ -315,7 +319,7 @@ class FrameAssembler:
         return IncompleteFrame(block.leader, reason)
 
     def _on_leader(self, count: int) -> None:
-        """Start a frame if the transfer is a leader, or else keep discarding data."""
+        """Start a frame if the `count` bytes received are a frame header, or discard them."""
         ended = count < len(self.window())
         leader = parse_leader(self._scratch[:count].tobytes()) if self._is_header(count) else None
         self._resyncing = leader is None and not ended
@@ -327,6 +331,7 @@ class FrameAssembler:
         return count <= self._header_bytes
 
     def _begin(self, leader: Leader) -> None:
+        """Start assembling the frame that `leader` announces, counting skipped IDs as lost."""
         # Block IDs restart with each acquisition.
         if self._last_id is not None and leader.block_id > self._last_id:
             self.counts.lost += leader.block_id - self._last_id - 1

@@ -68,6 +68,7 @@ def _rows(payload: Bytes, info: ImageInfo) -> Rows:
 
 
 def _identity(rows: Rows) -> Bytes:
+    """Return the rows unchanged, as the decoder for formats that are already 8-bit."""
     return rows
 
 

@@ -301,6 +301,10 @@ def survey_bus(backend: IBackend | None = None) -> Survey:
 
 
 def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:
+    """Collect a USB device's IDs, location, speed and names for the diagnostic report.
+
+    `raw` holds its descriptor bytes. An error in reading the names is recorded in the result.
+    """
     indices = (device.iManufacturer, device.iProduct, device.iSerialNumber)
     names, error = read_strings(device, indices)
     store = b"" if error else _object_store(device)
@@ -338,6 +342,10 @@ def _endpoint(endpoint: usb.core.Endpoint) -> bytes:
 
 
 def _pack_descriptor(parsed: object, layout: tuple[str, str]) -> bytes:
+    """Serialize a pyusb descriptor object back to its raw bytes.
+
+    `layout` is a `struct` format and the space-separated names of the attributes to pack.
+    """
     form, names = layout
     return struct.pack(form, *(getattr(parsed, name) for name in names.split()))
 

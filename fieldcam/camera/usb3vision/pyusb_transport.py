@@ -114,6 +114,10 @@ def _find_program(node: str, proc: Path) -> str | None:
 
 
 def _find_driver(bus: int, address: int, devices: Path) -> str | None:
+    """Name the kernel driver bound to a USB device, or return None if there is none.
+
+    `devices` is the sysfs folder of USB devices. The generic usbfs driver is ignored.
+    """
     for device in devices.glob(f"{bus}-*"):
         try:
             if int((device / "devnum").read_text()) != address:
@@ -250,6 +254,7 @@ def _by_role(configuration: usb.core.Configuration) -> dict[int, usb.core.Interf
 
 
 def _endpoint(interface: usb.core.Interface, direction: int) -> int | None:
+    """Return the address of the interface's first endpoint in this direction, or None."""
     for endpoint in interface:
         if endpoint.bEndpointAddress & _DIRECTION_IN == direction:
             return endpoint.bEndpointAddress
@@ -411,6 +416,7 @@ def read_strings(
 
 
 def _string(device: usb.core.Device, index: int) -> str:
+    """Read the USB string descriptor at `index`, or return "" if it is absent or invalid."""
     try:
         return (usb.util.get_string(device, index) or "").rstrip("\0 ")
     except ValueError:

@@ -134,6 +134,7 @@ class ImageStream:
         switch_stream(self._registers, self._address, on=False)
 
     def _require_assembler(self) -> FrameAssembler:
+        """Return the frame assembler, raising CaptureTimeoutError if the stream is off."""
         if self._assembler is None:
             raise CaptureTimeoutError("The camera's stream is off.")
         return self._assembler

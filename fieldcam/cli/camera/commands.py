@@ -26,6 +26,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_list(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam camera list`: print the attached USB3 Vision cameras."""
     from fieldcam.camera.usb3vision.devices import list_cameras
 
     cameras = list_cameras()

@@ -52,7 +52,10 @@ def choose_cameras(serial: str | None) -> tuple[AttachedCamera, ...]:
 
 
 def choose_camera(serial: str | None) -> AttachedCamera:
-    """Return the only matching camera, raising InputError if there are several."""
+    """Return the attached camera with this serial number, or the only one for None.
+
+    Raise InputError if several match, and CameraUnpluggedError if there is none.
+    """
     cameras = choose_cameras(serial)
     if not cameras:
         raise CameraUnpluggedError("No USB3 Vision camera is attached.", CHECK_CABLE)

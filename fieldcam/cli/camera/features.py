@@ -41,6 +41,7 @@ def register(actions: Subparsers[Parser]) -> None:
 
 
 def _run_features(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam camera features`: list the features of a camera or an `--xml` file."""
     if arguments.xml is None:
         document, entries = _read_from_camera(arguments.serial)
     else:
@@ -117,6 +118,10 @@ def _wrap_row(row: list[str], room: int | None) -> Iterator[list[str]]:
 
 
 def _format_row(entry: Entry, unknown: str) -> list[str]:
+    """Return a feature's table cells: indented name, type, access and values.
+
+    `unknown` is the placeholder for values that could not be read.
+    """
     conditional = "?" if entry.get("conditional") else ""
     return [
         INDENT * entry["depth"] + entry["name"],
@@ -154,6 +159,7 @@ def _is_bounded(entry: Entry) -> bool:
 
 
 def _format_range(entry: Entry, unknown: str) -> str:
+    """Format a feature's minimum, maximum and step, with `unknown` for unread values."""
     step = entry["increment"]
     steps = f" in steps of {_format_number(step, unknown)}" if step not in (None, 1) else ""
     return (

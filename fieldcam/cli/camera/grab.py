@@ -99,6 +99,10 @@ def _check_folder(folder: Path) -> None:
 
 
 def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
+    """Open the camera, then capture, save and yield the requested stereo pairs.
+
+    A warning is printed first if the system date looks wrong.
+    """
     from fieldcam.camera.discovery import open_camera
     from fieldcam.camera.grab import grab_pairs
     from fieldcam.session.setup import format_clock_warning, to_visit_date
@@ -139,6 +143,7 @@ def _build_document(
 
 
 def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
+    """Convert a captured pair's paths, timing and brightness to a JSON object."""
     raw, file = grabbed.raw, grabbed.file
     return {
         "left": str(file.left),
@@ -157,10 +162,12 @@ def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
 
 
 def _exposure_to_dict(light: Brightness) -> Entry:
+    """Convert an image's mean brightness and saturated fraction to a JSON object."""
     return {"mean": round(light.mean, 2), "clipped_fraction": round(light.clipped_fraction, 5)}
 
 
 def _format_pairs(taken: Sequence[GrabbedPair]) -> Iterator[str]:
+    """Yield a camera description and a table of each pair's timing and brightness."""
     first = taken[0].raw
     height_px, width_px = first.left.shape[:2]
     sides = f"left {first.left_serial}, right {first.right_serial}"
@@ -171,6 +178,7 @@ def _format_pairs(taken: Sequence[GrabbedPair]) -> Iterator[str]:
 
 
 def _format_row(grabbed: GrabbedPair) -> list[str]:
+    """Return a captured pair's table cells: file name, timing, brightness and clipping."""
     left, right = grabbed.left, grabbed.right
     return [
         f"{grabbed.file.left.parent.name}/{grabbed.file.left.name}",

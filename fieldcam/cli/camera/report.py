@@ -144,6 +144,7 @@ def format_registers(report: CameraReport) -> list[str]:
 
 
 def _format_summary(survey: Survey) -> str:
+    """Say how many USB devices may be cameras and how many others were skipped."""
     found = format_count(len(survey.candidates), "USB device")
     return (
         f"{found} may be a camera; {survey.skipped} others (hubs, keyboards, disks) were skipped."
@@ -161,6 +162,7 @@ def _format_manifest_entry(entry: ManifestEntry) -> str:
 
 
 def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
+    """Convert a USB device's identity, location and descriptors to a JSON object."""
     vendor, product, serial = device.names
     return {
         "usb_id": f"{device.usb_id[0]:04x}:{device.usb_id[1]:04x}",
@@ -178,6 +180,7 @@ def _device_to_dict(device: UsbDevice) -> dict[str, Any]:
 
 
 def _report_to_dict(report: CameraReport) -> dict[str, Any]:
+    """Convert a camera's probed registers, manifest, features and problems to JSON."""
     return camera_to_dict(report.camera) | {
         "registers": [
             {
@@ -196,6 +199,7 @@ def _report_to_dict(report: CameraReport) -> dict[str, Any]:
 
 
 def _manifest_to_dict(entry: ManifestEntry) -> dict[str, Any]:
+    """Convert the description of one GenICam file stored in the camera to JSON."""
     return {
         "file_version": list(entry.file_version),
         "schema_version": list(entry.schema_version),
@@ -236,4 +240,5 @@ def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
 
 
 def _join_lines(lines: Iterator[str] | list[str]) -> str:
+    """Join lines into one text, ending each with a newline."""
     return "".join(f"{line}\n" for line in lines)

@@ -192,10 +192,12 @@ def _without_date(title: str) -> str:
 
 
 def _label(group: Group) -> str:
+    """Join a group's distinct values, such as variety and block, into a display name."""
     return _SEPARATOR.join(dict.fromkeys(value for _, value in group))
 
 
 def _key(group: Group) -> tuple[str, ...]:
+    """Return a group's values normalized for comparison, ignoring case and spacing."""
     return tuple(_fold(value) for _, value in group)
 
 

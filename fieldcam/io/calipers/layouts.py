@@ -123,7 +123,10 @@ def parse_size_cell(text: str, location: str) -> SizeCell:
 
 
 def apply_state(size: SizeCell, text: str, location: str) -> SizeCell:
-    """Apply the value of a state column to a size cell."""
+    """Return a size cell combined with `text`, the fruitlet's state from a state column.
+
+    Raise InputError, citing `location`, if the state is unknown or contradicts the size.
+    """
     if text not in list(Presence):
         raise InputError(f"{location}: {text!r} is not one of {', '.join(Presence)}.")
     if (text == Presence.SIZED) != (size.diameter_mm is not None):
@@ -134,7 +137,7 @@ def apply_state(size: SizeCell, text: str, location: str) -> SizeCell:
 
 
 def parse_confidence(text: str, location: str) -> float:
-    """Parse a match confidence from 0 to 1."""
+    """Parse a match confidence from 0 to 1, or raise InputError citing `location`."""
     with suppress(ValueError):
         if 0.0 <= (value := float(text)) <= 1.0:
             return value
@@ -199,6 +202,7 @@ def _is_heading(names: Sequence[str]) -> bool:
 
 
 def _is_size_column(name: str) -> bool:
+    """Return whether a heading names a column of diameters, in any unit."""
     base = _OTHER_UNIT.sub("", name)
     return (
         base in DIAMETER
@@ -217,6 +221,7 @@ def _parse_visit_label(name: str) -> str | None:
 
 
 def _reject_other_units(table: Table) -> None:
+    """Raise InputError if a size column's heading names a unit other than millimeters."""
     for name in table.columns:
         unit = _OTHER_UNIT.search(name)
         if unit is not None and _is_size_column(name):
@@ -385,6 +390,7 @@ def _make_cell(
     size: SizeCell,
     certainty: float,
 ) -> CaliperCell:
+    """Combine a parsed size with its location, fruitlet, date and measuring instrument."""
     location, text = row.cell_location(column.name), row.cells[column.name]
     by_camera = row.cells.get(MEASURED_BY, "") == SizeSource.CAMERA
     source = SizeSource.CAMERA if by_camera else SizeSource.CALIPERS
@@ -416,6 +422,7 @@ def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, Da
 
 
 def _make_date_cell(table: Table, text: str, location: str) -> DateCell:
+    """Wrap a date's text with its location and whether it was typed as plain text."""
     return DateCell(text, location, typed=text not in table.sheet.real_dates)
 
 
@@ -446,6 +453,7 @@ def _dates_from_option(
 
 
 def _require_column(table: Table, names: Sequence[str]) -> str:
+    """Return the first of these column names that the table has, or raise InputError."""
     found = table.column(names)
     if found is None:
         raise _make_missing_column_error(table, names)

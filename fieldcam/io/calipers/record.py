@@ -201,6 +201,7 @@ def _measured_clusters(sizes: Sizes) -> dict[date, frozenset[int]]:
 
 
 def _visits(visited: Mapping[date, frozenset[int]]) -> tuple[BlockVisit, ...]:
+    """Group measurement days into visits, given the clusters measured on each day."""
     return group_visits(BlockRecord("", SizeSource.CALIPERS, tuple(visited), visited, ()))
 
 

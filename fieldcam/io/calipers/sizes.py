@@ -110,6 +110,7 @@ def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputE
 
 
 def _is_possible(size: FruitOnDay) -> bool:
+    """Return whether a cell has no diameter or one within the possible range."""
     return size.diameter_mm is None or SIZES_MM[0] <= size.diameter_mm <= SIZES_MM[1]
 
 
@@ -132,6 +133,7 @@ def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator
 
 
 def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
+    """Yield an error for each size recorded after its fruit was written down as fallen."""
     fell: dict[tuple[str, int, str], FruitOnDay] = {}
     for each in sorted(sizes, key=lambda each: each.day):
         key = each.tree, each.cluster, each.fruit

@@ -134,11 +134,13 @@ def _find_caliper_tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table
 
 
 def _note_skipped_sheets(which: str, sheets: Sequence[str]) -> Iterator[str]:
+    """Yield a note listing any skipped sheets; `which` is a phrase that describes them."""
     if sheets:
         yield f"Skipped sheets {which}: {', '.join(sheets)}."
 
 
 def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
+    """Yield notes on decimal commas, camera sizes and unnamed fruit in the file `name`."""
     if comma := next((each for each in sizes if "," in each.text), None):
         yield (f"{name} uses decimal commas: {comma.text} was read as {comma.diameter_mm} mm.")
     if any(each.source is SizeSource.CAMERA for each in sizes):

@@ -220,6 +220,10 @@ def _filter_single_season(
 def _make_mixed_order_error(
     first: Mapping[str, DateCell], parsed: Mapping[str, Candidates]
 ) -> InputError:
+    """Build the error for dates that are ambiguous or disagree on day and month order.
+
+    `first` maps each date text to its first cell, and `parsed` to its possible readings.
+    """
     by_order = {
         order: next(
             (text for text, candidates in parsed.items() if set(candidates) == {order}), None
@@ -322,6 +326,7 @@ def _by_order(one: str, two: str, three: str, dotted: bool) -> Candidates:
 
 
 def _make_date(year: str, month: str, day: str) -> date | None:
+    """Build a date from digit strings, or None if invalid; two-digit years mean 20xx."""
     full_year = int(year) + (2000 if len(year) <= 2 else 0)
     with suppress(ValueError):
         return date(full_year, int(month), int(day))
@@ -341,11 +346,13 @@ def _parse_month(name: str) -> str:
 
 
 def _get_time_zone(text: str) -> str:
+    """Return the time zone at the end of a date and time text, or "" if there is none."""
     found = _TIME.search(text.strip().lower())
     return (found[2] or "") if found else ""
 
 
 def _is_serial_date(text: str) -> bool:
+    """Return whether text is a spreadsheet's serial day number in the plausible range."""
     written = text.strip()
     return bool(_SERIAL.fullmatch(written)) and (_FIRST_SERIAL <= float(written) < _LAST_SERIAL + 1)
 
@@ -357,9 +364,11 @@ def _lacks_year(text: str) -> bool:
 
 
 def _has_two_digit_year(text: str) -> bool:
+    """Return whether text is an all-numeric date whose last part has two digits."""
     found = _NUMBERS.fullmatch(strip_time(text))
     return found is not None and len(found[4]) == 2
 
 
 def _make_date_error(written: DateCell) -> InputError:
+    """Build the error for a cell whose text is not a date."""
     return InputError(f"{written.location}: {quote(written.text)} is not a date.", DATE_FORMAT_HINT)

@@ -125,6 +125,7 @@ def column_names(cells: Sequence[str]) -> list[str]:
 
 
 def _column_name(cell: str) -> str:
+    """Normalize one header to lowercase with underscores, keeping units other than mm."""
     written = cell.lower().strip()
     unit = _UNIT_SUFFIX.search(written)
     name = re.sub(r"\s+", "_", _UNIT_SUFFIX.sub("", written).strip())
@@ -181,12 +182,16 @@ def _with_dates(above: Sequence[str], below: Sequence[str]) -> Iterator[str]:
 
 
 def _measured_on(name: str, day: str) -> str:
-    """Build a name such as diam.2026-05-10, with any unit at the end."""
+    """Combine a size heading and a date into a column name such as diam.2026-05-10.
+
+    Any unit is moved to the end.
+    """
     unit = _UNIT_SUFFIX.search(name.lower())
     return f"{_UNIT_SUFFIX.sub('', name.lower())}.{day}{unit[0] if unit else ''}"
 
 
 def _is_number(cell: str) -> bool:
+    """Return whether a cell holds a decimal number that does not look like a date."""
     return bool(re.fullmatch(r"[+-]?\d+(?:[.,]\d+)?", cell)) and not is_date_like(cell)
 
 
@@ -207,11 +212,13 @@ def build_table(sheet: Sheet, start: int, length: int, names: list[str]) -> Tabl
 
 
 def _make_row(sheet: Sheet, columns: dict[str, int], width: int, row: SheetRow) -> TableRow:
+    """Convert a sheet row to cells by column name, padding it to `width` with empty ones."""
     padded = [*row.cells, *[""] * (width - len(row.cells))]
     return TableRow(sheet, columns, row.number, {name: padded[i] for name, i in columns.items()})
 
 
 def _make_long_row_error(sheet: Sheet, width: int, row: SheetRow) -> InputError:
+    """Build the error for a row that has more cells than the header's `width`."""
     start, filled = sheet.row_location(row.number), len(row.cells)
     if sheet.separator == "," and all(map(_is_number, row.cells[-2:])):
         return InputError(
@@ -261,6 +268,7 @@ def fill_down(table: Table, rule: FillRule) -> tuple[list[TableRow], str]:
 
 
 def _fill_rows(rows: Sequence[TableRow], rule: FillRule) -> Iterator[TableRow]:
+    """Yield the rows with empty cells filled from the row above, as `rule` allows."""
     above: dict[str, str] = {}
     for row in rows:
         inherited = dict(_inherited_values(row.cells, above, rule)) if above else {}

@@ -90,6 +90,10 @@ def read_csv_sheet(name: str, data: bytes) -> Sheet:
 
 
 def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield each CSV row's line number and cells, raising InputError for invalid CSV.
+
+    Apostrophes that escape formulas are removed. `name` is the file name for errors.
+    """
     reader = csv.reader(lines, delimiter=separator)
     try:
         for row in reader:
@@ -108,6 +112,7 @@ def _detect_separator(lines: Sequence[str]) -> str:
 
 
 def _decode_text(name: str, data: bytes) -> str:
+    """Decode UTF-8, or UTF-16 with a byte order mark; raise InputError naming `name`."""
     encoding = "UTF-16" if data.startswith(_UTF_16) else "UTF-8"
     try:
         return data.decode(encoding).removeprefix("\ufeff")
@@ -193,6 +198,7 @@ def read_xlsx_sheets(name: str, data: bytes) -> list[Sheet]:
 
 
 def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
+    """Parse an Excel workbook's sheets, raising InputError if there are too many."""
     from openpyxl import load_workbook
 
     # Load twice, to get both the formulas and their cached values.
@@ -266,6 +272,7 @@ def read_ods_sheets(name: str, data: bytes) -> list[Sheet]:
 
 
 def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
+    """Yield the sheets in an OpenDocument `content.xml` stream, within the size limits."""
     from defusedxml.ElementTree import iterparse
 
     read: list[_OdsRows] = []
@@ -303,6 +310,7 @@ class _OdsRows:
         self._number += times
 
     def sheet(self) -> Sheet:
+        """Build a Sheet from the rows collected so far."""
         rows = collect_rows(self.name, self._rows)
         return Sheet(self.file, self.title, rows, frozenset(self.dates))
 

@@ -101,7 +101,7 @@ class Problems:
         return bool(self._errors)
 
     def add(self, *errors: InputError) -> None:
-        """Record errors."""
+        """Record errors, ignoring any whose message was already recorded."""
         for error in errors:
             self._errors.setdefault(error.message, error)
 

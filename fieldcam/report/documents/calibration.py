@@ -48,6 +48,7 @@ def board_report(board: Board) -> Json:
 
 
 def _lens_report(lens: Lens) -> Json:
+    """Convert a lens's focal lengths, principal point and distortion to JSON."""
     matrix = lens.camera_matrix
     return {
         "fx_px": round(float(matrix[0, 0]), 3),
@@ -60,6 +61,7 @@ def _lens_report(lens: Lens) -> Json:
 
 
 def _view_report(view: ViewReport) -> Json:
+    """Convert one board image pair's errors, pose and use in the calibration to JSON."""
     fit = view.fit
     return {
         "name": fit.view.name,
@@ -75,6 +77,7 @@ def _view_report(view: ViewReport) -> Json:
 
 
 def _coverage_report(coverage: Coverage) -> Json:
+    """Convert the image areas, tilts and distances covered by the board to JSON."""
     return {
         "left_corners": coverage.left.tolist(),
         "right_corners": coverage.right.tolist(),

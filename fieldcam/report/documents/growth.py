@@ -186,6 +186,7 @@ def _by_sizes(report: UntaggedReport) -> Json:
 
 
 def _warnings(report: GrowthReport | UntaggedReport) -> list[Json]:
+    """Return the report's warnings as JSON objects with a code and a text."""
     return [{"code": each.code, "text": format_warning(each)} for each in report.warnings]
 
 
@@ -207,6 +208,7 @@ def _crop(recommendation: Recommendation) -> Json | None:
 
 
 def _interval(interval: Interval | None) -> list[float] | None:
+    """Convert a (low, high) interval to a JSON list, passing None through."""
     return None if interval is None else list(interval)
 
 

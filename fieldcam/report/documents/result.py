@@ -21,6 +21,7 @@ def result_document(result: AnalysisResult) -> Json:
 
 
 def _tag_report(tag: TagPose) -> Json:
+    """Convert a detected tag's ID, image center and distance to JSON."""
     return {
         "id": tag.id,
         "center_px": round_all(tag.center_px, 2),
@@ -29,6 +30,7 @@ def _tag_report(tag: TagPose) -> Json:
 
 
 def _fruitlet_report(fruitlet: Fruitlet) -> Json:
+    """Convert a detected fruitlet's size, position and quality measures to JSON."""
     return {
         "id": fruitlet.id,
         "in_target": fruitlet.in_target,

@@ -46,7 +46,11 @@ MARKS = {Answer.FALLEN: MarkKind.FALLEN, Answer.HIDDEN: MarkKind.HIDDEN}
 
 
 def accept(view: WalkView, confirmed: bool) -> str:
-    """Accept the displayed capture, unless its tag is wrong or fruitlets are missing."""
+    """Accept the displayed capture and return a status message.
+
+    Raise CommandRefusedError if it is already accepted, its tag is wrong or fruitlets are missing.
+    `confirmed` means that the operator has already answered any confirmation question.
+    """
     tag_id, shown = require_tag(view), require_capture(view)
     if shown.record.action is Action.ACCEPT:
         raise CommandRefusedError("This photo is already accepted.")
@@ -65,7 +69,10 @@ def accept(view: WalkView, confirmed: bool) -> str:
 
 
 def retake(view: WalkView) -> str:
-    """Mark the displayed capture for retake, overriding any earlier decision."""
+    """Mark the displayed capture for retake and return a status message.
+
+    This overrides any earlier decision.
+    """
     view.store.append(Decision(require_capture(view).id, Action.RETAKE))
     tag_id = view.get_current_tag()
     return (
@@ -76,7 +83,11 @@ def retake(view: WalkView) -> str:
 
 
 def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
-    """Set the displayed capture's tag. Adding a tag to a planned route needs confirmation."""
+    """Set the displayed capture's tag and return a status message.
+
+    Adding a tag to a planned route needs `confirmed`. An invalid tag or a block without tags raises
+    CommandRefusedError.
+    """
     shown, route = require_capture(view), view.get_route()
     if route.without_tags:
         raise CommandRefusedError("This block has no tags.")
@@ -99,7 +110,10 @@ def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
 
 
 def switch_target(view: WalkView) -> str:
-    """Make the next cluster in the capture the target, wrapping around."""
+    """Make the next cluster in the displayed photo the target; return a status message.
+
+    The choice wraps around. Raise CommandRefusedError if the photo has not been analyzed.
+    """
     shown = require_capture(view)
     if shown.result is None or shown.record.result is None:
         raise CommandRefusedError("This photo has not been analyzed yet.")
@@ -114,7 +128,11 @@ def switch_target(view: WalkView) -> str:
 
 
 def exclude_fruitlet(view: WalkView, fruitlet: int) -> str:
-    """Mark a detection in the target cluster as not being a fruitlet."""
+    """Mark a target cluster detection as not a fruitlet and return a status message.
+
+    `fruitlet` is its ID in the displayed capture. Raise CommandRefusedError if there is no such
+    detection.
+    """
     shown = require_capture(view)
     seen = next((s for s in shown.target if s.id == fruitlet), None)
     if shown.record.result is None or seen is None:
@@ -128,7 +146,10 @@ def exclude_fruitlet(view: WalkView, fruitlet: int) -> str:
 
 
 def write_note(view: WalkView, text: str) -> str:
-    """Add a note to the displayed capture, or to the visit if there is none."""
+    """Add a note to the displayed capture, or else the visit; return a status message.
+
+    An empty note raises CommandRefusedError.
+    """
     if not text.strip():
         raise CommandRefusedError("The note is empty.")
     shown = view.get_displayed(view.get_current_tag(), view.get_route())
@@ -151,7 +172,10 @@ def answer_question(view: WalkView, answer: Answer) -> str:
 
 
 def explain_missing(view: WalkView, command: ExplainMissing) -> str:
-    """Mark one missing fruitlet as fallen or hidden, and accept the capture after the last."""
+    """Mark one missing fruitlet as fallen or hidden, and return a status message.
+
+    The capture is accepted once its last missing fruitlet is explained.
+    """
     record, visit, tag_id = _require_undecided(view, command.capture)
     ref, mark = command.place, MARKS[command.answer]
     annotations = list_missing_annotations(view.store.database, visit, tag_id)
@@ -173,7 +197,10 @@ def explain_missing(view: WalkView, command: ExplainMissing) -> str:
 
 
 def accept_capture(view: WalkView, capture: EntryId) -> str:
-    """Accept a capture of any visit, provided that no missing fruitlet is unexplained."""
+    """Accept an undecided capture of any visit and return a status message.
+
+    Raise CommandRefusedError if it has no sizes or a missing fruitlet is still unexplained.
+    """
     record, visit, tag_id = _require_undecided(view, capture)
     if record.result is None or record.result.status is Status.RETAKE:
         raise CommandRefusedError("There are no sizes to accept: the verdict is RETAKE or missing.")
@@ -204,7 +231,10 @@ def _write_acceptance(
 
 
 def _require_undecided(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, EntryId, int]:
-    """Return an undecided capture with its visit and tag, or raise CommandRefusedError."""
+    """Return a capture that awaits a decision as (record, visit ID, tag ID).
+
+    Raise CommandRefusedError if it was already decided or its cluster is unknown.
+    """
     record = find_capture_record(view.store.database, capture)
     if record is None or record.visit is None or record.tag_id is None:
         raise CommandRefusedError("This photo's cluster is not known yet.")
@@ -238,7 +268,11 @@ def _count_marked(view: WalkView, tag_id: int) -> int:
 
 
 def _check_mark_limit(view: WalkView, answer: Answer, tag_id: int, shown: DisplayedCapture) -> None:
-    """Refuse a mark if the seen and marked fruitlets already account for the whole cluster."""
+    """Raise CommandRefusedError if no fruitlet is left to mark as fallen or hidden.
+
+    That is so when the seen and marked fruitlets account for the whole cluster. Marking one as
+    fallen is also refused without an earlier visit.
+    """
     before, marked = view.get_expectation(tag_id).fruitlets, _count_marked(view, tag_id)
     if before is None and answer is Answer.FALLEN:
         raise CommandRefusedError("This cluster has no earlier visit, so nothing can have fallen.")

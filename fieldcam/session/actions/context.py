@@ -60,7 +60,10 @@ def count_missing_now(view: WalkView, shown: DisplayedCapture) -> int:
 
 
 def accept_other_views(view: WalkView, record: CaptureRecord) -> tuple[Decision, ...]:
-    """Return acceptances for the earlier, undecided views that accompany this capture."""
+    """Build, without storing, acceptances for a cluster's earlier undecided photos.
+
+    These are the photos from other angles that precede `record` on the same visit.
+    """
     if record.view == 1 or record.tag_id is None:
         return ()
     views = list_undecided_views(view.store.database, view.get_route().block, record.tag_id)
@@ -114,7 +117,10 @@ def learn_cluster(view: WalkView, capture: EntryId, result: EncodedResult) -> tu
 
 
 def build_cluster(view: WalkView, capture: EntryId, tag_id: int) -> Cluster:
-    """Build a cluster in the tree that was current when the capture was taken."""
+    """Build the row that assigns a tag to the tree that was current at a capture.
+
+    If that tree is unknown, the block's first tree is used, and created if necessary.
+    """
     block = view.get_route().block
     tree = find_tree_at_capture(view.store.database, view.visit, capture)
     # A route import may have removed the tree since the operator went to it.
@@ -143,5 +149,6 @@ def ensure_next_tree(view: WalkView) -> EntryId:
 
 
 def _ensure_first_tree(store: Store, block: EntryId) -> EntryId:
+    """Return the ID of the block's first tree, creating one if it has none."""
     known = get_trees(store.database, block)
     return next(iter(known), None) or store.ensure_tree(block, FIRST_TREE)

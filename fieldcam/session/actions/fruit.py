@@ -35,7 +35,10 @@ MAX_DIFFERENCE_FRACTION = 1 / 3
 
 
 def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
-    """Name a fruitlet and optionally record its caliper size, confirming likely mistakes."""
+    """Name a fruitlet, optionally record its caliper size, and return a status message.
+
+    Unless `confirmed`, a likely mistake raises ConfirmationRequiredError.
+    """
     if requested.diameter_mm is not None:
         _check_size(requested.diameter_mm)
     record, result = require_result(view, requested.capture)
@@ -67,7 +70,10 @@ def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
 
 
 def match_fruit(view: WalkView, annotation: MatchAnnotation) -> str:
-    """Record a manual match, provided that both results are still current."""
+    """Record the operator's fruitlet match between two photos; return a status message.
+
+    Raise CommandRefusedError unless the photos differ and both results are still current.
+    """
     row = ManualMatch.from_annotation(annotation)
     if row.one_result == row.other_result:
         raise CommandRefusedError("A match needs two different photos.")
@@ -78,7 +84,11 @@ def match_fruit(view: WalkView, annotation: MatchAnnotation) -> str:
 
 
 def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
-    """Mark a living fruitlet of the target cluster as its king (central) fruit."""
+    """Mark a fruitlet as its cluster's king (central) fruit and return a status message.
+
+    Raise CommandRefusedError unless it is in the target cluster and not marked as fallen or as not
+    a fruitlet.
+    """
     _, result = require_result(view, capture)
     if not any(f.id == fruitlet and f.in_target and f.living for f in result.fruitlets):
         raise CommandRefusedError("Select a fruitlet in the list first.")
@@ -87,7 +97,10 @@ def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
 
 
 def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed: bool) -> str:
-    """Add a fruitlet measured by caliper, asking first if its diameter is implausible."""
+    """Add a fruitlet measured by caliper to a capture and return a status message.
+
+    Unless `confirmed`, an implausible diameter raises ConfirmationRequiredError.
+    """
     _, result = require_result(view, capture)
     _check_size(diameter_mm)
     if not confirmed and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
@@ -99,12 +112,13 @@ def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed:
 
 
 def _check_size(diameter_mm: float) -> None:
+    """Raise CommandRefusedError unless the diameter is above 0 and at most `MAX_MM`."""
     if not 0 < diameter_mm <= MAX_MM:
         raise CommandRefusedError(f"The diameter must be between 0 and {MAX_MM:g} mm.")
 
 
 def _check_current(view: WalkView, result: EntryId, fruitlet: int | None) -> None:
-    """Refuse a match whose result was replaced by a newer analysis."""
+    """Raise CommandRefusedError if a result was superseded or lacks this fruitlet ID."""
     _, now = require_result(view, find_capture_of_result(view.store.database, result) or "")
     ids = [None, *(seen.id for seen in now.fruitlets)]
     if now.id != result or fruitlet not in ids:
@@ -122,7 +136,10 @@ def _find_free_name(view: WalkView, tag_id: int) -> str:
 def _iter_name_warnings(
     result: ResultSummary, names: Mapping[int, str], fruitlet: int, name: str
 ) -> Iterator[str]:
-    """Yield warnings about name conflicts. `names` are those of the living fruitlets."""
+    """Yield warnings if a fruitlet already has another name or `name` is already in use.
+
+    `names` maps IDs to names for the fruitlets not marked as fallen or as not a fruitlet.
+    """
     letter = result.letter(fruitlet)
     if names.get(fruitlet, name) != name:
         yield f"{letter} is already named {names[fruitlet]}. Rename it to {name}?"

@@ -21,7 +21,7 @@ from fieldcam.types.state import DisplayedCapture, Stage
 
 
 def skip_cluster(view: WalkView, reason: str) -> str:
-    """Skip the current cluster and move to the next one that needs a capture."""
+    """Skip the current cluster, move to the next unfinished one; return a status message."""
     tag_id = require_tag(view)
     view.store.append(Skip(view.visit, tag_id), why=reason or None)
     advance(view, tag_id)
@@ -30,7 +30,10 @@ def skip_cluster(view: WalkView, reason: str) -> str:
 
 
 def go_to(view: WalkView, tag_id: int) -> str:
-    """Move to a cluster in any state, provided that it is on the route."""
+    """Move to a cluster in any state and return a status message.
+
+    Raise CommandRefusedError if its tag is not on the route.
+    """
     stop = view.get_route().find_stop(tag_id)
     if stop is None:
         raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
@@ -40,7 +43,10 @@ def go_to(view: WalkView, tag_id: int) -> str:
 
 
 def step(view: WalkView, by: int) -> str:
-    """Move forward or backward along the route, wrapping around."""
+    """Move `by` clusters along the route, wrapping around, and return a status message.
+
+    A negative `by` moves backward. An empty route raises CommandRefusedError.
+    """
     tags = [stop.tag_id for stop in view.get_route().stops]
     if not tags:
         raise CommandRefusedError("This block has no clusters yet.")
@@ -51,7 +57,10 @@ def step(view: WalkView, by: int) -> str:
 
 
 def go_to_next_tree(view: WalkView) -> str:
-    """Move to the next tree. After the last, create one if the current tree has a cluster."""
+    """Move to the next tree and return a status message.
+
+    After the last tree, a new one is created if the current tree has a cluster.
+    """
     tree = ensure_next_tree(view)
     route = view.get_route()
     stops = [stop for stop in route.stops if stop.tree == tree]
@@ -89,7 +98,7 @@ def plan_shot(view: WalkView, confirmed: bool = False) -> Shot:
 
 
 def plan_second_view(view: WalkView) -> Shot:
-    """Return a request for an additional view of the current cluster."""
+    """Return a request to photograph the current cluster again from another angle."""
     shown, tag_id = require_capture(view), require_tag(view)
     expected, (_, tree) = view.get_expectation(tag_id), view.get_location()
     return Shot(expected, shown.record.view + 1, tree=tree)
@@ -111,7 +120,10 @@ def _plan_unknown_tag(
 
 
 def undo_command(view: WalkView) -> str:
-    """Undo the latest command and move to the cluster that it affected."""
+    """Undo the latest command, move to its cluster and return a status message.
+
+    Raise CommandRefusedError if there is nothing to undo.
+    """
     undone = undo_last(view.store, view.visit)
     if undone is None:
         raise CommandRefusedError("There is nothing to undo.")
@@ -122,20 +134,29 @@ def undo_command(view: WalkView) -> str:
 
 
 def undo_match(view: WalkView, tag_id: int) -> str:
-    """Undo the latest manual match for a cluster on this visit."""
+    """Undo a cluster's latest manual match on this visit and return a status message.
+
+    Raise CommandRefusedError if there is none.
+    """
     return _format_undo(
         undo_for_cluster(view.store, view.visit, tag_id, MATCH_KINDS), "match", tag_id
     )
 
 
 def undo_fruit(view: WalkView, tag_id: int) -> str:
-    """Undo the latest name, size or king mark for a cluster on this visit."""
+    """Undo a cluster's latest fruit name, size or king mark; return a status message.
+
+    Only this visit is considered. Raise CommandRefusedError if there is nothing to undo.
+    """
     undone = undo_for_cluster(view.store, view.visit, tag_id, FRUIT_KINDS)
     return _format_undo(undone, "size, name or king", tag_id)
 
 
 def _format_undo(undone: Undone | None, what: str, tag_id: int) -> str:
-    """Describe an undo, or refuse with `what` as the kind of annotation that was not found."""
+    """Return the status message for an undo, or raise CommandRefusedError for None.
+
+    `what` names the kind of annotation that was not found.
+    """
     if undone is None:
         raise CommandRefusedError(
             f"No {what} to undo for {cluster_name(tag_id)}. Undo decisions on the Walk screen."

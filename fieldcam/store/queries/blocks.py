@@ -110,7 +110,7 @@ def choose_block(database: Database, name: str | None, min_visits: int = 0) -> B
 
 
 def get_block_name(database: Database, key: EntryId) -> str:
-    """Return a block's name as shown by `list_blocks`."""
+    """Return a block's name as shown by `list_blocks`, or raise StorageError if unknown."""
     for block in list_blocks(database):
         if block.id == key:
             return block.name

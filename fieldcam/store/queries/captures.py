@@ -83,7 +83,10 @@ def list_captures_by_config(
 def list_captures_as_first_analyzed(
     database: Database, block: EntryId | None = None
 ) -> tuple[CaptureResults, ...]:
-    """Return captures with the results from their walk or import, in any configuration."""
+    """Return captures with their original results from the walk or import.
+
+    Those results may have any configuration. If `block` is None, all blocks are included.
+    """
     return _list_capture_results(database, block, "entry.reason IS NOT ?", EntryReason.COMPARISON)
 
 

@@ -90,7 +90,7 @@ def list_cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple
 
 
 def find_capture_of_result(database: Database, result: EntryId) -> EntryId | None:
-    """Return the ID of the capture that a result belongs to."""
+    """Return the ID of the capture that a result belongs to, or None if it is unknown."""
     found = fetch_rows(database, "SELECT capture FROM result WHERE id = ?", result)
     return found[0]["capture"] if found else None
 
@@ -118,6 +118,7 @@ def list_notes(database: Database, subject: EntryId) -> tuple[str, ...]:
 
 
 def _build_record(database: Database, row: dict[str, Any]) -> CaptureRecord:
+    """Build a capture's record from its row, loading its result summary and notes."""
     result = _build_summary(database, row) if row["result"] else None
     notes = list_notes(database, row["id"])
     position = None if row["accuracy_m"] is None else from_columns(Position, row)

@@ -326,7 +326,7 @@ def get_fruit_names(database: Database, result_id: EntryId) -> dict[int, str]:
 def pair_measurements(
     sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
 ) -> tuple[PairedMeasurement, ...]:
-    """Pair caliper and camera sizes by name, using the more precise of several views."""
+    """Pair caliper and camera sizes by fruit name, using the most precise camera size."""
     camera: dict[tuple[int, date, str], list[NamedFruitlet]] = {}
     for seen in named:
         camera.setdefault((seen.tag_id, seen.day, seen.fruit), []).append(seen)
@@ -341,6 +341,7 @@ def pair_measurements(
 
 
 def _to_named_fruitlet(row: dict[str, Any]) -> NamedFruitlet:
+    """Build a named fruitlet from a row, looking up its size in the `sizes` JSON column."""
     sizes = {size["id"]: size for size in json.loads(row["sizes"])}
     size = sizes.get(row["fruitlet"], {})
     known = {"diameter_mm": size.get("diameter_mm"), "sd_mm": size.get("sd_mm")}

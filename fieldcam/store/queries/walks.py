@@ -118,6 +118,7 @@ def find_retaken_captures(database: Database, visit: EntryId) -> frozenset[Entry
 
 
 def _count_hidden(database: Database, visit: EntryId, tag_id: int) -> int:
+    """Count a cluster's fruitlets that the operator marked as hidden on a visit."""
     sql = (
         "SELECT coalesce(sum(count), 0) AS hidden FROM current_fruitlet_mark"
         " WHERE visit = ? AND tag_id = ? AND mark = 'hidden'"
@@ -159,6 +160,10 @@ def _find_insert_index(entries: list[dict[str, Any]], tree: EntryId | None) -> i
 
 
 def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list[dict[str, Any]]]:
+    """Return a visit's capture rows by tag, oldest first, without discarded ones.
+
+    Captures with an unknown tag are omitted.
+    """
     found = fetch_rows(
         database,
         "SELECT id, tag_id, action, result, logical_time,"
@@ -354,7 +359,10 @@ def find_current_stop(database: Database, route: WalkRoute) -> tuple[int | None,
 def _find_last_location(
     database: Database, visit: EntryId, before: int = _MAX_LOGICAL_TIME
 ) -> dict[str, Any] | None:
-    """Return the latest move or capture with a known tag."""
+    """Return the row of a visit's latest move or capture with a known tag, or None.
+
+    Only rows with a logical time less than `before` are considered.
+    """
     sql = (
         "SELECT tag_id, tree, NULL AS action, logical_time FROM event JOIN active_entry USING (id)"
         f" WHERE visit = ?1 AND event = '{EventKind.WENT_TO}' AND logical_time < ?2"
@@ -385,7 +393,7 @@ def list_operators(database: Database) -> tuple[str, ...]:
 
 
 def find_last_operator(database: Database, device: EntryId) -> str | None:
-    """Return the operator who last signed in on this device."""
+    """Return the name of the operator who last signed in on this device, or None."""
     sql = f"SELECT name FROM ({_SIGNED_IN}) WHERE device = ? ORDER BY logical_time DESC LIMIT 1"
     found = fetch_rows(database, sql, device)
     return normalize_name(found[0]["name"]) if found else None

@@ -171,6 +171,7 @@ def get_owner_labels(database: Database) -> dict[EntryId | None, str]:
 
 
 def _format_capture_label(tag_id: int | None, day: str) -> str:
+    """Return a label such as "tag 5 on 19 May 2026", given an ISO 8601 `day`."""
     what = "a photo" if tag_id is None else f"tag {tag_id}"
     return f"{what} on {datetime.fromisoformat(day):%d %b %Y}"
 
@@ -265,6 +266,7 @@ def _format_missing_rows(path: Path, file: Path, lost: int, images: int) -> str:
 
 
 def _has_wal(file: Path) -> bool:
+    """Return whether a database file has a nonempty write-ahead log."""
     try:
         return get_wal_path(file).stat().st_size > 0
     except OSError:
@@ -272,6 +274,7 @@ def _has_wal(file: Path) -> bool:
 
 
 def _is_image(path: Path) -> bool:
+    """Return whether a stored file is an image rather than a calibration or sidecar."""
     return path.suffix not in (CALIBRATION_SUFFIX, SIDECAR_SUFFIX)
 
 

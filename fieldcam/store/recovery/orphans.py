@@ -191,6 +191,7 @@ def _write_capture(store: Store, sidecar: Sidecar) -> None:
 
 
 def _restore_block(store: Store, key: EntryId, block: Block) -> EntryId:
+    """Return the ID of an existing block with the same details, or restore it as `key`."""
     sidecar = block.name, block.orchard, block.variety, block.season
     return _find_or_restore(
         store, key, block, f"id IN (SELECT id FROM current_block WHERE {SAME_BLOCK})", *sidecar
@@ -198,6 +199,10 @@ def _restore_block(store: Store, key: EntryId, block: Block) -> EntryId:
 
 
 def _restore_visit(store: Store, key: EntryId | None, visit: Visit) -> EntryId:
+    """Return the ID of the block's visit on that day, restoring it if it is missing.
+
+    A restored visit gets the ID `key`, or a new one if that is None.
+    """
     where = "id IN (SELECT id FROM current_visit WHERE block = ? AND day = ?)"
     return _find_or_restore(
         store, key or new_id(), visit, where, visit.block, visit.day.isoformat()
@@ -221,6 +226,7 @@ def _find_or_restore(
 
 
 def _restore_cluster(store: Store, block: EntryId, sidecar: Sidecar) -> None:
+    """Add the tag and tree named in a capture's sidecar to the block, if it lacks the tag."""
     tag_id = sidecar.capture.tag_expected
     if tag_id is not None and not has_cluster(store.database, block, tag_id):
         tree = None if sidecar.tree is None else store.ensure_tree(block, sidecar.tree)
@@ -228,6 +234,7 @@ def _restore_cluster(store: Store, block: EntryId, sidecar: Sidecar) -> None:
 
 
 def _register_calibration(store: Store, name: str | None) -> None:
+    """Add a row for the stored calibration file `name`, if it exists and has none yet."""
     if name is None or fetch_rows(store.database, "SELECT 1 FROM object_file WHERE file = ?", name):
         return
     path = store.objects.path(name)
@@ -238,6 +245,7 @@ def _register_calibration(store: Store, name: str | None) -> None:
 
 
 def _is_known(store: Store, table: str, key: EntryId) -> bool:
+    """Return whether the table has a row with this ID."""
     return bool(fetch_rows(store.database, f"SELECT 1 FROM {table} WHERE id = ?", key))
 
 

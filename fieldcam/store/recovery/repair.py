@@ -70,7 +70,10 @@ def open_readable_copy(corrupt: Path, folder: Path) -> Database:
 
 
 def _run_sqlite_recover(copy: Path, target: Path) -> Path | None:
-    """Run `.recover` and return the new file, or None if it is unavailable or fails."""
+    """Salvage the database `copy` into `target` with the SQLite shell's `.recover`.
+
+    Return the new file, or None if the shell is unavailable or fails.
+    """
     command = shutil.which(SQLITE_COMMAND)
     if command is None:
         return None
@@ -257,6 +260,7 @@ def _infer_data_kind(path: Path) -> DataKind:
 
 @contextmanager
 def _lock_exclusively(path: Path) -> Iterator[None]:
+    """Hold the data folder's lock exclusively, raising StorageBusyError if it is in use."""
     with closing(FolderLock(path)) as lock, lock.try_exclusive() as acquired:
         if not acquired:
             raise StorageBusyError(
@@ -342,6 +346,7 @@ def _back_up_database(file: Path) -> str:
 
 
 def _fsync_file(path: Path) -> None:
+    """Flush a file's content to disk."""
     with path.open("rb") as stream:
         os.fsync(stream.fileno())
 
@@ -366,6 +371,7 @@ def format_recovery(result: RecoveryResult) -> Iterator[str]:
 
 
 def _format_salvage(repair: RepairCounts) -> str:
+    """Say how many records were recovered from a corrupted database and how many lost."""
     if repair.salvaged == 0:
         return (
             "The corrupted database was unreadable. All decisions, notes, marks and"

@@ -153,6 +153,7 @@ def _has_unknown_offloaded(store: Store) -> bool:
 
 
 def _get_space_error(store: Store) -> str:
+    """Return the error message if the disk is too full for a capture, or else ""."""
     try:
         store.space.check()
     except StorageFullError as full:
@@ -168,6 +169,7 @@ def _measure_clock_lag(store: Store, clock: Clock) -> timedelta | None:
 
 
 def _iter_messages(report: StartupReport) -> Iterator[str]:
+    """Yield a message for the operator about each finding of the startup check."""
     cleanup = report.cleanup
     if cleanup.loose and cleanup.maybe_pulled:
         yield (

@@ -100,6 +100,7 @@ def _is_permanent(file: Path) -> bool:
 
 
 def _is_intact(objects: Objects, file: Path) -> bool:
+    """Return whether a stored file is in its proper folder and matches its hash."""
     return file == objects.path(file.name) and objects.is_intact(file.name)
 
 

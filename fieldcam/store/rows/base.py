@@ -90,6 +90,7 @@ def get_machine_id() -> str:
 
 @cache
 def _read_boot_id() -> str:
+    """Return the kernel's ID of the current boot, or "" if it cannot be read."""
     try:
         return _BOOT_ID.read_text(encoding="ascii").strip()
     except OSError:
@@ -245,6 +246,7 @@ def _inspect_columns(kind: type) -> tuple[tuple[str, ...], tuple[tuple[str, _Col
 
 
 def _to_column(value: object) -> object:
+    """Convert a field value for SQLite: enums, Booleans, ISO dates and JSON collections."""
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, bool):
@@ -269,6 +271,7 @@ def _make_converter(hint: object) -> _ColumnReader:
 
 
 def _identity(value: object) -> object:
+    """Return the value unchanged, as the converter for columns that need none."""
     return value
 
 

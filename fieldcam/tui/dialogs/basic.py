@@ -33,6 +33,7 @@ class Dialog(ModalScreen[ScreenResultType]):
     CSS_PATH = "basic.tcss"
 
     def compose(self) -> ComposeResult:
+        """Yield the dialog's box with the widgets from `body` inside."""
         with Vertical(classes="box"):
             yield from self.body()
 
@@ -57,10 +58,12 @@ class InfoDialog(Dialog[None]):
     """A dialog that any key or click closes."""
 
     def on_key(self, event: Key) -> None:
+        """Close the dialog on any key, without passing the key on."""
         event.stop()
         self.dismiss()
 
     def on_click(self) -> None:
+        """Close the dialog on any click."""
         self.dismiss()
 
 
@@ -122,6 +125,7 @@ class TextDialog(PromptDialog[str]):
         yield PlainText("Enter: OK      Escape: back")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
+        """Close the dialog with the entered text, unless it is invalid."""
         if event.validation_result is None or event.validation_result.is_valid:
             self.dismiss(event.value)
 
@@ -142,6 +146,7 @@ class PresetDialog(TextDialog):
         return app.get_screen(self._question, PresetDialog)
 
     def on_screen_suspend(self) -> None:
+        """Clear the input field once the dialog has closed, so that it can be reused."""
         if self not in self.app.screen_stack:
             for field in self.query(Input):
                 field.clear()
@@ -218,13 +223,14 @@ class FormDialog(PromptDialog[Answer]):
         self._check(event.input)
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
+        """Submit the form from the last field, or else move on if the field is valid."""
         if event.input is self.query(Input).last():
             self.action_take()
         elif event.input is self.focused and self._check(event.input):
             self.focus_next()
 
     def action_take(self) -> None:
-        """Validate all fields and submit the form."""
+        """Validate all fields and close the dialog with the answer, or show the error."""
         if not all(self._check(each) for each in self.query(Input)):
             return
         try:
@@ -235,7 +241,7 @@ class FormDialog(PromptDialog[Answer]):
             self.dismiss(answer)
 
     def _check(self, line: Input) -> bool:
-        """Validate a field. If it is invalid, show the error, mark the field and focus it."""
+        """Return whether a field is valid; if not, show the error, mark it and focus it."""
         field, problem = self._fields[list(self.query(Input)).index(line)], ""
         try:
             if field.check is not None:
@@ -264,4 +270,5 @@ class ChoiceDialog(PromptDialog[int]):
             yield BigButton("BACK  Esc", action="screen.dismiss")
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Close the dialog with the index of the selected choice."""
         self.dismiss(event.option_index)

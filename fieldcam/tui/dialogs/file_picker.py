@@ -82,6 +82,7 @@ class FileDialog(PromptDialog[Answer]):
             self.submit(event.value)
 
     def on_directory_tree_file_selected(self, event: DirectoryTree.FileSelected) -> None:
+        """Copy the selected file's path into the input field and submit it."""
         self.query_one(Input).value = str(event.path)
         self.submit(str(event.path))
 
@@ -99,6 +100,7 @@ class FileDialog(PromptDialog[Answer]):
             self.dismiss(answer)
 
     def _open(self, folder: Path) -> None:
+        """Show a folder in the tree and move the focus there."""
         folders = self.query_one(FolderTree)
         folders.path = folder
         folders.focus()
@@ -110,8 +112,10 @@ class FolderDialog(FileDialog[Answer]):
     keys = "Down, arrows: choose   Right: expand   Backspace: parent folder"
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
+        """Submit the typed path, even if it is a folder, instead of opening it in the tree."""
         event.prevent_default()
         self.submit(event.value)
 
     def on_directory_tree_directory_selected(self, event: DirectoryTree.DirectorySelected) -> None:
+        """Submit the folder selected in the tree."""
         self.submit(str(event.path))

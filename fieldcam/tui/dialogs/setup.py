@@ -295,6 +295,7 @@ class SetupDialogs:
         return partial(self.setup.correct_block, *details, answers.parse_text(reason))
 
     def _parse_details(self, orchard: str, variety: str, season: str) -> tuple[str, str, int]:
+        """Parse form texts into (orchard, variety, season year), or raise InputError."""
         return (
             answers.parse_text(orchard),
             answers.parse_text(variety),
@@ -315,6 +316,7 @@ class SetupDialogs:
     def _ask_girth(
         self, question: str, known_mm: float | None, tree: TreeInfo | None = None
     ) -> None:
+        """Ask for the trunk girth of `tree`, or of all trees; `known_mm` is the current value."""
         self._ask_number(question, GIRTH, known_mm, parse_girth_mm, tree)
 
     def _ask_number(
@@ -347,6 +349,7 @@ class SetupDialogs:
         self.app.push_screen(FormDialog(question, fields, make), self._submit_answer)
 
     def _submit_answer(self, change: Change | None) -> None:
+        """Submit the change that a dialog returned, unless it was canceled with None."""
         if change is not None:
             self.submit(change)
 

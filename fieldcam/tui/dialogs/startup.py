@@ -38,6 +38,7 @@ class StartupPrompt(BaseApp[Result], Generic[Result]):
         self.theme = DARK.name
 
     def compose(self) -> ComposeResult:
+        """Yield the problem text, one button per choice and the footnote."""
         with Vertical(id="offer"):
             yield PlainText(self._problem)
             with Horizontal(id="choices"):
@@ -111,6 +112,10 @@ def confirm_missing_images(problem: StorageError) -> bool:
 
 
 def _run_prompt(prompt: StartupPrompt[Result]) -> Result | None:
+    """Run a prompt as its own app and return the answer, or None if there is none.
+
+    Raise SignalInterrupt on a signal and RuntimeError if the prompt crashed.
+    """
     with exit_on_signals(prompt):
         answer = prompt.run()
     prompt.raise_if_crashed()

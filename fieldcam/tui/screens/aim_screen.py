@@ -48,7 +48,7 @@ class AimScreen(CapturePage):
         self._cue: Cue | None = None
 
     def body(self) -> ComposeResult:
-        """Yield the preview, cues and buttons."""
+        """Yield the preview, the aiming indicators and the buttons."""
         with Horizontal(id="sight"):
             with Vertical(id="views") as views:
                 views.display = self.image_style is not ImageStyle.NONE
@@ -66,13 +66,18 @@ class AimScreen(CapturePage):
             yield from map(KeyButton, (CAPTURE, AUTOMATIC, TO_WALK))
 
     def on_screen_resume(self, event: ScreenResume) -> None:
+        """Start camera previews when the screen becomes active."""
         self.walk.submit(StartPreview())
 
     def on_screen_suspend(self, event: ScreenSuspend) -> None:
+        """Stop camera previews when the screen is left or covered."""
         self.walk.submit(StopPreview())
 
     def show(self, state: WalkState) -> None:
-        """Display a new state."""
+        """Display a new walk state, clearing the aiming feedback if it no longer applies.
+
+        That is the case after a move to another cluster or the loss of the camera.
+        """
         moved_on = self.state is None or state.tag_id != self.state.tag_id
         super().show(state)
         if moved_on:

@@ -64,6 +64,7 @@ class FullScreen(Screen[None]):
         return action.partition("(")[0] in self.DATA_ACTIONS
 
     def compose(self) -> ComposeResult:
+        """Yield the hidden too-small warning, the top bar, the body and the line of keys."""
         yield PlainText(id="small")
         with Vertical(id="page"):
             with Vertical(id="bar"):
@@ -129,6 +130,7 @@ class FullScreen(Screen[None]):
         return not self.too_small
 
     def on_resize(self, event: Resize) -> None:
+        """Show a size warning and disable the keys while the window is too small."""
         (columns, rows), (least_columns, least_rows) = event.size, self.min_size
         self.set_class(self.too_small, "-small")
         self.refresh_bindings()
@@ -153,6 +155,7 @@ class Page(FullScreen):
         """The tag selected here or on the previous screen, or None for the walk's current tag."""
 
     def on_mount(self) -> None:
+        """Display the walk state, if there already is one."""
         if self.state is not None:
             self.show(self.state)
 
@@ -164,7 +167,7 @@ class Page(FullScreen):
             self.show(self.state)
 
     def show(self, state: WalkState) -> None:
-        """Display a new state."""
+        """Remember a new walk state and update the top bar; subclasses draw the rest."""
         self.state = state
         self.show_bar(state.block, state.day, state.simulated, state.free_bytes)
 
@@ -202,6 +205,7 @@ class CapturePage(Page):
         """React to the loading of the cluster's last visit; subclasses override this."""
 
     def _set_last_visit(self, found: LastVisit | None) -> None:
+        """Remember the cluster's loaded previous visit, or None, and call `show_last`."""
         self._last = found
         self.show_last()
 
@@ -214,7 +218,7 @@ class CapturePage(Page):
         self.submit("Taking the photo …", Shoot())
 
     def action_step(self, by: int) -> None:
-        """Move to the previous or next tag."""
+        """Move to the next cluster on the route if `by` is 1, or the previous if it is -1."""
         self.submit(STEP_MESSAGES[by], Step(by))
 
     def action_skip(self) -> None:
@@ -227,6 +231,7 @@ class CapturePage(Page):
         self.app.push_screen(asked.get_cached(self.app), self._skip_with_reason)
 
     def _skip_with_reason(self, reason: str | None) -> None:
+        """Skip the cluster with the dialog's reason, unless it was canceled with None."""
         if reason is not None:
             self.submit("Skipping …", SkipCluster(reason.strip()))
 

@@ -36,6 +36,7 @@ class SizesByDay(PlainText):
         self.on_resize()
 
     def on_resize(self) -> None:
+        """Redraw the size histogram to fit the widget, or show a loading message."""
         if self._days is None:
             self.update("Loading sizes.")
             return
@@ -73,6 +74,7 @@ class BlockScreen(Page):
         )
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Move the walk to the selected cluster and close this screen."""
         if event.option_id is not None:
             self.walk.submit(GoTo(int(event.option_id)))
             self.app.pop_screen()
@@ -90,6 +92,7 @@ class BlockScreen(Page):
         options.highlighted = min(chosen or 0, len(missing) - 1) if missing else None
 
     def _show_days(self, days: tuple[BlockDay, ...]) -> None:
+        """Show the loaded visits in the table of counts and the size histogram."""
         self.query_one("#counts", PlainText).update("\n".join(format_count_table(days)))
         self.query_one(SizesByDay).show(days)
 
@@ -113,6 +116,10 @@ def _format_missing(stop: Stop) -> str:
 
 
 def _format_counts(day: BlockDay) -> tuple[str, ...]:
+    """Return a day's table cells: date, cluster counts, total and median cluster time.
+
+    The counts are accepted, retaken, skipped and unanalyzed, in that order.
+    """
     per_cluster, whole = day.times.median_s, day.times.duration_s
     return (
         f"{day.day:%d %b}",

@@ -122,6 +122,7 @@ class ClusterScreen(ClusterPage):
         self._highlight_selected()
 
     def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
+        """Select and highlight the fruitlet that was clicked in the image."""
         self.query_one(SizesView).pick(event.place.fruitlet)
         self._highlight_selected()
 
@@ -216,6 +217,7 @@ class ClusterScreen(ClusterPage):
         return None if self._history is None else self._history.shown
 
     def _load_history(self) -> None:
+        """Start loading the selected cluster's history in the background, then display it."""
         if (state := self.state) is not None:
             question = partial(
                 load_history, state=state, requested=self.selected_tag, capture=self._capture_id
@@ -223,6 +225,7 @@ class ClusterScreen(ClusterPage):
             self.query_store(state.folder, question, self._set_history)
 
     def _set_history(self, found: ClusterHistory) -> None:
+        """Remember and display a loaded history, resetting the chosen photo for a new cluster."""
         if self.tag_id != found.tag_id:
             self._capture_id = None
         self.tag_id, self.tags, self._history = found.tag_id, found.tags, found
@@ -230,6 +233,7 @@ class ClusterScreen(ClusterPage):
 
     @property
     def _heading(self) -> str:
+        """The heading with the cluster's name, tree and numbers of days and photos."""
         if self.tag_id is None or self.state is None or self._history is None:
             return NO_CLUSTERS
         stop = self.state.route.find_stop(self.tag_id)
@@ -242,6 +246,7 @@ class ClusterScreen(ClusterPage):
         return "   ".join(filter(None, parts))
 
     def _show_history(self, history: ClusterHistory) -> None:
+        """Fill the screen's heading, image, sizes and lists from a cluster's history."""
         numbers = {capture.id: n + 1 for n, capture in enumerate(history.captures)}
         shown = history.shown
         self.query_one("#heading", PlainText).update(self._heading)

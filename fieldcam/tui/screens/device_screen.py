@@ -74,6 +74,7 @@ class DeviceScreen(Page):
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
+        """Display the status and start refreshing the GPS position periodically."""
         super().on_mount()
         self.set_interval(GPS_REFRESH_S, self._poll_gps)
 
@@ -97,6 +98,7 @@ class DeviceScreen(Page):
             self.walk.submit(StartSync())
 
     def _sync_to(self, target: str | None) -> None:
+        """Start a sync to the chosen remote, unless the dialog was canceled with None."""
         if target is not None:
             self.walk.submit(StartSync(target))
 
@@ -120,6 +122,7 @@ class DeviceScreen(Page):
         self.query_store(state.folder, partial(measure_tag_sizes, results=found.results), show)
 
     def _show_status(self, state: WalkState, found: Equipment) -> None:
+        """Redraw the table of camera, calibration, disk, sync, battery and other statuses."""
         items = [
             *describe_camera(state.camera, found.camera, state.camera_notes),
             *describe_calibration(state.uncalibrated, self._sizes),

@@ -109,6 +109,7 @@ class GrowthScreen(Page):
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
+        """Hide the cluster list, and keep the scroll hint and histogram in step with layout."""
         super().on_mount()
         self.query_one("#influence").display = False
         for part in ("scroll_y", "virtual_size", "room"):
@@ -131,11 +132,13 @@ class GrowthScreen(Page):
         self.query_store(state.folder, question, self._show_outcome)
 
     def on_resize(self, event: Resize) -> None:
+        """Redraw the growth report for the new size, if there is one."""
         super().on_resize(event)
         if self._growth is not None:
             self.call_after_refresh(self._show_report, self._growth)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Open the selected cluster, or the Two days screen for a selected uncertain match."""
         self.selected_tag = self._tags[event.option_index]
         if self._matches:
             self.selected_match = self._uncertain[event.option_index]
@@ -152,6 +155,7 @@ class GrowthScreen(Page):
         self._redraw()
 
     def _redraw(self) -> None:
+        """Redraw a tagged block's growth report and scroll it to the top."""
         if isinstance(self._growth, GrowthReport):
             self._show_report(self._growth)
             self.query_one("#report", ScrollPanel).scroll_home(animate=False)
@@ -178,6 +182,7 @@ class GrowthScreen(Page):
             self.query_one("#heading", PlainText).update(line)
 
     def _show_outcome(self, outcome: ForecastOutcome) -> None:
+        """Remember and display a finished forecast, or the reason why there is none."""
         self._growth = outcome.growth
         if outcome.growth is not None:
             self._show_report(outcome.growth)
@@ -204,6 +209,7 @@ class GrowthScreen(Page):
             self.query_one(part, PlainText).update("\n".join(lines))
 
     def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
+        """Display a report's recommendation, figures, details and cluster or match list."""
         if isinstance(growth, UntaggedReport):
             self._show_untagged(growth)
             return
@@ -224,6 +230,7 @@ class GrowthScreen(Page):
             self._show_list(CLUSTERS_HINT, lines, [each.tag_id for each in growth.clusters])
 
     def _show_details(self, growth: GrowthReport) -> None:
+        """Fill the scrolling panel with the rate histogram or the text, whichever is chosen."""
         panel = self.query_one("#report", ScrollPanel)
         lines = (
             format_rates(growth, panel.size.width - 2, panel.size.height)
@@ -267,6 +274,7 @@ class GrowthScreen(Page):
         self.call_after_refresh(self._show_scroll_hint)
 
     def _show_scroll_hint(self) -> None:
+        """Update the hint on how many lines lie above and below the visible text."""
         panel = self.query_one("#report", ScrollPanel)
         above = round(panel.scroll_y)
         self.query_one("#more", PlainText).update(

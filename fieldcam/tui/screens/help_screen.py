@@ -25,6 +25,7 @@ class HelpScreen(InfoDialog):
         self._about, self._commands = about, tuple(commands)
 
     def compose(self) -> ComposeResult:
+        """Yield the help text with the screen's purpose and keys."""
         with Vertical(id="keys"):
             yield PlainText("\n".join(format_help(self._about, self._commands)))
 
@@ -42,4 +43,5 @@ def format_help(about: str, commands: Sequence[KeyCommand]) -> Iterator[str]:
 
 
 def _format_command(command: KeyCommand) -> str:
+    """Format a help line with a command's key, padded to a fixed width, and its name."""
     return f"{command.key:{KEY_WIDTH}}{command.name}"

@@ -216,6 +216,7 @@ def _is_unmatched_by_hand(
 
 
 def _get_visit(track: Track, shown: DisplayedCapture) -> TrackedVisit | None:
+    """Return a track's entry for the day of a capture, or None if it has none."""
     day = shown.record.day
     return None if day is None else track.visits.get(day)
 
@@ -229,21 +230,25 @@ def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
 
 
 def _get_fruitlet(shown: DisplayedCapture, ref: FruitletRef | None) -> Fruitlet | None:
+    """Return the capture's fruitlet that `ref` names, or None if there is none."""
     if shown.result is None or ref is None:
         return None
     return next((each for each in shown.result.fruitlets if each.id == ref.fruitlet), None)
 
 
 def _get_diameter(fruitlet: Fruitlet | None) -> float | None:
+    """Return a fruitlet's diameter in mm, or None if it is absent or unsized."""
     return None if fruitlet is None else fruitlet.diameter_mm
 
 
 def _count_days(pair: Pair) -> int:
+    """Return the days from the first capture to the second, or 0 if a date is unknown."""
     one, other = (shown.record.day for shown in pair)
     return 0 if one is None or other is None else (other - one).days
 
 
 def _format_sizes(row: PairRow, pair: Pair) -> tuple[str, str]:
+    """Return a fruitlet's size cells for the earlier and the later capture."""
     one, other = (
         _format_size(shown, ref, size, sd)
         for shown, ref, size, sd in zip(
@@ -256,6 +261,7 @@ def _format_sizes(row: PairRow, pair: Pair) -> tuple[str, str]:
 def _format_size(
     shown: DisplayedCapture, ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None
 ) -> str:
+    """Format a fruitlet's letter and diameter in a capture, or "-" if it is not in it."""
     if ref is None:
         return "-"
     size = "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
@@ -263,6 +269,7 @@ def _format_size(
 
 
 def _format_rate(growth: Growth | None) -> str:
+    """Format a growth rate in mm/day with its sign, or return "" for None."""
     return "" if growth is None else f"{growth.rate_mm_per_day:+.2f}"
 
 

@@ -50,6 +50,7 @@ class MonitorScreen(FullScreen):
         self._first = latest, preview
 
     def on_mount(self) -> None:
+        """Display the walk state and preview with which the screen was created."""
         self.show(*self._first)
 
     def body(self) -> ComposeResult:
@@ -118,7 +119,7 @@ class MonitorAimScreen(MonitorScreen):
     other = TO_WALK
 
     def build_content(self) -> ComposeResult:
-        """Yield the preview and cues."""
+        """Yield the preview and the aiming indicators."""
         with Horizontal(id="sight"):
             yield PreviewView(self.image_style, id="preview")
             with Vertical(id="cue"):

@@ -84,7 +84,7 @@ class PairSketch:
                 yield Label(x0 + x, y, f"{get_letter(shown, fruitlet.id)}?", QUESTIONED)
 
     def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
-        """Return the fruitlet nearest to a point in the sketch."""
+        """Return the fruitlet near a point in the drawing of this `size`, or None."""
         half, second = _split_width(size)
         shown, x0 = (self.pair[0], 0) if x < half[0] else (self.pair[1], second)
         frame = _crop_target(shown, half)
@@ -97,11 +97,16 @@ class PairSketch:
         start: tuple[float, float] | None,
         end: tuple[float, float] | None,
     ) -> None:
+        """Draw the line between a fruitlet's two positions, dashed if the match is uncertain.
+
+        Nothing is drawn if either position is None.
+        """
         if start is not None and end is not None:
             dash = max(1, round(DASH * image.shape[1])) if row.is_uncertain else None
             draw_line(image, start, end, self._get_color(row), dash)
 
     def _get_color(self, row: PairRow) -> RgbColor:
+        """Return the color for a row's match: selected, uncertain or ordinary."""
         if row.number == self.chosen:
             return SELECTED
         return QUESTIONED if row.is_uncertain else OUTLINE

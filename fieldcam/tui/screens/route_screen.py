@@ -103,6 +103,7 @@ class RouteScreen(Page):
         self.query_one("#hint", PlainText).update(Text(notice.text))
 
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
+        """Move the walk to the selected cluster and close the screen, or say there is none."""
         tag_id = self._tags.get(event.coordinate)
         if tag_id is None:
             self.show_notice(Notice("There is no cluster here. Select one with the arrow keys."))
@@ -149,12 +150,13 @@ class RouteScreen(Page):
         ]
 
     def _build_cell(self, stop: Stop, labels: StateLabels, current: bool) -> Text:
+        """Return a cluster's table cell, colored by state and starred if it is `current`."""
         color = self.app.theme_variables[STATE_COLORS[stop.state]]
         return Text(_format_stop(stop, labels, "*" if current else " "), color)
 
 
 def _group_stops(route: WalkRoute) -> Trees:
-    """Group the stops by tree, or into fixed-length rows if the block has no tags."""
+    """Group the route's clusters by tree, or into fixed-length rows if there are no tags."""
     if route.without_tags:
         return [
             route.stops[at : at + UNTAGGED_PER_ROW]
@@ -169,4 +171,5 @@ def _format_stop(stop: Stop, labels: StateLabels, place: str = " ") -> str:
 
 
 def _measure_tree_column(trees: Trees) -> int:
+    """Return the width in characters of the column of tree labels."""
     return max(len(label) for label in ("tree", *(stops[0].tree_label for stops in trees)))

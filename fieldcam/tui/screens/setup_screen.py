@@ -48,12 +48,15 @@ class SetUpScreen(FullScreen):
             yield BigButton("TO THE WALK  Esc", action="app.walk", classes="-good")
 
     def on_mount(self) -> None:
+        """Start loading the setup state in the background."""
         self._reload()
 
     def on_screen_resume(self) -> None:
+        """Focus the list of settings when the screen becomes active."""
         self.query_one(OptionList).focus()
 
     def _show(self, state: SetupState) -> None:
+        """Display a setup state in the top bar and the list, keeping the highlighted line."""
         self.state = state
         block = "" if state.block is None else state.block.name
         self.show_bar(block, state.day, state.simulated, state.free_bytes)
@@ -67,6 +70,7 @@ class SetUpScreen(FullScreen):
         options.highlighted = index or 0
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Open the dialog that edits the selected setting."""
         if self.state is not None and event.option_id is not None:
             subject = Subject[event.option_id]
             SetupDialogs(self.app, self._setup, self.state, self._apply_change).ask(subject)

@@ -113,7 +113,7 @@ class TwoDaysScreen(ClusterPage):
         self._last_notice = ""
 
     def body(self) -> ComposeResult:
-        """Yield the sketch, the table and the hints."""
+        """Yield the side-by-side images, the table of matches and the hints."""
         yield PlainText(id="heading")
         yield create_capture_view(self.image_style)
         with ScrollPanel(id="pairs"):
@@ -224,7 +224,7 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _captures(self) -> Pair | None:
-        """The two captures being compared."""
+        """The two captures being compared, or None if there is no pair."""
         return self._pairs[self._pair] if self._pairs else None
 
     @property
@@ -251,6 +251,7 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _rows(self) -> tuple[PairRow, ...]:
+        """The table rows, one per tracked fruitlet in the two captures being compared."""
         if (comparison := self._comparison) is None or (pair := self._captures) is None:
             return ()
         return build_pair_rows(
@@ -272,10 +273,16 @@ class TwoDaysScreen(ClusterPage):
         return self._rows[self._row].number if self._rows else 0
 
     def _choose(self, row: PairRow) -> None:
+        """Select a row's fruitlet and redraw the screen."""
         self._chosen = row.one or row.other
         self._redraw()
 
     def _set_comparison(self, comparison: ClusterComparison | None) -> None:
+        """Adopt and display a newly loaded comparison of a cluster's visits, or None.
+
+        The choice of days and photos is reset if the cluster or its number of day pairs has
+        changed.
+        """
         before, self._comparison = self._comparison, comparison
         self.tags = () if comparison is None else comparison.tags
         self.tag_id = None if comparison is None else comparison.rows.tag_id
@@ -322,6 +329,7 @@ class TwoDaysScreen(ClusterPage):
             self.show_notice(Notice(f"{self._last_notice} {notice}".lstrip()))
 
     def _redraw(self) -> None:
+        """Redraw the heading, images and match table, or explain why there is no comparison."""
         name = "" if self.tag_id is None else cluster_name(self.tag_id).capitalize()
         if self._comparison is None or (pair := self._captures) is None:
             self._fill(name, None, [NO_CLUSTERS if self.tag_id is None else TOO_FEW], HINT)

@@ -171,6 +171,10 @@ class WalkScreen(CapturePage):
         sizes.show(format_sizes_heading(state), result, grown, missing)
 
     def _build_sketch(self, state: WalkState) -> CaptureSketch | None:
+        """Return the drawing of the current capture, else of the last visit's, else None.
+
+        A current capture also shows the predicted outlines of its missing fruitlets.
+        """
         if state.shown is not None:
             since = self._get_comparison(state)
             return CaptureSketch(
@@ -181,7 +185,7 @@ class WalkScreen(CapturePage):
         return CaptureSketch(self.last.shown, self._chosen, title=format_last_title(self.last))
 
     def _get_comparison(self, state: WalkState) -> LastVisit | None:
-        """Return the last visit if it was compared with the displayed capture."""
+        """Return the last visit if it was compared with the displayed capture, or else None."""
         result, last = state.shown and state.shown.record.result, self.last
         return last if last and result and last.result_id == result.id else None
 
@@ -215,7 +219,7 @@ class WalkScreen(CapturePage):
         self.submit("Retake …", Retake())
 
     def action_second_view(self) -> None:
-        """Take a second view of the cluster."""
+        """Take another photo of the same cluster from a different angle."""
         self.submit("Second view …", SecondView())
 
     def action_fallen(self) -> None:
@@ -249,6 +253,7 @@ class WalkScreen(CapturePage):
         self._redraw()
 
     def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
+        """Select the fruitlet that was clicked in the image and redraw."""
         self.query_one(SizesView).pick(event.place.fruitlet)
         self._redraw()
 
@@ -273,14 +278,16 @@ class WalkScreen(CapturePage):
 
     @property
     def _chosen(self) -> int | None:
-        """The fruitlet selected in the list."""
+        """The ID of the fruitlet selected in the list, or None."""
         return self.query_one(SizesView).chosen
 
     def _save_note(self, text: str | None) -> None:
+        """Submit the text of the note dialog, unless it was canceled with None."""
         if text is not None:
             self.walk.submit(WriteNote(text.strip()))
 
     def _save_tag(self, text: str | None) -> None:
+        """Submit the entered tag number as a correction, unless it is empty or None."""
         if text:
             self.walk.submit(CorrectTag(int(text)))
 

@@ -45,7 +45,10 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
 
 
 def build_cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
-    """Return the lines for tag, range, stillness and flash."""
+    """Return the aiming feedback lines for tag, range, stillness and flash.
+
+    They have no values if `cue` is None.
+    """
     if cue is None:
         return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "flash"))
     return (
@@ -124,6 +127,7 @@ def _check_position(cue: Cue) -> Banner | None:
 
 
 def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
+    """Return the instruction for taking the photo once the camera is aimed well."""
     if state.tag_id is None:
         return f"Tag {cue.visible_tags[0]}: Space takes the photo and adds it to the route."
     if automatic.on and automatic.is_eligible(state):
@@ -132,6 +136,7 @@ def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
 
 
 def _build_tag_line(cue: Cue) -> CueLine:
+    """Return the aiming feedback line that lists the tags read and the expected one."""
     due = "" if cue.expected_tag is None else f", expected {cue.expected_tag}"
     if cue.problem:
         return CueLine("tag", f"not read{due}", None)
@@ -140,10 +145,12 @@ def _build_tag_line(cue: Cue) -> CueLine:
 
 
 def _format_range(cue: Cue) -> str:
+    """Format the distance to the tag in mm, or return "" if it is unknown."""
     return "" if cue.range_mm is None else f"{cue.range_mm:.0f} mm"
 
 
 def _format_motion(cue: Cue) -> str:
+    """Format the movement in mm since the previous preview, or return "" if unknown."""
     return "" if cue.moved_mm is None else f"moved {cue.moved_mm:.0f} mm"
 
 

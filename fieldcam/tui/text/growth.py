@@ -72,6 +72,7 @@ def format_cluster_table(growth: GrowthReport) -> Iterator[str]:
 
 
 def _align_columns(table: Sequence[Sequence[str]]) -> Iterator[str]:
+    """Yield each table row as a line, with the cells right-aligned in columns."""
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     for row in table:
         yield " ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
@@ -118,6 +119,7 @@ def format_scroll_hint(lines_below: int, lines_above: int) -> str:
 
 
 def _format_cluster(each: ClusterInfluence) -> tuple[str, ...]:
+    """Return a cluster's cells: tag, tree, fruitlet counts and the fruit set without it."""
     counts = each.counts
     return (
         str(each.tag_id),

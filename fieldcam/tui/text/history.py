@@ -87,6 +87,7 @@ def _format_growth(before: ClusterDay, day: ClusterDay) -> str:
 
 
 def _format_sizes(day: ClusterDay) -> list[str]:
+    """Return a list with one text of the day's diameters, or an empty list without any."""
     return [" ".join(f"{size:.1f}" for size in day.sizes_mm)] if day.sizes_mm else []
 
 

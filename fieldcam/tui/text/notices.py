@@ -73,6 +73,7 @@ def to_notice(event: events.LiveEvent, state: WalkState | None = None) -> Notice
 
 
 def _format_sync_result(result: SyncResult) -> str:
+    """Return a sentence on how a sync to one remote ended."""
     sent = format_count(result.photos, "photo")
     outcome = {
         SyncOutcome.SENT: f"finished: {sent} sent.",
@@ -111,4 +112,5 @@ def _format_alternative(alternative: Alternative) -> str:
 
 
 def _format_cluster(tag_id: int | None) -> str:
+    """Return a cluster's capitalized name, or "New tag" for None."""
     return "New tag" if tag_id is None else cluster_name(tag_id).capitalize()

@@ -120,14 +120,17 @@ def _format_density(state: SetupState) -> str:
 
 
 def _format_girth(girth_mm: float | None) -> str:
+    """Format a trunk girth given in mm as centimeters, or a placeholder for None."""
     return UNKNOWN if girth_mm is None else f"{girth_mm / 10:.1f} cm"
 
 
 def _format_number(value: float | None) -> str:
+    """Format a number compactly, or return the placeholder for an unknown value."""
     return UNKNOWN if value is None else f"{value:g}"
 
 
 def _format_bloom(state: SetupState) -> str:
+    """Format the block's bloom count and how many trees have a different one."""
     common = state.get_setting(Setting.BLOOM_CLUSTERS_PER_TREE)
     individual = sum(tree.bloom_clusters not in (None, common) for tree in state.trees)
     return (
@@ -138,6 +141,7 @@ def _format_bloom(state: SetupState) -> str:
 
 
 def _format_trunk(state: SetupState) -> str:
+    """Format the mean of the trees' own trunk girths, or else the block-wide girth."""
     girths = [tree.girth_mm for tree in state.trees if tree.girth_mm is not None]
     if not girths:
         return _format_girth(state.get_setting(Setting.TRUNK_GIRTH_MM))
@@ -145,6 +149,7 @@ def _format_trunk(state: SetupState) -> str:
 
 
 def _format_sprays(state: SetupState) -> str:
+    """Format the number of sprays and the latest one, or "none"."""
     if not state.sprays:
         return "none"
     return f"{len(state.sprays)}, last {format_spray(state.sprays[-1])}"
@@ -164,6 +169,7 @@ def _is_enabled(state: SetupState, subject: Subject) -> bool:
 
 
 def _format_visits(state: SetupState) -> str:
+    """Format the number of visits, the last date and any date corrections, or "none"."""
     if not state.visits:
         return "none"
     corrected = f", {len(state.corrections)} corrected" if state.corrections else ""
@@ -171,6 +177,7 @@ def _format_visits(state: SetupState) -> str:
 
 
 def _format_route(state: SetupState) -> str:
+    """Say whether the route is planned or learned by walking, and how many tags it has."""
     clusters = 0 if state.block is None else state.block.clusters
     if state.planned:
         return f"planned, {format_count(clusters, 'tag')}"

@@ -229,12 +229,14 @@ def format_sizes_heading(state: WalkState) -> str:
 
 
 def _format_current_cluster(state: WalkState) -> str:
+    """Return the current cluster's capitalized name, or a phrase for an unknown one."""
     if state.tag_id is None and state.route.without_tags:
         return "Another cluster"
     return cluster_name(state.tag_id).capitalize()
 
 
 def _build_aim_prompt(state: WalkState) -> Banner:
+    """Return the banner that says what to photograph next, or that the camera is lost."""
     if state.camera is CameraState.LOST:
         default = "The camera is not responding. Check its cable, then press Space."
         message = state.camera_error or default
@@ -257,7 +259,7 @@ def _build_aim_prompt(state: WalkState) -> Banner:
 
 
 def _build_verdict_banner(state: WalkState, result: AnalysisResult) -> Banner:
-    """Show the stored verdict unchanged, followed by what the operator can do about it."""
+    """Return a banner with the stored verdict and what the operator can do about it."""
     verdict = result.verdict
     reasons = (reason.text for reason in verdict.reasons)
     message = " ".join((*reasons, *state.warnings, *_iter_next_steps(state, result)))
@@ -268,6 +270,10 @@ def _build_verdict_banner(state: WalkState, result: AnalysisResult) -> Banner:
 
 
 def _iter_next_steps(state: WalkState, result: AnalysisResult) -> Iterator[str]:
+    """Yield hints on corrected counts and the keys that resolve a verdict's questions.
+
+    Nothing is yielded for a RETAKE verdict.
+    """
     if result.verdict.status is Status.RETAKE:
         return
     codes = {reason.code for reason in result.verdict.reasons}
@@ -385,6 +391,7 @@ def format_second_view_hint(last: LastVisit, shown: DisplayedCapture, cutoff: fl
 
 
 def _format_growth(growth: Growth) -> str:
+    """Format a fruitlet's growth as in "+1.20 mm +0.40/day"."""
     return f"{growth.grown_mm:+.2f} mm {growth.rate_mm_per_day:+.2f}/day"
 
 

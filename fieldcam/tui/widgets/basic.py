@@ -83,6 +83,7 @@ class BigButtons(Horizontal):
     """The Walk screen's row of buttons."""
 
     def compose(self) -> ComposeResult:
+        """Yield every button; `show` chooses which ones are visible."""
         for key in ALL_BUTTONS:
             yield KeyButton(key)
 
@@ -101,9 +102,11 @@ class KeyLine(Static):
     """
 
     def on_mount(self) -> None:
+        """Subscribe to changes of the screen's key bindings."""
         self.screen.bindings_updated_signal.subscribe(self, self._show_bindings)
 
     def _show_bindings(self, screen: Screen[object]) -> None:
+        """Redraw the footer with one clickable key and label per visible action."""
         keys: dict[str, Content] = {}
         for _, binding, _, tooltip in screen.active_bindings.values():
             if binding.show and binding.action not in keys:
@@ -113,6 +116,7 @@ class KeyLine(Static):
         self.update(Content(" ").join(keys.values()))
 
     def on_mouse_move(self, event: MouseMove) -> None:
+        """Show the tooltip of the footer entry under the mouse."""
         self.tooltip = event.style.meta.get("name")
 
     def on_mouse_down(self, event: MouseDown) -> None:
@@ -125,19 +129,23 @@ class MachineView(Horizontal):
     """The clock and battery level in the top bar. The battery is hidden if there is none."""
 
     def compose(self) -> ComposeResult:
+        """Yield the clock and the battery indicator."""
         yield PlainText(id="clock")
         yield PlainText(id="battery")
 
     def on_mount(self) -> None:
+        """Read the time and battery status now and at regular intervals."""
         self.set_interval(STATUS_INTERVAL_S, self._poll)
         self._poll()
 
     # Reading the battery level is slow on some machines.
     @work(thread=True, exclusive=True, group="machine", exit_on_error=False)
     def _poll(self) -> None:
+        """Read the time and the batteries, and schedule their display."""
         self.call_later(self._show, *read_machine_status())
 
     def _show(self, now: datetime, found: Sequence[Battery]) -> None:
+        """Display the time and the charge of the batteries `found`, highlighting a low charge."""
         self.query_one("#clock", PlainText).update(f"{now:%H:%M}")
         battery = self.query_one("#battery", PlainText)
         battery.update(" ".join(["bat", *(f"{each.percent}%" for each in found)]))

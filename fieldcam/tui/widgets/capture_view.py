@@ -63,12 +63,13 @@ class CaptureView(Widget):
         self.draw(None if shown is None else CaptureSketch(shown, chosen))
 
     def draw(self, sketch: Sketch | None) -> None:
-        """Display a sketch, redrawing only if it has changed."""
+        """Display a drawing of a capture, or nothing for None, redrawing only on a change."""
         before, self.sketch = self.sketch, sketch
         if (sketch and sketch.key) != (before and before.key):
             self._redraw()
 
     def on_resize(self) -> None:
+        """Repaint the image for the new size."""
         self._redraw()
 
     def on_click(self, event: Click) -> None:
@@ -85,10 +86,15 @@ class CaptureView(Widget):
 
     @property
     def _size_px(self) -> tuple[int, int]:
+        """The width and height in image pixels that the widget can show."""
         (width, height), (columns, rows) = self.size, self.CELL_PX
         return width * columns, height * rows
 
     def _redraw(self) -> None:
+        """Start repainting in a worker thread, or clear the widget if there is no drawing.
+
+        The widget is also cleared if it has no area.
+        """
         if self.sketch is None or not all(self._size_px):
             self.workers.cancel_node(self)
             self.prepare("")()
@@ -113,6 +119,7 @@ class HiddenCaptureView(CaptureView):
     """A hidden view, for terminals without images."""
 
     def on_mount(self) -> None:
+        """Hide the widget, because images are turned off."""
         self.display = False
 
     def draw(self, sketch: Sketch | None) -> None:
@@ -155,10 +162,12 @@ class BlockCaptureView(CaptureView):
         return Strip.blank(self.size.width, self.rich_style)
 
     def _show_text(self, text: str) -> None:
+        """Replace the image with text wrapped to the widget's width."""
         self._text_lines = wrap(text, max(1, self.size.width))
         self._show_strips([])
 
     def _show_strips(self, strips: list[Strip]) -> None:
+        """Display an image that was rendered as one strip per row of terminal cells."""
         self._strips = strips
         self.refresh()
 
@@ -217,6 +226,7 @@ def _make_cell(glyph: str, *channels: int) -> Segment:
 
 @lru_cache(4096)
 def _make_color(*values: int) -> Color:
+    """Return a Rich true color from red, green and blue values of 0 to 255."""
     # `Color.from_triplet` formats a name for each color, which triples the total time.
     return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
 
@@ -238,6 +248,7 @@ class PreviewView(Widget):
         self._redraw()
 
     def on_resize(self) -> None:
+        """Render the preview again for the new size."""
         self._redraw()
 
     def render_line(self, y: int) -> Strip:
@@ -247,6 +258,7 @@ class PreviewView(Widget):
         return Strip.blank(self.size.width, self.rich_style)
 
     def _redraw(self) -> None:
+        """Crop and downscale the preview image to terminal cells, or clear it if there is none."""
         width, height = self.size
         self._strips = []
         if self._image is not None and width and height:

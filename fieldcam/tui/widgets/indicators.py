@@ -26,6 +26,7 @@ class BannerView(Vertical):
     _count = ""
 
     def compose(self) -> ComposeResult:
+        """Yield the large headline and the sentence that explains it."""
         yield PlainText(id="headline")
         yield PlainText(id="sentence")
 
@@ -37,10 +38,12 @@ class BannerView(Vertical):
         self.query_one("#sentence", PlainText).update(banner.message)
 
     def on_resize(self) -> None:
+        """Redraw the banner for the new size."""
         if self._banner is not None:
             self._draw(self._banner)
 
     def _draw(self, banner: Banner) -> None:
+        """Render the headline, symbol and count in the largest block letters that fit."""
         headline = self.query_one("#headline", PlainText)
         if headline.content_size.height > 2 * HEIGHT:
             lines = [
@@ -68,11 +71,13 @@ class BannerView(Vertical):
         return lines
 
     def _draw_shape_and_count(self, banner: Banner, scale: int) -> list[str]:
+        """Return lines of block art with the banner's symbol and any fruitlet count."""
         drawn = render_shape(banner.shape, scale)
         return _join_columns(drawn, render_large(self._count, scale)) if self._count else drawn
 
 
 def _join_columns(left: list[str], right: list[str]) -> list[str]:
+    """Join two equally tall blocks of text lines side by side, with a gap between."""
     return [GAP.join(row) for row in zip(left, right, strict=True)]
 
 
@@ -80,6 +85,7 @@ class LightsView(Horizontal):
     """Quality lights for tag, sharpness, light and depth, each with text as well as color."""
 
     def compose(self) -> ComposeResult:
+        """Yield one indicator per quality check, initially without a result."""
         for name in LIGHTS:
             yield PlainText(f"{name} -", id=f"light-{name}")
 
@@ -100,6 +106,7 @@ class CuesView(PlainText):
         self.update(Text("\n").join(map(self._format_cue, build_cue_lines(cue))))
 
     def _format_cue(self, line: CueLine) -> Text:
+        """Format one line of aiming feedback: name, value and a colored pass or fail label."""
         color = self.app.theme_variables[CUE_COLORS[line.good]]
         return Text(f"{line.name:6} {line.found:22} ").append(
             LIGHT_LABELS[line.good], f"bold {color}"
@@ -117,4 +124,5 @@ class RangeView(PlainText):
         self.update("\n".join(format_range_bar(range_mm, self.content_size.width)))
 
     def on_resize(self) -> None:
+        """Redraw the range bar for the new width."""
         self.show(self._range_mm)

@@ -27,6 +27,7 @@ class PixelCaptureView(CaptureView):
         self._image = SixelImage() if image_style is ImageStyle.SIXEL else TGPImage()
 
     def compose(self) -> ComposeResult:
+        """Yield the line for error text and the image widget."""
         yield PlainText(id="details")
         yield self._image
 
@@ -39,6 +40,7 @@ class PixelCaptureView(CaptureView):
         )
 
     def _show_content(self, image: Image.Image | None, text: str) -> None:
+        """Display an image, or none, and show the error `text` unless it is empty."""
         label = self.query_one("#details", PlainText)
         label.display = bool(text)
         label.update(text)

@@ -39,7 +39,7 @@ class SizesView(PlainText):
 
     @property
     def chosen(self) -> int | None:
-        """The ID of the selected fruitlet."""
+        """The ID of the selected fruitlet, or None if the list is empty."""
         target = self._target
         return target[min(self._row, len(target) - 1)].id if target else None
 
@@ -73,13 +73,16 @@ class SizesView(PlainText):
             self._redraw()
 
     def on_resize(self) -> None:
+        """Redraw the list for the new width."""
         self._redraw()
 
     @property
     def _target(self) -> tuple[FruitletSummary, ...]:
+        """The target cluster's fruitlets in the displayed result, or none without a result."""
         return () if self._result is None else self._result.target
 
     def _redraw(self) -> None:
+        """Redraw the heading and one line per fruitlet, or clear the list if it is empty."""
         if self._result is None or not (self._target or self._result.by_hand_mm or self._below):
             self.update("")
             return
@@ -113,6 +116,7 @@ class SizesView(PlainText):
         return entry if len(entry) < self.size.width else self._format_entry(seen, None)
 
     def _format_entry(self, seen: FruitletSummary, sd_mm: float | None) -> str:
+        """Format a fruitlet's selection marker, letter and size, or why it does not count."""
         mark = ">" if seen.id == self.chosen else " "
         letter = "" if self._result is None else self._result.letter(seen.id)
         if not seen.living:
@@ -129,10 +133,12 @@ class SizesView(PlainText):
 
 
 def _is_sized(seen: FruitletSummary) -> bool:
+    """Return whether a fruitlet has a diameter and is not marked as fallen or excluded."""
     return seen.living and seen.diameter_mm is not None
 
 
 def _format_size(diameter_mm: float | None, sd_mm: float | None = None) -> str:
+    """Format a diameter in mm with any standard deviation, or "seen, no size" for None."""
     if diameter_mm is None:
         return "seen, no size"
     return f"{diameter_mm:5.2f} mm{format_sd(sd_mm)}"
@@ -145,6 +151,7 @@ class ScrollPanel(VerticalScroll, can_focus=False):
     """The visible size in columns and rows."""
 
     def on_resize(self, event: Resize) -> None:
+        """Record the new size in `room`, which screens can watch."""
         self.room = event.size
 
 
@@ -155,6 +162,7 @@ class DaysView(ScrollPanel):
         super().__init__(id="days")
 
     def compose(self) -> ComposeResult:
+        """Yield the text widget for the list of days."""
         yield PlainText(id="day-lines")
 
     def show(self, days: Sequence[ClusterDay]) -> None:

@@ -249,7 +249,7 @@ class Sketch(Protocol):
         ...
 
     def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
-        """Return the fruitlet at a sketch pixel."""
+        """Return the fruitlet at a pixel of the drawing of this `size`, or None."""
         ...
 
 
@@ -292,7 +292,7 @@ class CaptureSketch:
         return Painted(image, tuple(self._iter_labels(size)))
 
     def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
-        """Return the fruitlet at a sketch pixel."""
+        """Return the fruitlet at a pixel of the drawing of this `size`, or None."""
         return (
             find_nearest(self.shown, self._get_crop(size), x, y)
             if get_target_fruitlets(self.shown)
@@ -316,6 +316,7 @@ class CaptureSketch:
             yield self._make_label(fruitlet, size)
 
     def _make_label(self, fruitlet: Fruitlet, size: Size) -> Label:
+        """Return a fruitlet's letter label, colored as selected, excluded or ordinary."""
         x, y = self._get_crop(size).to_sketch(fruitlet.center_px)
         living = {seen.id: seen.living for seen in self.shown.target}
         background = OUTLINE if living[fruitlet.id] else EXCLUDED
@@ -337,13 +338,13 @@ def get_target_fruitlets(shown: DisplayedCapture) -> tuple[Fruitlet, ...]:
 
 
 def get_living_fruitlets(shown: DisplayedCapture) -> tuple[Fruitlet, ...]:
-    """Return the target's living fruitlets."""
+    """Return the target cluster's fruitlets not marked as fallen or as not a fruitlet."""
     ids = {seen.id for seen in shown.target if seen.living}
     return tuple(fruitlet for fruitlet in get_target_fruitlets(shown) if fruitlet.id in ids)
 
 
 def find_nearest(shown: DisplayedCapture, frame: Crop, x: float, y: float) -> FruitletRef | None:
-    """Return the target fruitlet at a sketch pixel, if one is close enough."""
+    """Return the target cluster's fruitlet near a pixel of the drawing, or None."""
     found = get_target_fruitlets(shown)
     if shown.record.result is None or not found:
         return None
