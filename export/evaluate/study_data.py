@@ -133,7 +133,7 @@ def _count_missing(cluster: StudyCluster, visit: int) -> ClusterVisit:
 
 def _find_detected_ids(cluster: StudyCluster, visit: int) -> set[int]:
     view_ids = {view.id for view in cluster.visits[visit].views}
-    return {k for ref, k in cluster.identities.items() if ref.reading in view_ids}
+    return {k for ref, k in cluster.identities.items() if ref.result in view_ids}
 
 
 def _load_cluster(

@@ -201,7 +201,7 @@ def _iter_growth(
         wrong = growth is not None and flag_growth(growth, NOISE[SizeSource.CAMERA]) is not None
         uncertain = wrong or is_uncertain_match(now.sighting)
         for ref in now.refs:
-            if ref.reading == result_id:
+            if ref.result == result_id:
                 yield ref.fruitlet, FruitletGrowth(growth, now.sighting.sd_mm, uncertain)
 
 

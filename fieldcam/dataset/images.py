@@ -126,7 +126,7 @@ def _number_fruitlets(
         for track in tracked.tracks
         for visit in track.visits.values()
         for ref in visit.refs
-        if ref.reading == capture.result
+        if ref.result == capture.result
     }
     return {numbers[f.id]: f for f in result.fruitlets if f.id in numbers}
 

@@ -61,7 +61,7 @@ def _transfer_names(
     return {
         FruitletRef(result, id_map[ref.fruitlet]): name
         for ref, name in names.items()
-        if ref.reading == result and ref.fruitlet in id_map
+        if ref.result == result and ref.fruitlet in id_map
     }
 
 

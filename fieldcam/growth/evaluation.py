@@ -202,13 +202,13 @@ def _score_days(
 ) -> AssociationScore:
     """Count the correct, made and possible fruitlet matches between two visit days."""
     possible = _sized_names(cluster, one) & _sized_names(cluster, other)
-    named = {ref.reading for ref in cluster.names}
+    named = {ref.result for ref in cluster.names}
     right, made = set(), 0
     for track in tracks:
         ends = [track.visits.get(day) for day in (one, other)]
         refs = [v.refs for v in ends if v and v.sighting.presence is Presence.SIZED]
         names = [_lookup_names(here, cluster.names) for here in refs]
-        judged = all(any(p.reading in named for p in here) for here in refs)
+        judged = all(any(p.result in named for p in here) for here in refs)
         if len(refs) < 2 or not judged or not any(names):
             continue
         made += 1

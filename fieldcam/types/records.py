@@ -153,7 +153,7 @@ class ClusterMark:
 class FruitletRef:
     """A reference to one fruitlet in one result."""
 
-    reading: str
+    result: str
     fruitlet: int
     """The `Fruitlet.id` in that result."""
 

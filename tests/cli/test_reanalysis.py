@@ -81,7 +81,7 @@ def test_names_carry_over_by_mask(store: ReadOnlyStore) -> None:
             cluster.names[place]: fruitlet.diameter_mm
             for fruitlet in view.result.fruitlets
             for place in cluster.names
-            if (place.reading, place.fruitlet) == (view.id, fruitlet.id)
+            if (place.result, place.fruitlet) == (view.id, fruitlet.id)
         }
         expected = {str(n): mm - SMALLER_MM for n, mm in enumerate(START[sizes], start=1)}
         assert named == pytest.approx(expected)

@@ -80,7 +80,7 @@ def test_match_with_an_unnamed_fruitlet_is_wrong() -> None:
 
 
 def test_captures_without_names_are_not_scored() -> None:
-    names = {place: name for place, name in GROWN.names.items() if place.reading == "17/0/0"}
+    names = {place: name for place, name in GROWN.names.items() if place.result == "17/0/0"}
     half = NamedCluster(17, GROWN.visits, names)
     assert score_association(half, joined((0, 0), (1, 2))) == NO_MATCHES
 

@@ -155,7 +155,7 @@ def test_fruitlet_without_depth_is_shown_and_explained(
                 day: replace(
                     visit,
                     refs=tuple(
-                        p for p in visit.refs if p.fruitlet != 2 or p.reading == asked.earlier
+                        p for p in visit.refs if p.fruitlet != 2 or p.result == asked.earlier
                     ),
                 )
                 for day, visit in track.visits.items()

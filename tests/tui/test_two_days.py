@@ -190,7 +190,7 @@ def test_side_effects_of_manual_match_are_reported(
 def test_changes_on_other_days_are_reported(tmp_path: Path) -> None:
     def track(number: int, *places: FruitletRef) -> Track:
         sized = Sighting(Presence.SIZED, 9.0)
-        days = (FIRST_DAY + timedelta(int(place.reading)) for place in places)
+        days = (FIRST_DAY + timedelta(int(place.result)) for place in places)
         return Track(
             number,
             {day: TrackedVisit(sized, (place,)) for day, place in zip(days, places, strict=True)},

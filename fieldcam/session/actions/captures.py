@@ -187,7 +187,7 @@ def explain_missing(view: WalkView, command: ExplainMissing) -> str:
         raise CommandRefusedError("No fruitlet is missing.", Alternative.MARK_UNSEEN)
     rows: list[Row] = [FruitletMark.on_cluster(mark, visit, tag_id)]
     if ref is not None:
-        rows.insert(0, MissingFruitlet(visit, tag_id, ref.reading, ref.fruitlet, command.answer))
+        rows.insert(0, MissingFruitlet(visit, tag_id, ref.result, ref.fruitlet, command.answer))
     if left:
         view.store.append(*rows)
         return f"Marked {command.answer}. {format_count(left, 'fruitlet')} left to mark."

@@ -85,9 +85,9 @@ class FruitletMark(Row):
         return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.label}"
 
     @classmethod
-    def on_fruitlet(cls, mark: MarkKind, reading: EntryId, fruitlet: int) -> FruitletMark:
-        """Create a mark on the fruitlet with ID `fruitlet` in the result with ID `reading`."""
-        return cls(mark, result=reading, fruitlet=fruitlet)
+    def on_fruitlet(cls, mark: MarkKind, result: EntryId, fruitlet: int) -> FruitletMark:
+        """Create a mark on the fruitlet with ID `fruitlet` in the result with ID `result`."""
+        return cls(mark, result=result, fruitlet=fruitlet)
 
     @classmethod
     def on_cluster(

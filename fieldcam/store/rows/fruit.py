@@ -91,13 +91,13 @@ class ManualMatch(Row):
         """Build the row for a match annotation."""
         if annotation.other is not None:
             return cls(
-                annotation.one.reading,
+                annotation.one.result,
                 annotation.one.fruitlet,
-                annotation.other.reading,
+                annotation.other.result,
                 annotation.other.fruitlet,
             )
         assert annotation.not_in is not None  # An annotation sets either `other` or `not_in`.
-        return cls(annotation.one.reading, annotation.one.fruitlet, annotation.not_in)
+        return cls(annotation.one.result, annotation.one.fruitlet, annotation.not_in)
 
     @property
     def annotation(self) -> MatchAnnotation:

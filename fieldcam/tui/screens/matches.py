@@ -226,7 +226,7 @@ def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
     result, visit = shown.record.result, _get_visit(track, shown)
     if result is None or visit is None:
         return None
-    return next((ref for ref in visit.refs if ref.reading == result.id), None)
+    return next((ref for ref in visit.refs if ref.result == result.id), None)
 
 
 def _get_fruitlet(shown: DisplayedCapture, ref: FruitletRef | None) -> Fruitlet | None:
@@ -371,7 +371,7 @@ def _group_outside_pair(
             ref
             for visit in track.visits.values()
             for ref in visit.refs
-            if ref.reading not in result_ids
+            if ref.result not in result_ids
         )
         for track in tracks
     } - {frozenset()}
