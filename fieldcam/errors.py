@@ -20,7 +20,7 @@ class ExitCode(IntEnum):
         code._value_, code.meaning = status, meaning
         return code
 
-    OK = 0, "The command succeeded, whatever the verdict."
+    OK = 0, "The command succeeded, regardless of the verdict."
     BAD_INPUT = 2, "The arguments or an input file are invalid."
     DEVICE = 3, "The camera or another device failed."
     STORAGE = 4, "The data folder cannot be read or written, or is corrupted."
@@ -180,8 +180,8 @@ class StorageBusyError(StorageError):
 
 
 RECOVERY_EXPLANATION = (
-    "Recovery keeps the current database under another name, copies everything that is"
-    " readable, and rebuilds records from the photos. Nothing is written until then."
+    "Recovery keeps the current database under another name, copies everything that is readable,"
+    " and rebuilds records from the photos. Nothing is written until you run it."
 )
 """The explanation shown when the operator is asked whether to recover."""
 

@@ -93,7 +93,7 @@ class FileOutcome(StrEnum):
 
     WRITTEN = "written"
     UNCHANGED = "unchanged"
-    KEPT = "kept because someone else wrote or changed it"
+    KEPT = "kept because it was created or edited by someone else"
     REMOVED = "removed"
 
 

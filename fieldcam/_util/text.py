@@ -70,7 +70,7 @@ def parse_decimal(text: str) -> float:
     if _THOUSANDS.fullmatch(stripped):
         without = stripped.replace(",", "")
         raise InputError(
-            f"{stripped} could mean {without} or a decimal. Write it without the comma."
+            f"{stripped} could mean {without} or a decimal number. Write it without the comma."
         )
     try:
         value = float(stripped.replace(",", "."))

@@ -281,7 +281,7 @@ class Guide:
         after = compute_coverage([*self._seen, seen], self._size_px)
         adds = len(after.missing_hints) < len(self.coverage.missing_hints)
         if self._is_duplicate(seen) or not (adds or self.kept < self._enough):
-            return Advice(False, f"This view adds nothing new. {self.instruction}")
+            return Advice(False, f"This view is too similar to an earlier one. {self.instruction}")
         self._seen.append(seen)
         return Advice(True, f"View {self.kept} kept. {self.instruction}")
 

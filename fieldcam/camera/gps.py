@@ -58,12 +58,12 @@ STEADY_S = 120.0
 NULL_ISLAND = GeoPoint(0.0, 0.0)
 """Null Island, which some receivers report when they have no fix."""
 NULL_ISLAND_RADIUS_M = 10_000.0
-NO_FIX = "The GPS receiver has no fix: it needs a view of the sky."
+NO_FIX = "The GPS receiver has no fix. It needs a clear view of the sky."
 INACCURATE = (
     f"The GPS error is unknown or above {MAX_ERROR_M:g} m. Move to a spot with a clearer"
     " view of the sky."
 )
-AT_NULL_ISLAND = "The GPS receiver reports 0, 0: it has no fix."
+AT_NULL_ISLAND = "The GPS receiver reports the position 0, 0, which means that it has no fix."
 STUCK = "The GPS receiver keeps reporting an old fix. Unplug and reconnect it."
 JUMPED = "The GPS position jumped {:.1f} km and will be ignored until it stabilizes."
 SILENT = "No data from the GPS receiver. Check that it is plugged in and that gpsd detects it."

@@ -131,7 +131,10 @@ def register(commands: Subparsers[Parser]) -> None:
         type=Path,
         nargs="?",
         metavar="DIR",
-        help="pairs <n>_left.png and <n>_right.png, or folders left and right",
+        help=(
+            "a folder of <n>_left.png and <n>_right.png pairs, or one with left and right"
+            " subfolders"
+        ),
     )
     parser.add_argument(
         "--board",
@@ -160,7 +163,9 @@ def register(commands: Subparsers[Parser]) -> None:
         help="a new folder for the result (default: the data folder, where the app uses it)",
     )
     parser.add_argument(
-        "--camera", action="store_true", help="first capture the pairs into DIR with the camera"
+        "--camera",
+        action="store_true",
+        help=("capture the pairs into DIR with the camera before calibrating"),
     )
     parser.add_argument(
         "--views",
@@ -173,7 +178,7 @@ def register(commands: Subparsers[Parser]) -> None:
         "--print-board",
         type=Path,
         metavar="OUT.pdf",
-        help="only write the board as a PDF for printing",
+        help="write the board as a PDF for printing, without calibrating",
     )
     add_paper(parser)
     add_json(parser)
@@ -197,7 +202,7 @@ def _run_calibrate(arguments: argparse.Namespace) -> None:
         _print_board(arguments, board)
     elif arguments.folder is None:
         raise InputError(
-            "The folder of image pairs is missing.", "See `fieldcam calibrate --help`."
+            "No folder of image pairs was specified.", "See `fieldcam calibrate --help`."
         )
     else:
         _calibrate_folder(arguments, board)

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from fieldcam.report.scoring import Scored, ScoredCapture
     from fieldcam.simulator import BlockPlan
 
-SIMULATED_NOTICE = "Simulated orchard: all photos are rendered, and none shows real fruit."
+SIMULATED_NOTICE = "This orchard is simulated. All photos are rendered, and none shows real fruit."
 
 NO_SCREEN_NOTICE = (
     "Running without a screen because stdin or stderr is not a terminal, or TERM is not supported."
@@ -77,8 +77,8 @@ def register(commands: Subparsers[Parser]) -> None:
         "--without-tags", action="store_true", help="ignore the tags (with --headless)"
     )
     demo.epilog = (
-        "The demo uses a separate data folder: --data if given, else FIELDCAM_DATA with"
-        " -demo appended, else fieldcam-demo in the user's data folder."
+        "The demo uses a separate data folder: the one given with --data, or FIELDCAM_DATA with"
+        " -demo appended, or else fieldcam-demo in the user's data folder."
     )
     add_json(demo)
 
@@ -153,7 +153,8 @@ def _run_replay(arguments: argparse.Namespace) -> None:
     read_capture_folder(arguments.replay)
     if not _is_interactive(arguments):
         raise InputError(
-            "--replay needs a terminal.", "Use `fieldcam import` to analyze a folder without one."
+            "--replay needs a terminal.",
+            ("Use `fieldcam import` to analyze a folder without the app."),
         )
     load_verified_models(arguments.data)
     launch(partial(run_replay, arguments.data, arguments.replay))

@@ -167,7 +167,9 @@ def check_calibration(data: Path) -> Check:
     try:
         path = find_current_calibration(data)
         if path is None:
-            return Check("calibration", Health.WARNING, "none yet: run `fieldcam calibrate`")
+            return Check(
+                "calibration", Health.WARNING, ("not calibrated yet; run `fieldcam calibrate`")
+            )
         found = load_camera(path)
     except FieldcamError as error:
         return Check("calibration", Health.BAD, str(error))
@@ -186,7 +188,7 @@ def _check_simulator() -> Check:
 
     if find_spec("embreex") is None:
         return Check(
-            "simulator", Health.WARNING, "not installed: pip install 'fieldcam[simulator]'"
+            "simulator", Health.WARNING, "not installed; run pip install 'fieldcam[simulator]'"
         )
     return Check("simulator", Health.GOOD, "installed")
 

@@ -67,7 +67,7 @@ def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
     """Format a table comparing the caliper forecast with each camera tracking method's."""
     truth_pct, known_pct = found.persist_pct, results.known_persist_pct
     rows = [
-        ("tracked by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
+        ("matched by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
         ("calipers", *_format_percentages(found.persist_pct), "", "", ""),
         (
             "names",
@@ -113,4 +113,4 @@ def _format_missing(results: ResultSetScore) -> Iterator[str]:
         f"Measured by caliper but not in any photo from that day: {format_count(len(one), 'size')}."
     )
     yield f"Measured by camera but not by caliper: {format_count(len(other), 'size')}."
-    yield f"Unnamed in their photo: {format_count(results.unnamed, 'fruitlet')}."
+    yield f"The photos show {format_count(results.unnamed, 'fruitlet')} without a name."

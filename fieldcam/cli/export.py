@@ -42,7 +42,7 @@ def register(commands: Subparsers[Parser]) -> None:
     """Register the `export` commands."""
     formats = add_group(commands, "export", "export stored data for other programs", "shape")
     table = add_command(
-        formats, "csv", "all results, with a row for each fruitlet in each photo", _run_csv
+        formats, "csv", "export all results, with a row for each fruitlet in each photo", _run_csv
     )
     table.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
     table.add_argument(
@@ -60,15 +60,20 @@ def register(commands: Subparsers[Parser]) -> None:
         help="add each fruitlet's red/green ratio, which does not measure ripeness",
     )
     wide = add_command(
-        formats, "wide", "a row for each fruitlet, a column for each visit", _run_wide
+        formats, "wide", "export a row for each fruitlet and a column for each visit", _run_wide
     )
     wide.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
     trees = add_command(
-        formats, "geojson", "trees for a task map, with fruit set, sizes and verdict", _run_geojson
+        formats,
+        "geojson",
+        "export trees for a task map, with fruit set, sizes and verdict",
+        _run_geojson,
     )
     trees.add_argument("out", type=Path, metavar="OUT", help="the GeoJSON file to write")
-    coco = add_command(formats, "coco", "accepted photos with masks, for labeling", _run_coco)
-    clouds = add_command(formats, "ply", "accepted photos as colored point clouds", _run_ply)
+    coco = add_command(
+        formats, "coco", "export accepted photos with masks, for labeling", _run_coco
+    )
+    clouds = add_command(formats, "ply", "export accepted photos as colored point clouds", _run_ply)
     for parser in (coco, clouds):
         parser.add_argument("out", type=Path, metavar="OUT", help="the folder to create")
     for parser in (table, coco, clouds):
@@ -129,7 +134,7 @@ def _make_color_lookup(store: ReadOnlyStore) -> ColorLookup:
         try:
             return measure_fruit_colors(store.database, capture, result)
         except FieldcamError as error:
-            narrate(f"No colors for photo {capture}: {error}")
+            narrate(f"Cannot measure the colors in photo {capture}: {error}")
             return {}
 
     return look_up
@@ -244,7 +249,7 @@ def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
             if len(skipped) == len(records):
                 raise InputError(f"No photo could be exported: {skipped[0]}")
             if not written:
-                raise InputError("No accepted photo has depth.")
+                raise InputError("None of the accepted photos has depth data.")
     for each in skipped:
         narrate(f"Skipped {each}")
     narrate(f"Wrote {format_count(written, 'file')} to {arguments.out}.")

@@ -29,7 +29,9 @@ HTML_REASON = "the report is an HTML page"
 
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `growth` command."""
-    parser = add_command(commands, "growth", "growth rates and predicted fruit set", _run_growth)
+    parser = add_command(
+        commands, "growth", "report growth rates and predicted fruit set", _run_growth
+    )
     add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
     parser.add_argument(
         "--calipers", type=Path, metavar="CSV", help="use a caliper table or workbook instead"
@@ -72,7 +74,9 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _add_crop_options(parser: Parser) -> None:
     """Add the bloom count, crop load target and trunk options used with `--calipers`."""
-    crop = parser.add_argument_group("with --calipers (a stored block uses its Setup values)")
+    crop = parser.add_argument_group(
+        "options for --calipers (a stored block uses the values from Setup)"
+    )
     crop.add_argument(
         "--bloom-clusters",
         type=parse_positive_number,
@@ -100,7 +104,7 @@ def _add_crop_options(parser: Parser) -> None:
         action="append",
         default=[],
         metavar="DATE",
-        help="the date of a thinning spray; repeatable",
+        help="the date of a thinning spray (can be repeated)",
     )
 
 

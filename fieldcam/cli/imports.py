@@ -23,9 +23,8 @@ if TYPE_CHECKING:
     from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
 
 DECIDE_HINT = (
-    "Decide on them in the app's Two days screen (V, then T). Or run again with"
-    " --accept-confirm to accept them all and let the forecast infer from the photos"
-    " which fruitlets fell."
+    "Review them on the app's Two days screen (V, then T). Or run again with --accept-confirm to"
+    " accept them all and let the forecast infer from the photos which fruitlets fell."
 )
 
 
@@ -33,7 +32,7 @@ def register_import(commands: Subparsers[Parser]) -> None:
     """Register the `import` command."""
     parser = add_command(commands, "import", "store and analyze a folder of captures", _run_import)
     parser.add_argument("folder", type=Path, metavar="DIR", help="the folder of captures")
-    whose = "the block to import into: one variety of one orchard in one season"
+    whose = "the block to import into: one variety in one orchard in one season"
     add_block(parser, whose, required=True)
     parser.add_argument(
         "--accept-confirm",

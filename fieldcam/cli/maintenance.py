@@ -133,7 +133,10 @@ def _confirm_recovery(path: Path) -> bool:
     for line in lines[:MAX_SHOWN]:
         narrate(line)
     if len(lines) > MAX_SHOWN:
-        narrate(f"{len(lines) - MAX_SHOWN} more lines. Run `fieldcam verify` to see all.")
+        narrate(
+            f"{len(lines) - MAX_SHOWN} more lines are not shown. Run `fieldcam verify` to see"
+            " them all."
+        )
     narrate(
         f"{RECOVERY_EXPLANATION} If files are still being copied here, wait for the copy to finish."
     )
@@ -227,7 +230,7 @@ def _run_backup(arguments: argparse.Namespace) -> None:
     hint = f"To add them, run `fieldcam --data OFFICE sync {target}` on the office's machine."
     if any(each.was_there for each in gone):
         raise CorruptDatabaseError(
-            f"{target} has lost images that are no longer stored here.", hint
+            f"{target} is missing images that are no longer stored on this machine.", hint
         )
     if gone:
         narrate(hint)

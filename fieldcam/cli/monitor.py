@@ -26,7 +26,7 @@ def register(commands: Subparsers[Parser]) -> None:
         "--host",
         default=LOOPBACK,
         metavar="ADDRESS",
-        help="the address to listen on, or 0.0.0.0 for all; browsers then need a code",
+        help="the address to listen on, or 0.0.0.0 for all (browsers then need an access code)",
     )
     serve.add_argument("--port", type=parse_port, default=PORT, metavar="N", help="8000")
 
@@ -77,4 +77,4 @@ def _warn_if_unreadable(data: Path) -> None:
 
 def _show_code(code: str) -> None:
     """Print to stderr the access code that the next browser must enter."""
-    narrate(f"Code for the next browser: {code[:4]} {code[4:]}")
+    narrate(f"Access code for the next browser: {code[:4]} {code[4:]}")

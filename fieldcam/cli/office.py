@@ -20,10 +20,12 @@ if TYPE_CHECKING:
 
 def _register_ingest(actions: Subparsers[Parser]) -> None:
     """Register the `office ingest`, `name` and `status` commands."""
-    parser = add_command(actions, "ingest", "ingest what the laptops have synced", _run_ingest)
+    parser = add_command(
+        actions, "ingest", "import the data that the laptops have synced", _run_ingest
+    )
     parser.add_argument("inbox", metavar="INBOX", help="the folder that the laptops sync to")
     add_database(parser)
-    parser = add_command(actions, "name", "name a device and admit its data", _run_name)
+    parser = add_command(actions, "name", "name a device and accept its data", _run_name)
     parser.add_argument("device", metavar="DEVICE", help="the first characters of its ID")
     parser.add_argument("name", type=parse_name, metavar="NAME", help="such as Crew 2")
     add_database(parser)
@@ -65,7 +67,8 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
     with open_office(database, inbox) as store:
         if is_other_office(store, inbox):
             narrate(
-                f"This inbox has receipts from another office, so {database} is a second office."
+                f"This inbox has receipts from another office, so {database} will act as a second"
+                " office."
             )
         found = ingest_inbox(store, inbox)
     for line in format_pull_result(found):
@@ -116,7 +119,10 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
     for each in found:
         if not each.name:
             key = each.device[:8]
-            yield f"{key}: unknown device; admit it with `fieldcam office name {key} NAME`"
+            yield (
+                f"{key} is an unknown device. Run `fieldcam office name {key} NAME` to accept its"
+                " data."
+            )
             continue
         seen = "nothing yet"
         if each.rows.last_at is not None:
@@ -139,7 +145,10 @@ def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
 def _register_authorize(actions: Subparsers[Parser]) -> None:
     """Register the `office authorize` command."""
     parser = add_command(
-        actions, "authorize", "print the authorized_keys line that admits a laptop", _run_authorize
+        actions,
+        "authorize",
+        "print the authorized_keys line that gives a laptop access",
+        _run_authorize,
     )
     parser.add_argument(
         "key", type=Path, metavar="KEY", help="the laptop's public key, such as id_ed25519.pub"
@@ -149,7 +158,7 @@ def _register_authorize(actions: Subparsers[Parser]) -> None:
         type=Path,
         required=True,
         metavar="DIR",
-        help="the only folder that it may access",
+        help="the only folder that the laptop may access",
     )
 
 

@@ -34,7 +34,9 @@ def register(commands: Subparsers[Parser]) -> None:
         "--status", action="store_true", help="show the sync status without syncing"
     )
     parser.add_argument(
-        "--pull", action="store_true", help="pull what other laptops and the office pushed there"
+        "--pull",
+        action="store_true",
+        help=("pull the data that other laptops and the office pushed to the remote"),
     )
     parser.add_argument(
         "--forget", action="store_true", help="stop syncing to TARGET; its files are kept"
@@ -115,7 +117,7 @@ def _push(data: Path, target: str) -> None:
     with open_store(data) as store:
         sent = show_updates(push_folder(store.folder, store.database, transport, target), "photo")
     lacks = load_remote_state(data, target, transport).lacking
-    which = "all photos that are intact here" if lacks else "all photos"
+    which = "all intact photos from this machine" if lacks else "all photos"
     label = target.removesuffix(":")
     narrate(f"{label} has {which} (checked by name and size); {sent:,} new.")
     if Path(target).is_dir():
@@ -179,11 +181,14 @@ def format_status(status: SyncStatus) -> Iterator[str]:
         yield from (f"  rejected: {reason}" for reason in each.refused)
         if each.lacking:
             files = format_count(each.lacking, "image file")
-            yield f"  {files} missing or corrupted there: the next sync sends those that are"
-            yield "  intact here, and `fieldcam verify` lists the others"
+            yield (
+                f"  {files} missing or corrupted on the remote. The next sync resends files that"
+                " are"
+            )
+            yield "  intact on this machine, and `fieldcam verify` lists the others."
         if each.let_go:
             files = format_count(each.let_go, "image file")
-            yield f"  {files} missing there: stored at the office and no longer here"
+            yield f"  {files} missing on the remote (now stored only at the office)"
 
 
 def _format_reached(target: RemoteStatus) -> str:

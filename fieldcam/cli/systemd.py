@@ -55,9 +55,11 @@ def register(commands: Subparsers[Parser]) -> None:
     for command in (install, remove):
         command.add_argument("--root", type=Path, default=SYSTEM, metavar="DIR", help=root_help)
     add_command(actions, "print", "print the files that would be installed", _run_print)
-    notify = add_command(actions, "notify", "pass a unit's outcome to the app", _run_notify)
+    notify = add_command(
+        actions, "notify", "report a systemd unit's result to the app", _run_notify
+    )
     notify.add_argument(
-        "unit", help="the unit's name; systemd's MONITOR_ variables give the outcome"
+        "unit", help="the unit's name (the result is read from systemd's MONITOR_ variables)"
     )
 
 

@@ -47,7 +47,7 @@ SPRAYS = (("ATS", "1.5 %"), ("6-BA", "150 ppm"))
 CHECKED = (2, 11, 23, 34)
 """The clusters that were also measured by caliper on the first and last visits."""
 LOST_NOTE = "the tag was lost and replaced by this one"
-FROST_NOTE = "Brown inside: frost on the night before May 26."
+FROST_NOTE = "The fruit is brown inside after frost on the night of May 25."
 
 
 @dataclass(slots=True)

@@ -76,7 +76,8 @@ def _find_camera(
     camera = None if in_use is None else load_cached_camera(in_use, size_px)
     if camera is None or camera.calibration != calibration:
         raise CalibrationError(
-            "It has no stored calibration, and the one used to analyze it is no longer current."
+            "The photo has no stored calibration, and the one used to analyze it is no longer"
+            " current."
         )
     return camera
 

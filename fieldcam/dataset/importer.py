@@ -262,7 +262,7 @@ def _analyze_pair(
     event = recorder.analyze(reader, stored.pending, view.get_expectation(file.tag_id), retryable)
     if isinstance(event, VerdictReady):
         return ImportOutcome(file, stored.storage, event.verdict, repaired=stored.repaired)
-    problem = f"It was stored but not analyzed: {event.error.message}"
+    problem = f"The pair was stored but not analyzed: {event.error.message}"
     failed = isinstance(event.error, AnalysisError)
     return ImportOutcome(
         file, stored.storage, problem=problem, analysis_failed=failed, repaired=stored.repaired

@@ -156,7 +156,7 @@ def pair_images(
     for shared, side, path in images:
         first = by_key.setdefault(shared, {}).setdefault(side, path)
         if first is not path:
-            text = f"{path.name} and {first.name} are the same view."
+            text = f"{path.name} and {first.name} are images of the same view."
             problems.append(FolderProblem(path, text))
     for sides in by_key.values():
         if len(sides) == 1:

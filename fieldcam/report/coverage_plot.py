@@ -54,7 +54,7 @@ def draw_coverage(result: CalibrationResult) -> ImageU8:
 
 def _draw_camera(canvas: Canvas, panel: Rect, result: CalibrationResult, side: str) -> None:
     """Draw where one camera saw board corners and which image areas were not covered."""
-    title = f"{side} camera: corners of {len(result.kept)} views"
+    title = f"{side} camera: corners found in {len(result.kept)} views"
     canvas.text((panel.x0, panel.y0 - 12), title, TEXT, INK)
     unseen = {cell[1:] for cell in result.coverage.missing_cells if cell.side == side}
     xs = [panel.x0 + edge * (panel.x1 - panel.x0) for edge in COLUMN_EDGES]

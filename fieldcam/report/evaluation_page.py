@@ -34,18 +34,19 @@ from fieldcam.report.page import Html, bullet_list, element, figure, render_page
 
 NO_VALUE = "\N{EN DASH}"
 METHOD_LABELS = {
-    Association.GEOMETRY: "geometry (fieldcam)",
-    Association.PAPER: "ICP (paper)",
-    Association.SIZE_ORDER: "size order",
+    Association.GEOMETRY: "matched by 3D position (fieldcam)",
+    Association.PAPER: "matched by ICP registration (paper)",
+    Association.SIZE_ORDER: "matched by size order",
 }
 PAPER_SIZES = (
-    "Paper, range over six data sets and all days: MAE 0.597–0.739 mm, MAPE 7.9–10.2%,"
-    " sized 84.9–95.7%, R² 0.724–0.899."
+    "The paper reports these ranges over six data sets and all days: MAE 0.597–0.739 mm, MAPE"
+    " 7.9–10.2%, 84.9–95.7% of fruitlets sized, and R² 0.724–0.899."
 )
 PAPER_FORECASTS = (
-    "Paper, mean over six data sets: AAPD 3.75 points with known association and 3.33 end"
-    " to end, association precision 92.2% and recall 76.1%. By size order: 4.52 points,"
-    " 46.1% and 43.6%. With SGBM stereo: 10.5 and 10.9 points, 83.6% and 47.6%."
+    "Averaged over six data sets, the paper reports an AAPD of 3.75 points with fruitlets"
+    " matched by name and 3.33 with automatic matching, whose precision is 92.2% and recall"
+    " 76.1%. Matching by size order gives 4.52 points, 46.1% and 43.6%. SGBM stereo gives 10.5"
+    " and 10.9 points, 83.6% and 47.6%."
 )
 METHOD = (
     "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
@@ -55,11 +56,11 @@ METHOD = (
     " excluded from all statistics except the percentage sized.",
     "R² is for a linear fit of camera sizes against caliper sizes, as in the paper. It"
     " ignores bias and scale, so also check the bias and the limits of agreement.",
-    "Association is scored between consecutive visits, for fruitlets sized on both."
-    " Precision is the percentage of matches that are correct. Recall is the percentage"
-    " of possible matches that were found.",
-    "Known association tracks fruitlets by name and takes dropped fruit from the caliper"
-    " table. End to end uses only the photos.",
+    "Matching is scored between consecutive visits, for fruitlets that were sized on both."
+    " Precision is the percentage of matches that are correct. Recall is the percentage of"
+    " possible matches that were found.",
+    "Matching by name (the paper's known association) takes dropped fruit from the caliper"
+    " table. Automatic matching (the paper's end-to-end method) uses only the photos.",
     "AAPD is the absolute difference between the camera's and the calipers' drop"
     " rates, in percentage points.",
     f"The 95% limits of agreement require at least {MIN_PAIRS_FOR_LIMITS} sizes.",
@@ -163,7 +164,7 @@ def _size_row(visit: str, score: SizingScore) -> list[str]:
 
 def _forecast_section(found: Sequence[Evaluation]) -> Html:
     """Return the page section that compares forecasts and fruitlet matching accuracy."""
-    head = ["Association", "Set", "Drop", "AAPD", "Precision", "Recall"]
+    head = ["Method", "Set", "Drop", "AAPD", "Precision", "Recall"]
     rows = [row for each in found for row in _forecast_rows(each)]
     return section(
         "Forecast and association",
@@ -180,7 +181,7 @@ def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
         affix = f", {each.name}" if len(found.result_sets) > 1 else ""
         known = aapd(each.known_persist_pct, found.persist_pct)
         yield [
-            f"known (by name){affix}",
+            f"matched by name{affix}",
             *_format_set_and_drop(each.known_persist_pct),
             _format_number(known, 1),
             "",
@@ -224,7 +225,9 @@ def _fate_section(found: Sequence[Evaluation]) -> Html:
                     rows += [[f"{each.block}, {scores.name}"], *_fate_rows(run.fates)]
     if not rows:
         return Html("")
-    about = "Fruitlets missing from a visit's photos, checked against the caliper table."
+    about = (
+        "This table checks the fruitlets missing from a visit's photos against the caliper table."
+    )
     head = ["Classified as", "Cases", "Correct", "Accuracy"]
     return section("Fallen or not seen", element("p", about, "quiet"), table(head, rows, "<>>>"))
 

@@ -81,9 +81,9 @@ MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
 SIZE_IN = (5.4, 2.8)
 BIN_MM = 1.0
 UNTAGGED_METHOD = (
-    "Based on Michigan State University's Fruitlet Size Distribution model: each walk"
-    " measures different clusters, and fruitlets that lag behind the large ones will"
-    " drop.",
+    "The forecast is based on Michigan State University's Fruitlet Size Distribution model. Each"
+    " walk measures different clusters, and fruitlets that lag behind the large ones are"
+    " predicted to drop.",
     "The first walk's sizes predict the size distributions of stalled and growing"
     " fruitlets on the second walk. The proportions of the two groups are fitted by"
     " maximum likelihood.",
@@ -174,11 +174,11 @@ def _counts_table(report: GrowthReport) -> Html:
         ["Predicted to set", str(counts.persist)],
         ["Predicted to drop", f"{counts.abscise} ({counts.fallen} already dropped)"],
         ["No growth rate (excluded)", str(counts.not_seen)],
-        ["Others with no first size or an outlier (excluded)", str(forecast.ignored)],
+        ["Excluded (outliers, or not sized on the first visit)", str(forecast.ignored)],
         ["Predicted fruit set", format_set(forecast)],
         [f"Reference rate ({reference.n} fastest)", f"{reference.rate_mm_per_day:.2f} mm/day"],
         ["Cutoff", f"{reference.cutoff_mm_per_day:.2f} mm/day"],
-        ["Simpler method: size order", format_percent(report.by_size_order.set_pct)],
+        ["Simpler method: matching by size order", format_percent(report.by_size_order.set_pct)],
     ]
     if report.untagged is not None:
         rows.append(["Simpler method: size distribution", format_set(report.untagged.forecast)])
@@ -214,7 +214,10 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
     plot = plot_tree_map(trees)
     if plot is None:
         return Html("")
-    caption = "Predicted fruit per tree. A tree often has too few clusters for a recommendation."
+    caption = (
+        "This table shows the predicted fruit per tree. A single tree often has too few clusters"
+        " for a recommendation."
+    )
     if unplaced := [tree.label for tree in trees if tree.location is None]:
         caption += f" Location unknown: {', '.join(unplaced)}."
     return section("By tree", figure(plot, caption))
@@ -232,7 +235,8 @@ def _match_section(forecast: Forecast) -> Html:
     if not items:
         return Html("")
     about = (
-        "Fruitlets that may be mismatched between visits, by tag and number, least certain first."
+        "These fruitlets may be mismatched between visits. They are listed by tag and number,"
+        " with the least certain first."
     )
     return section("Uncertain matches", element("p", about, "quiet"), bullet_list(items, "columns"))
 
@@ -246,8 +250,8 @@ def _cluster_section(report: GrowthReport, thumbnails: Mapping[int, bytes]) -> H
     ]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized", "Points"]
     about = (
-        "The most influential clusters come first. The Points column is the block's fruit"
-        " set with the cluster minus its fruit set without it."
+        "The most influential clusters come first. The Points column shows how many percentage"
+        " points each cluster adds to the block's predicted fruit set."
     )
     columns = "<<>>>>"
     if thumbnails:

@@ -40,8 +40,8 @@ _OBSTACLES = {
         "Enter the target crop load (fruit/tree) in Setup, or pass --target with a caliper table."
     ),
     Cause.NO_FORECAST: (
-        "No fruitlet from the first visit has a size on both of the visits compared. Measure the"
-        " same fruitlets again."
+        "None of the fruitlets from the first visit was measured on both dates. Measure the same"
+        " fruitlets again."
     ),
     Cause.UNDECIDED_BY_SIZES: (
         "The sizes do not yet separate growing fruitlets from stalled ones. Walk the block again in"
@@ -51,8 +51,8 @@ _OBSTACLES = {
         "Too few clusters were measured on both visits ({value:g}). Measure at least {limit:g}."
     ),
     Cause.TOO_FEW_FRUITLETS: (
-        "The reference growth rate needs {limit:g} fruitlets with a size on both visits,"
-        " but has only {value:g}. Measure more clusters."
+        "The reference growth rate requires {limit:g} fruitlets measured on both visits, but"
+        " there are only {value:g}. Measure more clusters."
     ),
     Cause.SHORT_INTERVAL: (
         "The visits are too close together to tell growth from measurement error. Measure again at"
@@ -76,8 +76,8 @@ _OBSTACLES = {
         " measure those fruitlets again."
     ),
     Cause.MANY_TYPOS: (
-        "{value:g} sizes disagree with the same fruitlet's other sizes. Check the dates of the"
-        " visits and the cells named in the warnings."
+        "{value:g} sizes are inconsistent with other sizes of the same fruitlet. Check the dates"
+        " of the visits and the cells named in the warnings."
     ),
     Cause.SUSPECT_TREE: (
         "The advice depends on a tree whose sizes look wrong. Check the tree named in the warnings,"
@@ -88,8 +88,8 @@ _OBSTACLES = {
         " fruit/tree). Mark them as fallen, or photograph them from another side."
     ),
     Cause.UNCERTAIN_MATCHES: (
-        "The advice changes without the uncertain matches ({value:.0f} fruit/tree). Review them on"
-        " the Growth screen (M)."
+        "The advice changes if the uncertain matches are excluded ({value:.0f} fruit/tree)."
+        " Review them on the Growth screen (M)."
     ),
     Cause.UNUSUAL_TREE: (
         "The advice depends on a bloom count or trunk size that is far from those of the"
@@ -98,9 +98,9 @@ _OBSTACLES = {
 }
 _ASSUMPTIONS = {
     Assumption.WITHOUT_UNCERTAIN_MATCHES: "Without uncertain matches",
-    Assumption.LOWER_CUTOFF: "If all near the cutoff set",
-    Assumption.HIGHER_CUTOFF: "If all near the cutoff drop",
-    Assumption.UNSEEN_FELL: "If all not seen have fallen",
+    Assumption.LOWER_CUTOFF: "If borderline fruitlets set",
+    Assumption.HIGHER_CUTOFF: "If borderline fruitlets drop",
+    Assumption.UNSEEN_FELL: "If unseen fruitlets fell",
 }
 
 
@@ -141,7 +141,7 @@ def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
         time = (
             "There is still time to tag them and measure them twice."
             if evidence.has_time_to_remeasure
-            else "There is no time for that before thinners stop working; hand-thin if needed."
+            else "There is no time for that before thinners stop working. Hand-thin if needed."
         )
         return f"The confidence interval is too wide to decide; you need about {more}. {time}"
     return _OBSTACLES[obstacle.cause].format(value=obstacle.value, limit=obstacle.limit)
@@ -154,11 +154,15 @@ def _how_to_thin(evidence: Evidence) -> str:
         return f"Thinners work until the fruitlets reach {THINNING_LIMIT_MM:g} mm."
     if window.closes_on is None:
         return (
-            f"Hand-thin: at {window.diameter_mm:.1f} mm the fruitlets are too large for thinners."
+            f"Thin by hand. At {window.diameter_mm:.1f} mm, the fruitlets are too large for"
+            " chemical thinners."
         )
     if window.is_open(evidence.earliest_action):
         return f"Thinners work until about {format_day(window.closes_on)}."
-    return f"Hand-thin: thinners worked only until about {format_day(window.closes_on)}."
+    return (
+        "Thin by hand. Chemical thinners were effective only until about"
+        f" {format_day(window.closes_on)}."
+    )
 
 
 def format_day(day: date) -> str:
@@ -226,11 +230,15 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
     )
     if (window := report.recommendation.evidence.window) is not None:
         yield format_window(window)
-    simpler = f"Simpler methods: {format_percent(report.by_size_order.set_pct)} by size order"
+    simpler = (
+        f"Simpler methods predict {format_percent(report.by_size_order.set_pct)} by size order"
+    )
     by_sizes = report.untagged
     if forecast.set_pct is not None:
         yield (
-            simpler if by_sizes is None else f"{simpler}, {format_set(by_sizes.forecast)} by sizes"
+            simpler
+            if by_sizes is None
+            else f"{simpler}, {format_set(by_sizes.forecast)} from sizes alone"
         )
 
 
@@ -238,7 +246,7 @@ def format_window(window: ThinningWindow) -> str:
     """Return the size of the persisting fruitlets, and when they outgrow chemical thinners."""
     when = "" if window.closes_on is None else f", about {format_day(window.closes_on)}"
     return (
-        f"Setting fruit measure {window.diameter_mm:.1f} mm; thinners weaken at"
+        f"Fruit that will set are {window.diameter_mm:.1f} mm; thinners weaken at"
         f" {THINNING_LIMIT_MM:g} mm{when}"
     )
 
@@ -271,8 +279,8 @@ def untagged_lines(report: UntaggedReport) -> Iterator[str]:
         yield f"{format_day(walk.day)}: {clusters}, {fruitlets}, mean {sizes.mean():.1f} mm"
     if not forecast.undecided:
         yield (
-            f"Setting fruit grew {forecast.fast_mm_per_day:.2f} mm/day,"
-            f" the others {forecast.slow_mm_per_day:.2f}"
+            f"Fruit that will set grew {forecast.fast_mm_per_day:.2f} mm/day; the others grew"
+            f" {forecast.slow_mm_per_day:.2f}"
         )
         yield (
             f"By MSU's published rule, {forecast.set_by_half_pct:.0f}% of the current fruit"

@@ -54,7 +54,7 @@ def format_flag(flagged: FlaggedSize) -> str:
         case GrowthFlag.MATCH:
             return f"{flagged.value * 100:.0f}% sure on {flagged.day}"
         case GrowthFlag.GROWTH:
-            return f"implausible {flagged.value:.1f} mm/day up to {flagged.day}"
+            return f"grew an implausible {flagged.value:.1f} mm/day up to {flagged.day}"
         case GrowthFlag.SHRUNK:
             return f"shrank by an implausible {flagged.value:.1f} mm by {flagged.day}"
 
@@ -85,8 +85,8 @@ def _format_timing_warning(warning: warnings.TimingWarning) -> str:
     match warning:
         case warnings.ShortInterval(days):
             return (
-                f"The two visits are {format_count(round(days), 'day')} apart. Growth over"
-                f" less than {MIN_DAYS} days is within measurement error."
+                f"The two visits are {format_count(round(days), 'day')} apart. Over less than"
+                f" {MIN_DAYS} days, growth cannot be told from measurement error."
             )
         case warnings.SmallFruitlets(mean_mm):
             return (
@@ -95,7 +95,7 @@ def _format_timing_warning(warning: warnings.TimingWarning) -> str:
             )
         case warnings.FirstInterval():
             return (
-                "This is the block's first interval, and early growth can be misleading."
+                "These are the block's first two visits, and early growth can be misleading."
                 " Measure once more before deciding."
             )
         case warnings.SoonAfterSpray(elapsed, visit):
@@ -126,9 +126,9 @@ def _format_sample_warning(warning: warnings.SampleWarning) -> str:
             )
         case warnings.ManyNotSeen(not_seen, initial):
             return (
-                f"Excluded for lack of a size on one of the two visits: {not_seen} of"
-                f" {format_count(initial, 'fruitlet')}. Excluding more than"
-                f" {MAX_NOT_SEEN:.0%} makes the forecast unreliable."
+                f"The forecast excludes {not_seen} of {format_count(initial, 'fruitlet')} that"
+                f" were not sized on both visits. Excluding more than {MAX_NOT_SEEN:.0%} makes it"
+                " unreliable."
             )
         case warnings.ClustersMissed(initial, missed):
             counts = ", ".join(f"{count} on {visit}" for visit, count in missed.items())
@@ -138,13 +138,13 @@ def _format_sample_warning(warning: warnings.SampleWarning) -> str:
             )
         case warnings.ClustersAdded(clusters):
             return (
-                f"Added after the first visit: {format_count(clusters, 'cluster')}, whose"
-                " fruitlets count as new and are excluded."
+                f"The forecast excludes the fruitlets of {format_count(clusters, 'cluster')}"
+                " added after the first visit."
             )
         case warnings.NoFirstSize(visit, fruitlets):
             return (
-                f"Excluded for lack of a size on the first visit ({visit}):"
-                f" {format_count(len(fruitlets), 'fruitlet')} ({_format_fruitlets(fruitlets)})."
+                f"The forecast excludes {format_count(len(fruitlets), 'fruitlet')} that had no"
+                f" size on the first visit ({visit}): {_format_fruitlets(fruitlets)}."
             )
 
 
@@ -186,9 +186,10 @@ def _format_growth_warning(warning: warnings.GrowthWarning) -> str:
             )
         case warnings.SizeOrderDiffers(set_pct, other_pct):
             return (
-                f"Matching by size order predicts {other_pct:.0f}% fruit set, a difference of"
-                f" {abs(set_pct - other_pct):.0f} points. Size order is wrong where fruitlets"
-                " dropped or were hidden, and the forecast is wrong where they were mismatched."
+                f"Matching fruitlets by size order predicts {other_pct:.0f}% fruit set, a"
+                f" difference of {abs(set_pct - other_pct):.0f} points. That method fails when"
+                " fruitlets drop or are hidden, while the main forecast is affected by"
+                " mismatched fruitlets."
             )
 
 
@@ -197,14 +198,14 @@ def _format_odd_growth(warning: warnings.OddGrowth) -> Iterator[str]:
     if too_fast := warning.too_fast:
         yield (
             f"{format_count(len(too_fast), 'fruitlet')} grew more than {MAX_MM_PER_DAY} mm/day,"
-            " which is implausible (excluded because a size must be wrong):"
-            f" {_format_fruitlets(too_fast)}."
+            f" which is implausible: {_format_fruitlets(too_fast)}. Such fruitlets are excluded"
+            " because one of their sizes must be wrong."
         )
     if shrunk := warning.shrunk:
         yield (
-            f"{format_count(len(shrunk), 'fruitlet')} shrank by more than the measurement error,"
-            " which is implausible (counted as dropping, but a size or the match may be wrong):"
-            f" {_format_fruitlets(shrunk)}."
+            f"{format_count(len(shrunk), 'fruitlet')} shrank by more than the measurement error:"
+            f" {_format_fruitlets(shrunk)}. Such fruitlets count as dropping, but a size or a"
+            " match may be wrong."
         )
 
 
@@ -213,7 +214,7 @@ def _format_tag_warning(warning: warnings.TagWarning) -> str:
     match warning:
         case warnings.MixedUpClusters(tags):
             return (
-                f"Fruitlets in {format_count(len(tags), 'cluster')} shrank by more than any"
+                f"Fruitlets in {format_count(len(tags), 'cluster')} shrank by far more than the"
                 f" measurement error. Was a tag moved or swapped? See tag {_format_list(tags)}."
             )
         case warnings.EmptiedClusters(tags, start, end, source):

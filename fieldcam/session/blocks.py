@@ -106,7 +106,9 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     if removed:
         summary += [f"Removed {_format_trees(removed.values())}.", *effects]
     if kept_tags:
-        summary.append(f"Kept {format_count(len(kept_tags), 'photographed tag')} not on the route.")
+        summary.append(
+            f"Kept {format_count(len(kept_tags), 'photographed tag')} that the route does not list."
+        )
     return " ".join(summary)
 
 
@@ -153,7 +155,7 @@ def _describe_effect_on_settings(
     unused = [removed[tree] for tree in measured if tree not in successors]
     messages = []
     if moved:
-        messages.append(f"Bloom counts and girths move from {_format_trees(moved)}.")
+        messages.append(f"Bloom counts and girths are carried over from {_format_trees(moved)}.")
     if unused:
         messages.append(
             f"The bloom counts and girths of {_format_trees(unused)} are no longer used."

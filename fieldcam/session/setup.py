@@ -87,7 +87,7 @@ def format_clock_warning(day: date, walked: Iterable[date]) -> str | None:
         reason = ", which is before this version of fieldcam was released"
     else:
         return None
-    return f"The clock says {format_day(day)}{reason}. Is today {format_day(day)}?"
+    return f"The computer's date is {format_day(day)}{reason}. Is today {format_day(day)}?"
 
 
 def format_season_warning(block: str, day: date, walked: Iterable[date]) -> str | None:
@@ -275,7 +275,11 @@ class WalkSetup:
                 "This block has tags. Create another block to walk without tags."
             )
         self._store.append(BlockSetting(block, Setting.WITHOUT_TAGS, float(wanted)))
-        return "Photograph any clusters, about 120 per walk." if wanted else "The block uses tags."
+        return (
+            "Photograph any clusters, about 120 per walk."
+            if wanted
+            else ("The block now uses tags.")
+        )
 
     @property
     def walk_key(self) -> tuple[EntryId | None, float | None]:
@@ -421,4 +425,4 @@ def format_typical_load(variety: str) -> str:
     known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
     if known is None:
         return ""
-    return f" Typical for young {known} trees: {USUAL_PER_CM2[known]}."
+    return f" The typical value for young {known} trees is {USUAL_PER_CM2[known]}."

@@ -201,7 +201,9 @@ class LiveWalk:
         """Raise CommandRefusedError if a photo of the current cluster is still being taken."""
         shot = self._in_flight
         if shot is not None and shot.expectation.tag_id == self._view.get_current_tag():
-            raise CommandRefusedError("A photo is being taken here. Decide when it appears.")
+            raise CommandRefusedError(
+                "A photo of this cluster is being taken. Wait until it appears."
+            )
 
     def _run(self) -> None:
         """Run queued tasks in the walk's thread, publishing the state when the queue is empty.

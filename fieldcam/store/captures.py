@@ -240,7 +240,7 @@ def _decode_image(side: str, name: str, content: bytes, decode: Decode) -> Image
     """Verify an image's bytes against the hash in its file name, then decode them."""
     if sha256(content).hexdigest() != name.partition(".")[0]:
         raise ImageReadError(
-            f"The {side} image of this photo is corrupted: its checksum does not match.",
+            f"The {side} image of this photo is corrupted (its checksum does not match).",
             "Import the original again, or restore it from a copy of the data folder.",
         )
     return decode(content, name)

@@ -179,7 +179,7 @@ def resolve_data_path(option: Path | None, kind: DataKind = DataKind.FIELD) -> P
     path = find_data_path(option, kind)
     if path is None:
         raise StorageError(
-            "This user has no home folder for the data.",
+            "There is no home folder in which to store the data.",
             f"Specify a folder with --data or {DATA_VARIABLE}.",
         )
     return _require_folder(path)

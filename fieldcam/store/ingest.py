@@ -72,7 +72,9 @@ class IngestResult:
             more = f" and {format_count(others, 'other')}" if others else ""
             parts.append(f"row {self.invalid[0]}{more}: invalid")
         if awaited := self.rows[RowOutcome.DEFERRED]:
-            parts.append(f"{format_count(awaited, 'row')}: referenced rows are missing")
+            parts.append(
+                f"{format_count(awaited, 'row')} waiting for related rows that have not arrived"
+            )
         return "; ".join(parts)
 
 

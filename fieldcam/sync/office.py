@@ -52,7 +52,7 @@ from fieldcam.sync.transport import FolderTransport, Inbox
 from fieldcam.types import DataKind, EntryId
 
 ARRIVED_BEFORE_NAMING = (
-    "data that arrived before it was named; run `fieldcam office ingest` on that inbox"
+    "data that arrived before the device was named; run `fieldcam office ingest` on that inbox"
 )
 RRSYNC = "/usr/bin/rrsync"
 """Ships with rsync on Debian and Ubuntu, and rejects any path outside its folder."""

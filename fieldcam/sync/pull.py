@@ -40,7 +40,7 @@ LOGS_PER_BATCH = 20
 """The number of logs fetched together, which takes up to 60 MB."""
 MAX_PROBED_LOGS = 5
 """The number of logs read to detect a remote's kind of data."""
-UNNAMED = "the office does not know this device"
+UNNAMED = "this device is not registered at the office"
 NO_FILE = "it is a link or cannot be read"
 MISNAMED = "its file name is invalid"
 TOO_LARGE = "it is too large"

@@ -139,7 +139,7 @@ def load_remote_state(data: Path, target: str, transport: Transport) -> RemoteSt
     if remote_id in known or not any(known) or is_mounted(Path(target)):
         return load_state(data, target, remote_id)
     raise RemoteUnreachableError(
-        f"{target} is not the folder that was synced to before: its {REMOTE_ID_NAME} file is"
+        f"{target} is not the folder used for earlier syncs, because its {REMOTE_ID_NAME} file is"
         " missing or different. Nothing was written.",
         f"Plug in or mount the drive. If it is a new one, run `fieldcam sync {target}"
         " --forget` and sync again.",

@@ -55,8 +55,8 @@ from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import Models
 
 LOG_LINES = 500
-QUIT_HINT = "Q quits (Ctrl+Q from anywhere). The walk resumes here on the next start."
-QUIT_QUESTION = "Quit the walk? It resumes here on the next start."
+QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
+QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
 WALK_ACTIONS = (
     "route",
     "aim",
@@ -122,8 +122,8 @@ class NavigationGuard:
                 self._app.call_later(self._app.run_action, binding.action, active.node)
 
         question = (
-            f"{binding.tooltip or binding.description}?\n"
-            f"{format_key(binding.key)} opened this screen, but here it changes data."
+            f"{binding.tooltip or binding.description}?\nYou pressed {format_key(binding.key)} to"
+            " open this screen, but here that key changes data."
         )
         self._app.push_screen(ConfirmDialog(question), run_if_confirmed)
 
@@ -238,7 +238,7 @@ class FieldcamApp(NavigationApp):
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
             Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
-            Binding("v", "cluster", "Cluster", tooltip="Cluster: photos of all days"),
+            Binding("v", "cluster", "Cluster", tooltip="Cluster: photos from all days"),
             Binding("b", "block", "Block", tooltip="Block: sizes, missing clusters"),
             Binding("i", "device", "Device", tooltip="Device: camera, disk, networks"),
             Binding("e", "set_up", "Set-up", show=False, tooltip="Setup: block, route, sprays"),

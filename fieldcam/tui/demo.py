@@ -46,8 +46,12 @@ from fieldcam.types.state import WalkState, WorkerConfig
 from fieldcam.vision.model_registry import find_models
 
 FAULT_TEXTS = {
-    CameraFault.UNPLUGGED: ("unplug it", "The camera is unplugged.", "Stays off until plugged in"),
-    CameraFault.SLOW: ("time out", "The next photo will time out.", "Misses the next photo"),
+    CameraFault.UNPLUGGED: (
+        "unplug it",
+        "The camera is unplugged.",
+        ("Stays off until you plug it in"),
+    ),
+    CameraFault.SLOW: ("time out", "The next photo will time out.", "The next photo times out"),
     CameraFault.DARK: ("no flash", "The next photo will be dark.", "The next photo is too dark"),
     CameraFault.BLURRED: (
         "shake it",
@@ -57,18 +61,18 @@ FAULT_TEXTS = {
     CameraFault.MISPAIRED: (
         "desynchronize",
         "The next photo's images will be out of sync.",
-        "Left and right are out of sync",
+        "The images are out of sync",
     ),
     CameraFault.SWAPPED_CAMERAS: (
         "swap left and right",
         "The next photo's images will be swapped.",
-        "Left and right are swapped",
+        "The images are swapped",
     ),
 }
 """The name, confirmation message and description of each simulated fault."""
 RENDERING_NOTICE = "Rendering the first demo photo, which takes a few seconds …"
 DELAY_NOTICE = "The demo is rendering the photo. A real camera is faster."
-NEXT_DAY_HINT = "Restart the demo to continue with its next day."
+NEXT_DAY_HINT = "Restart the demo to continue with the next day."
 Days = dict[date, list[CaptureFile]]
 
 

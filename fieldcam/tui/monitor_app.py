@@ -36,7 +36,7 @@ class MonitorApp(BaseApp[None]):
         super().__init__()
         self._start, self._parent_pid = start, os.getppid()
         self._stop: Callable[[], None] | None = None
-        self._latest: WalkState | NoWalk = NoWalk("Looking for the walk.")
+        self._latest: WalkState | NoWalk = NoWalk("Looking for a running walk …")
         self._preview: Previewed | None = None
         for theme in (DARK, LIGHT):
             self.register_theme(theme)

@@ -12,11 +12,11 @@ from fieldcam.tui.keys import KeyCommand, list_key_commands
 FIRST_COMMANDS = (
     ("Route", "Go to any tree or cluster", "route"),
     ("Aim", "Live view from the camera", "aim"),
-    ("Learn a remote key", "Use your own button as the shutter", "learn_key"),
+    ("Set up a remote shutter button", "Use your own button as the shutter", "learn_key"),
 )
 """The name, description and action of the commands listed before the camera's own."""
 OTHER_COMMANDS = (
-    ("Cluster", "Photos and sizes of all days", "cluster"),
+    ("Cluster", "Photos and sizes from all days", "cluster"),
     ("Two days", "Match fruitlets between days", "two_days"),
     ("Block", "Sizes by day, missing clusters", "block"),
     ("Growth", "Predicted fruit set of the block", "growth"),

@@ -25,7 +25,8 @@ MANIFEST_SCHEMA = 1
 BUNDLED_FOLDER = Path(__file__).parents[1] / "models_onnx"
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 BUNDLED_NETWORKS_NOTICE = (
-    "The bundled networks were trained on daylight photos with synthetic masks and flash."
+    "The bundled networks were trained on daylight photos, with synthetic masks and simulated"
+    " flash."
 )
 CUSTOM_NETWORKS_NOTICE = "Sizes are measured with custom networks."
 

@@ -74,7 +74,7 @@ MIN_FOUND = 0.4
 """If a smaller fraction of patches is matched, the two images show different scenes."""
 SWAPPED_FRACTION = 0.7
 MISPAIRED_SPREAD_PX = 4.0
-DRIFT_TEXT = "The cameras have shifted: recalibrate with `fieldcam calibrate`."
+DRIFT_TEXT = "The cameras have shifted. Recalibrate with `fieldcam calibrate`."
 MIN_FRUIT_BRIGHTNESS = 50.0
 MIN_WHITE_LEVEL = 50.0
 """Applies if no fruitlet was detected."""
@@ -113,15 +113,15 @@ def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iter
     """Check that an object, named by `subject`, is at a range where sizing works."""
     if range_mm < NEAREST_MM:
         yield retake(
-            ReasonCode.TOO_NEAR, f"The {subject} is {range_mm / 10:.0f} cm away: step back."
+            ReasonCode.TOO_NEAR, f"The {subject} is {range_mm / 10:.0f} cm away. Step back."
         )
     if range_mm > FARTHEST_MM:
         yield retake(
-            ReasonCode.TOO_FAR, f"The {subject} is {range_mm / 10:.0f} cm away: move closer."
+            ReasonCode.TOO_FAR, f"The {subject} is {range_mm / 10:.0f} cm away. Move closer."
         )
     elif calibration.focal_px < MIN_PX_PER_MM * range_mm:
         resolution = calibration.px_per_mm(range_mm)
-        text = f"Low resolution: {resolution:.1f} px/mm, need {MIN_PX_PER_MM}."
+        text = f"The resolution is {resolution:.1f} px/mm, below {MIN_PX_PER_MM}."
         yield retake(ReasonCode.TOO_COARSE, f"{text} Move closer or turn binning off.")
 
 
@@ -133,7 +133,7 @@ def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iter
     if len(unsure_px) > MAX_UNCERTAIN_RATIO * len(evidence.target):
         places = format_count(len(unsure_px), "spot")
         where = "in the cluster" if evidence.tag is None else "near the tag"
-        text = f"{places} {where} may be unmeasured fruit: check the count."
+        text = f"{places} {where} may be unmeasured fruit. Check the count."
         yield confirm(ReasonCode.UNCERTAIN_FRUIT, text)
 
 
@@ -220,7 +220,7 @@ def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> floa
 
 SWAPPED = retake(
     ReasonCode.SWAPPED_CAMERAS,
-    "Left and right are swapped: check the cables and the names (USB camera: camera.toml).",
+    "The left and right cameras are swapped. Check the cables and the file names or camera.toml.",
 )
 MISPAIRED = retake(
     ReasonCode.MISPAIRED, "The left and right images are out of sync. Retake the photo."
@@ -272,8 +272,8 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
     """Suggest that the printed tag may have a different size than the configured one."""
     measured_mm = printed_mm * (1 + remove_size_bias(size_error))
     return (
-        f"The tag measures {measured_mm:.1f} mm but is set to {printed_mm:g} mm. If its"
-        " printed size differs, correct it in Setup. Otherwise: "
+        f"The tag measures {measured_mm:.1f} mm but is set to {printed_mm:g} mm. If its printed"
+        " size differs, correct it in Setup. Otherwise: "
     )
 
 
@@ -309,7 +309,7 @@ def judge_pairing(matches: PatchMatches) -> Finding | None:
 
 
 OTHER_CAMERA = confirm(
-    ReasonCode.OTHER_CAMERA, "The calibration is for another camera: run `fieldcam calibrate`."
+    ReasonCode.OTHER_CAMERA, "The calibration is for another camera. Run `fieldcam calibrate`."
 )
 
 
@@ -355,7 +355,7 @@ def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
         subject = f"The {evidence.torn[0]} image is"
         if len(evidence.torn) > 1:
             subject = "Both images are"
-        yield retake(ReasonCode.TORN, f"{subject} incomplete (corrupted file): retake the photo.")
+        yield retake(ReasonCode.TORN, f"{subject} incomplete (corrupted file). Retake the photo.")
 
 
 def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
@@ -364,14 +364,14 @@ def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
         what = "photo" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
         yield retake(
             ReasonCode.TOO_DARK,
-            f"The {what} is too dark: move closer or check the flash.",
+            f"The {what} is too dark. Move closer or check the flash.",
         )
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
-        yield retake(ReasonCode.TOO_DARK, "The right image is too dark: check its lens and flash.")
+        yield retake(ReasonCode.TOO_DARK, "The right image is too dark. Check its lens and flash.")
     if quality.clipped_fraction > _get_clipping_limit(quality):
-        yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed: lower the exposure.")
+        yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed. Lower the exposure.")
     if _is_blurred(quality):
-        yield retake(ReasonCode.BLURRED, "The photo is blurred: hold still and wipe the lens.")
+        yield retake(ReasonCode.BLURRED, "The photo is blurred. Hold still and wipe the lens.")
 
 
 def _is_too_dark(quality: Quality) -> bool:
@@ -417,7 +417,9 @@ def _explain_missing_tag(evidence: Evidence, degraded: bool) -> str:
     if degraded:
         return "No tag was detected in the photo."
     if evidence.other_family:
-        return f"Found a {evidence.other_family} tag, but only tag36h11 works: print new tags."
+        return (
+            f"Found a {evidence.other_family} tag, but only tag36h11 is supported. Print new tags."
+        )
     return "No tag found. Aim at the tag, turn it toward you, and move leaves away."
 
 
@@ -428,7 +430,7 @@ def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
         return
     if _is_at_border(evidence, tag):
         yield retake(
-            ReasonCode.CUT_BY_BORDER, "The cluster is cut off at the edge: aim at its center."
+            ReasonCode.CUT_BY_BORDER, "The cluster is cut off at the edge. Aim at its center."
         )
     elif not target:
         yield _explain_empty_target(evidence, tag)
@@ -445,12 +447,13 @@ def judge_count(found: int, before: int | None) -> Iterator[Finding]:
     """
     if before is None:
         return
-    counts = f"{format_count(found, 'fruitlet')}, last visit {before}"
+    counts = f"Found {format_count(found, 'fruitlet')} instead of {before}"
     if found < before:
         yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}. Did any drop, or are they hidden?")
     elif found > before:
         yield confirm(
-            ReasonCode.MORE_THAN_BEFORE, f"{counts}. Were some hidden, or from another cluster?"
+            ReasonCode.MORE_THAN_BEFORE,
+            (f"{counts}. Were some hidden, or from another cluster?"),
         )
 
 
@@ -459,17 +462,17 @@ def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:
     target = evidence.target
     if not target:
         lost = any(Flag.NO_DEPTH in f.flags for f in evidence.fruitlets)
-        text = "No fruitlets were found: aim at the center of a cluster."
+        text = "No fruitlets were found. Aim at the center of a cluster."
         yield NO_DEPTH if lost else retake(ReasonCode.NO_FRUITLETS, text)
         return
     ranges_mm = [f.range_mm for f in target if f.range_mm is not None]
     if ranges_mm:
         yield from judge_range("cluster", median(ranges_mm), evidence.calibration)
     if any(Flag.CUT_BY_BORDER in f.flags for f in target):
-        text = "The cluster is cut off at the edge: aim at its center."
+        text = "The cluster is cut off at the edge. Aim at its center."
         yield retake(ReasonCode.CUT_BY_BORDER, text)
     elif all(f.diameter_mm is None for f in target):
-        yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized: try another angle.")
+        yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized. Try another angle.")
 
 
 def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
@@ -477,7 +480,7 @@ def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
     near = any(_is_near_tag(evidence, f, tag) for f in evidence.fruitlets)
     if near and evidence.quality.depth_fraction < MIN_DEPTH:
         return NO_DEPTH
-    return retake(ReasonCode.NO_FRUITLETS, "No fruitlets were found: aim at the tag's cluster.")
+    return retake(ReasonCode.NO_FRUITLETS, "No fruitlets were found. Aim at the tag's cluster.")
 
 
 def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:

@@ -87,7 +87,7 @@ def test_duplicate_view_is_not_kept() -> None:
     elsewhere = guide.consider(held(Tilt.LEFT, 420.0, 800.0, 640.0))
     assert (first.keep, again.keep, elsewhere.keep) == (True, False, True)
     assert guide.kept == 2 and again.text.startswith(
-        "This view adds nothing new. Hold the board in the "
+        "This view is too similar to an earlier one. Hold the board in the "
     )
 
 

@@ -402,7 +402,7 @@ def test_missing_category_member_is_listed_in_position(
         ("A", 1, "category"),
     ]
     assert main(["camera", "features", "--xml", str(path)]) == ExitCode.OK
-    assert "A lists it, but the file does not declare it." in capsys.readouterr().out
+    assert "A lists this feature, but the file does not declare it." in capsys.readouterr().out
 
 
 def test_a_real_cameras_file_is_listed(

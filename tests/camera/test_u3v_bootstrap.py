@@ -156,7 +156,9 @@ def test_broken_newest_description_falls_back_to_an_older_one(tmp_path: Path) ->
         opened(scripted), sort_newest_first(manifest(scripted, *entries)), tmp_path
     )
     assert described.document.model == "Old"  # It is also wrongly marked as zipped.
-    assert described.note.startswith("Using an older description: The feature file is not valid")
+    assert described.note.startswith(
+        "An older description file is being used. The feature file is not valid"
+    )
 
 
 def test_feature_file_replaces_an_unreadable_description(tmp_path: Path) -> None:

@@ -336,7 +336,7 @@ def test_camera_captures_until_disconnected(
     assert camera.closed
     said = capsys.readouterr().err.splitlines()
     assert said[1].startswith("View 1 kept. Hold the board in the ")
-    assert said[2].startswith("This view adds nothing new. Hold the board ")
+    assert said[2].startswith("This view is too similar to an earlier one. Hold the board ")
     assert said[3] == "The camera gave no pair within 5 s."
     assert said[4].startswith("Neither camera sees the board. Hold the board ")
     assert said[5].startswith("Only the left camera sees the board. ")

@@ -203,4 +203,4 @@ def test_the_installed_command_gives_its_exit_status() -> None:
 
 
 def test_network_notice_mentions_rendered_data() -> None:
-    assert "masks and flash" in BUNDLED_NETWORKS_NOTICE
+    assert "masks and simulated flash" in BUNDLED_NETWORKS_NOTICE

@@ -33,9 +33,7 @@ def cluster(tmp_path: Path) -> Iterator[Revisited]:
 def test_last_visit_is_shown_before_capture(cluster: Revisited) -> None:
     last = cluster.look_back()
     assert format_last_heading(last) == "Last visit, 21 May: 6 fruitlets"
-    assert format_last_sizes(last) == (
-        "Last visit, 21 May, mm:\nA 9.0 B 8.0 C 7.5 D 8.5 E 6.5 F 7.0"
-    )
+    assert format_last_sizes(last) == ("Sizes on 21 May (mm):\nA 9.0 B 8.0 C 7.5 D 8.5 E 6.5 F 7.0")
     assert (last.growth, last.missing, last.result_id) == ({}, (), None)
 
 
@@ -58,7 +56,7 @@ def test_growth_is_shown_before_decision(cluster: Revisited) -> None:
     ("pose", "presence", "asked"),
     [
         (TURNED, Presence.FALLEN, ""),
-        (LEAF, Presence.NOT_SEEN, "A second view (S) may settle: 3? hidden."),
+        (LEAF, Presence.NOT_SEEN, "Take a second view (S) of fruitlet 3 (hidden)."),
     ],
     ids=["empty place", "behind a leaf"],
 )
@@ -131,7 +129,7 @@ def test_uncertain_size_near_cutoff_suggests_another_view(
     assert shown is not None
     assert (
         format_second_view_hint(last, shown, 0.25)
-        == "A second view (S) may settle: A near the cutoff."
+        == "Take a second view (S) of fruitlet A (near the cutoff)."
     )
     assert (
         format_second_view_hint(last, shown, 0.9)

@@ -592,7 +592,7 @@ def test_a_visit_over_two_days_empties_no_cluster(tmp_path: Path) -> None:
 
 def test_unfinished_visit_is_reported(tmp_path: Path) -> None:
     found = read(tmp_path, unfinished(6))
-    assert found.notes[0].startswith("On 2026-05-14, 6 of 10 clusters have no size at all")
+    assert found.notes[0].startswith("On 2026-05-14, 6 of 10 clusters have no sizes")
 
 
 def test_gap_is_not_abscission(tmp_path: Path) -> None:
@@ -728,7 +728,9 @@ def test_match_warnings_round_trip(tmp_path: Path) -> None:
     table = format_wide_table(replace(record, fruitlets=(flagged, *others)))
     head, row, *_ = table.splitlines()
     assert head.endswith(f",sure.{day},measured_by,flags")
-    assert row.endswith(f',0.53,camera,"53% sure on {day}, implausible 2.8 mm/day up to {day}"')
+    assert row.endswith(
+        f',0.53,camera,"53% sure on {day}, grew an implausible 2.8 mm/day up to {day}"'
+    )
     again = read(tmp_path, table).record.fruitlets[0]
     assert again.sightings[day].confidence == 0.53
     old, new = read(tmp_path, table.replace(",flags", ",doubt")), read(tmp_path, table)

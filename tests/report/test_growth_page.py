@@ -63,7 +63,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     assert "Somebody guessed." in text and "Simulated data" in text
     assert "The last spray was 6 days before 18 May 2026." in text
     assert "spray 12 May" in text and "target 1" in text
-    assert f"Simpler method: size order {growth.by_size_order.set_pct:.0f}%" in text
+    assert f"Simpler method: matching by size order {growth.by_size_order.set_pct:.0f}%" in text
 
 
 @pytest.mark.parametrize(
@@ -97,7 +97,7 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     leaf = fruitlet(6, "1", 8.0, 24.0)
     text = extract_page_text(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
     assert f"2: 8.0 → 11.0 will set (check: 53% sure on {day_date(0)}; 53% sure" in text
-    assert "24.0 excluded (check: implausible 4.0 mm/day up to" in text
+    assert "24.0 excluded (check: grew an implausible 4.0 mm/day up to" in text
     assert "1: 8.0 → 10.0 will set" in text and "10.0 will set (" not in text
 
 

@@ -278,7 +278,7 @@ def test_lower_fruitlet_count_prompts_once(later: WalkHarness) -> None:
     assert state.missing == 2
     refused, _ = later.after(Accept(), Refused)
     assert refused == Refused(
-        "Fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE
+        "There are fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE
     )
     done, state = later.after(AnswerQuestion(Answer.HIDDEN), Done)
     assert done.message == "Tag 11 accepted, 2 hidden."
@@ -329,15 +329,17 @@ def test_each_missing_fruitlet_is_answered_separately(later: WalkHarness) -> Non
         return ExplainMissing(capture, FruitletRef(earlier, fruitlet), answer)
 
     done, state = later.after(tell(3, Answer.FALLEN), Done)
-    assert done.message == "Marked fallen. 1 fruitlet left to mark."
+    assert done.message == "Marked as fallen, with 1 fruitlet left to mark."
     assert (state.tag_id, state.missing, state.marked_count) == (11, 2, 1)
     refused, _ = later.after(tell(3, Answer.HIDDEN), Refused)
     assert refused == Refused("That fruitlet is already marked.", Alternative.UNDO_ANSWER)
     done, state = later.after(tell(4, Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted: all missing fruitlets are marked."
+    assert done.message == "Tag 11 was accepted because all missing fruitlets are marked."
     assert state.tag_id == 12
     refused, _ = later.after(tell(2, Answer.HIDDEN), Refused)
-    assert refused == Refused("This photo already has a decision.", Alternative.UNDO_DECISION)
+    assert refused == Refused(
+        "This photo has already been accepted or marked for retake.", Alternative.UNDO_DECISION
+    )
     (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
     assert (visit.fallen, visit.hidden) == (1, 1)
     assert [(place.fruitlet, answer) for place, answer in visit.answers] == [
@@ -358,7 +360,7 @@ def test_missing_fruitlet_without_position_is_reported(later: WalkHarness) -> No
     assert state.shown is not None
     capture = state.shown.id
     done, state = later.after(ExplainMissing(capture, None, Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted: all missing fruitlets are marked."
+    assert done.message == "Tag 11 was accepted because all missing fruitlets are marked."
     (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
     assert (visit.hidden, visit.answers) == (1, ())
 
@@ -372,7 +374,7 @@ def test_captures_of_earlier_visits_can_be_decided(later: WalkHarness) -> None:
     made.read(whole, 12, 5)
     later.start()
     refused, _ = later.after(AcceptCapture(fewer), Refused)
-    assert refused == Refused("1 fruitlet missing.", Alternative.COMPARE_DAYS)
+    assert refused == Refused("You have 1 missing fruitlet to mark.", Alternative.COMPARE_DAYS)
     place = FruitletRef(get_earlier_result(later), 4)
     later.after(ExplainMissing(fewer, place, Answer.FALLEN), Done)
     done, state = later.after(AcceptCapture(whole), Done)
@@ -406,7 +408,8 @@ def test_missing_count_cannot_exceed_previous_count(later: WalkHarness) -> None:
         later.after(AnswerQuestion(Answer.HIDDEN), Done)
     refused, state = later.after(AnswerQuestion(Answer.HIDDEN), Refused)
     assert (
-        refused.message == "Cannot mark more: 5 of the last visit's 5 are already seen or marked."
+        refused.message
+        == "Cannot mark any more, because 5 of the last visit's 5 are already seen or marked."
     )
     assert [mark.count for mark in state.marks] == [1] * 5
 

@@ -134,7 +134,7 @@ def test_no_decision_is_made_during_retake(walk: WalkHarness, name: str) -> None
     walk.shoot(make_walk_result(11))
     with exposing(walk):
         refused, _ = walk.after(DECISIONS[name], Refused)
-        assert refused.message == "A photo is being taken here. Decide when it appears."
+        assert refused.message == "A photo of this cluster is being taken. Wait until it appears."
     state = wait_until_saved(walk)
     assert state.tag_id == 11 and all(record.action is None for record in list_captures(walk))
 
@@ -198,7 +198,7 @@ def test_new_tag_joins_tree_where_triggered(tmp_path: Path) -> None:
         walk.after(Accept(), Done)
         with exposing(walk):
             done, _ = walk.after(NextTree(), Done)
-            assert done.message.startswith("Tree 2")
+            assert done.message.startswith("You are at tree 2")
             walk.analysis.outcomes.append(make_walk_result(6))
         walk.heard.next(VerdictReady)
         walk.heard.next(Changed)

@@ -123,7 +123,9 @@ def test_date_before_last_visit_needs_confirmation(told: DatedSetup, north: Walk
     assert (setup.block, setup.visit) == (north.block, None)
     doubt = setup.get_clock_warning()
     assert doubt is not None
-    assert doubt.startswith("The clock says 07 May 2026, but the last visit was on 21 May 2026.")
+    assert doubt.startswith(
+        "The computer's date is 07 May 2026, but the last visit was on 21 May 2026."
+    )
     setup.open_visit(told.day)
     assert setup.get_clock_warning() is None and told.reload().visit is not None
 
@@ -138,7 +140,9 @@ def test_date_before_release_needs_confirmation(
         setup = told.reload()
         doubt = setup.get_clock_warning()
         assert setup.visit is None and doubt is not None
-        assert doubt.startswith(f"The clock says {day:%d %b %Y}, which is before this version")
+        assert doubt.startswith(
+            f"The computer's date is {day:%d %b %Y}, which is before this version"
+        )
         setup.open_visit(day)
 
 

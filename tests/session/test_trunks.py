@@ -48,5 +48,5 @@ def test_girth_limits_are_inclusive() -> None:
 
 
 def test_typical_load_of_variety_is_only_a_hint() -> None:
-    assert format_typical_load("Royal gala") == " Typical for young Gala trees: 6."
+    assert format_typical_load("Royal gala") == " The typical value for young Gala trees is 6."
     assert format_typical_load("Unknown") == ""

@@ -103,7 +103,7 @@ def test_setup_shows_block_as_untagged(tmp_path: Path) -> None:
             lines = driven.app.screen.query_one(OptionList)
             lines.highlighted = lines.get_option_index(Subject.TAGGED.name)
             await driven.press("enter", "down", "enter")
-            assert "no: any clusters" in driven.text
+            assert "no (the forecast uses sizes alone)" in driven.text
 
         drive(SMALL, script, setup=setup)
 

@@ -374,7 +374,7 @@ def test_folder_named_like_database_is_reported(tmp_path: Path) -> None:
             StorageError, match="is a folder, but it should be the database"
         ) as told:
             way()
-        assert "Move this folder away" in told.value.hint
+        assert "Move this folder elsewhere" in told.value.hint
     file.rename(tmp_path / "elsewhere")
     assert recover(tmp_path).capture_count == 6
 

@@ -116,7 +116,7 @@ def test_refusal_on_one_drive_is_reported_after_next(
         (unknown, _) = list_device_statuses(store.database, office.path)
     assert (unknown.device, unknown.refused) == (
         other.device,
-        ("the office does not know this device",),
+        ("this device is not registered at the office",),
     )
 
 
@@ -242,7 +242,7 @@ def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsy
     office.admit(laptop)
     assert main(["office", "status", "--db", str(office.path)]) == ExitCode.OK
     said = capsys.readouterr().out
-    assert "does not know" not in said and "`fieldcam office ingest`" in said
+    assert "is not registered" not in said and "`fieldcam office ingest`" in said
 
 
 def test_file_failing_verify_at_office_is_sent_again(

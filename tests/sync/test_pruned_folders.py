@@ -93,7 +93,7 @@ def test_commands_report_where_pruned_images_are(home: SyncedLaptop, capsys: Cap
     assert not images(home.laptop.path)
     assert home.run("sync", str(home.copy.with_name("new"))) == ExitCode.OK
     said = capsys.readouterr().out
-    assert "4 image files missing there: stored at the office" in said
+    assert "4 image files missing on the remote (now stored only at the office)" in said
     assert "missing or corrupted" not in said
 
 

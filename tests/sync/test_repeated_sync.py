@@ -73,7 +73,7 @@ def test_empty_mount_point_is_not_a_remote(tmp_path: Path, laptop: Laptop, capsy
     assert sync(laptop, stick, "--pull") == ExitCode.REMOTE
     assert main(["--data", str(laptop.path), "backup", str(stick)]) == ExitCode.REMOTE
     assert sync(laptop) == ExitCode.OK
-    assert capsys.readouterr().err.count("is not the folder that was synced to before") == 4
+    assert capsys.readouterr().err.count("is not the folder used for earlier syncs") == 4
     assert not list(stick.iterdir())
     assert sync(laptop, stick, "--forget") == sync(laptop, stick) == ExitCode.OK
     assert images(stick) == images(laptop.path)

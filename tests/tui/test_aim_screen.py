@@ -55,19 +55,19 @@ def test_aim_screen(size: tuple[int, int]) -> None:
 
 
 CUES: dict[str, Cue] = {
-    "Space takes the photo.": GOOD,
+    "Press Space to photograph tag 12.": GOOD,
     "Bring tag 12 into view.": Cue(DUE),
-    "Tag 3, 17 is in view; expected 12.": Cue(DUE, (3, 17)),
+    "Tag 3, 17 is in view, but tag 12 is expected.": Cue(DUE, (3, 17)),
     "Tag 12 is in view twice.": Cue(DUE, (DUE, DUE)),
-    "250 mm: move back a little.": good_cue(DUE, 250.0),
+    "The range is 250 mm. Move back a little.": good_cue(DUE, 250.0),
     "640 mm: move closer.": good_cue(DUE, 640.0),
     "The range is unknown. Is the camera calibrated?": replace(
         GOOD, position_mm=None, moved_mm=None
     ),
     "Hold still.": replace(GOOD, moved_mm=30.0),
     "The flash is charging.": replace(GOOD, flash_ready=False),
-    "The analysis has stopped. Space takes": Cue(DUE, problem="The analysis has stopped."),
-    "Tag 12: no preview yet.": good_cue(11),
+    "The analysis has stopped. Press Space": Cue(DUE, problem="The analysis has stopped."),
+    "There is no preview of tag 12 yet.": good_cue(11),
 }
 
 
@@ -88,12 +88,12 @@ def test_cue_shows_the_next_action(sentence: str) -> None:
 LEARNING = replace(AIM, tag_id=None, next_tag=None, learning=True)
 NEW_TAGS: dict[str, Cue] = {
     "Bring a tag into view to add it to the route.": Cue(None),
-    "Several tags are in view. Show only one.": Cue(None, (3, 17)),
-    "250 mm: move back a little.": replace(good_cue(17, 250.0), expected_tag=None),
-    "Tag 17: Space takes the photo and adds it to the route.": replace(
+    "Several tags are in view. Aim at only one.": Cue(None, (3, 17)),
+    "The range is 250 mm. Move back a little.": replace(good_cue(17, 250.0), expected_tag=None),
+    "Press Space to photograph tag 17 and add it to the route.": replace(
         good_cue(17), expected_tag=None
     ),
-    "A new tag: no preview yet.": good_cue(17),
+    "There is no preview of a new tag yet.": good_cue(17),
 }
 
 
@@ -110,9 +110,9 @@ def test_new_cluster_gets_same_cues_as_known_one(sentence: str) -> None:
 
 
 STATES: dict[str, WalkState] = {
-    "Photographing a new tag: hold still.": replace(LEARNING, camera=CameraState.EXPOSING),
+    "Hold still while a new tag is photographed.": replace(LEARNING, camera=CameraState.EXPOSING),
     "Check its cable. It will reconnect automatically.": replace(AIM, camera=CameraState.LOST),
-    "Photographing tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
+    "Hold still while tag 12 is photographed.": replace(AIM, camera=CameraState.EXPOSING),
     "Skipped: tag 22. Press O to go there.": replace(AIM, tag_id=None, next_tag=None),
 }
 
@@ -193,7 +193,7 @@ def test_arrow_keys_and_big_buttons_work_while_aiming() -> None:
         await driven.pilot.click("#do-shoot")
         await driven.pilot.click("#do-automatic")
         await driven.settle()
-        assert "Automatic ON" in driven.text
+        assert "Automatic capture is ON" in driven.text
         await driven.pilot.click("#do-walk")
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)
@@ -206,16 +206,16 @@ def test_auto_capture_fires_when_enabled() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
-        assert "Automatic off" in driven.text
+        assert "Automatic capture is off" in driven.text
         await driven.tell(*[make_preview(GOOD)] * 3)
         assert not driven.walk.asked
         await driven.press("g")
-        assert "Automatic ON: fires when ready." in driven.text
+        assert "Automatic capture is ON." in driven.text
         await driven.tell(*[make_preview(GOOD)] * 5)
         assert driven.walk.asked == [Shoot()]
-        assert "Automatic ON, but already taken. Press Space." in driven.text
+        assert "This tag already has a photo. Press Space." in driven.text
         await driven.press("g")
-        assert "Automatic off" in driven.text
+        assert "Automatic capture is off" in driven.text
 
     drive(SMALL, script)
 
@@ -254,7 +254,7 @@ def test_camera_loss_and_recovery_are_shown() -> None:
         assert "▀" not in driven.text and "440 mm" not in driven.text
         await driven.tell(CameraReady(missed="The camera is unplugged."), AIM, make_preview(GOOD))
         assert "The last photo was not taken: The camera is unplugged." in driven.text
-        assert "Space takes the photo." in driven.text
+        assert "Press Space to photograph" in driven.text
 
     drive(SMALL, script)
 
@@ -285,7 +285,7 @@ def test_auto_capture_skips_cluster_with_capture(tmp_path: Path) -> None:
         await driven.tell(state)
         await driven.press("a", "g")
         await driven.tell(*[make_preview(GOOD)] * 4)
-        assert "already taken" in driven.text
+        assert "already has a photo" in driven.text
 
     assert not drive(SMALL, script).walk.asked
 

@@ -63,7 +63,7 @@ def test_fuzz_ascii_transliteration_preserves_width(text: str) -> None:
 def test_app_runs_in_a_non_utf8_locale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LC_ALL", "C")
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
-        terminal.wait_for("aim and press Space")
+        terminal.wait_for("and press Space")
         assert "##########" in terminal.seen and terminal.seen.isascii()
         terminal.press(UMLAUT_IN_LATIN_1)
         terminal.press("l")

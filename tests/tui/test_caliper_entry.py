@@ -55,7 +55,7 @@ def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         await driven.press("v", "down", "down", "c")
-        assert "Fruitlet C by caliper:" in driven.text
+        assert "Caliper size of fruitlet C:" in driven.text
         await driven.type("9,25")
         await driven.type("fl3")
         await driven.press("down", "c", "enter")
@@ -98,7 +98,7 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         await driven.press("v")
-        assert "by caliper" not in driven.text
+        assert "Caliper size of" not in driven.text
         store.append(
             CaliperIdentity(at_tag.reading, 1, "fl3"),
             CaliperIdentity(at_tag.reading, 2, "fl4"),
@@ -106,7 +106,7 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         )
         await driven.tell(at_tag.state)
         assert 'B  10.00 mm "fl3" 10.25' in driven.text and 'C  11.00 mm "fl4" ' in driven.text
-        assert "Camera minus caliper, 1 fruitlet: -0.25 mm; needs 19 more" in driven.text
+        assert "Camera minus caliper, 1 fruitlet: -0.25 mm (19 more needed" in driven.text
         assert "photo 1: fruitlet C" in driven.text
         await driven.press("down", "c")
         assert driven.app.screen.query(Input).last().value == "fl3"
@@ -120,7 +120,7 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         (None, ""),
         (
             Agreement(1, 0.1, None),
-            "Camera minus caliper, 1 fruitlet: +0.10 mm; needs 19 more to be reliable",
+            "Camera minus caliper, 1 fruitlet: +0.10 mm (19 more needed to be reliable)",
         ),
         (
             Agreement(20, -0.12, 0.25),

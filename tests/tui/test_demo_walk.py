@@ -272,7 +272,7 @@ def test_output_says_that_data_is_simulated(
 ) -> None:
     main([*WALK, "--data", str(tmp_path)])
     out = capsys.readouterr().out
-    assert "Simulated orchard" in out
+    assert "This orchard is simulated" in out
     assert "not found" in out
     assert "+0.10" in out
 

@@ -124,7 +124,7 @@ def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
             await driven.press("pagedown")
             pages.append(driven.text)
         assert "PgUp: back up" in pages[-1] and "PgDn" not in pages[-1]
-        assert "mismatched." in " ".join(pages[-1].split())
+        assert "mismatched" in " ".join(pages[-1].split())
         await driven.press(*["pageup"] * len(pages))
         assert "Visit by visit" in driven.text
 
@@ -280,7 +280,7 @@ def test_rates_and_uncertain_matches_replace_main_panels(
         await driven.tell(grown.state)
         await driven.press("b", "g", "r", "m")
         assert "faster fruit will set" in driven.text
-        assert "Uncertain matches" in driven.text
+        assert "matches are uncertain" in driven.text
         await driven.press("enter")
         assert "Two days" in driven.text
         await driven.press("b", "g")
@@ -306,7 +306,7 @@ def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.Mo
             await driven.press("down", "down", "enter")
             await driven.press(back)
             listed = driven.app.screen.query_one(OptionList)
-            assert "Uncertain matches" in driven.text and listed.highlighted == 2
+            assert "matches are uncertain" in driven.text and listed.highlighted == 2
             await driven.press("up", "up", "enter")
 
     drive(LARGE, script)

@@ -20,20 +20,20 @@ from fieldcam.types.commands import Accept, SkipCluster, UndoLast
 
 OPENED = {
     "Walk": ("R      Retake", "Enter  Accept the photo", "Q      Quit"),
-    "Aim": ("G      Automatic", "K      Skip", "Esc    Back to the walk"),
+    "Aim": ("G      Toggle automatic", "K      Skip", "Esc    Back to the walk"),
     "Route": ("Esc    Back to the walk", "U      Undo the last decision"),
     "Cluster": (
-        "K      Mark the selected one as king",
+        "K      Mark the fruitlet as the king",
         "C      Enter a caliper size",
         "T      Two days",
     ),
     "Two days": (
-        "1-9    Match the selection (>) to it",
-        "F      Mark the selection as fallen",
-        "H      Mark the selection as hidden",
+        "1-9    Match with that fruitlet",
+        "F      Mark the fruitlet as fallen",
+        "H      Mark the fruitlet as hidden",
     ),
     "Block": ("G      Growth",),
-    "Growth": ("R      Growth rates and what-ifs  ", "PgDn   Scroll down"),
+    "Growth": ("R      Growth rates and sensitivity  ", "PgDn   Scroll down"),
     "Device": ("R      Restart the analysis",),
     "Log": ("Esc    Back",),
 }
@@ -56,7 +56,7 @@ def test_help_describes_the_current_screen(title: str) -> None:
         await driven.tell(AIM)
         await driven.press(*KEYS[title], "question_mark")
         lines = driven.text.splitlines()
-        assert any(line.strip().startswith(f"{title}:") for line in lines)
+        assert any(line.strip().startswith(f"The {title} screen") for line in lines)
         for told in OPENED[title]:
             assert told in driven.text
         assert "Press any key to close this page." in driven.text

@@ -145,9 +145,9 @@ def test_undecided_capture_is_decided_on_walk_screen(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("v", "enter")
-        assert "This photo already has a decision" in driven.text
+        assert "This photo has already been accepted" in driven.text
         await driven.tell(replace(past.state, tag_id=22))
-        assert "undecided: Enter goes to Walk" in driven.text
+        assert "undecided (press Enter to decide)" in driven.text
         await driven.press("enter")
         assert driven.text.startswith(" Walk")
         earlier = replace(past.state.route, visit="another")
@@ -166,7 +166,7 @@ def test_key_information_fits_in_80_columns(past: Past, view: int) -> None:
     assert record is not None
     longest = replace(record, view=view, retake_of="another", action=None)
     line = format_caption(longest, 12, 12)
-    assert "undecided: Enter goes to Walk" in line[:79]
+    assert "undecided (press Enter to decide)" in line[:79]
 
 
 def test_annotations_are_shown(past: Past) -> None:
@@ -265,7 +265,7 @@ def test_first_sync_asks_for_remote(past: Past, monkeypatch: pytest.MonkeyPatch)
     async def script(driven: AppDriver) -> None:
         await driven.tell(past.state)
         await driven.press("i")
-        assert "never synced: press" in driven.text
+        assert "never synced (press" in driven.text
         await driven.press("s")
         await until(driven, "+ ana")
         await driven.press("down", "down", "right")
@@ -400,4 +400,7 @@ def test_items_that_need_attention_are_marked() -> None:
     notes = ("EMU-1 is in a USB 2 port.", "EMU-1 is taken for the left camera.")
     assert [fact.text for fact in describe_camera(CameraState.READY, None, notes)][1:] == [*notes]
     assert good[3].text == "no battery"
-    assert good[5].text == "OK: -0.5% off; -0.5% is normal because white bleeds into black"
+    assert (
+        good[5].text
+        == "OK: -0.5% off; -0.5% is normal because the tag's white areas bleed into the black"
+    )

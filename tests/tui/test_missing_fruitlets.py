@@ -69,7 +69,7 @@ def test_confirm_opens_two_days_for_undecided_capture(
         await driven.tell(asked.state())
         assert "2 missing." in driven.text
         await driven.press("2")
-        assert "undecided   2 missing to mark" in driven.text
+        assert "undecided   2 left to mark" in driven.text
         assert "D 12.00" in chosen(driven) and "its spot looks empty" in chosen(driven)
         await driven.press("f", "down", "h")
         await driven.press("up", "up", "h")
@@ -96,7 +96,7 @@ def test_fruitlet_without_table_row_can_be_answered(
     async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
-        assert "An unlisted fruitlet without depth is missing: F fallen, H hidden" in driven.text
+        assert "A fruitlet not listed here is missing. Press F if it fell or H" in driven.text
         await driven.press("h")
 
     asked_for = drive(SMALL, script).walk.asked
@@ -134,7 +134,7 @@ def test_answer_is_shown_and_next_fruitlet_is_selected(asked: PendingConfirmatio
             FruitletMark.on_cluster(MarkKind.FALLEN, asked.visit, 11),
         )
         await driven.tell(asked.state())
-        assert "undecided   1 missing to mark" in driven.text
+        assert "undecided   1 left to mark" in driven.text
         assert "fallen, marked by hand" in driven.text
         assert "E 13.00" in chosen(driven) and "missing" in chosen(driven)
         await driven.press("u")
@@ -169,7 +169,7 @@ def test_fruitlet_without_depth_is_shown_and_explained(
     async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
-        assert "C on 23 May has no depth and may be any of these" in driven.text
+        assert "C on 23 May has no depth data and could match any of these" in driven.text
         assert "C?" in driven.text.split("mm/day")[0]
 
     drive(LARGE, script)

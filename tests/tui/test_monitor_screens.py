@@ -109,13 +109,13 @@ def test_page_switches_when_aiming_starts_and_ends() -> None:
         assert "Walk   North" in await watching.see(preview(good_cue(12)))
         await watching.pilot.click("#do-other_screen")
         assert "READY" not in await watching.see(AIM)
-        assert "hold still" not in await watching.text()
-        assert "Space takes the photo." in await watching.text()
-        assert "no preview yet" in await watching.see(preview(good_cue(11)))
+        assert "Hold still" not in await watching.text()
+        assert "Press Space to photograph" in await watching.text()
+        assert "no preview of" in await watching.see(preview(good_cue(11)))
         assert "The disk is gone." in await watching.see(NoWalk("The disk is gone."))
-        assert "no preview yet" in await watching.see(replace(AIM, tag_id=21))
+        assert "no preview of" in await watching.see(replace(AIM, tag_id=21))
         text = await watching.see(PreviewStopped())
-        assert "Walk   North" in text and "Tag 21: aim and press Space." in text
+        assert "Walk   North" in text and "Aim at tag 21 and press Space." in text
 
     watch(PHONE, script)
 
@@ -126,7 +126,7 @@ def test_monitor_works_in_terminal(tmp_path: Path) -> None:
 
 
 WORDS: dict[str, MonitorUpdate] = {
-    "Tag 12: aim and press Space.": AIM,
+    "Aim at tag 12 and press Space.": AIM,
     "Skipped: tag 22.": replace(AIM, tag_id=None, next_tag=None),
     "SIMULATED": AIM,
     "next 21": AIM,
@@ -137,7 +137,7 @@ WORDS: dict[str, MonitorUpdate] = {
 def test_messages_without_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     words = {
         **WORDS,
-        "Saved and being analyzed": replace(AIM, shown=shown_with(tmp_path)),
+        "saved and is being analyzed": replace(AIM, shown=shown_with(tmp_path)),
         "Tag 12 was accepted.": replace(
             AIM, shown=shown_with(tmp_path, make_walk_result(12), action=Action.ACCEPT)
         ),
@@ -153,7 +153,7 @@ def test_old_numbers_are_cleared_when_nothing_is_shown(tmp_path: Path) -> None:
     assert "9.00 mm" in before and "good" in before
     assert "The disk is gone." in gone
     assert "mm" not in gone and "good" not in gone and "next" not in gone
-    assert "aim and press Space" in after
+    assert "and press Space" in after
 
 
 def test_too_small_window_shows_a_message() -> None:

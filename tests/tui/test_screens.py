@@ -120,17 +120,17 @@ def test_log_screen(size: tuple[int, int]) -> None:
 def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     saved = replace(AIM, shown=shown_with(tmp_path), waiting=1)
     words = {
-        "Tag 12: aim and press Space. It had 5 fruitlets on the last visit.": AIM,
-        "Photographing tag 12: hold still.": replace(AIM, camera=CameraState.EXPOSING),
+        "Aim at tag 12 and press Space. It had 5 fruitlets on the last visit.": AIM,
+        "Hold still while tag 12 is photographed.": replace(AIM, camera=CameraState.EXPOSING),
         "The camera is not responding": replace(AIM, camera=CameraState.LOST),
         "Skipped: tag 22. Press O to go there": replace(
             AIM, tag_id=None, next_tag=None, progress=None
         ),
-        "Saved and being analyzed": saved,
+        "saved and is being analyzed": saved,
         "The analysis has stopped. Press I, then R to restart it. It died.": replace(
             saved, analysis=AnalysisStatus(AnalysisState.STOPPED, last_error="It died.")
         ),
-        "Saved. It will be analyzed after a restart. You can move on": replace(
+        "The photo is saved and will be analyzed after a restart. You can move on": replace(
             saved, analysis=AnalysisStatus(AnalysisState.RESTARTING)
         ),
         "1 pending, analysis off": replace(
@@ -141,7 +141,7 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
             AIM, shown=shown_with(tmp_path, failure="It hung.")
         ),
         "Tag 12 was accepted.": decided(tmp_path, Action.ACCEPT),
-        "Retake tag 12: press": decided(tmp_path, Action.RETAKE),
+        "Press Space to retake tag 12": decided(tmp_path, Action.RETAKE),
     }
     for expected, text in zip(words, screens_of(size, *words.values()), strict=True):
         assert expected in text
@@ -201,7 +201,7 @@ def test_bars_are_left_aligned(tmp_path: Path) -> None:
     assert len(bars) == 7 and "king" in bars[0] and " 10.00 mm ±0.11 " in bars[1]
     assert sum("±" in line for line in bars) == 1
     assert len({line.index(BLOCK, line.index(" mm ")) for line in bars}) == 1
-    assert "7 fruitlets, 2 more than last visit" in text
+    assert "7 fruitlets, 2 more than on the last visit" in text
 
 
 def test_tag_warnings_are_shown(tmp_path: Path) -> None:
@@ -242,7 +242,7 @@ def test_window_can_be_resized() -> None:
         assert "needs a window" in driven.text
         await driven.pilot.resize_terminal(120, 40)
         await driven.settle()
-        assert "aim and press Space" in driven.text
+        assert "and press Space" in driven.text
 
     drive(SMALL, script)
 
@@ -410,7 +410,7 @@ def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
         assert "Keep it anyway?" in driven.text
         await driven.tell(verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED))
         assert "Keep it anyway?" not in driven.text
-        assert "Canceled because the photo's status changed." in driven.text
+        assert "The action was canceled because the photo's status changed." in driven.text
 
     drive(SMALL, script)
 
@@ -441,7 +441,7 @@ def test_route_screen_jumps_to_any_cluster() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("o", "down", "enter")
-        assert "aim and press Space" in driven.text
+        assert "and press Space" in driven.text
 
     assert drive(SMALL, script).walk.asked == [GoTo(22)]
 
@@ -530,7 +530,7 @@ def test_ctrl_c_shows_the_quit_key(keys: str) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press(*keys, "ctrl+c")
-        assert "Q quits" in driven.text
+        assert "Press Q to quit" in driven.text
         assert not driven.app.screen.query("Toast")
 
     drive(SMALL, script)

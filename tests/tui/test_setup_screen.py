@@ -140,7 +140,7 @@ def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Pat
         ):
             assert expected in driven.text
         await driven.press(*"uuu")
-        assert "learned by walking, 0 tags so far" in driven.text
+        assert "recorded as you walk, 0 tags so far" in driven.text
         assert "Sprays                      none" in driven.text
         assert ("Target apples per tree      unknown") in driven.text
 
@@ -170,7 +170,7 @@ def test_trunk_sizes_and_prices_are_parsed_as_entered(north: WalkSetup) -> None:
         await driven.type("5 in")
         assert "12.7 cm, mean of 1 tree" in driven.text
         await choose(driven, Subject.DENSITY)
-        assert "Typical for young Gala trees: 6." in driven.text
+        assert "The typical value for young Gala trees is 6." in driven.text
         await driven.type("6")
         await choose(driven, Subject.PRICE)
         await driven.type("1,200")
@@ -267,7 +267,7 @@ def test_mistaken_spray_can_be_removed(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.SPRAYS)
-        assert "2026-05-21  Mistake   (Enter, then Y, removes it)" in driven.text
+        assert "2026-05-21  Mistake   (press Enter to remove)" in driven.text
         await driven.press("home", "enter", "enter")
         assert "Remove 2026-05-21  Mistake?" in driven.text
         await driven.press("y")
@@ -358,7 +358,11 @@ WRONG: list[tuple[Callable[[str], object], str, str]] = [
     (answers.parse_number, "nan", "nan is not a number."),
     (answers.parse_path, " ", "Enter a file name."),
     (partial(answers.parse_name, what="The block"), "  ", "The block needs a name."),
-    (partial(answers.parse_name, what="The block"), "x" * 61, "The block: at most 60 characters."),
+    (
+        partial(answers.parse_name, what="The block"),
+        "x" * 61,
+        "The block can have at most 60 characters.",
+    ),
     (answers.parse_day, "19.5.", "Enter the date as year-month-day, such as 2026-05-19."),
 ]
 
@@ -425,7 +429,7 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
             await driven.press(*keys, "e")
             assert "Only the block is required." in driven.text
             await driven.press("e")
-            assert "aim and press Space" in driven.text
+            assert "and press Space" in driven.text
         await driven.press("e", "o")
         assert "Select a cluster with the arrow keys" in driven.text
         await driven.press("escape", "n", "e")
@@ -485,8 +489,9 @@ def test_clock_set_back_needs_confirmation(
     setup.resume()
 
     async def script(driven: AppDriver) -> None:
-        assert "The clock says 14 May 2026, but the last visit was on 21 May 2026." in " ".join(
-            driven.text.split()
+        assert (
+            "The computer's date is 14 May 2026, but the last visit was on 21 May 2026."
+            in " ".join(driven.text.split())
         )
         for key in keys:
             await (driven.type(key) if "-" in key else driven.press(key))

@@ -28,9 +28,9 @@ def test_signal_during_capture(
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
-        terminal.wait_for("aim and press Space")
+        terminal.wait_for("and press Space")
         terminal.press(" ")
-        terminal.wait_for("hold still")
+        terminal.wait_for("Hold still")
         os.kill(terminal.pid, number)
         terminal.wait_for("Finishing the current photo …")
         (tmp_path / EXPOSED).touch()
@@ -59,7 +59,7 @@ def test_screen_crash_is_logged(
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     monkeypatch.setattr(WalkScreen, "action_skip", skip)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
-        terminal.wait_for("aim and press Space")
+        terminal.wait_for("and press Space")
         terminal.press("k")
         assert terminal.ended() == ExitCode.INTERNAL
         assert terminal.left_on() == []
@@ -78,14 +78,14 @@ def test_signal_during_demo_offer() -> None:
 
 def test_window_shrinks_during_capture(tmp_path: Path) -> None:
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
-        terminal.wait_for("aim and press Space")
+        terminal.wait_for("and press Space")
         terminal.press(" ")
-        terminal.wait_for("hold still")
+        terminal.wait_for("Hold still")
         resize(terminal, 40, 10)
         terminal.wait_for("one is 40x10.")
         resize(terminal, 120, 40)
         (tmp_path / EXPOSED).touch()
-        terminal.wait_for("and being analyzed")
+        terminal.wait_for("is being analyzed")
         terminal.press("qy")
         assert terminal.ended() == 0
         assert terminal.left_on() == []
@@ -96,7 +96,7 @@ def test_closing_the_terminal_exits_the_app(
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
-    terminal.wait_for("aim and press Space")
+    terminal.wait_for("and press Space")
     pid = terminal.pid
     os.close(terminal.slave)
     os.close(terminal.master)

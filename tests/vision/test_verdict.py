@@ -103,7 +103,7 @@ def test_low_resolution_is_reported() -> None:
     coarse = [
         r.text for r in judged(evidence(calibration=HALF_SIZE)).reasons if r.code == "too_coarse"
     ]
-    assert coarse == ["Low resolution: 2.0 px/mm, need 2.7. Move closer or turn binning off."]
+    assert coarse == ["The resolution is 2.0 px/mm, below 2.7. Move closer or turn binning off."]
     near = evidence(calibration=HALF_SIZE, tag=make_tag(z_mm=310.0))
     assert "too_coarse" not in codes(near)
     assert "too_coarse" not in codes(evidence(tag=make_tag(z_mm=595.0)))

@@ -367,7 +367,7 @@ def test_serve_shows_the_walk_and_stops_its_apps_on_exit(
 
     async def look(process: subprocess.Popen[str], url: str) -> int:
         async with ClientSession() as session:
-            await asyncio.wait_for(first_screen(session, url, "Saved and being analyzed"), 60)
+            await asyncio.wait_for(first_screen(session, url, "saved and is being analyzed"), 60)
             (app,) = children(process.pid)
             os.kill(process.pid, number)
             await wait_for_exit(app)
@@ -396,7 +396,7 @@ def test_remote_clients_need_an_access_code(
     for host in ("127.0.0.1", "localhost", "0.0.0.0"):
         assert main(["serve", "--host", host, "--port", "0"]) == ExitCode.OK
     assert [gate is None for gate in gates] == [True, True, False]
-    assert re.search(r"Code for the next browser: \d{4} \d{4}\n", capsys.readouterr().err)
+    assert re.search(r"Access code for the next browser: \d{4} \d{4}\n", capsys.readouterr().err)
 
 
 def test_missing_folder_is_reported_and_awaited(

@@ -307,7 +307,7 @@ def _undeclared_entries(depth: int, category: CategoryFeature) -> Iterator[Entry
             "visibility": Visibility.BEGINNER,
             "selects": [],
             "access": None,
-            "problem": f"{category.name} lists it, but the file does not declare it.",
+            "problem": f"{category.name} lists this feature, but the file does not declare it.",
         }
 
 

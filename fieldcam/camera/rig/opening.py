@@ -161,8 +161,10 @@ def _detect_layout(settings: RigSettings, units: Sequence[RigCamera]) -> StereoL
             f"Only one of the rig's two cameras is plugged in: {units[0].serial}.",
             "Check the other camera's cable."
             if alone
-            else f"Its images look like {LAYOUT_DESCRIPTIONS[looks_like]}. Check `layout` in"
-            " camera.toml.",
+            else (
+                f"The camera's images look like {LAYOUT_DESCRIPTIONS[looks_like]}. Check `layout`"
+                " in camera.toml."
+            ),
         )
     if settings.layout is None and alone:
         raise UnsupportedCameraError(

@@ -79,7 +79,9 @@ def load_description(
     for entry in entries:
         try:
             document = load_feature_file(fetch_description(registers, entry, cache))
-            older = f"Using an older description: {errors[0].message}" if errors else ""
+            older = (
+                f"An older description file is being used. {errors[0].message}" if errors else ""
+            )
             return Description(document, older)
         except (UnsupportedCameraError, CameraRefusedError, FeatureFileError) as error:
             errors.append(error)

@@ -62,7 +62,7 @@ _CAUSES: dict[int, tuple[type[DeviceError], str, str]] = {
     errno.EACCES: (
         CameraPermissionError,
         "You do not have permission to use the camera.",
-        f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} - then run `sudo udevadm control"
+        f"Add this line to {UDEV_RULE_PATH}: {UDEV_RULE} and then run `sudo udevadm control"
         " --reload` and reconnect the camera.",
     ),
     errno.EBUSY: (

@@ -13,7 +13,7 @@ from fieldcam.cli.console import emit_either, narrate
 
 def register(actions: Subparsers[Parser]) -> None:
     """Register the `camera probe` command."""
-    summary = "report everything that USB cameras expose, including unknown models"
+    summary = "report all details of attached USB cameras, including unknown models"
     parser = add_command(actions, "probe", summary, _run_probe)
     add_serial(parser)
     parser.add_argument(

@@ -118,7 +118,7 @@ def parse_size_cell(text: str, location: str) -> SizeCell:
         raise InputError(f"{location}: {quote(text)} is not a diameter in mm.", _SIZE_HINT)
     diameter_mm = float(number[1].replace(",", "."))
     if diameter_mm < 0 or not math.isfinite(diameter_mm):
-        raise InputError(f"{location}: {quote(text)} is not a possible diameter.", _SIZE_HINT)
+        raise InputError(f"{location}: {quote(text)} is not a valid diameter.", _SIZE_HINT)
     return SizeCell(diameter_mm) if diameter_mm else SizeCell(placeholder=Placeholder.MARK)
 
 
@@ -131,7 +131,8 @@ def apply_state(size: SizeCell, text: str, location: str) -> SizeCell:
         raise InputError(f"{location}: {text!r} is not one of {', '.join(Presence)}.")
     if (text == Presence.SIZED) != (size.diameter_mm is not None):
         raise InputError(
-            f"{location}: a fruit must have a size if and only if its state is {Presence.SIZED}."
+            f"{location}: a fruit needs a size if its state is {Presence.SIZED}, and must not"
+            " have one otherwise."
         )
     return replace(size, presence=Presence(text))
 
@@ -280,7 +281,11 @@ def parse_cells(
     cluster = _require_column(table, CLUSTER)
     problems.add(*table.bad_rows)
     rows, merged = _fill_rows(table, cluster)
-    titles = f"Skipped above the header: {'; '.join(table.titles)}." if table.titles else ""
+    titles = (
+        f"These lines above the header were skipped: {'; '.join(table.titles)}."
+        if table.titles
+        else ""
+    )
     columns_of = _detect_layout(table, dates)
     sheet_tree = re.fullmatch(r"tree\W*(\d+)", table.sheet.title or "", re.IGNORECASE)
     cells = []

@@ -227,8 +227,8 @@ def _add_emptied_clusters(
         blank = {cluster for cluster in bearing if last_day[cluster] < visit.first} - excused
         if detect_skips and (skipped := _skipped_clusters(blank, bearing)):
             notes.append(
-                f"On {visit}, {len(skipped)} of {len(bearing)} clusters have no size at all and"
-                " were read as skipped. If they lost all their fruit, pass --blank fallen."
+                f"On {visit}, {len(skipped)} of {len(bearing)} clusters have no sizes and were"
+                " treated as not measured. If they lost all their fruit, pass --blank fallen."
             )
             blank -= skipped
         bearing = (bearing | visit.clusters) - blank

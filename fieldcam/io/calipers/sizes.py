@@ -127,7 +127,7 @@ def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator
     for each in sized:
         if not _is_possible(each):
             yield InputError(
-                f"{each.location}: {each.diameter_mm:g} mm is not a possible fruitlet size.",
+                f"{each.location}: {each.diameter_mm:g} mm is not a plausible fruitlet size.",
                 f"Sizes must be between {low:g} and {high:g} mm; check the decimal point.",
             )
 

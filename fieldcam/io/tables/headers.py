@@ -262,7 +262,7 @@ def fill_down(table: Table, rule: FillRule) -> tuple[list[TableRow], str]:
     old, new = changed[0]
     columns = [name for name in new.cells if old.cells[name] != new.cells[name]]
     return rows, (
-        f"Empty cells below a {' or a '.join(columns)} take the value above them, as if"
+        f"Empty cells below a {' or a '.join(columns)} were given the value above them, as if"
         f" they were merged. The first is in {old.location}."
     )
 

@@ -57,7 +57,7 @@ def accept(view: WalkView, confirmed: bool) -> str:
     check_tag(shown)
     if count_missing_now(view, shown):
         raise CommandRefusedError(
-            "Fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE
+            "There are fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE
         )
     if not confirmed and shown.status is Status.RETAKE:
         raise ConfirmationRequiredError("The verdict is RETAKE. Keep this photo anyway?")
@@ -75,11 +75,7 @@ def retake(view: WalkView) -> str:
     """
     view.store.append(Decision(require_capture(view).id, Action.RETAKE))
     tag_id = view.get_current_tag()
-    return (
-        "Retake the photo."
-        if tag_id is None
-        else f"{cluster_name(tag_id).capitalize()}: retake the photo."
-    )
+    return "Retake the photo." if tag_id is None else f"Retake the photo of {cluster_name(tag_id)}."
 
 
 def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
@@ -106,7 +102,7 @@ def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
     new = (build_cluster(view, shown.id, tag_id),) if stop is None else ()
     view.store.append(TagCorrection(shown.id, tag_id), *new)
     move_to(view, tag_id)
-    return f"Photo assigned to tag {tag_id}."
+    return f"The photo was assigned to tag {tag_id}."
 
 
 def switch_target(view: WalkView) -> str:
@@ -142,7 +138,7 @@ def exclude_fruitlet(view: WalkView, fruitlet: int) -> str:
         raise CommandRefusedError(f"Already {gone}.")
     result_id = shown.record.result.id
     view.store.append(FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result_id, fruitlet))
-    return "Excluded: not a fruitlet."
+    return "Excluded because it is not a fruitlet."
 
 
 def write_note(view: WalkView, text: str) -> str:
@@ -168,7 +164,7 @@ def answer_question(view: WalkView, answer: Answer) -> str:
         return _accept_with_answer(view, answer, tag_id, shown, fewer)
     _check_mark_limit(view, answer, tag_id, shown)
     view.store.append(FruitletMark.on_cluster(MARKS[answer], view.visit, tag_id))
-    return f"One fruitlet of {cluster_name(tag_id)} marked {answer}."
+    return f"One fruitlet of {cluster_name(tag_id)} was marked as {answer}."
 
 
 def explain_missing(view: WalkView, command: ExplainMissing) -> str:
@@ -190,10 +186,13 @@ def explain_missing(view: WalkView, command: ExplainMissing) -> str:
         rows.insert(0, MissingFruitlet(visit, tag_id, ref.result, ref.fruitlet, command.answer))
     if left:
         view.store.append(*rows)
-        return f"Marked {command.answer}. {format_count(left, 'fruitlet')} left to mark."
+        return f"Marked as {command.answer}, with {format_count(left, 'fruitlet')} left to mark."
     alike = all(each.mark is mark for each in marks)
     _write_acceptance(view, record, visit, tag_id, command.answer if alike else None, rows)
-    return f"{cluster_name(tag_id).capitalize()} accepted: all missing fruitlets are marked."
+    return (
+        f"{cluster_name(tag_id).capitalize()} was accepted because all missing fruitlets are"
+        " marked."
+    )
 
 
 def accept_capture(view: WalkView, capture: EntryId) -> str:
@@ -203,10 +202,12 @@ def accept_capture(view: WalkView, capture: EntryId) -> str:
     """
     record, visit, tag_id = _require_undecided(view, capture)
     if record.result is None or record.result.status is Status.RETAKE:
-        raise CommandRefusedError("There are no sizes to accept: the verdict is RETAKE or missing.")
+        raise CommandRefusedError(
+            "There are no sizes to accept because this photo has no verdict or must be retaken."
+        )
     if left := count_unexplained(view.store.database, view.get_route().block, record):
         raise CommandRefusedError(
-            f"{format_count(left, 'fruitlet')} missing.", Alternative.COMPARE_DAYS
+            f"You have {format_count(left, 'missing fruitlet')} to mark.", Alternative.COMPARE_DAYS
         )
     _write_acceptance(view, record, visit, tag_id)
     return f"{cluster_name(tag_id).capitalize()} accepted."
@@ -239,7 +240,9 @@ def _require_undecided(view: WalkView, capture: EntryId) -> tuple[CaptureRecord,
     if record is None or record.visit is None or record.tag_id is None:
         raise CommandRefusedError("This photo's cluster is not known yet.")
     if record.action is not None:
-        raise CommandRefusedError("This photo already has a decision.", Alternative.UNDO_DECISION)
+        raise CommandRefusedError(
+            "This photo has already been accepted or marked for retake.", Alternative.UNDO_DECISION
+        )
     return record, record.visit, record.tag_id
 
 
@@ -282,5 +285,7 @@ def _check_mark_limit(view: WalkView, answer: Answer, tag_id: int, shown: Displa
         return
     if marked:
         had = f"of the last visit's {before}" if before is not None else "fruitlets"
-        raise CommandRefusedError(f"Cannot mark more: {known} {had} are already seen or marked.")
+        raise CommandRefusedError(
+            f"Cannot mark any more, because {known} {had} are already seen or marked."
+        )
     raise CommandRefusedError("No fruitlet is missing.", Alternative.MARK_UNSEEN)

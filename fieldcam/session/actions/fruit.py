@@ -108,7 +108,7 @@ def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed:
     view.store.append(
         FruitletMark(MarkKind.ADDED_BY_HAND, result=result.id, diameter_mm=diameter_mm)
     )
-    return f"Added by hand: {diameter_mm:.2f} mm."
+    return f"Added a fruitlet measured by hand ({diameter_mm:.2f} mm)."
 
 
 def _check_size(diameter_mm: float) -> None:

@@ -71,7 +71,7 @@ def go_to_next_tree(view: WalkView) -> str:
     return (
         f"Tree {label}."
         if stops
-        else f"Tree {label}: each tag you photograph is added to the route."
+        else f"You are at tree {label}. Each tag you photograph is added to the route."
     )
 
 
@@ -159,6 +159,7 @@ def _format_undo(undone: Undone | None, what: str, tag_id: int) -> str:
     """
     if undone is None:
         raise CommandRefusedError(
-            f"No {what} to undo for {cluster_name(tag_id)}. Undo decisions on the Walk screen."
+            f"There is no {what} to undo for {cluster_name(tag_id)}. To undo a decision, use the"
+            " Walk screen."
         )
     return f"Undone: {undone.label} on {cluster_name(tag_id)}."

@@ -231,7 +231,7 @@ def check_images(path: Path) -> None:
         raise MissingImagesError(
             f"Images are missing for {lost} of the newest {format_count(len(newest), 'photo')}"
             f" in {path}. Is the folder still being copied?",
-            "Wait until the copy is complete. Nothing is written until then.",
+            "Wait until the copy is complete. Nothing will be written until then.",
         )
 
 
@@ -240,7 +240,7 @@ def check_file(database: Path) -> None:
     if database.is_dir():
         raise StorageError(
             f"{database} is a folder, but it should be the database file.",
-            "Move this folder away. If the database is lost, run `fieldcam recover` to"
+            "Move this folder elsewhere. If the database is lost, run `fieldcam recover` to"
             " rebuild it from the photos.",
         )
 
@@ -262,7 +262,7 @@ def _format_missing_rows(path: Path, file: Path, lost: int, images: int) -> str:
         )
     which = "any" if lost == images else str((lost + 1) // 2)
     seen = f"{path} contains {photos}, but {file.name} has no record of {which} of them."
-    return f"{seen} Was there a {log} next to it that was not copied?"
+    return f"{seen} Was a {log} file left behind when the database was copied?"
 
 
 def _has_wal(file: Path) -> bool:

@@ -18,7 +18,7 @@ def parse_name(text: str, what: str) -> str:
     if not is_valid_name(found):
         raise InputError(f"{what} needs a name.")
     if len(found) > MAX_NAME_CHARS:
-        raise InputError(f"{what}: at most {MAX_NAME_CHARS} characters.")
+        raise InputError(f"{what} can have at most {MAX_NAME_CHARS} characters.")
     return found
 
 

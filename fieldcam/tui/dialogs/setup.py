@@ -117,7 +117,7 @@ class SetupDialogs:
             name = Field("Name", check=partial(answers.parse_name, what="The block"))
             fields = [name, Field("Orchard"), Field("Variety"), season]
             self._ask_form(
-                "A block is one variety of one orchard in one season.",
+                "A block is one variety in one orchard in one season.",
                 fields,
                 self._make_block_change,
             )
@@ -177,10 +177,14 @@ class SetupDialogs:
         def ask_for_tree(index: int) -> None:
             tree = trees[index]
             known = tree.bloom_clusters
-            self._ask_number(f"Bloom clusters on tree {tree.label}?", BLOOM, known, tree=tree)
+            self._ask_number(
+                f"How many bloom clusters does tree {tree.label} have?", BLOOM, known, tree=tree
+            )
 
         def ask_for_all() -> None:
-            self._ask_block_setting("Bloom clusters per tree, counted or estimated?", BLOOM)
+            self._ask_block_setting(
+                ("How many bloom clusters does a tree have (counted or estimated)?"), BLOOM
+            )
 
         lines = [format_tree_bloom(tree) for tree in trees]
         self._ask_choice("Bloom clusters", lines, "All trees", ask_for_tree, ask_for_all)
@@ -191,7 +195,7 @@ class SetupDialogs:
 
     def ask_trunk(self) -> None:
         """Ask for the trunk girth of one tree or all trees."""
-        trees, hint = self.state.trees, "Girth with unit (12.6 cm) or diameter (d 4 cm)."
+        trees, hint = self.state.trees, "Enter the girth (12.6 cm) or the diameter (d 4 cm)."
 
         def ask_for_tree(index: int) -> None:
             tree = trees[index]
@@ -210,7 +214,7 @@ class SetupDialogs:
         It applies if there is no target per tree.
         """
         usual = "" if self.state.block is None else format_typical_load(self.state.block.variety)
-        asked = "Apples per cm\N{SUPERSCRIPT TWO} of trunk cross-section (TCSA)?"
+        asked = "What is the target in apples per cm² of trunk cross-section (TCSA)?"
         if usual:
             asked += f"\n{usual.strip()}"
         name = Setting.TARGET_FRUIT_PER_CM2
@@ -242,7 +246,7 @@ class SetupDialogs:
 
             self.app.push_screen(ConfirmDialog(f"Remove {format_spray(spray)}?"), answered)
 
-        lines = [f"{format_spray(spray)}   (Enter, then Y, removes it)" for spray in known]
+        lines = [f"{format_spray(spray)}   (press Enter to remove)" for spray in known]
         self._ask_choice("Sprays", lines, "New spray", confirm_removal, ask_new)
 
     def ask_visit_date(self) -> None:
@@ -264,7 +268,9 @@ class SetupDialogs:
                 Field("Date", visit.day.isoformat(), answers.parse_day),
                 Field("Reason (optional)"),
             ]
-            self._ask_form(f"Correct date for the visit on {visit.day}:", fields, change)
+            self._ask_form(
+                f"What is the correct date for the visit on {visit.day}?", fields, change
+            )
 
         lines = [format_visit(visit, current.get(visit.id)) for visit in known]
         self.app.push_screen(ChoiceDialog("Which visit has the wrong date?", lines), chosen)

@@ -36,7 +36,9 @@ class Confirmations:
             if yes:
                 request.confirm()
             elif yes is None:
-                self._announce(Notice("Canceled because the photo's status changed."))
+                self._announce(
+                    Notice("The action was canceled because the photo's status changed.")
+                )
             else:
                 self._announce(Notice("Canceled."))
 

@@ -31,11 +31,11 @@ class AimScreen(CapturePage):
 
     CSS_PATH = "aim_screen.tcss"
     TITLE = "Aim"
-    about = "Aim: the live view and what to do next. At READY, take the photo."
+    about = "The Aim screen shows the live view. Take the photo when it says READY."
     DATA_ACTIONS = frozenset({"shoot", "automatic", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
-            Binding("g", "automatic", "Automatic", tooltip="Automatic capture on or off"),
+            Binding("g", "automatic", "Automatic", tooltip="Toggle automatic capture"),
             Binding("k", "skip", "Skip", show=False, tooltip="Skip this cluster today"),
             Binding("u", "undo", "Undo", show=False, tooltip="Undo the last decision"),
         ),

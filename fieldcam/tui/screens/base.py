@@ -224,8 +224,9 @@ class CapturePage(Page):
     def action_skip(self) -> None:
         """Ask for a reason and skip the cluster."""
         question = (
-            "Why skip this cluster today? Enter: no reason.\nAll fallen? Take a photo,"
-            f" press {get_key_label('R')}, then {get_key_label('F')} for each fruitlet."
+            "Why are you skipping this cluster today? (optional)\nIf all its fruitlets fell,"
+            f" take a photo instead, press {get_key_label('R')}, then press {get_key_label('F')}"
+            " once for each fruitlet."
         )
         asked = PresetDialog(question, load_presets(PresetList.SKIPS))
         self.app.push_screen(asked.get_cached(self.app), self._skip_with_reason)

@@ -49,7 +49,10 @@ class BlockScreen(Page):
 
     CSS_PATH = "block_screen.tcss"
     TITLE = "Block"
-    about = "Block: sizes by day, times and missing clusters. Press Enter to go to one."
+    about = (
+        "The Block screen shows sizes by day, timing and missing clusters.\nSelect a cluster and"
+        " press Enter to go to it."
+    )
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,b", "app.pop_screen", "Back", tooltip="Back"),
         Binding("g", "app.growth", "Growth", tooltip="Growth: predicted fruit set"),
@@ -82,7 +85,7 @@ class BlockScreen(Page):
     def _list_missing(self, missing: Sequence[Stop]) -> None:
         """Fill the list of clusters that have no accepted capture yet."""
         heading = (
-            f"{len(missing)} missing; Enter opens one" if missing else "No clusters are missing."
+            f"{len(missing)} missing (Enter opens one)" if missing else "No clusters are missing."
         )
         self.query_one("#missing-heading", PlainText).update(heading)
         options = self.query_one("#missing", OptionList)

@@ -44,7 +44,7 @@ from fieldcam.types.state import DisplayedCapture, WalkState
 
 NO_PHOTO = "This cluster has no photo yet."
 NO_OTHER_PHOTO = "This cluster has no other photo."
-ALREADY_DECIDED = "This photo already has a decision."
+ALREADY_DECIDED = "This photo has already been accepted or marked for retake."
 NO_FRUITLET = "No fruitlets of this cluster were found in this photo."
 
 
@@ -53,7 +53,7 @@ class ClusterScreen(ClusterPage):
 
     CSS_PATH = "cluster_screen.tcss"
     TITLE = "Cluster"
-    about = "Cluster: all photos of one cluster, with sizes and the history of changes."
+    about = "The Cluster screen shows one cluster's photos, sizes and history of changes."
     DATA_ACTIONS = frozenset({"king", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,v", "back", "Back", tooltip="Back"),
@@ -61,8 +61,8 @@ class ClusterScreen(ClusterPage):
         Binding("right", "browse(1)", "Next photo", show=False),
         *CLUSTER_BINDINGS,
         *FRUITLET_BINDINGS,
-        Binding("enter", "decide", "Decide", show=False, tooltip="Decide on this photo"),
-        Binding("k", "king", "King", show=False, tooltip="Mark the selected one as king"),
+        Binding("enter", "decide", "Decide", show=False, tooltip="Accept or retake this photo"),
+        Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("c", "caliper", "Size", tooltip="Enter a caliper size"),
         Binding("t", "app.two_days", "Days", tooltip="Two days: match fruitlets"),
@@ -184,7 +184,7 @@ class ClusterScreen(ClusterPage):
             Field("Diameter in mm (optional)", check=answers.parse_size_mm),
             Field("Number or name", "" if known is None else known.fruit),
         ]
-        question = f"Fruitlet {get_letter(shown, fruitlet)} by caliper:"
+        question = f"Caliper size of fruitlet {get_letter(shown, fruitlet)}:"
         self.app.push_screen(FormDialog(question, fields, _parse_measurement), measured)
 
     def action_undo(self) -> None:

@@ -49,7 +49,7 @@ class DeviceScreen(Page):
 
     CSS_PATH = "device_screen.tcss"
     TITLE = "Device"
-    about = "Device: status of the camera, calibration, networks, disk and analysis."
+    about = "The Device screen shows the status of the camera, calibration and analysis."
     DATA_ACTIONS = frozenset({"restart", "sync_now"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,i", "app.pop_screen", "Back", tooltip="Back"),

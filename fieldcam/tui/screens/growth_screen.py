@@ -48,10 +48,14 @@ class GrowthScreen(Page):
 
     CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
-    about = "Growth: predicted fruit set. Select a cluster and press Enter for its photos."
+    about = (
+        "The Growth screen shows the predicted fruit set.\nSelect a cluster and press Enter"
+        " to see its"
+        " photos."
+    )
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
-        Binding("r", "rates", "Rates", tooltip="Growth rates and what-ifs"),
+        Binding("r", "rates", "Rates", tooltip="Growth rates and sensitivity"),
         Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
         # These have priority because the focused cluster list would consume them.
         Binding(

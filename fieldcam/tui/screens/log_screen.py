@@ -19,7 +19,7 @@ class LogScreen(Page):
 
     CSS_PATH = "log_screen.tcss"
     TITLE = "Log"
-    about = "Log: events of this walk, newest last."
+    about = "The Log screen lists the events of this walk, with the newest last."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,l", "app.pop_screen", "Back to the walk", tooltip="Back")
     ]

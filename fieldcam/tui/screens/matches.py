@@ -175,7 +175,7 @@ def format_pair_table(
     for day, shown, fruitlets in zip(days, pair, alone, strict=True):
         for fruitlet in fruitlets:
             letter = get_letter(shown, fruitlet.id)
-            yield f"   ?  {letter} on {day} has no depth and may be any of these"
+            yield f"   ?  {letter} on {day} has no depth data and could match any of these"
 
 
 def _build_row(track: Track, pair: Pair) -> PairRow | None:

@@ -59,7 +59,10 @@ class RouteScreen(Page):
 
     CSS_PATH = "route_screen.tcss"
     TITLE = "Route"
-    about = "Route: all trees and clusters. Select one with the arrow keys and press Enter."
+    about = (
+        "The Route screen shows all trees and clusters.\nSelect a cluster with the arrow keys and"
+        " press Enter to go to it."
+    )
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,o", "app.pop_screen", "Back to the walk", tooltip="Back to the walk"),

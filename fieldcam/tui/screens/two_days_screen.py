@@ -38,9 +38,9 @@ from fieldcam.types.state import WalkState
 
 LOADING = "Matching fruitlets across days."
 TOO_FEW = "This cluster does not have two accepted photos to compare yet."
-HINT = "1-9: match the selection (>) to that number on the other side; 0: no match."
-QUESTION = "Selected one (>): F fallen, H hidden."
-UNLISTED_QUESTION = "An unlisted fruitlet without depth is missing: F fallen, H hidden."
+HINT = "Press 1-9 to match the selected fruitlet to that number, or 0 for no match."
+QUESTION = "Press F if it fell or H if it is hidden."
+UNLISTED_QUESTION = "A fruitlet not listed here is missing. Press F if it fell or H if it's hidden."
 NO_OTHER_DAYS = "This cluster has no photos from other days."
 NO_OTHER_VIEWS = "There are no other photos from these days."
 INVALID_MATCH = "A match needs one fruitlet from each photo."
@@ -54,8 +54,9 @@ class TwoDaysScreen(ClusterPage):
     CSS_PATH = "two_days_screen.tcss"
     TITLE = "Two days"
     about = (
-        "Two days: lines join matching fruitlets. In an undecided photo,\nF or H marks"
-        " each missing fruitlet as fallen or hidden."
+        "The Two days screen connects matching fruitlets with lines. Before you accept\na photo,"
+        " press F"
+        " or H to mark each missing fruitlet as fallen or hidden."
     )
     DATA_ACTIONS = frozenset({"match", "mark_missing", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -64,33 +65,31 @@ class TwoDaysScreen(ClusterPage):
         Binding("left", "browse(-1)", "Days", key_display="←→", tooltip="Earlier or later days"),
         Binding("right", "browse(1)", "Later days", show=False),
         *CLUSTER_BINDINGS,
-        Binding("s", "other_views", "Views", tooltip="Other photos of these days"),
+        Binding("s", "other_views", "Views", tooltip="Other photos from these days"),
         *FRUITLET_BINDINGS,
-        Binding(
-            "1", "match(1)", "Same", key_display="1-9", tooltip="Match the selection (>) to it"
-        ),
+        Binding("1", "match(1)", "Same", key_display="1-9", tooltip="Match with that fruitlet"),
         *(
             Binding(
                 str(n), f"match({n})", f"Match the selected fruitlet with fruitlet {n}", show=False
             )
             for n in range(2, 10)
         ),
-        Binding("0", "match(0)", "No match", tooltip="The selection has no match"),
+        Binding("0", "match(0)", "No match", tooltip="Mark as having no match"),
         Binding(
             "f",
             "mark_missing('fallen')",
             "Fallen",
             show=False,
-            tooltip="Mark the selection as fallen",
+            tooltip="Mark the fruitlet as fallen",
         ),
         Binding(
             "h",
             "mark_missing('hidden')",
             "Hidden",
             show=False,
-            tooltip="Mark the selection as hidden",
+            tooltip="Mark the fruitlet as hidden",
         ),
-        Binding("u", "undo", "Undo", tooltip="Undo the last match or answer"),
+        Binding("u", "undo", "Undo", tooltip="Undo the last match or mark"),
         # These do not fit in the footer.
         Binding("o", "app.route", "Route", show=False),
         Binding("i", "app.device", "Device", show=False),
@@ -196,7 +195,13 @@ class TwoDaysScreen(ClusterPage):
             self.walk.submit(ExplainMissing(pair[1].id, ref, Answer(answer)))
         else:
             self.show_notice(
-                Notice(f"{row.number} is not missing. Select one with Up and Down.", bad=True)
+                Notice(
+                    (
+                        f"Fruitlet {row.number} is not missing. Use Up and Down to select a missing"
+                        " one."
+                    ),
+                    bad=True,
+                )
             )
 
     async def action_back(self) -> None:
@@ -338,10 +343,10 @@ class TwoDaysScreen(ClusterPage):
         days = " and ".join(f"{shown.record.day:%d %b}" for shown in pair)
         views = f"   photos {self._pair + 1}/{len(self._pairs)}" if len(self._pairs) > 1 else ""
         asked = pair[1].record.action is None
-        left = f"   {self._unexplained} missing to mark" if self._unexplained else ""
+        left = f"   {self._unexplained} left to mark" if self._unexplained else ""
         undecided = f"   undecided{left}" if asked else ""
         alone = find_unmatchable(self._comparison.tracks, pair)
-        again = f"{QUESTION} {get_key_label('R')} on Walk: retake."
+        again = f"{QUESTION} Or go back and press {get_key_label('R')} to retake."
         asking = again if self._has_open_row else UNLISTED_QUESTION
         self._fill(
             f"{name}   {days}{views}{undecided}",

@@ -59,8 +59,8 @@ class WalkScreen(CapturePage):
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
     about = (
-        "Walk: one cluster. Space takes the photo. Move on once it is saved.\nCONFIRM asks"
-        " whether missing fruitlets fell or are hidden. See Two days."
+        "The Walk screen shows one cluster. Press Space to take its photo. At CONFIRM,\nmark"
+        " missing fruitlets as fallen or hidden, here or on the Two days screen."
     )
     DATA_ACTIONS = frozenset(
         {
@@ -83,13 +83,11 @@ class WalkScreen(CapturePage):
             Binding("r,backspace", "retake", "Retake", show=False, tooltip="Retake the photo"),
             Binding("s", "second_view", "2nd view", show=False, tooltip="Add a second view"),
             Binding("f", "fallen", "Fallen", show=False, tooltip="Missing fruitlets fell"),
-            Binding("h", "hidden", "Hidden", show=False, tooltip="Missing fruitlets are hidden"),
-            Binding(
-                "2", "two_days", "Two days", show=False, tooltip="Two days: compare and answer"
-            ),
+            Binding("h", "hidden", "Hidden", show=False, tooltip="Mark missing ones as hidden"),
+            Binding("2", "two_days", "Two days", show=False, tooltip="Compare with the last visit"),
             Binding("t", "correct_tag", "Tag", tooltip="Set the photo's tag"),
             Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
-            Binding("x", "strike", "Strike", show=False, tooltip="Strike out the selection (>)"),
+            Binding("x", "strike", "Strike", show=False, tooltip="Exclude the selected fruitlet"),
             Binding("n", "note", "Note", tooltip="Add a note to the photo"),
             Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
             Binding("u", "undo", "Undo", tooltip="Undo the last decision"),

@@ -28,7 +28,10 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
         return build_done_banner(state)
     if state.camera is CameraState.EXPOSING:
         return Banner(
-            "TAKING", "dots", Tone.BUSY, f"Photographing {cluster_name(state.tag_id)}: hold still."
+            "TAKING",
+            "dots",
+            Tone.BUSY,
+            (f"Hold still while {cluster_name(state.tag_id)} is photographed."),
         )
     if state.camera is CameraState.LOST:
         default = "The camera is not responding. Check its cable. It will reconnect automatically."
@@ -37,7 +40,7 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
     if state.route.without_tags:
         return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
     if cue is None or cue.expected_tag != state.tag_id:
-        waiting = f"{cluster_name(state.tag_id).capitalize()}: no preview yet."
+        waiting = f"There is no preview of {cluster_name(state.tag_id)} yet."
         return Banner("WAIT", "dots", Tone.BUSY, waiting)
     return _check_cue(cue) or Banner(
         "READY", "tick", Tone.GOOD, _format_ready(state, cue, automatic)
@@ -75,18 +78,18 @@ def format_range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
 def format_automatic(state: WalkState, automatic: AutoCapture) -> str:
     """Describe whether automatic capture applies here."""
     if not automatic.on:
-        return "Automatic off: press Space."
+        return "Automatic capture is off. Press Space."
     if state.tag_id is None:
-        return "Automatic ON, but not for new tags. Press Space."
+        return "This is a new tag, so press Space yourself."
     if not automatic.is_eligible(state):
-        return "Automatic ON, but already taken. Press Space."
-    return "Automatic ON: fires when ready."
+        return "This tag already has a photo. Press Space."
+    return "Automatic capture is ON."
 
 
 def _check_cue(cue: Cue) -> Banner | None:
     """Return a banner for the most important aiming problem, or None if there is none."""
     if cue.problem:
-        return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Space takes the photo.")
+        return Banner("AIM", "dots", Tone.BUSY, f"{cue.problem} Press Space to take the photo.")
     if cue.expected_tag is None:
         return _check_new_tag(cue) or _check_position(cue)
     if not cue.visible_tags:
@@ -94,7 +97,10 @@ def _check_cue(cue: Cue) -> Banner | None:
     if cue.expected_tag not in cue.visible_tags:
         seen = ", ".join(str(tag_id) for tag_id in cue.visible_tags)
         return Banner(
-            "WRONG", "cross", Tone.BAD, f"Tag {seen} is in view; expected {cue.expected_tag}."
+            "WRONG",
+            "cross",
+            Tone.BAD,
+            (f"Tag {seen} is in view, but tag {cue.expected_tag} is expected."),
         )
     if not cue.in_view:
         return Banner("WRONG", "cross", Tone.BAD, f"Tag {cue.expected_tag} is in view twice.")
@@ -106,17 +112,19 @@ def _check_new_tag(cue: Cue) -> Banner | None:
     if not cue.visible_tags:
         return Banner("NO TAG", "query", Tone.ASK, "Bring a tag into view to add it to the route.")
     if not cue.in_view:
-        return Banner("WHICH", "query", Tone.ASK, "Several tags are in view. Show only one.")
+        return Banner("WHICH", "query", Tone.ASK, "Several tags are in view. Aim at only one.")
     return None
 
 
 def _check_position(cue: Cue) -> Banner | None:
     """Return a banner if the range is unknown or the camera is not positioned well."""
     if cue.zone is None:
-        message = "The range is unknown. Is the camera calibrated? Space takes the photo."
+        message = "The range is unknown. Is the camera calibrated? Press Space to take the photo."
         return Banner("RANGE", "query", Tone.ASK, message)
     if cue.zone is Zone.NEAR:
-        return Banner("NEAR", "cross", Tone.ASK, f"{_format_range(cue)}: move back a little.")
+        return Banner(
+            "NEAR", "cross", Tone.ASK, (f"The range is {_format_range(cue)}. Move back a little.")
+        )
     if cue.zone is Zone.FAR:
         return Banner("FAR", "cross", Tone.ASK, f"{_format_range(cue)}: move closer.")
     if not cue.still:
@@ -129,10 +137,10 @@ def _check_position(cue: Cue) -> Banner | None:
 def _format_ready(state: WalkState, cue: Cue, automatic: AutoCapture) -> str:
     """Return the instruction for taking the photo once the camera is aimed well."""
     if state.tag_id is None:
-        return f"Tag {cue.visible_tags[0]}: Space takes the photo and adds it to the route."
+        return f"Press Space to photograph tag {cue.visible_tags[0]} and add it to the route."
     if automatic.on and automatic.is_eligible(state):
-        return f"Tag {state.tag_id}: hold still for the automatic photo."
-    return f"Tag {state.tag_id}: Space takes the photo."
+        return f"Hold still. Tag {state.tag_id} will be photographed automatically."
+    return f"Press Space to photograph tag {state.tag_id}."
 
 
 def _build_tag_line(cue: Cue) -> CueLine:

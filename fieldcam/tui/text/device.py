@@ -16,7 +16,7 @@ CAMERA_LABELS = {
     CameraState.OPENING: "opening",
     CameraState.READY: "ready",
     CameraState.EXPOSING: "taking a photo",
-    CameraState.LOST: "not responding: check its cable, then press Space on the Walk screen",
+    CameraState.LOST: "not responding (check its cable, then press Space on the Walk screen)",
 }
 HASH_DIGITS = 12
 """The number of hash digits shown, as in the rest of the app."""
@@ -74,7 +74,7 @@ def describe_sync(summary: SyncSummary, sync: SyncProgress) -> Iterator[StatusLi
     elif sync.error:
         yield StatusLine("", sync.error, bad=True)
     if summary.reached_at is None:
-        yield StatusLine("", "never synced: press S to choose a remote")
+        yield StatusLine("", "never synced (press S to choose a remote)")
     else:
         yield StatusLine(
             "", f"{summary.target}, last reached {summary.reached_at.astimezone():%d %b %H:%M}"
@@ -128,7 +128,9 @@ def describe_calibration(uncalibrated: str, sizes: TagSizes | None) -> Iterator[
         yield StatusLine("", text, bad=True)
     else:
         off = sizes.drift + TAG_SIZE_BIAS
-        bias_note = f"{TAG_SIZE_BIAS:+.1%} is normal because white bleeds into black"
+        bias_note = (
+            f"{TAG_SIZE_BIAS:+.1%} is normal because the tag's white areas bleed into the black"
+        )
         yield StatusLine("", f"OK: {off:+.1%} off; {bias_note}")
 
 

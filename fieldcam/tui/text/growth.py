@@ -22,8 +22,8 @@ MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
 CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "without")
 MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
-MATCHES_HINT = "Uncertain matches. Press Enter to see both days and correct them."
-CLUSTERS_HINT = "without: the forecast without that tag. Enter shows its photos."
+MATCHES_HINT = "These matches are uncertain. Press Enter to review one."
+CLUSTERS_HINT = "The last column is the forecast without that tag. Enter shows photos."
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
 LABEL_WIDTH = 8
 """The width of a bar's label, including the space after it."""
@@ -133,7 +133,7 @@ def format_rates(growth: GrowthReport, columns: int, rows: int) -> Iterator[str]
     """Yield a histogram of growth rates in `rows` rows, then the sensitivity analysis."""
     yield from _render_rate_bars(growth.forecast, columns, rows)
     counts = growth.forecast.counts
-    yield f"Without a rate: {counts.fallen} fallen, {counts.not_seen} unsized"
+    yield f"No growth rate: {counts.fallen} fallen, {counts.not_seen} not sized"
     if changes := [*sensitivity_lines(growth.forecast)]:
         yield "Sensitivity"
         yield from (f"  {line}" for line in changes)
@@ -161,7 +161,7 @@ def _render_rate_bars(found: Forecast, columns: int, rows: int) -> Iterator[str]
         low = round(cutoff + index * step, 2) + 0.0  # Adding 0.0 avoids -0.
         yield f"{low:{LABEL_WIDTH - 2}.2f}  {bar}".rstrip()
         if index == 0:
-            yield f"-- {cutoff:.2f}: faster fruit will set --"
+            yield f"-- cutoff {cutoff:.2f}: faster fruit will set --"
 
 
 def _choose_bin_width(rates: Sequence[float], cutoff: float, rows: int) -> float:

@@ -11,7 +11,7 @@ from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, Agreement
 from fieldcam.growth.rates import MAX_MM_PER_DAY
 from fieldcam.types import ActiveAnnotation, CaptureRecord, EntryId, MarkKind
 
-UNDECIDED = "undecided: Enter goes to Walk"
+UNDECIDED = "undecided (press Enter to decide)"
 
 
 def format_caption(record: CaptureRecord, number: int, count: int) -> str:
@@ -43,7 +43,7 @@ def format_capture_heading(record: CaptureRecord) -> str:
 def format_days(days: Sequence[ClusterDay]) -> Iterator[str]:
     """Yield each day's count, mean size and growth, followed by its sizes and marks."""
     if days:
-        yield "Mean by day (~: counts differ)"
+        yield "Daily mean (~ if the count changed)"
     before: ClusterDay | None = None
     for day in days:
         growth = "" if before is None else _format_growth(before, day)
@@ -115,5 +115,5 @@ def format_agreement(found: Agreement | None) -> str:
         return ""
     bias = f"Camera minus caliper, {format_count(found.n, 'fruitlet')}: {found.bias_mm:+.2f} mm"
     if found.limits_mm is None:
-        return f"{bias}; needs {MIN_PAIRS_FOR_LIMITS - found.n} more to be reliable"
+        return f"{bias} ({MIN_PAIRS_FOR_LIMITS - found.n} more needed to be reliable)"
     return f"{bias}, SD {found.sd_mm:.2f}, 95% {format_interval(found.limits_mm, '+.2f')}"

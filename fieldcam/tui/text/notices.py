@@ -76,8 +76,8 @@ def _format_sync_result(result: SyncResult) -> str:
     """Return a sentence on how a sync to one remote ended."""
     sent = format_count(result.photos, "photo")
     outcome = {
-        SyncOutcome.SENT: f"finished: {sent} sent.",
-        SyncOutcome.NO_NEW_PHOTOS: "finished: no new photos.",
+        SyncOutcome.SENT: f"finished and sent {sent}.",
+        SyncOutcome.NO_NEW_PHOTOS: "finished. There were no new photos.",
         SyncOutcome.FAILED: f"failed: {result.error}",
         SyncOutcome.CANCELED: "was canceled. Start it again on the Device screen.",
     }[result.outcome]
@@ -86,28 +86,34 @@ def _format_sync_result(result: SyncResult) -> str:
 
 def format_refusal(text: str, alternative: Alternative | None) -> str:
     """Format the reason why a command was refused, with the keys that help."""
-    return (
-        text
-        if alternative is None
-        else f"{text.removesuffix('.')}: {_format_alternative(alternative)}."
-    )
+    return text if alternative is None else f"{text} {_format_alternative(alternative)}."
 
 
 def _format_alternative(alternative: Alternative) -> str:
     """Return the key hint that tells the operator what to do instead of a refused command."""
     return {
-        Alternative.ANSWER_OR_RETAKE: f"{get_key_label('F')} fallen, {get_key_label('H')}"
-        f" hidden, or {get_key_label('R')} retake",
-        Alternative.MARK_UNSEEN: f"{get_key_label('F')} and {get_key_label('H')} are for fruitlets"
-        " that no photo shows",
-        Alternative.COMPARE_DAYS: "press T to compare the days, then F or H",
-        Alternative.SET_TAG_OR_RETAKE: f"{get_key_label('T')} sets it, {get_key_label('R')}"
-        " retakes",
-        Alternative.RETAKE_OR_SET_TAG: f"{get_key_label('R')} retakes, {get_key_label('T')} sets"
-        " the tag",
-        Alternative.UNDO_ANSWER: f"{get_key_label('U')} on Walk undoes the last answer",
-        Alternative.UNDO_DECISION: f"{get_key_label('U')} on Walk undoes that",
-        Alternative.ASSIGN_TREES: f"import a CSV file in Setup ({get_key_label('E')}, Route)",
+        Alternative.ANSWER_OR_RETAKE: (
+            f"Press {get_key_label('F')} if they fell, {get_key_label('H')} if they are hidden,"
+            f" or {get_key_label('R')} to retake the photo"
+        ),
+        Alternative.MARK_UNSEEN: (
+            f"Use {get_key_label('F')} and {get_key_label('H')} only for fruitlets that are not"
+            " in any photo"
+        ),
+        Alternative.COMPARE_DAYS: "Press T to compare the days, then F (fallen) or H (hidden)",
+        Alternative.SET_TAG_OR_RETAKE: (
+            f"Press {get_key_label('T')} to set the tag or {get_key_label('R')} to retake the photo"
+        ),
+        Alternative.RETAKE_OR_SET_TAG: (
+            f"Press {get_key_label('R')} to retake the photo or {get_key_label('T')} to set the tag"
+        ),
+        Alternative.UNDO_ANSWER: (
+            f"Press {get_key_label('U')} on the Walk screen to undo the last mark"
+        ),
+        Alternative.UNDO_DECISION: f"Press {get_key_label('U')} on the Walk screen to undo that",
+        Alternative.ASSIGN_TREES: (
+            f"Press {get_key_label('E')} for Setup, then choose Route to import a CSV file"
+        ),
     }[alternative]
 
 

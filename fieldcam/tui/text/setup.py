@@ -19,7 +19,7 @@ LABEL_WIDTH = 28
 """The width of the label column."""
 UNKNOWN = "unknown"
 WITH_TAGS = "yes"
-WITHOUT_TAGS = "no: any clusters, forecast from sizes alone"
+WITHOUT_TAGS = "no (the forecast uses sizes alone)"
 
 
 class Subject(StrEnum):
@@ -116,7 +116,7 @@ def _format_density(state: SetupState) -> str:
     density = state.get_setting(Setting.TARGET_FRUIT_PER_CM2)
     if density is None or state.get_setting(Setting.TARGET_FRUIT_PER_TREE) is None:
         return _format_number(density)
-    return f"{_format_number(density)}, unused: the target per tree applies"
+    return f"{_format_number(density)} (overridden by the target per tree)"
 
 
 def _format_girth(girth_mm: float | None) -> str:
@@ -181,4 +181,4 @@ def _format_route(state: SetupState) -> str:
     clusters = 0 if state.block is None else state.block.clusters
     if state.planned:
         return f"planned, {format_count(clusters, 'tag')}"
-    return f"learned by walking, {format_count(clusters, 'tag')} so far"
+    return f"recorded as you walk, {format_count(clusters, 'tag')} so far"

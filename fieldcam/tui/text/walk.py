@@ -80,7 +80,7 @@ def build_banner(state: WalkState) -> Banner:
     """Return the Walk screen's banner: the verdict, the current activity or the next step."""
     if state.camera is CameraState.EXPOSING:
         what = _format_current_cluster(state).lower()
-        message = f"Photographing {what}: hold still. {state.delay_notice}".rstrip()
+        message = f"Hold still while {what} is photographed. {state.delay_notice}".rstrip()
         return Banner("TAKING", "dots", Tone.BUSY, message)
     if state.tag_id is None and state.shown is None and not state.learning:
         return build_done_banner(state)
@@ -90,7 +90,7 @@ def build_banner(state: WalkState) -> Banner:
         return Banner("DONE", "tick", Tone.GOOD, f"{_format_current_cluster(state)} was accepted.")
     if state.shown.record.action is Action.RETAKE:
         what = "it" if state.tag_id is None else cluster_name(state.tag_id)
-        return Banner("AGAIN", "cross", Tone.BAD, f"Retake {what}: press Space.")
+        return Banner("AGAIN", "cross", Tone.BAD, f"Press Space to retake {what}.")
     if state.shown.result is not None:
         return _build_verdict_banner(state, state.shown.result)
     return _build_pending_banner(state, state.shown)
@@ -136,10 +136,10 @@ def format_next_step(summary: WalkSummary) -> str:
 def format_untagged_hint(route: WalkRoute) -> str:
     """Return the instructions for an untagged block."""
     left = RECOMMENDED_CLUSTERS - route.taken
-    more = f"{format_count(left, 'more cluster')} needed for" if left > 0 else "Enough for"
+    more = f"You need {format_count(left, 'more cluster')}" if left > 0 else "You have enough"
     return (
         f"Pick any cluster without looking at its fruit, center it and press Space. {more}"
-        " a forecast from sizes."
+        " for a forecast from sizes."
     )
 
 
@@ -223,7 +223,7 @@ def format_sizes_heading(state: WalkState) -> str:
         return ""
     before = "" if state.previous_count is None else f", last visit {state.previous_count}"
     if state.previous_count is not None and state.shown.living > state.previous_count:
-        before = f", {state.shown.living - state.previous_count} more than last visit"
+        before = f", {state.shown.living - state.previous_count} more than on the last visit"
     marks = "".join(f", {mark.count} {mark.mark}" for mark in state.marks)
     return f"{format_count(state.shown.living, 'fruitlet')}{before}{marks}"
 
@@ -254,7 +254,10 @@ def _build_aim_prompt(state: WalkState) -> Banner:
     if state.previous_count is not None:
         before = f" It had {format_count(state.previous_count, 'fruitlet')} on the last visit."
     return Banner(
-        "AIM", "none", Tone.PLAIN, f"{_format_current_cluster(state)}: aim and press Space.{before}"
+        "AIM",
+        "none",
+        Tone.PLAIN,
+        (f"Aim at {_format_current_cluster(state).lower()} and press Space.{before}"),
     )
 
 
@@ -281,14 +284,14 @@ def _iter_next_steps(state: WalkState, result: AnalysisResult) -> Iterator[str]:
     if count not in (None, len(result.target)):
         yield f"Corrected count: {count}."
     if ReasonCode.OTHER_CLUSTER in codes:
-        yield f"{get_key_label('C')} selects the other cluster."
+        yield f"Press {get_key_label('C')} to select the other cluster."
     if state.missing:
         marked = f", {state.marked_count} marked" if state.marked_count else ""
         yield f"{state.missing} missing{marked}. Press {get_key_label('2')} to compare the days."
     elif ReasonCode.MORE_THAN_BEFORE in codes:
         yield (
-            f"{get_key_label('Enter')} keeps all, {get_key_label('X')} strikes one,"
-            f" {get_key_label('2')} compares the days."
+            f"Press {get_key_label('Enter')} to keep all, {get_key_label('X')} to exclude one, or"
+            f" {get_key_label('2')} to compare the days."
         )
 
 
@@ -311,9 +314,11 @@ def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
         )
         return Banner("SAVED", "dots", Tone.ASK, message.rstrip())
     if state.analysis.state is AnalysisState.RESTARTING:
-        message = "Saved. It will be analyzed after a restart. You can move on."
+        message = "The photo is saved and will be analyzed after a restart. You can move on."
         return Banner("SAVED", "dots", Tone.BUSY, message)
-    return Banner("SAVED", "dots", Tone.BUSY, "Saved and being analyzed. You can move on.")
+    return Banner(
+        "SAVED", "dots", Tone.BUSY, ("The photo is saved and is being analyzed. You can move on.")
+    )
 
 
 def format_last_heading(last: LastVisit) -> str:
@@ -337,7 +342,7 @@ def format_last_sizes(last: LastVisit) -> str:
         for seen in result.target
         if seen.living
     )
-    return f"Last visit, {last.shown.record.day:%d %b}, mm:\n{' '.join(sizes)}"
+    return f"Sizes on {last.shown.record.day:%d %b} (mm):\n{' '.join(sizes)}"
 
 
 def format_growth_by_id(last: LastVisit) -> dict[int, str]:
@@ -377,17 +382,17 @@ def format_second_view_hint(last: LastVisit, shown: DisplayedCapture, cutoff: fl
     if result is None or not asked:
         return ""
     hidden = [
-        f"{format_missing_label(each)} hidden"
+        f"fruitlet {each.number} (hidden)"
         for each in last.missing
         if each.answer is None and each.presence is Presence.NOT_SEEN
     ]
     near = [
-        f"{result.letter(fruitlet)} near the cutoff"
+        f"fruitlet {result.letter(fruitlet)} (near the cutoff)"
         for fruitlet, each in last.growth.items()
         if each.growth is not None and needs_second_view(each.growth, each.sd_mm, cutoff)
     ]
     questions = ", ".join(hidden + near)
-    return f"A second view ({get_key_label('S')}) may settle: {questions}." if questions else ""
+    return f"Take a second view ({get_key_label('S')}) of {questions}." if questions else ""
 
 
 def _format_growth(growth: Growth) -> str:
