@@ -24,35 +24,20 @@ def _register_ingest(actions: Subparsers[Parser]) -> None:
         actions, "ingest", "import the data that the laptops have synced", _run_ingest
     )
     parser.add_argument("inbox", metavar="INBOX", help="the folder that the laptops sync to")
-    add_database(parser)
     parser = add_command(actions, "name", "name a device and accept its data", _run_name)
     parser.add_argument("device", metavar="DEVICE", help="the first characters of its ID")
     parser.add_argument("name", type=parse_name, metavar="NAME", help="such as Crew 2")
-    add_database(parser)
     parser = add_command(
         actions, "status", "show what arrived from each device and what is missing", _run_status
     )
-    add_database(parser)
     add_json(parser)
 
 
-def add_database(parser: Parser) -> None:
-    """Add `--db`, which `resolve_office_database` reads."""
-    parser.add_argument(
-        "--db",
-        type=Path,
-        metavar="PATH",
-        help="the office's database, next to which photos are stored (default: the data folder's)",
-    )
-
-
 def resolve_office_database(arguments: argparse.Namespace) -> Path:
-    """Return the database path from `--db` or the data folder. It need not exist yet."""
+    """Return the path of the data folder's database, which need not exist yet."""
     from fieldcam.store.folder import find_database, resolve_data_path
 
-    if arguments.db is None or arguments.db.is_dir():
-        return find_database(resolve_data_path(arguments.db or arguments.data))
-    return Path(arguments.db.absolute())
+    return find_database(resolve_data_path(arguments.data))
 
 
 def _run_ingest(arguments: argparse.Namespace) -> None:
@@ -181,12 +166,10 @@ def _register_mirror(actions: Subparsers[Parser]) -> None:
         action="store_true",
         help="also copy masks, point clouds and disparity, about 100 KB per photo",
     )
-    add_database(parser)
     add_json(parser)
     parser = add_command(
         actions, "datasette", "print Datasette metadata for the database", _run_datasette
     )
-    add_database(parser)
 
 
 def _run_mirror(arguments: argparse.Namespace) -> None:

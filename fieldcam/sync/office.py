@@ -88,7 +88,7 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
     kind = read_data_kind(folder)
     if kind is None:
         if isinstance(inbox, FolderTransport) and folder.resolve() == inbox.folder.resolve():
-            raise InputError(f"{folder} is the inbox.", "Put the database in a separate folder.")
+            raise InputError(f"{folder} is the inbox.", "Give a separate folder as --data.")
         kind = detect_data_kind(inbox) or DataKind.FIELD
         open_data_folder(folder, kind, database.name)
     if find_database(folder) != database:

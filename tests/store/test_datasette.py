@@ -22,7 +22,7 @@ def office(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_every_canned_query_returns_rows(capsys: Capture, office: Path) -> None:
-    code, out, _ = run(capsys, "office", "datasette", "--db", office / "fieldcam.db")
+    code, out, _ = run(capsys, "office", "datasette", "--data", office)
     assert code == ExitCode.OK
     shown = json.loads(out)["databases"]["fieldcam"]
     with small_store(office) as store:

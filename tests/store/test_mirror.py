@@ -168,17 +168,17 @@ def test_missing_write_permission_is_reported(walk: StoredWalk, address: str) ->
 
 
 def test_command_reports_row_count(capsys: Capture, walk: StoredWalk, address: str) -> None:
-    database = walk.store.database_path
-    code, out, err = run(capsys, "office", "mirror", address, "--db", database)
+    folder = walk.store.database_path.parent
+    code, out, err = run(capsys, "office", "mirror", address, "--data", folder)
     assert code == ExitCode.OK
     assert out.startswith("PostgreSQL at 127.0.0.1 has ") and "SET search_path TO fieldcam" in err
-    code, out, _ = run(capsys, "office", "mirror", address, "--db", database, "--json")
+    code, out, _ = run(capsys, "office", "mirror", address, "--data", folder, "--json")
     assert json.loads(out)["new"] == 0
 
 
 def test_command_never_prints_a_password(capsys: Capture, tmp_path: Path) -> None:
     address = f"postgresql://me:{SECRET}@office/orchard"
-    found = run(capsys, "office", "mirror", address, "--db", tmp_path / "none.db")
+    found = run(capsys, "office", "mirror", address, "--data", tmp_path / "none")
     assert_one_line_error(*found, ExitCode.BAD_INPUT)
     assert SECRET not in found[2]
 

@@ -39,15 +39,15 @@ def test_second_office_does_not_revoke_receipts_of_first(
 ) -> None:
     inbox = tmp_path / "inbox"
     office.ingest(inbox)
-    for database in ("slip/orchard.db", "one/fieldcam.db"):
-        arguments = ["office", "ingest", str(inbox), "--db", str(tmp_path / database)]
+    for folder in ("typo", "one"):
+        arguments = ["office", "ingest", str(inbox), "--data", str(tmp_path / folder)]
         assert main(arguments) == ExitCode.OK
         assert "This inbox has receipts from another office, so" in capsys.readouterr().err
         laptop.send(inbox)
         (place,) = laptop.get_sync_status().targets
         assert (place.confirmed, place.refused) == (2, ())
     office.ingest(inbox)
-    assert main(["office", "ingest", str(inbox), "--db", str(office.path)]) == ExitCode.OK
+    assert main(["office", "ingest", str(inbox), "--data", str(office.path)]) == ExitCode.OK
     assert "This inbox has receipts from another office" not in capsys.readouterr().err
 
 
@@ -98,7 +98,7 @@ def test_read_only_drive_is_ingested(
     tmp_path: Path, laptop: Laptop, office: Office, capsys: Capture
 ) -> None:
     with read_only(tmp_path / "inbox") as stick:
-        arguments = ["office", "ingest", str(stick), "--db", str(office.path)]
+        arguments = ["office", "ingest", str(stick), "--data", str(office.path)]
         assert main(arguments) == ExitCode.OK
         assert "Could not write the receipts" in capsys.readouterr().err
     assert images(office.path) == images(laptop.path)
@@ -158,11 +158,11 @@ def test_laptop_names_are_unique(tmp_path: Path, laptop: Laptop, capsys: Capture
     other, inbox = Laptop(tmp_path / "two"), tmp_path / "inbox"
     other.walk(21)
     other.send(inbox)
-    database = str(tmp_path / "office/orchard.db")
-    main(["office", "ingest", str(inbox), "--db", database])
+    folder = str(tmp_path / "office")
+    main(["office", "ingest", str(inbox), "--data", folder])
 
     def name(device: str, called: str) -> int:
-        return main(["office", "name", device[:8], called, "--db", database])
+        return main(["office", "name", device[:8], called, "--data", folder])
 
     for nobody in ("", " "):
         assert name(nobody, "Crew 1") == ExitCode.BAD_INPUT
@@ -177,16 +177,16 @@ def test_data_folder_and_inbox_are_not_interchangeable(
     tmp_path: Path, laptop: Laptop, office: Office, capsys: Capture
 ) -> None:
     inbox, before = tmp_path / "inbox", images(office.path)
-    into_inbox = ["office", "ingest", str(inbox), "--db", str(inbox / "orchard.db")]
+    into_inbox = ["office", "ingest", str(inbox), "--data", str(inbox)]
     assert main(into_inbox) == ExitCode.BAD_INPUT
-    assert "is the inbox. Put the database in a separate folder" in capsys.readouterr().err
-    from_laptop = ["office", "ingest", str(laptop.path), "--db", str(office.path)]
+    assert "is the inbox." in capsys.readouterr().err
+    from_laptop = ["office", "ingest", str(laptop.path), "--data", str(office.path)]
     to_office = ["--data", str(laptop.path), "sync", str(office.path)]
     for arguments in (from_laptop, to_office, [*to_office, "--pull"]):
         assert main(arguments) == ExitCode.BAD_INPUT
         assert "is a data folder" in capsys.readouterr().err
     assert images(office.path) == before
-    assert not (inbox / "orchard.db").exists()
+    assert not (inbox / "fieldcam.db").exists()
 
 
 def test_only_valid_receipt_names_are_read() -> None:
@@ -240,7 +240,7 @@ def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsy
     office = Office(tmp_path / "office")
     office.ingest(tmp_path / "inbox")
     office.admit(laptop)
-    assert main(["office", "status", "--db", str(office.path)]) == ExitCode.OK
+    assert main(["office", "status", "--data", str(office.path)]) == ExitCode.OK
     said = capsys.readouterr().out
     assert "is not registered" not in said and "`fieldcam office ingest`" in said
 
