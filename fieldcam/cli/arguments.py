@@ -58,7 +58,7 @@ def add_group(
 
     `what` is the singular noun that the help text uses for a subcommand, such as "command".
     """
-    parser = commands.add_parser(name, help=summary)
+    parser = commands.add_parser(name, help=summary, description=summary)
     return parser.add_subparsers(title=f"{what}s", metavar=what.upper(), required=True)
 
 

@@ -1,10 +1,11 @@
 """The `fieldcam` command, which dispatches subcommands and maps errors to exit statuses."""
 
+import argparse
 import io
 import os
 import signal
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from fieldcam import __version__
@@ -59,7 +60,34 @@ COMMANDS = (
     completion.register,
     systemd.register,
 )
-"""The functions that register the subcommands, in the order that `--help` lists them."""
+"""The functions that register the subcommands."""
+COMMAND_GROUPS = {
+    "field": ("demo", "route", "tags-print", "monitor", "serve"),
+    "analysis": ("growth", "size", "evaluate", "reprocess"),
+    "data": ("import", "export", "sync", "backup", "office"),
+    "setup": ("camera", "calibrate", "models", "systemd", "completion"),
+    "diagnostics": ("doctor", "verify", "recover", "tags", "segment", "disparity"),
+}
+"""The subcommands by the heading under which `--help` lists them."""
+DESCRIPTION = """\
+Measure apple fruitlets with a stereo camera and predict fruit set.
+
+Run `fieldcam` without a command to open the app for the orchard.
+Run `fieldcam COMMAND --help` for the options of a command."""
+
+
+class GroupedHelpFormatter(argparse.RawDescriptionHelpFormatter):
+    """A help formatter that lists the subcommands under the headings of `COMMAND_GROUPS`."""
+
+    def _format_action(self, action: argparse.Action) -> str:
+        if not isinstance(action.choices, Mapping):
+            return super()._format_action(action)
+        groups = (
+            f"  {heading}:\n"
+            + "".join(f"    {name:<12}{action.choices[name].description}\n" for name in names)
+            for heading, names in COMMAND_GROUPS.items()
+        )
+        return "\n".join(groups)
 
 
 def entry_point() -> None:
@@ -130,7 +158,8 @@ def build_parser() -> Parser:
     """Build the parser with all commands."""
     parser = Parser(
         prog="fieldcam",
-        description="Measure tagged apple fruitlet clusters with a flash stereo camera.",
+        description=DESCRIPTION,
+        formatter_class=GroupedHelpFormatter,
     )
     parser.set_defaults(handler=None, whole_parser=parser)
     parser.add_argument("--version", action="version", version=f"fieldcam {__version__}")
@@ -140,7 +169,7 @@ def build_parser() -> Parser:
         metavar="DIR",
         help="the data folder (default: FIELDCAM_DATA, or the user's data folder)",
     )
-    commands = parser.add_subparsers(title="commands", metavar="COMMAND")
+    commands = parser.add_subparsers(title="commands", metavar="[COMMAND]")
     for register in COMMANDS:
         register(commands)
     return parser

@@ -1,5 +1,6 @@
 """docs/commands.md matches the argument parsers."""
 
+import re
 from pathlib import Path
 
 from fieldcam.cli.main import build_parser
@@ -26,3 +27,10 @@ def test_options_with_their_values_and_choices() -> None:
     assert "| `--calibration FILE` | the camera's calibration; see --rectify |" in page
     assert "| `--stereo raft/sgbm` |" in page
     assert "%(" not in page
+
+
+def test_help_lists_every_command_once_under_a_heading() -> None:
+    parser = build_parser()
+    (commands,) = (each.choices for each in parser._actions if isinstance(each.choices, dict))
+    listed = re.findall(r"^    (\S+)  +\S", parser.format_help(), re.MULTILINE)
+    assert sorted(listed) == sorted(commands)
