@@ -253,15 +253,9 @@ class Forecast:
 
     def to_html(self) -> str:
         """Return the printable page of `fieldcam growth --report`; it needs the `report` extra."""
-        from fieldcam.growth.report import GrowthReport
-        from fieldcam.report.growth_page import render_growth_page, render_untagged_page
+        from fieldcam.report.growth_page import render_forecast_page
 
-        each = self.details
-        if isinstance(each.report, GrowthReport):
-            return render_growth_page(
-                each.report, each.notes, each.thumbnails, each.simulated, each.trees
-            )
-        return render_untagged_page(each.report, each.notes, each.simulated)
+        return render_forecast_page(self.details)
 
     def __repr__(self) -> str:
         from fieldcam.report.growth_text import format_percent
@@ -272,11 +266,12 @@ class Forecast:
     def _repr_html_(self) -> str:
         """Return the recommendation, key figures and warnings as HTML for Jupyter."""
         from fieldcam.report.growth_text import figure_lines, format_recommendation
-        from fieldcam.report.growth_warnings import format_warnings
+        from fieldcam.report.growth_warnings import split_warnings
 
         report = self.details.report
         figures = "<br>".join(map(escape, figure_lines(report)))
-        warnings = "".join(f"<li>{escape(text)}</li>" for text in format_warnings(report.warnings))
+        texts = (" ".join(each.paragraphs) for each in split_warnings(report)[0])
+        warnings = "".join(f"<li>{escape(text)}</li>" for text in texts)
         headline = escape(format_recommendation(report.recommendation))
         return f"<p><strong>{headline}</strong><br>{figures}</p><ul>{warnings}</ul>"
 

@@ -30,7 +30,7 @@ HTML_REASON = "the report is an HTML page"
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `growth` command."""
     parser = add_command(
-        commands, "growth", "report growth rates and predicted fruit set", _run_growth
+        commands, "growth", "predict fruit set and recommend whether to thin again", _run_growth
     )
     add_block(parser, "a stored block (default: the newest with two visits), or a table's group")
     parser.add_argument(
@@ -69,6 +69,9 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     _add_crop_options(parser)
     parser.add_argument("--report", type=Path, metavar="HTML", help="write a printable HTML report")
+    parser.add_argument(
+        "--details", action="store_true", help="also show the counts, all warnings and the clusters"
+    )
     add_json(parser)
 
 
@@ -113,8 +116,7 @@ def _run_growth(arguments: argparse.Namespace) -> None:
 
     An HTML page is also written if `--report` is given.
     """
-    from fieldcam.cli.growth_text import format_growth, format_untagged_growth
-    from fieldcam.growth.report import GrowthReport
+    from fieldcam.cli.growth_text import format_growth
     from fieldcam.io.atomic import check_target, write_target
 
     if arguments.report is not None:
@@ -124,11 +126,7 @@ def _run_growth(arguments: argparse.Namespace) -> None:
     if arguments.report is not None:
         write_target(arguments.report, forecast.to_html().encode())
         narrate(f"Wrote {arguments.report}.")
-    report, notes = forecast.details.report, forecast.details.notes
-    if isinstance(report, GrowthReport):
-        lines = format_growth(report, notes)
-    else:
-        lines = format_untagged_growth(report, notes)
+    lines = format_growth(forecast.details.report, forecast.details.notes, arguments.details)
     emit_either(arguments.json, forecast.to_dict(), lines)
 
 

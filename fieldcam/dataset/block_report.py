@@ -1,8 +1,11 @@
-"""Choosing a stored block and assembling its forecast, for the API and the command line."""
+"""Choosing a stored block and assembling its forecast, for the API, commands and app."""
 
+import re
 from collections.abc import Callable, Iterable
+from contextlib import closing
 from dataclasses import replace
 from datetime import date
+from pathlib import Path
 
 from fieldcam.dataset.clusters import load_block_rows
 from fieldcam.dataset.forecast import (
@@ -16,12 +19,14 @@ from fieldcam.dataset.trees import forecast_trees
 from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.growth.warnings import CorruptResults
+from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
 from fieldcam.store.queries.blocks import is_untagged_block
-from fieldcam.store.read_only import ReadOnlyStore
+from fieldcam.store.read_only import ReadOnlyStore, open_read_only
 from fieldcam.types import DataKind, EntryId
 
+REPORTS_FOLDER = "reports"
 Progress = Callable[[Iterable[CachedCluster], int], Iterable[CachedCluster]]
 """Passes the clusters through while showing progress; the second argument is their number."""
 
@@ -79,3 +84,28 @@ def forecast_stored_block(
         thumbnails = render_thumbnails(database, tracked, report.forecast.end.days[-1])
     trees = forecast_trees(database, block, report.forecast, today)
     return BlockForecast(report, notes, simulated, trees, thumbnails)
+
+
+def write_block_report(folder: Path, block: EntryId) -> Path:
+    """Write a block's HTML report to `reports/BLOCK-DATE.html` in its data folder.
+
+    The date is that of the last visit. A report with the same name is replaced.
+
+    Raises:
+        InputError: If the block has no forecast yet, or the `report` extra is not installed.
+        StorageError: If the file cannot be written.
+    """
+    from fieldcam.report.growth_page import render_forecast_page
+
+    with closing(open_read_only(folder)) as store:
+        forecast = forecast_stored_block(
+            store, block, (None, None), None, None, with_thumbnails=True
+        )
+    name = re.sub(r"[^\w-]+", "-", forecast.block_name).strip("-")[:60]
+    path = (
+        folder
+        / REPORTS_FOLDER
+        / f"{name}-{forecast.report.recommendation.evidence.last_visit}.html"
+    )
+    write_durably(path, render_forecast_page(forecast).encode())
+    return path

@@ -18,3 +18,9 @@ class BlockForecast:
     trees: tuple[TreeForecast, ...] = ()
     thumbnails: Mapping[int, bytes] | None = None
     """A JPEG of each cluster by its tag, if they were requested."""
+
+    @property
+    def block_name(self) -> str:
+        """The name of the block."""
+        report = self.report
+        return report.forecast.block.name if isinstance(report, GrowthReport) else report.block

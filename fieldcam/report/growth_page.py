@@ -31,24 +31,27 @@ from fieldcam.growth.sensitivity import ClusterInfluence
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.visits import BlockVisit, group_visits
+from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import (
     HEADLINES,
-    figure_lines,
+    Gauge,
     format_percent,
     format_reason,
     format_set,
-    format_window,
+    key_figures,
     sensitivity_lines,
+    unit_lines,
 )
-from fieldcam.report.growth_warnings import format_flag, format_warnings
+from fieldcam.report.growth_warnings import format_flag, split_warnings
 from fieldcam.report.page import (
     Html,
     bullet_list,
-    column,
+    collapsed,
     element,
     figure,
     inline_image,
     render_page,
+    render_part,
     section,
     side_by_side,
     table,
@@ -91,6 +94,14 @@ UNTAGGED_METHOD = (
 )
 
 
+def render_forecast_page(forecast: BlockForecast) -> str:
+    """Render the report of a tagged or an untagged block."""
+    report, notes, simulated = forecast.report, forecast.notes, forecast.simulated
+    if isinstance(report, UntaggedReport):
+        return render_untagged_page(report, notes, simulated)
+    return render_growth_page(report, notes, forecast.thumbnails, simulated, forecast.trees)
+
+
 def render_growth_page(
     report: GrowthReport,
     notes: Sequence[str] = (),
@@ -98,7 +109,7 @@ def render_growth_page(
     simulated: bool = False,
     trees: Sequence[TreeForecast] = (),
 ) -> str:
-    """Render the growth report: the recommendation, its evidence and then the method.
+    """Render the growth report: the recommendation and its figures, then collapsed details.
 
     Args:
         report: The growth report.
@@ -109,26 +120,19 @@ def render_growth_page(
     """
     forecast = report.forecast
     title = f"Fruit set of {forecast.block.name}"
-    window = report.recommendation.evidence.window
-    changes = bullet_list(
-        [*sensitivity_lines(forecast), *([format_window(window)] if window else [])]
-    )
+    changes = bullet_list(sensitivity_lines(forecast))
     parts = [
-        element("h1", title),
-        element("p", _format_subtitle(report), "quiet"),
-        recommendation_box(report),
-        bullet_list(format_warnings(report.warnings), "warnings"),
-        side_by_side(
-            column(section("Counts", _counts_table(report)), _trend_section(report)),
-            column(
-                section("Sensitivity", changes),
-                _tree_section(trees),
-                _rate_section(forecast),
-            ),
+        _summary(report, title, _format_subtitle(report)),
+        side_by_side(_trend_section(report), _rate_section(forecast), _tree_section(trees)),
+        collapsed(
+            "Details: warnings, counts, clusters and method",
+            _warnings_section(report),
+            section("Counts", _counts_table(report), bullet_list(unit_lines(report))),
+            section("Sensitivity", changes) if changes else "",
+            _match_section(forecast),
+            _cluster_section(report, thumbnails or {}),
+            section("Method", bullet_list([*_method_notes(forecast), *notes])),
         ),
-        _match_section(forecast),
-        _cluster_section(report, thumbnails or {}),
-        section("Method", bullet_list([*_method_notes(forecast), *notes])),
     ]
     return render_page(title, parts, simulated)
 
@@ -157,12 +161,27 @@ def _format_last_spray(report: GrowthReport) -> str:
     )
 
 
-def recommendation_box(report: GrowthReport | UntaggedReport) -> Html:
-    """Return the recommendation with its reason, followed by the crop load and fruit set."""
+def _summary(report: GrowthReport | UntaggedReport, title: str, subtitle: str) -> Html:
+    """Return the top of a report: the recommendation, the key figures and the main warnings."""
     recommendation = report.recommendation
-    headline = element("strong", HEADLINES[recommendation.code])
-    lines = _lines([headline, format_reason(recommendation), *figure_lines(report)])
-    return element("p", lines, f"verdict {RECOMMENDATION_CLASSES[recommendation.code]}")
+    return render_part(
+        "growth_summary.html",
+        title=title,
+        subtitle=subtitle,
+        headline=HEADLINES[recommendation.code],
+        tone=RECOMMENDATION_CLASSES[recommendation.code],
+        reason=format_reason(recommendation),
+        figures=key_figures(report),
+        gauge=None if report.crop is None else Gauge.from_crop(report.crop),
+        warnings=split_warnings(report)[0],
+    )
+
+
+def _warnings_section(report: GrowthReport | UntaggedReport) -> Html:
+    """Return the section with every warning in full, or empty HTML if there are none."""
+    main, others = split_warnings(report)
+    texts = [text for each in (*main, *others) for text in each.paragraphs]
+    return section("Warnings", bullet_list(texts)) if texts else Html("")
 
 
 def _counts_table(report: GrowthReport) -> Html:
@@ -215,7 +234,7 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
     if plot is None:
         return Html("")
     caption = (
-        "This table shows the predicted fruit per tree. A single tree often has too few clusters"
+        "This map shows the predicted fruit per tree. A single tree often has too few clusters"
         " for a recommendation."
     )
     if unplaced := [tree.label for tree in trees if tree.location is None]:
@@ -383,13 +402,14 @@ def render_untagged_page(
     subtitle = f"Sizes on {forecast.before.day} and {forecast.after.day}, without tags."
     distribution = "The size distribution of the fruitlets on each walk."
     parts = [
-        element("h1", title),
-        element("p", subtitle, "quiet"),
-        recommendation_box(report),
-        bullet_list(format_warnings(report.warnings), "warnings"),
+        _summary(report, title, subtitle),
         section("Sizes on the two walks", figure(_plot_size_histogram(forecast), distribution)),
-        section("Walks", _walks_table(forecast)),
-        section("Method", bullet_list([*UNTAGGED_METHOD, *notes])),
+        collapsed(
+            "Details: warnings, walks and method",
+            _warnings_section(report),
+            section("Walks", _walks_table(forecast), bullet_list(unit_lines(report))),
+            section("Method", bullet_list([*UNTAGGED_METHOD, *notes])),
+        ),
     ]
     return render_page(title, parts, simulated)
 

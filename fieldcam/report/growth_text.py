@@ -3,13 +3,16 @@
 Lines have no final period, so that screens can use them as labels. A reason is full sentences.
 """
 
-from collections.abc import Iterator
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from datetime import date, timedelta
 
 from fieldcam._util.text import format_count
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, compute_crop_forecast
-from fieldcam.growth.forecast import Forecast
+from fieldcam.growth.forecast import Forecast, FruitletState
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY
 from fieldcam.growth.recommendation import (
     SPRAY_ACTS_AFTER_DAYS,
@@ -19,12 +22,15 @@ from fieldcam.growth.recommendation import (
     Obstacle,
     Recommendation,
     RecommendationCode,
-    ThinningWindow,
 )
 from fieldcam.growth.report import GrowthReport, UntaggedReport
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
 from fieldcam.growth.untagged import MIN_WALK_GAP_DAYS, SizeForecast
 
+STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
+LABEL_WIDTH = 8
+"""The width of a bar's label, including the space after it."""
+JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE)
 HEADLINES = {
     RecommendationCode.THIN_AGAIN: "THIN AGAIN",
     RecommendationCode.ON_TARGET: "ON TARGET",
@@ -189,20 +195,75 @@ def format_set(forecast: Forecast | SizeForecast) -> str:
     return f"{forecast.set_pct:.0f}% (90% CI {format_interval(forecast.interval90_pct)}%)"
 
 
+def key_figures(report: GrowthReport | UntaggedReport) -> dict[str, str]:
+    """Return the crop load, the fruit set and the thinning window, by their labels."""
+    return {
+        "Crop load": _format_crop_load(report.crop),
+        "Predicted fruit set": format_set(report.forecast),
+        "Thinning window": format_window(report.recommendation.evidence),
+    }
+
+
 def figure_lines(report: GrowthReport | UntaggedReport) -> Iterator[str]:
-    """Yield the crop load against the target, if it is known, and the predicted fruit set."""
-    if (crop := report.crop) is not None:
-        interval, target = crop.interval90_fruit, crop.plan.target_fruit
-        within = "" if interval is None else f" (90% CI {format_interval(interval)})"
-        against = "" if target is None else f", target {round(target, 1):g}"
-        yield f"Crop load: {crop.fruit:.0f} fruit/tree{within}{against}"
-    yield f"Predicted fruit set: {format_set(report.forecast)}"
-    if crop is not None and (other_units := "; ".join(_other_units(crop))):
-        yield other_units
+    """Yield each of the key figures after its label."""
+    yield from (f"{label}: {value}" for label, value in key_figures(report).items())
 
 
-def _other_units(crop: CropForecast) -> Iterator[str]:
-    """Yield the crop load per cm² of trunk cross section and the gap to the target."""
+def _format_crop_load(crop: CropForecast | None) -> str:
+    """Return the predicted fruit per tree with its confidence interval and the target."""
+    if crop is None:
+        return "unknown"
+    interval, target = crop.interval90_fruit, crop.plan.target_fruit
+    within = "" if interval is None else f" (90% CI {format_interval(interval)})"
+    against = "" if target is None else f", target {round(target, 1):g}"
+    return f"{crop.fruit:.0f} fruit/tree{within}{against}"
+
+
+@dataclass(frozen=True, slots=True)
+class Gauge:
+    """The predicted crop load and its target on one scale, in fruit per tree."""
+
+    value: float
+    interval: Interval
+    target: float | None
+
+    @classmethod
+    def from_crop(cls, crop: CropForecast) -> "Gauge":
+        """Build the gauge of a crop forecast. Without an interval, it has only its value."""
+        interval = crop.interval90_fruit or (crop.fruit, crop.fruit)
+        return cls(crop.fruit, interval, crop.plan.target_fruit)
+
+    def locate(self, fruit: float) -> float:
+        """Return the position of a crop load on the scale, from 0 to 1."""
+        highest = 1.2 * max(self.value, self.interval[1], self.target or 0.0, 1.0)
+        return min(max(fruit / highest, 0.0), 1.0)
+
+    def render(self, width: int) -> tuple[str, str]:
+        """Render the scale as a line of text, and a second line that labels the marks on it."""
+
+        def column(fruit: float) -> int:
+            return round(self.locate(fruit) * (width - 1))
+
+        scale = ["─"] * width
+        low, high = map(column, self.interval)
+        scale[low : high + 1] = "═" * (high + 1 - low)
+        marks = [(column(self.value), "█", f"predicted {self.value:.0f}")]
+        if self.target is not None:
+            marks.append((column(self.target), "▼", f"target {self.target:.0f}"))
+        labels = ""
+        for number, (at, glyph, label) in enumerate(sorted(marks, key=lambda mark: mark[0])):
+            scale[at] = glyph
+            # The left label ends under its mark, and the right one starts under its own.
+            start = at + 1 - len(label) if number == 0 else min(at, width - len(label))
+            labels = labels.ljust(max(start, len(labels) + 2 * number)) + label
+        excess = max(0, len(labels) - width)
+        return "".join(scale), labels.removeprefix(" " * excess)
+
+
+def unit_lines(report: GrowthReport | UntaggedReport) -> Iterator[str]:
+    """Yield the crop load per cm² of trunk cross section and the value of the gap to the target."""
+    if (crop := report.crop) is None:
+        return
     plan = crop.plan
     if plan.trunk_cm2 is not None:
         yield f"{crop.fruit / plan.trunk_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
@@ -228,8 +289,7 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
         f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm/day;"
         f" the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
     )
-    if (window := report.recommendation.evidence.window) is not None:
-        yield format_window(window)
+    yield from unit_lines(report)
     simpler = (
         f"Simpler methods predict {format_percent(report.by_size_order.set_pct)} by size order"
     )
@@ -242,13 +302,15 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
         )
 
 
-def format_window(window: ThinningWindow) -> str:
-    """Return the size of the persisting fruitlets, and when they outgrow chemical thinners."""
-    when = "" if window.closes_on is None else f", about {format_day(window.closes_on)}"
-    return (
-        f"Fruit that will set are {window.diameter_mm:.1f} mm; thinners weaken at"
-        f" {THINNING_LIMIT_MM:g} mm{when}"
-    )
+def format_window(evidence: Evidence) -> str:
+    """Return until when chemical thinners work, with the size of the fruitlets that will set."""
+    window = evidence.window
+    if window is None:
+        return "unknown"
+    state = "open" if window.is_open(evidence.earliest_action) else "closed"
+    if window.closes_on is not None:
+        state += f" {'until' if state == 'open' else 'since'} about {format_day(window.closes_on)}"
+    return f"{state} (fruit {window.diameter_mm:.1f} mm, limit {THINNING_LIMIT_MM:g} mm)"
 
 
 def sensitivity_lines(forecast: Forecast) -> Iterator[str]:
@@ -286,3 +348,37 @@ def untagged_lines(report: UntaggedReport) -> Iterator[str]:
             f"By MSU's published rule, {forecast.set_by_half_pct:.0f}% of the current fruit"
             " will set"
         )
+
+
+def histogram_lines(found: Forecast, columns: int, rows: int) -> Iterator[str]:
+    """Yield a histogram of the growth rates as text, with the cutoff on the edge of a bin."""
+    cutoff = found.reference.cutoff_mm_per_day
+    rates = [
+        each.rate_mm_per_day
+        for each in found.fruitlets
+        if each.state in JUDGED and each.rate_mm_per_day is not None
+    ]
+    if not rates:
+        return
+    step = _choose_bin_width(rates, cutoff, rows)
+    # Rounded, so that a rate exactly at the cutoff counts as abscising.
+    bars = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)
+    most = max(bars.values())
+    for index in range(max(*bars, 0), min(*bars, -1) - 1, -1):
+        count = bars[index]
+        wide = round(count / most * (columns - LABEL_WIDTH - len(f" {most}")))
+        bar = f"{'█' * max(1, wide)} {count}" if count else ""
+        low = round(cutoff + index * step, 2) + 0.0  # Adding 0.0 avoids -0.
+        yield f"{low:{LABEL_WIDTH - 2}.2f}  {bar}".rstrip()
+        if index == 0:
+            yield f"-- cutoff {cutoff:.2f}: faster fruit will set --"
+
+
+def _choose_bin_width(rates: Sequence[float], cutoff: float, rows: int) -> float:
+    """Return the finest bin width at which all bars fit, or else the coarsest."""
+
+    def bars(step: float) -> int:
+        above, below = (max(rates) - cutoff) / step, (cutoff - min(rates)) / step
+        return max(1, math.ceil(above)) + max(1, math.ceil(below))
+
+    return next((s for s in STEPS_MM_PER_DAY if bars(s) + 2 <= rows), STEPS_MM_PER_DAY[-1])

@@ -1,10 +1,12 @@
 """The wording of forecast warnings and fruitlet flags, for text, screens, JSON and HTML."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import date
 
 from fieldcam._util.text import format_count
 from fieldcam.growth import warnings
+from fieldcam.growth.impact import Impact, get_impact, rank_warnings
 from fieldcam.growth.rates import (
     MAX_MM_PER_DAY,
     MIN_MATCH_CONFIDENCE,
@@ -14,12 +16,117 @@ from fieldcam.growth.rates import (
     GrowthFlag,
 )
 from fieldcam.growth.recommendation import MAX_NOT_SEEN, MIN_START_MM, SPRAY_ACTS_AFTER_DAYS
+from fieldcam.growth.report import GrowthReport, UntaggedReport
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.io.calipers.typos import format_typo
 from fieldcam.types import FruitletRecord, SizeSource
 
 MAX_LISTED = 5
 """A longer list of tags or fruitlets is cut off."""
+MAX_MAIN_WARNINGS = 3
+_FIX_DATE = "Correct the date in Setup (E) or in the table."
+_MEASURE_LATER = "Measure the block again in a few days."
+_CHECK_PHOTOS = "Compare the photos on the Cluster screen (V), or check the table."
+_CHECK_TREE = "Correct it in Setup (E)."
+_SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
+    warnings.FutureDates: ("A visit is dated in the future.", _FIX_DATE),
+    warnings.OddYear: ("A visit is dated far in the past.", _FIX_DATE),
+    warnings.TwoSeasons: ("The visits span two seasons.", _FIX_DATE),
+    warnings.LongInterval: ("Two visits are weeks apart.", _FIX_DATE),
+    warnings.ShortInterval: ("The visits are too close together.", _MEASURE_LATER),
+    warnings.SmallFruitlets: ("The fruitlets were too small.", _MEASURE_LATER),
+    warnings.FirstInterval: (
+        "Early growth can be misleading.",
+        "Measure once more before deciding.",
+    ),
+    warnings.SoonAfterSpray: ("The last spray has not acted yet.", _MEASURE_LATER),
+    warnings.SprayedSince: ("The block was sprayed after the last visit.", _MEASURE_LATER),
+    warnings.FewClusters: (
+        "Few clusters are tagged.",
+        "Tag more clusters to narrow the confidence interval.",
+    ),
+    warnings.FewFruitlets: ("Few fruitlets have a growth rate.", "Measure more clusters."),
+    warnings.ManyNotSeen: (
+        "Many fruitlets lack a size.",
+        "Mark those that fell on the Two days screen, or measure them.",
+    ),
+    warnings.ClustersMissed: ("Some clusters were skipped.", "The Block screen (B) lists them."),
+    warnings.ClustersAdded: ("Clusters added late are excluded.", "No action is needed."),
+    warnings.NoFirstSize: ("Some fruitlets have no first size.", "Add the sizes if you have them."),
+    warnings.UnanalyzedCaptures: ("Some photos are not analyzed.", "Run `fieldcam reprocess`."),
+    warnings.UndecidedCaptures: (
+        "Some photos were never accepted.",
+        "Accept or retake them from the Route screen (O).",
+    ),
+    warnings.AnalyzedDifferently: (
+        "Photos were analyzed in different ways.",
+        "Run `fieldcam reprocess --use`.",
+    ),
+    warnings.CorruptResults: ("Some results are corrupted.", "Run `fieldcam recover`."),
+    warnings.OddReference: (
+        "The growth rates are implausible.",
+        "Check that the sizes are in mm and the dates are right.",
+    ),
+    warnings.OddGrowth: ("Some fruitlets grew or shrank implausibly.", _CHECK_PHOTOS),
+    warnings.UncertainMatches: (
+        "Some matches are uncertain.",
+        "Press M on the Growth screen to review them.",
+    ),
+    warnings.SizeOrderDiffers: ("A simpler method disagrees.", "No action is needed."),
+    warnings.MixedUpClusters: ("Tags may have been swapped.", _CHECK_PHOTOS),
+    warnings.EmptiedClusters: ("Some clusters lost every fruitlet.", _CHECK_PHOTOS),
+    warnings.OtherClusters: ("Some photos may show another cluster.", _CHECK_PHOTOS),
+    warnings.TagsChanged: ("A cluster may have been retagged.", _CHECK_PHOTOS),
+    warnings.AmbiguousBlanks: (
+        "Blank cells are ambiguous.",
+        "Pass --blank fallen or --blank unmeasured.",
+    ),
+    warnings.SuspectedTypo: ("Some sizes look mistyped.", "Correct the table and run it again."),
+    warnings.SuspectTree: ("One tree's sizes look wrong.", "Correct or delete that tree's rows."),
+    warnings.OddTrunk: ("One trunk girth is unusual.", _CHECK_TREE),
+    warnings.OddBloom: ("One bloom count is unusual.", _CHECK_TREE),
+    warnings.FewClustersBySizes: ("Few clusters were measured.", "Measure more on each walk."),
+    warnings.LessThanAWeek: ("The walks are less than a week apart.", _MEASURE_LATER),
+    warnings.SmallAtFirstWalk: ("The fruitlets were too small.", _MEASURE_LATER),
+    warnings.NoFastGroup: ("Almost no fruitlets grew.", _MEASURE_LATER),
+    warnings.NoSlowGroup: ("No fruitlets have stopped growing.", _MEASURE_LATER),
+    warnings.GroupsNotApart: (
+        "Growing and stalled fruitlets still overlap.",
+        "Walk the block again in a few days.",
+    ),
+}
+"""The short form and the remedy of each kind of warning."""
+
+
+@dataclass(frozen=True, slots=True)
+class WarningText:
+    """All warnings of one kind, in words."""
+
+    title: str
+    """A short sentence without values, for small screens."""
+    remedy: str
+    """The key, command or action that resolves the warnings."""
+    texts: tuple[str, ...]
+    """The full text of each warning."""
+
+    @property
+    def paragraphs(self) -> tuple[str, ...]:
+        """The full texts, followed by the remedy unless the last text already gives it."""
+        *others, last = self.texts
+        return (*others, last if self.remedy.rstrip(".") in last else f"{last} {self.remedy}")
+
+
+def split_warnings(
+    report: GrowthReport | UntaggedReport,
+) -> tuple[list[WarningText], list[WarningText]]:
+    """Return the few warnings that matter most for the recommendation, and then all others."""
+    main: list[WarningText] = []
+    others: list[WarningText] = []
+    for group in rank_warnings(report.warnings, report.recommendation):
+        matters = get_impact(group[0], report.recommendation) < Impact.INFORMS
+        text = WarningText(*_SUMMARIES[type(group[0])], tuple(format_warnings(group)))
+        (main if matters and len(main) < MAX_MAIN_WARNINGS else others).append(text)
+    return main, others
 
 
 def format_warning(warning: warnings.ForecastWarning) -> str:
@@ -115,8 +222,9 @@ def _format_sample_warning(warning: warnings.SampleWarning) -> str:
     match warning:
         case warnings.FewClusters(clusters, recommended):
             return (
-                f"The first visit has only {format_count(clusters, 'cluster')}. Tag at least"
-                f" {recommended} to get a narrower confidence interval."
+                f"The first visit has only {format_count(clusters, 'cluster')}, and"
+                f" {recommended} are recommended. Tag more clusters to narrow the confidence"
+                " interval."
             )
         case warnings.FewFruitlets(count):
             return (
@@ -181,8 +289,8 @@ def _format_growth_warning(warning: warnings.GrowthWarning) -> str:
             return (
                 f"The match confidence is below {MIN_MATCH_CONFIDENCE * 100:.0f}% for"
                 f" {format_count(len(fruitlets), 'fruitlet')}: {_format_fruitlets(fruitlets)}."
-                " Uncertain matches are excluded from the reference. If they affect the"
-                " recommendation, review them on the Two days screen."
+                " Uncertain matches are excluded from the reference. Press M on the Growth screen"
+                " to review them."
             )
         case warnings.SizeOrderDiffers(set_pct, other_pct):
             return (

@@ -29,6 +29,16 @@ def render_page(title: str, parts: Iterable[str], simulated: bool = False) -> st
     return template.render(title=title, parts=parts, simulated=simulated)
 
 
+def render_part(template: str, **values: object) -> Html:
+    """Render a part of a page from the named template."""
+    return Html(_TEMPLATES.get_template(template).render(values))
+
+
+def collapsed(label: str, *parts: str) -> Html:
+    """Return parts that are hidden until the label is clicked, and printed only if it was."""
+    return element("details", Html("\n").join([element("summary", label), *filter(None, parts)]))
+
+
 def element(name: str, text: str, css_class: str = "") -> Html:
     """Return the HTML element `name`, such as "p", with this content and CSS class."""
     return _call_macro("element", name, text, css_class)

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime
 from itertools import chain
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from typing import ClassVar
 
 from textual import work
@@ -15,8 +15,11 @@ from textual.events import Key
 from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
+from fieldcam._util.crash_log import log_internal_error
+from fieldcam._util.subprocesses import run_task
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
-from fieldcam.errors import StorageError
+from fieldcam.dataset.block_report import write_block_report
+from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.session.aiming import AutoCapture, has_advanced
 from fieldcam.session.setup import WalkSetup
 from fieldcam.tui import appearance as themes
@@ -140,6 +143,8 @@ class NavigationApp(BaseApp[None]):
         self.automatic = AutoCapture()
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
         self._cluster_cache: ClusterCache = {}
+        self._left_growth_details = False
+        """Whether a cluster is being viewed from the Growth screen's list, to which G returns."""
         """The clusters that the Growth screen has tracked so far."""
         self.navigation_guard = NavigationGuard(self)
 
@@ -174,7 +179,10 @@ class NavigationApp(BaseApp[None]):
     def action_growth(self) -> None:
         """Open the Growth screen."""
         match = self.screen.match if isinstance(self.screen, TwoDaysScreen) else None
-        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._cluster_cache, match))
+        details = self._left_growth_details
+        self.open_page(
+            lambda walk, state: GrowthScreen(walk, state, self._cluster_cache, match, details)
+        )
 
     def action_device(self) -> None:
         """Open the Device screen."""
@@ -201,6 +209,12 @@ class NavigationApp(BaseApp[None]):
             return
         page = self.configure_page(make(self.walk, self.state))
         page.selected_tag = self.screen.selected_tag
+        if not isinstance(page, ClusterScreen | TwoDaysScreen):
+            self._left_growth_details = False
+        elif not isinstance(self.screen, ClusterScreen | TwoDaysScreen):
+            self._left_growth_details = (
+                isinstance(self.screen, GrowthScreen) and self.screen.details
+            )
         if isinstance(self.screen, WalkScreen | AimScreen):
             self.push_screen(page)
         else:
@@ -382,6 +396,23 @@ class FieldcamApp(NavigationApp):
         if self.state is not None:
             # The bars use theme colors, which Textual updates only after this handler.
             self.call_next(self._show_state, self.state)
+
+    def action_report(self) -> None:
+        """Write the block's HTML report into the data folder, in the background."""
+        if self.state is not None:
+            self._announce(Notice("Writing the report …"))
+            self._write_report(self.state.folder, self.state.route.block)
+
+    @work(thread=True, group="report")
+    def _write_report(self, folder: Path, block: EntryId) -> None:
+        """Write the report in a subprocess, which loads OpenCV and matplotlib, and say where."""
+        try:
+            notice = Notice(f"Wrote {run_task(write_block_report, folder, block)}")
+        except FieldcamError as error:
+            notice = Notice(str(error), bad=True)
+        except Exception as error:  # A failed report must not end the walk.
+            notice = Notice(f"The report was not written: {log_internal_error(error)}", bad=True)
+        self.call_later(self._announce, notice)
 
     def action_restart_analysis(self) -> None:
         """Restart the analysis worker."""

@@ -96,10 +96,13 @@ def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
     code, out, _ = run(capsys, "growth", "--calipers", str(calipers), *plan)
     lines = out.splitlines()
     assert code == ExitCode.OK
-    assert lines[0] == "Block gala, 2026-05-14 to 2026-05-18"
-    assert lines[1].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[1]
-    assert [line for line in lines if "The last spray was 6 days before" in line]
+    assert lines[0].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[0]
+    assert "Block gala, 2026-05-14 to 2026-05-18, 6 days after the last spray." in lines
+    assert 0 < sum(line.startswith("  ! ") for line in lines) <= 3
+    assert "Simpler methods" not in out and "Clusters, most" not in out
+    lines = run(capsys, "growth", "--calipers", str(calipers), *plan, "--details")[1].splitlines()
     assert len(lines[lines.index("Clusters, most influential first:") :]) == 32
+    assert not [line for line in lines if "sizes alone needs" in line]
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.tui.text.growth import format_verdict
+from fieldcam.tui.text.growth import format_figures
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 
@@ -68,7 +68,7 @@ def test_one_cluster_gives_no_block_interval() -> None:
     text = "\n".join(format_growth(growth, ()))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
     assert "one cluster" in extract_page_text(render_growth_page(growth, ()))
-    assert not {"[", "]"} & set("".join(format_verdict(growth, 40)))
+    assert not {"[", "]"} & set("".join(format_figures(growth, 40)))
 
 
 def test_noise_does_not_inflate_the_reference() -> None:

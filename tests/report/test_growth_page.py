@@ -58,7 +58,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     )
     assert f"{crop.fruit:.0f} fruit/tree" in text
     assert f"NO RECOMMENDATION {format_reason(growth.recommendation)}" in text
-    assert f"Predicted fruit set: {found.set_pct:.0f}%" in text
+    assert f"Predicted fruit set {found.set_pct:.0f}%" in text
     assert all(warning in text for warning in format_warnings(growth.warnings))
     assert "Somebody guessed." in text and "Simulated data" in text
     assert "The last spray was 6 days before 18 May 2026." in text
@@ -69,9 +69,9 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
 @pytest.mark.parametrize(
     ("growth", "verdict"),
     [
-        (small(fruitlet(1, "a", 8.0, 12.0)), "fruit set: 100%"),
-        (small(fruitlet(1, "a", 8.0, 7.5), fruitlet(1, "b", 8.0, None)), "fruit set: 0%"),
-        (small(fruitlet(1, "a", 8.0, 8.0), fruitlet(2, "b", 9.0, 9.0)), "fruit set: 0%"),
+        (small(fruitlet(1, "a", 8.0, 12.0)), "fruit set 100%"),
+        (small(fruitlet(1, "a", 8.0, 7.5), fruitlet(1, "b", 8.0, None)), "fruit set 0%"),
+        (small(fruitlet(1, "a", 8.0, 8.0), fruitlet(2, "b", 9.0, 9.0)), "fruit set 0%"),
     ],
     ids=["one fruitlet", "all will drop", "no growth"],
 )

@@ -26,7 +26,7 @@ EXAMPLES: list[tuple[warnings.ForecastWarning, str]] = [
     (warnings.FirstInterval(), "first two visits"),
     (warnings.SoonAfterSpray(3, END), "3 days before the visit on 2026-05-18"),
     (warnings.SprayedSince((MAY_18,), START), "on 2026-05-18, after the visit on 2026-05-14"),
-    (warnings.FewClusters(1, 50), "only 1 cluster. Tag at least 50"),
+    (warnings.FewClusters(1, 50), "only 1 cluster, and 50"),
     (warnings.FewFruitlets(12), "only 12 fruitlets"),
     (warnings.ManyNotSeen(50, 100), "excludes 50 of 100 fruitlets"),
     (warnings.ClustersMissed(50, {START: 2, END: 25}), "(2 on 2026-05-14, 25 on 2026-05-18)"),

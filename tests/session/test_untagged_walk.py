@@ -137,9 +137,7 @@ def test_text_and_html_report_agree(capsys: Capture, field: Path, tmp_path: Path
     page = tmp_path / "free.html"
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--report", page)
     sentence = next(line for line in out.splitlines() if line.startswith("Predicted fruit set"))
-    assert "90% CI" in sentence and sentence.removesuffix(".") in extract_page_text(
-        page.read_text()
-    )
+    assert "90% CI" in sentence and sentence.replace(":", "") in extract_page_text(page.read_text())
 
 
 def test_tracking_needs_tags(capsys: Capture, field: Path) -> None:
@@ -156,6 +154,6 @@ def test_growth_screen_shows_untagged_report(field: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("b", "g")
-        assert "A forecast from sizes alone" in driven.text and "without tags" in driven.text
+        assert "Few clusters were measured" in driven.text and "without tags" in driven.text
 
     drive(SMALL, script)

@@ -18,13 +18,15 @@ from textual.widgets import OptionList
 from fieldcam.dataset.clusters import ClusterRows, load_block_rows
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
+from fieldcam.report.growth_text import HEADLINES, Gauge
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
 from fieldcam.tui.appearance import Appearance, ImageStyle
-from fieldcam.tui.text.growth import format_scroll_hint, render_gauge
+from fieldcam.tui.text.glyphs import render_to_fit
+from fieldcam.tui.text.growth import format_scroll_hint
 from fieldcam.types import Action, Setting
 from fieldcam.types.state import WalkState
 
@@ -118,6 +120,8 @@ def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
+        assert "size order" not in driven.text
+        await driven.press("t")
         pages = [driven.text]
         assert re.search("PgDn: [0-9]+ more lines below", pages[0])
         while "PgDn" in pages[-1] and len(pages) < 12:
@@ -126,7 +130,7 @@ def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
         assert "PgUp: back up" in pages[-1] and "PgDn" not in pages[-1]
         assert "mismatched" in " ".join(pages[-1].split())
         await driven.press(*["pageup"] * len(pages))
-        assert "Visit by visit" in driven.text
+        assert "24 fruitlets" in driven.text
 
     drive(SMALL, script)
 
@@ -194,7 +198,7 @@ def test_only_changed_clusters_are_tracked_again(
 def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
-        await driven.press("b", "g")
+        await driven.press("b", "g", "t")
         listed = driven.app.screen.query_one(OptionList)
         tags = [str(option.prompt).split()[0] for option in listed.options]
         assert sorted(tags) == ["11", "12", "21", "22"]
@@ -204,7 +208,7 @@ def test_listed_cluster_can_be_opened(grown: Grown) -> None:
         assert f"Tag {tags[1]} " in driven.text
         for back in ("g", "escape"):
             await driven.press(back)
-            assert "Predicted fruit set" in driven.text
+            assert "24 fruitlets" in driven.text
             assert driven.app.screen.query_one(OptionList).highlighted == 1
             await driven.press("enter")
 
@@ -273,18 +277,15 @@ def test_crashed_query_is_reported(
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE])
-def test_rates_and_uncertain_matches_replace_main_panels(
-    grown: Grown, size: tuple[int, int]
-) -> None:
+def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
-        await driven.press("b", "g", "r", "m")
-        assert "faster fruit will set" in driven.text
+        await driven.press("b", "g", "m")
         assert "matches are uncertain" in driven.text
         await driven.press("enter")
         assert "Two days" in driven.text
         await driven.press("b", "g")
-        assert "Visit by visit" in driven.text
+        assert "Predicted fruit set by visit" in driven.text
 
     drive(size, script)
 
@@ -359,8 +360,31 @@ def test_block_growth_is_computed_from_store(grown: Grown) -> None:
     assert {each.tree for each in growth.clusters} == {"tree 1", "tree 2"}
 
 
-def test_the_bar_shows_prediction_interval_and_target() -> None:
-    assert render_gauge(50, (25, 75), 90, 100, 21) == "─────[────█────]──T──"
-    assert render_gauge(50, (25, 75), None, 100, 21) == "─────[────█────]─────"
-    assert render_gauge(0, (0, 0), None, 0, 9) == "█────────"
-    assert len(render_gauge(500, (-5, 900), 1000, 100, 30)) == 30
+def test_gauge_labels_the_prediction_and_the_target() -> None:
+    assert Gauge(50, (25, 75), 100).render(49) == (
+        "──────────══════════█══════════─────────▼────────",
+        "         predicted 50                  target 100",
+    )
+    for gauge in (Gauge(0, (0, 0), None), Gauge(100, (99, 101), 100), Gauge(5, (0, 9), 1000)):
+        scale, labels = gauge.render(49)
+        assert len(scale) == 49 and len(labels) <= 49 and f"predicted {gauge.value}" in labels
+
+
+@pytest.mark.parametrize("headline", HEADLINES.values())
+def test_every_recommendation_fits_the_smallest_screen_in_large_letters(headline: str) -> None:
+    lines = render_to_fit(headline, SMALL[0] - 2)
+    assert len(lines) == 5 and 40 < len(lines[0]) <= SMALL[0] - 2
+
+
+def test_report_is_written_from_the_palette(grown: Grown) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(grown.state)
+        await driven.press("ctrl+p", *"report", "enter")
+        await driven.app.workers.wait_for_complete()
+        await driven.settle()
+        assert "Wrote" in driven.text
+
+    drive(LARGE, script)
+    (page,) = (grown.state.folder / "reports").iterdir()
+    assert page.name == f"North-{FIRST_DAY + timedelta(8)}.html"
+    assert "NO RECOMMENDATION" in page.read_text()

@@ -1,4 +1,4 @@
-"""The Growth screen, with the block's predicted fruit set and its warnings."""
+"""The Growth screen, with the block's thinning recommendation and the figures behind it."""
 
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
@@ -17,20 +17,19 @@ from textual.worker import get_current_worker
 from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
 from fieldcam.growth.forecast import UncertainMatch, find_uncertain_matches
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.report.growth_text import basis_lines, untagged_lines
+from fieldcam.report.growth_text import HEADLINES, format_recommendation
 from fieldcam.tui.screens.base import Page
+from fieldcam.tui.text.glyphs import render_to_fit
 from fieldcam.tui.text.growth import (
     CLUSTERS_HINT,
     MATCHES_HINT,
     format_cluster_table,
     format_details,
+    format_figures,
     format_heading,
     format_match_table,
-    format_rates,
     format_scroll_hint,
-    format_untagged_heading,
-    format_untagged_warnings,
-    format_verdict,
+    format_summary,
 )
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.sizes import ScrollPanel
@@ -49,14 +48,14 @@ class GrowthScreen(Page):
     CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
     about = (
-        "The Growth screen shows the predicted fruit set.\nSelect a cluster and press Enter"
-        " to see its"
-        " photos."
+        "The Growth screen shows whether to spray again, and why.\nUnder Details, select a cluster"
+        " and press Enter to see its photos."
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
-        Binding("r", "rates", "Rates", tooltip="Growth rates and sensitivity"),
+        Binding("t", "details", "Details", tooltip="Counts, all warnings and the clusters"),
         Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
+        Binding("p", "app.report", "Report", tooltip="Write the printable report"),
         # These have priority because the focused cluster list would consume them.
         Binding(
             "pageup",
@@ -77,19 +76,22 @@ class GrowthScreen(Page):
         state: WalkState | None,
         known: ClusterCache,
         match: UncertainMatch | None = None,
+        details: bool = False,
     ) -> None:
         """Create the screen.
 
         `known` is a cache that outlives the screen and is updated by it. With `match`, the screen
-        opens on the list of uncertain matches.
+        opens on the list of uncertain matches, and with `details` on the list of clusters.
         """
         super().__init__(walk, state)
         self._blocks = known
         self._block: EntryId | None = None
         self._growth: GrowthReport | UntaggedReport | None = None
         """The latest report, kept for redrawing at another width."""
-        self._rates, self._matches = False, match is not None
-        """Whether the rates replace the text, and whether the matches replace the clusters."""
+        self._matches = match is not None
+        """Whether the details list the uncertain matches instead of the clusters."""
+        self.details = details or self._matches
+        """Whether the details replace the summary."""
         self._tags: tuple[int, ...] = ()
         """The tag of each line in the list."""
         self._uncertain: tuple[UncertainMatch, ...] = ()
@@ -99,6 +101,7 @@ class GrowthScreen(Page):
     def body(self) -> ComposeResult:
         """Yield the recommendation, details and cluster list."""
         yield PlainText(f"{TRACKING_MESSAGE}.", id="heading")
+        yield PlainText(id="banner")
         yield PlainText(id="verdict")
         yield PlainText(id="numbers")
         with Horizontal(id="rest"):
@@ -118,7 +121,7 @@ class GrowthScreen(Page):
         self.query_one("#influence").display = False
         for part in ("scroll_y", "virtual_size", "room"):
             self.watch(self.query_one("#report"), part, self._schedule_scroll_hint)
-        self.watch(self.query_one("#report"), "room", self._fit_rates, init=False)
+        self.watch(self.query_one("#report"), "room", self._fit_summary, init=False)
 
     def show(self, state: WalkState) -> None:
         """Display a new state and recompute the forecast."""
@@ -148,19 +151,19 @@ class GrowthScreen(Page):
             self.selected_match = self._uncertain[event.option_index]
         self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
 
-    def action_rates(self) -> None:
-        """Switch between the text and the growth rates."""
-        self._rates = not self._rates
+    def action_details(self) -> None:
+        """Switch between the summary and the details."""
+        self.details, self._matches = not self.details, False
         self._redraw()
 
     def action_matches(self) -> None:
-        """Switch between the clusters and the uncertain matches."""
-        self._matches = not self._matches
+        """Switch between the uncertain matches and the summary."""
+        self.details = self._matches = not self._matches
         self._redraw()
 
     def _redraw(self) -> None:
-        """Redraw a tagged block's growth report and scroll it to the top."""
-        if isinstance(self._growth, GrowthReport):
+        """Redraw the growth report, if there is one, and scroll it to the top."""
+        if self._growth is not None:
             self._show_report(self._growth)
             self.query_one("#report", ScrollPanel).scroll_home(animate=False)
 
@@ -192,56 +195,40 @@ class GrowthScreen(Page):
             self._show_report(outcome.growth)
             return
         texts = {"#heading": ["No forecast yet"], "#verdict": [outcome.problem]}
-        self._show_parts({**texts, "#numbers": [], "#report-lines": []})
-        self.query_one("#influence").display = False
-
-    def _show_untagged(self, growth: UntaggedReport) -> None:
-        """Show an untagged block's report, which has no growth rates or cluster list."""
-        self._show_parts(
-            {
-                "#heading": [format_untagged_heading(growth)],
-                "#verdict": format_verdict(growth, self.size.width - 2),
-                "#numbers": untagged_lines(growth),
-                "#report-lines": format_untagged_warnings(growth),
-            }
-        )
+        self._show_parts({**texts, "#banner": [], "#numbers": [], "#report-lines": []})
         self.query_one("#influence").display = False
 
     def _show_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
-        """Set the text of widgets from a mapping of CSS selectors to lines."""
+        """Set the text of widgets from a mapping of CSS selectors to lines, hiding empty ones."""
         for part, lines in parts.items():
-            self.query_one(part, PlainText).update("\n".join(lines))
+            widget, text = self.query_one(part, PlainText), "\n".join(lines)
+            widget.update(text)
+            widget.display = bool(text)
 
     def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
-        """Display a report's recommendation, figures, details and cluster or match list."""
-        if isinstance(growth, UntaggedReport):
-            self._show_untagged(growth)
-            return
-        width = self.size.width - 2
-        parts = {
+        """Display the recommendation, followed by the summary or by the details and a list."""
+        width, recommendation = self.size.width - 2, growth.recommendation
+        self.query_one("#banner").set_classes(f"-{recommendation.code}")
+        parts: dict[str, Iterable[str]] = {
             "#heading": [format_heading(growth)],
-            "#verdict": format_verdict(growth, width),
-            "#numbers": basis_lines(growth),
+            "#banner": render_to_fit(HEADLINES[recommendation.code], width),
+            "#verdict": [format_recommendation(recommendation)],
+            "#numbers": format_figures(growth, width),
         }
+        if self.details:
+            parts |= {"#banner": [], "#numbers": [], "#report-lines": format_details(growth)}
         self._show_parts(parts)
-        self._show_details(growth)
-        if self._matches:
+        self._fit_summary()
+        if not self.details or isinstance(growth, UntaggedReport):
+            self.query_one("#influence").display = False
+        elif self._matches:
             self._uncertain = find_uncertain_matches(growth.forecast)
             tags = [each.tag_id for each in self._uncertain]
-            self._show_list(MATCHES_HINT, format_match_table(self._uncertain), tags)
+            hint = MATCHES_HINT if tags else "No matches are uncertain."
+            self._show_list(hint, format_match_table(self._uncertain), tags)
         else:
             lines = format_cluster_table(growth)
             self._show_list(CLUSTERS_HINT, lines, [each.tag_id for each in growth.clusters])
-
-    def _show_details(self, growth: GrowthReport) -> None:
-        """Fill the scrolling panel with the rate histogram or the text, whichever is chosen."""
-        panel = self.query_one("#report", ScrollPanel)
-        lines = (
-            format_rates(growth, panel.size.width - 2, panel.size.height)
-            if self._rates
-            else format_details(growth)
-        )
-        self._show_parts({"#report-lines": lines})
 
     def _show_list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
         """Fill the selectable list of clusters or uncertain matches.
@@ -261,10 +248,13 @@ class GrowthScreen(Page):
         listed.highlighted = min(chosen, len(lines) - 1) if lines else None
         listed.focus()
 
-    def _fit_rates(self) -> None:
-        """Redraw the rate histogram for the available space."""
-        if self._rates and isinstance(self._growth, GrowthReport):
-            self._show_details(self._growth)
+    def _fit_summary(self) -> None:
+        """Redraw the summary, if it is shown, so that its histogram fits the available space."""
+        if self._growth is not None and not self.details:
+            rows = self.query_one("#report", ScrollPanel).size.height
+            self._show_parts(
+                {"#report-lines": format_summary(self._growth, self.size.width - 4, rows)}
+            )
 
     @property
     def _last_opened_index(self) -> int:

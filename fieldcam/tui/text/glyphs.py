@@ -59,12 +59,24 @@ _ART = {
     "dots": "........ ........ ........ ........ ##.##.##",
     "none": ". . . . .",
 }
+_NARROW_ART = {
+    "A": ".#. #.# ### #.# #.#",
+    "C": ".## #.. #.. #.. .##",
+    "D": "##. #.# #.# #.# ##.",
+    "E": "### #.. ##. #.. ###",
+    "N": "#..# ##.# #.## #..# #..#",
+    "O": "### #.# #.# #.# ###",
+    "R": "##. #.# ##. #.# #.#",
+    "T": "### .#. .#. .#. .#.",
+}
+"""Narrower letters, with which NO RECOMMENDATION fits in 80 columns."""
 _COERCED = ("C.UTF-8", "C.utf8", "UTF-8")
 """The values that Python itself gives LC_CTYPE in the C locale."""
 _ASCII_TABLE = str.maketrans(
     {
         **dict.fromkeys("█▀▄▌▐▇▆▅▃▂", "#"),
-        **dict.fromkeys("─━═\N{EN DASH}", "-"),
+        **dict.fromkeys("─━\N{EN DASH}", "-"),
+        "═": "=",
         **dict.fromkeys("│┃║", "|"),
         **dict.fromkeys("┌┐└┘├┤┬┴┼╭╮╰╯", "+"),
         **dict(zip("←→↑↓▼▲▶◀", "<>^vv^><", strict=True)),
@@ -81,6 +93,14 @@ MIN_COLUMN = 12
 def render_large(text: str, scale: int = 1) -> list[str]:
     """Render text as five lines of block letters, with `scale` columns per pixel."""
     return _join_glyphs([_ART[letter] for letter in text], scale)
+
+
+def render_to_fit(text: str, columns: int) -> list[str]:
+    """Render text in the widest block letters that fit, or else in the narrowest."""
+    for scale in (2, 1):
+        if len((lines := render_large(text, scale))[0]) <= columns:
+            return lines
+    return _join_glyphs([_NARROW_ART.get(letter, _ART[letter]) for letter in text], 1)
 
 
 def render_shape(name: str, scale: int = 1) -> list[str]:
