@@ -44,7 +44,7 @@ test-browser: $(VENV)/.test-ready
 	$(BIN)/python -m pytest -m browser $(PYTEST_ARGS)
 
 reference: $(VENV)/.demo-ready
-	$(BIN)/python -P -m fieldcam.cli.reference > docs/commands.md
+	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
 
 test-runtime: $(VENV)/.test-ready
 	$(BIN)/python -m pytest -m runtime $(PYTEST_ARGS)

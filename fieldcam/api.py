@@ -380,7 +380,7 @@ def read_calipers(
     """Read a caliper table from a CSV, Excel or OpenDocument file.
 
     The table may have one row per fruitlet with a column for each visit, or one row per size.
-    docs/tables.md describes the layouts.
+    docs/reference/file-formats.md describes the layouts.
 
     Args:
         path: The file.
@@ -426,8 +426,8 @@ class Block:
         """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
 
         Retaken captures and fruitlets of neighboring clusters are included. For the measurements
-        that count, keep the rows with `decision == "accept"` and `in_target`. docs/tables.md
-        describes the columns.
+        that count, keep the rows with `decision == "accept"` and `in_target`.
+        docs/reference/file-formats.md describes the columns.
         """
         from fieldcam.dataset.export import iter_fruitlet_rows, list_block_captures
         from fieldcam.io.block_tables import FRUITLET_COLUMNS

@@ -85,7 +85,7 @@ def test_package_specific_code_stays_in_its_package(pattern: str, only_in: set[s
 def test_layer_diagram_matches_import_contracts() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]
     (layers,) = (each for each in contracts["contracts"] if each["id"] == "layers")
-    page = (ROOT / "docs/architecture.md").read_text()
+    page = (ROOT / "docs/development/architecture.md").read_text()
     drawn = re.search(r"<!-- layers -->\n```text\n(.*?)```", page, re.DOTALL)
     assert drawn is not None
     lines = [re.split(r" {2,}", line)[0] for line in drawn[1].splitlines()]
@@ -93,7 +93,9 @@ def test_layer_diagram_matches_import_contracts() -> None:
 
 
 def test_files_named_in_the_diagram_exist() -> None:
-    page = (ROOT / "docs/architecture.md").read_text() + (ROOT / "docs/developer.md").read_text()
+    page = (ROOT / "docs/development/architecture.md").read_text() + (
+        ROOT / "docs/development/developer-guide.md"
+    ).read_text()
     named = re.findall(r"`([a-z_0-9]+/[a-z_0-9/]+(?:\.py)?)`", page)
     roots = (PACKAGE, ROOT)
     assert not [name for name in named if not any((root / name).exists() for root in roots)]
@@ -101,5 +103,7 @@ def test_files_named_in_the_diagram_exist() -> None:
 
 def test_dotted_names_in_the_guide_exist() -> None:
     rooms = "|".join(path.name for path in PACKAGE.iterdir() if path.is_dir())
-    named = re.findall(rf"`((?:{rooms})\.[\w.]+)`", (ROOT / "docs/developer.md").read_text())
+    named = re.findall(
+        rf"`((?:{rooms})\.[\w.]+)`", (ROOT / "docs/development/developer-guide.md").read_text()
+    )
     assert named and all(pkgutil.resolve_name(f"fieldcam.{name}") is not None for name in named)

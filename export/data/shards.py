@@ -24,7 +24,7 @@ def check_shards(root: Path) -> None:
     if not (root / "train").is_dir():
         raise InputError(
             f"Folder {root / 'train'} does not exist.",
-            "See docs/training.md for how to generate training windows.",
+            "See docs/how-to/train-networks.md for how to generate training windows.",
         )
     for folder in (root / "train", root / "val"):
         for path in sorted(set(folder.glob("*.npz")).difference(list_shards(folder))):

@@ -1,8 +1,8 @@
 """Reproduce the paper's tables on the simulated sets from `capture-study`.
 
 `python -m export evaluate-study [--clusters N] [--views N] [--report HTML]` evaluates the available
-captures and prints the tables of docs/growth-quality.md. Caliper measurements are simulated by
-adding the paper's errors to the true sizes.
+captures and prints the tables of docs/explanation/forecast-accuracy.md. Caliper measurements are
+simulated by adding the paper's errors to the true sizes.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""The generator of docs/commands.md from the parsers, run by `make reference`."""
+"""The generator of docs/reference/cli.md from the parsers, run by `make reference`."""
 
 import argparse
 from collections.abc import Iterator

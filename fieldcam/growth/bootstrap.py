@@ -217,7 +217,7 @@ def _impute_rates(
     A late fruitlet without a rate represents all those that were missed at first, because the ones
     that have fallen since never appear. A late fruitlet with a rate represents only itself: over
     its shorter interval, slow fruitlets have slowed further, which compensates for those that fell
-    (docs/growth-quality.md).
+    (docs/explanation/forecast-accuracy.md).
     """
     growth = [each.growth for each in fruitlets if each.growth is not None]
     grid = make_rate_grid(growth, noise)

@@ -27,7 +27,7 @@ DETECTION_RATES = (0.995, 0.8)
 occluded.
 
 The second is high because the position is known only to about one radius. Both were measured on
-separate blocks (docs/growth-quality.md).
+separate blocks (docs/explanation/forecast-accuracy.md).
 """
 FULL_OCCLUSION_FRACTION = 0.5
 NEAR_SD = 3.0

@@ -50,7 +50,7 @@ MAX_DAYS_AHEAD = 21
 MAX_NOT_SEEN = 0.1
 """Leaves hide about this fraction of fruitlets from a camera. Any more may well have fallen."""
 MIN_UNTAGGED_CLUSTERS = 60
-"""The smallest sample for which the untagged method's interval was checked (docs/growth.md)."""
+"""The smallest untagged sample whose interval was checked (docs/explanation/method.md)."""
 
 
 class RecommendationCode(StrEnum):

@@ -29,10 +29,11 @@ from fieldcam.types import SprayRecord, TreeLocation
 DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.
 
-It was measured on simulated blocks and includes camera error (docs/growth-quality.md).
+It was measured on simulated blocks and includes camera error
+(docs/explanation/forecast-accuracy.md).
 """
 MIN_TREE_CLUSTERS = 3
-"""The smallest sample for which a tree's interval was checked (docs/growth-quality.md)."""
+"""The smallest tree sample whose interval was checked (docs/explanation/forecast-accuracy.md)."""
 _HANGING = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.NEW)
 
 

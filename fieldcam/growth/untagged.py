@@ -4,7 +4,8 @@ The method follows the Fruitlet Size Distribution model of Michigan State Univer
 L. Hillmann; "A random approach for measuring fruitlets", Good Fruit Grower, 2024). Each walk
 measures random clusters, and fruitlets that lag behind the largest will drop. The published rule
 puts the cutoff at half the weight of the day's largest 10%. This module needs no cutoff, and
-reports when the groups cannot yet be separated. docs/growth.md compares both on simulated blocks.
+reports when the groups cannot yet be separated. docs/explanation/method.md compares both on
+simulated blocks.
 
 Each size on the second walk is a size from the first walk plus either about 0.8 mm/day or almost
 nothing. The first walk therefore gives the shape of both groups, including sizing error. Only their

@@ -1,10 +1,10 @@
 """Coverage of the forecast's confidence intervals on simulated blocks.
 
-`make coverage` prints the table in docs/growth-quality.md. For each block, the interval for the
-tagged clusters must contain the fruit set computed from their noise-free sizes. The interval for
-all trees must contain the mean for blocks of the same variety. That mean is a parabola fitted to
-the noise-free sets of all blocks against the fraction of persisting fruitlets, which is the only
-way in which varieties differ for the model.
+`make coverage` prints the table in docs/explanation/forecast-accuracy.md. For each block, the
+interval for the tagged clusters must contain the fruit set computed from their noise-free sizes.
+The interval for all trees must contain the mean for blocks of the same variety. That mean is a
+parabola fitted to the noise-free sets of all blocks against the fraction of persisting fruitlets,
+which is the only way in which varieties differ for the model.
 
 `--trees` prints how often the intervals of single trees contain the mean set of their block's
 clusters. `--advice` prints how often the spray recommendation is wrong.

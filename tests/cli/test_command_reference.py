@@ -1,4 +1,4 @@
-"""docs/commands.md matches the argument parsers."""
+"""docs/reference/cli.md matches the argument parsers."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ from fieldcam.cli.main import build_parser
 from fieldcam.cli.reference import build_reference
 from fieldcam.errors import ExitCode
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/commands.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
 
 
 def test_page_matches_generated_reference() -> None:

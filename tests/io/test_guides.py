@@ -10,7 +10,7 @@ from fieldcam.io.calipers.tables import read_calipers
 from fieldcam.io.route_table import read_route
 from fieldcam.types import Presence
 
-GUIDE = Path(__file__).resolve().parents[2] / "docs/tables.md"
+GUIDE = Path(__file__).resolve().parents[2] / "docs/reference/file-formats.md"
 
 
 def shown(heading: str) -> str:

@@ -224,4 +224,6 @@ def _find_line_conflict(settings: RigSettings) -> str | None:
 
 def _make_settings_error(name: str, problem: str) -> CameraSettingsError:
     """Build the error saying that the settings file `name` has the given problem."""
-    return CameraSettingsError(f"{name} {problem}.", "See docs/camera.md for a complete example.")
+    return CameraSettingsError(
+        f"{name} {problem}.", "See docs/how-to/connect-a-camera.md for a complete example."
+    )

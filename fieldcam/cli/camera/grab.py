@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 Entry = dict[str, Any]
 STEREO_WARNINGS = {
     ReasonCode.SWAPPED_CAMERAS: "Objects appear farther right in the right image, so the"
-    " cameras are swapped. Exchange `left` and `right` in camera.toml (see docs/camera.md).",
+    " cameras are swapped. Exchange `left` and `right` in camera.toml"
+    " (see docs/how-to/connect-a-camera.md).",
     ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in"
     " camera.toml, and whether something is blocking one lens.",
 }
