@@ -84,6 +84,7 @@ def _format_value(action: argparse.Action) -> str:
     """Return the placeholder for an argument's value."""
     if action.metavar is not None:
         shown = action.metavar if isinstance(action.metavar, str) else " ".join(action.metavar)
+        shown = shown.replace("|", "/")  # MkDocs shows the backslash of an escaped bar in code.
     elif action.choices is not None:
         shown = "/".join(map(str, action.choices))
     else:
