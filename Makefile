@@ -21,7 +21,7 @@ BENCH_ARGS ?=
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-export test-browser test-runtime bench evaluate fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference clean
+.PHONY: demo test lint test-export test-browser test-runtime bench evaluate fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
@@ -45,6 +45,9 @@ test-browser: $(VENV)/.test-ready
 
 reference: $(VENV)/.demo-ready
 	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
+
+docs: $(VENV)/.docs-ready
+	$(BIN)/mkdocs build
 
 test-runtime: $(VENV)/.test-ready
 	$(BIN)/python -m pytest -m runtime $(PYTEST_ARGS)
@@ -101,6 +104,10 @@ $(VENV)/.demo-ready: pyproject.toml constraints.txt | $(VENV)/.created
 $(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) '.[simulator,serve,gps,report,cluster,mirror,s3,test]'
 	touch $@ $(VENV)/.demo-ready
+
+$(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
+	$(INSTALL) '.[docs]'
+	touch $@
 
 $(VENV)/.export-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	@echo "Installing the export extra, which includes PyTorch (about 5 GB)." >&2

@@ -17,6 +17,7 @@ jobs:
       # The README's two commands come first, to show that they need no system package.
       - run: make demo
       - run: make test
+      - run: make docs
       - run: sudo apt-get update && sudo apt-get install -y strace umockdev libumockdev0 aravis-tools-cli gir1.2-aravis-0.8 python3-gi
       - name: Run the tests that were skipped without those packages
         run: make test PYTEST_ARGS="tests/camera tests/cli tests/store"
