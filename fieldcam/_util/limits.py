@@ -175,7 +175,7 @@ def read_in_subprocess(read: Callable[[Path], Parsed], path: Path, limits: FileL
     archive at once. A FieldcamError from `read` is raised again. The limits' error is raised if the
     subprocess takes too long, uses too much memory or crashes.
     """
-    too_slow = f"{path} takes too long to read as {limits.name_with_article}."
+    too_slow = f"{path} takes too long to read, so it is not a valid {limits.name}."
     crashed = f"{path} is corrupted: the parser crashed."
     try:
         timeout_s = limits.max_cpu_s * WAIT_PER_CPU_S

@@ -297,7 +297,10 @@ def _activate(store: Store, captures: Sequence[CaptureResults]) -> Activation:
 
 
 def _iter_undo_rows(database: Database, chosen: Mapping[EntryId, EntryId]) -> Iterator[Undo]:
-    """Yield the rows that activate the chosen results and revoke all later ones."""
+    """Yield the rows that activate the chosen results and revoke all later ones.
+
+    `chosen` maps capture IDs to result IDs. An `Undo` row with `undone=False` restores a result.
+    """
     passed = set()
     for each in list_results(database, chosen):
         wanted = each.id == chosen[each.capture]

@@ -51,7 +51,7 @@ PAPER_FORECASTS = (
 METHOD = (
     "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
     " never by size. If two photos from one day show a fruit, the size with the smaller"
-    " standard deviation is used, or the larger size if that is unknown.",
+    " standard deviation is used. If neither has one, the larger size is used.",
     f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
     " excluded from all statistics except the percentage sized.",
     "R² is for a linear fit of camera sizes against caliper sizes, as in the paper. It"

@@ -298,9 +298,9 @@ class Shutter:
         )
 
     def _build_move_events(self) -> tuple[Event, ...]:
-        """Return an event for where the operator moved during the capture, or () if nowhere.
+        """Return an event if the operator selected another cluster or tree during the capture.
 
-        It is stored after the capture, so that a late capture does not move the operator back.
+        It is stored after the capture, so that a slow capture does not undo the selection.
         """
         if self.moved_to is None:
             return ()
