@@ -3,8 +3,9 @@
 The method is multiple imputation (Rubin 1987) over a Bayesian bootstrap of the clusters (Rubin
 1981). Each resample reweights the clusters, estimates the distribution of true growth rates and
 draws a true rate for each fruitlet. A fruitlet with an unknown fate falls or grows like the others.
-Clusters are weighted instead of fruitlets because the fruitlets of one cluster are correlated. The
-seed is fixed, so equal sizes give equal intervals.
+Clusters are weighted instead of fruitlets because the fruitlets of one cluster are correlated. Each
+resample also draws the scale error that all camera sizes of a visit share. The seed is fixed, so
+equal sizes give equal intervals.
 
 The distribution of true rates is deconvolved from the measured rates by expectation maximization on
 a grid (Laird 1978), stopped early to keep it smooth (Vardi and Lee 1993).
@@ -43,7 +44,10 @@ Interval = tuple[float, float]
 
 
 def make_rate_grid(growth: Sequence[Growth], noise: SizingNoise) -> Floats:
-    """Return (G,) evenly spaced candidate true rates in mm/day."""
+    """Return evenly spaced candidate true rates, in mm/day, from the lowest to the highest rate.
+
+    `noise` sets the spacing, and so the number G of candidates.
+    """
     rates = np.array([each.rate_mm_per_day for each in growth])
     sds, fractions = _rate_errors(growth, noise)
     steps = int(np.clip(2.0 * np.ptp(rates) / np.median(sds @ fractions), MIN_RATES, MAX_RATES))
@@ -151,6 +155,7 @@ def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Boots
     rates, multiplicity = _impute_rates(
         rng, fruitlets, draw_cluster_weights(rng, len(tags))[:, cluster], noise
     )
+    rates += _draw_shared_errors(fruitlets, noise)
     # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
     clusters = draw_cluster_weights(rng, len(tags))[:, cluster] * multiplicity
     total = multiplicity.sum(axis=1, keepdims=True)
@@ -237,6 +242,23 @@ def _impute_rates(
     fallen_fraction = _estimate_fallen_fraction(fruitlets, weights)[:, None]
     rates[(rng.random(weights.shape) < fallen_fraction) & unknown & ~present] = _FALLEN
     return rates, np.where(late, 1.0 / (1.0 - fallen_fraction), 1.0)
+
+
+def _draw_shared_errors(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Floats:
+    """Draw the (R, N) errors of the rates, in mm/day, that each visit's scale error causes.
+
+    A fruitlet without a rate gets the mean error, because its rate is imputed from the others.
+    """
+    growth = [each.growth for each in fruitlets if each.growth is not None]
+    # All rates end on the same visit, so their number of days identifies their first visit.
+    spans, first_visit = np.unique([each.days for each in growth], return_inverse=True)
+    half = np.random.default_rng(_SEED + 1).normal(size=(RESAMPLES // 2, len(spans) + 1))
+    scales = noise.visit_scale_sd * np.concatenate([half, -half])  # Pairs keep the mean at zero.
+    start_mm, end_mm = np.array([(each.start_mm, each.end_mm) for each in growth]).T
+    known = (scales[:, -1:] * end_mm - scales[:, first_visit] * start_mm) / spans[first_visit]
+    errors = np.repeat(known.mean(axis=1, keepdims=True), len(fruitlets), axis=1)
+    errors[:, [each.growth is not None for each in fruitlets]] = known
+    return np.asarray(errors)
 
 
 def _estimate_fallen_fraction(fruitlets: Sequence[FruitletInterval], weights: Floats) -> Floats:

@@ -113,6 +113,12 @@ class SizingNoise:
     """The boundaries between size classes."""
     sds_mm: tuple[tuple[float, ...], ...]
     """The standard deviations by size class and mixture component."""
+    visit_scale_sd: float = 0.0
+    """The standard deviation of the relative error that all sizes of one visit share.
+
+    More fruitlets do not reduce this error. A scale error that is the same on every visit cancels
+    out of the fruit set, because the cutoff scales with the rates.
+    """
 
     def component_sds_mm(self, diameters_mm: Floats) -> Floats:
         """Return the (N, components) standard deviations in mm for N diameters."""
@@ -130,8 +136,10 @@ class SizingNoise:
         return np.asarray(rng.normal(0.0, sds))
 
 
+CAMERA_VISIT_SCALE_SD = 0.01
+"""Calibration drift of up to 2% passes the check on the tag, and the light changes between days."""
 NOISE = {
-    SizeSource.CAMERA: SizingNoise((0.92, 0.08), (), ((0.165, 0.75),)),
+    SizeSource.CAMERA: SizingNoise((0.92, 0.08), (), ((0.165, 0.75),), CAMERA_VISIT_SCALE_SD),
     SizeSource.CALIPERS: SizingNoise(
         (1.0,), (8.0, 12.0), tuple((mm / RANGE_OF_FIVE,) for mm in (0.50, 0.34, 0.71))
     ),

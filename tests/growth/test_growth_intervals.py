@@ -13,6 +13,7 @@ from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.bootstrap import interval90
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.rates import NOISE, SizingNoise
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_growth_page
@@ -203,3 +204,23 @@ def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int) -> None:
         compute_forecast(made_block(each), on(4), on(8)) for each in (measured, measured + skipped)
     )
     assert both.interval90_pct == alone.interval90_pct
+
+
+def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With many exact sizes around the cutoff, only the shared error is left in the interval."""
+    grown_mm = np.linspace(0, 2, 600)
+    fruitlets = [
+        made_fruitlet(k // 4, str(k), {0: 12.0, 4: 12 + mm}) for k, mm in enumerate(grown_mm)
+    ]
+    block = replace(made_block(fruitlets), source=SizeSource.CAMERA)
+    exact = replace(NOISE[SizeSource.CAMERA], sds_mm=((0.01, 0.01),))
+
+    def interval_width(noise: SizingNoise) -> float:
+        monkeypatch.setitem(NOISE, SizeSource.CAMERA, noise)
+        interval = compute_forecast(block, day_date(0), day_date(4)).measurement_interval90_pct
+        assert interval is not None
+        return interval[1] - interval[0]
+
+    # 1% of 12 mm on two visits is 0.17 mm, half of which the cutoff follows: 4.3 points per sd.
+    assert interval_width(exact) == pytest.approx(2 * 1.645 * 4.3, rel=0.25)
+    assert interval_width(replace(exact, visit_scale_sd=0.0)) < 2
