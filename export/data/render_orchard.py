@@ -11,13 +11,15 @@ thresholds and corrections.
 import argparse
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import cv2
 import numpy as np
 
+from export.data.randomization import switch_to_daylight
 from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.io.atomic import write_durably
 from fieldcam.simulator import (
     BlockPlan,
     FaultKind,
@@ -26,12 +28,21 @@ from fieldcam.simulator import (
     TrueFruitlet,
     render_capture,
 )
+from fieldcam.simulator.capture import develop_capture, frame_cluster, render_both_sides
+from fieldcam.simulator.render import Renderer
 from fieldcam.types import ImageU8
 
 DAYS = (0.0, 2.0, 4.0)
 TUNING, VALIDATION = Path("export/.cache/tuning"), Path("export/.cache/validation")
-STANDARD_SETS = {TUNING: (6_000_001, 8, 6), VALIDATION: (7_000_001, 7, 9)}
-"""The (seed, blocks, clusters) of the tuning and validation sets, rendered on demand."""
+DAYLIGHT_TUNING = Path("export/.cache/tuning-daylight")
+DAYLIGHT_VALIDATION = Path("export/.cache/validation-daylight")
+STANDARD_SETS = {
+    TUNING: (6_000_001, 8, 6, False),
+    VALIDATION: (7_000_001, 7, 9, False),
+    DAYLIGHT_TUNING: (6_100_001, 8, 6, True),
+    DAYLIGHT_VALIDATION: (7_100_001, 7, 9, True),
+}
+"""The (seed, blocks, clusters, daylight) of the tuning and validation sets, rendered on demand."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +54,8 @@ class RenderJob:
     index: int
     day: float
     faults: Faults = field(default_factory=Faults)
+    daylight: bool = False
+    """Whether to use no flash, and the sensor of a cheap USB camera."""
 
     @property
     def name(self) -> str:
@@ -57,14 +70,25 @@ class RenderJob:
     def render(self) -> SimulatedCapture:
         """Render the capture."""
         block = BlockPlan.plan(self.seed, self.clusters)
-        return render_capture(block, self.index, self.day, faults=self.faults)
+        if not self.daylight:
+            return render_capture(block, self.index, self.day, faults=self.faults)
+        framed = frame_cluster(block, self.index, self.day, 0, self.faults)
+        shot = switch_to_daylight(framed.shot, np.random.default_rng([self.seed, self.index, 78]))
+        renderer = Renderer(
+            framed.renderer.scene, shot.pose, framed.renderer.calibration, shot.light
+        )
+        views = render_both_sides(replace(framed, shot=shot, renderer=renderer))
+        return develop_capture(views, self.faults)
 
 
-def generate_season_jobs(seed: int, blocks: int, clusters: int) -> Iterator[RenderJob]:
+def generate_season_jobs(
+    seed: int, blocks: int, clusters: int, daylight: bool = False
+) -> Iterator[RenderJob]:
     """Yield one job per cluster of each block, cycling through the days."""
     for block in range(blocks):
         for index in range(clusters):
-            yield RenderJob(seed + block, clusters, index, DAYS[(block + index) % len(DAYS)])
+            day = DAYS[(block + index) % len(DAYS)]
+            yield RenderJob(seed + block, clusters, index, day, daylight=daylight)
 
 
 def write_capture(job: RenderJob, folder: Path) -> None:
@@ -76,7 +100,6 @@ def write_capture(job: RenderJob, folder: Path) -> None:
     _write_image(folder / "left.png", rendered.raw.left)
     _write_image(folder / "right.png", rendered.raw.right)
     (folder / "calibration.yml").write_bytes(format_rectified_calibration(rendered.calibration))
-    (folder / "truth.json").write_text(json.dumps(_truth_to_dict(job, rendered)))
     window = _find_target_window(rendered)
     np.savez_compressed(
         folder / "disparity.npz",
@@ -86,6 +109,8 @@ def write_capture(job: RenderJob, folder: Path) -> None:
         matched=rendered.truth.left_matched[window],
         fruit=_make_label_map(rendered)[window],
     )
+    # This file marks the folder as complete, so it is written last.
+    write_durably(folder / "truth.json", json.dumps(_truth_to_dict(job, rendered)).encode())
 
 
 def iter_pair_folders(folder: Path) -> Iterator[Path]:
@@ -149,9 +174,14 @@ def main() -> None:
     parser.add_argument("--seed", type=int, required=True)
     parser.add_argument("--blocks", type=int, default=7)
     parser.add_argument("--clusters", type=int, default=10)
+    parser.add_argument(
+        "--daylight", action="store_true", help="use no flash, and the sensor of a cheap USB camera"
+    )
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
-    for job in generate_season_jobs(arguments.seed, arguments.blocks, arguments.clusters):
+    for job in generate_season_jobs(
+        arguments.seed, arguments.blocks, arguments.clusters, arguments.daylight
+    ):
         write_capture(job, arguments.out / job.name)
 
 

@@ -18,7 +18,12 @@ from typing import Any
 import cv2
 import numpy as np
 
-from export.data.randomization import build_randomized_scene, randomize_light, sample_cluster_plan
+from export.data.randomization import (
+    build_randomized_scene,
+    randomize_light,
+    sample_cluster_plan,
+    switch_to_daylight,
+)
 from fieldcam.simulator.capture import RandomExposure, draw_shot, expose, get_calibration
 from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.plan import BlockPlan, Faults
@@ -36,7 +41,9 @@ Arrays = dict[str, Any]
 Framing = Callable[[np.random.Generator, Renderer, RandomExposure], Arrays]
 
 
-def render_scene_windows(seed: int, randomize: bool, framing: Framing) -> Iterator[Arrays]:
+def render_scene_windows(
+    seed: int, randomize: bool, framing: Framing, daylight: bool = False
+) -> Iterator[Arrays]:
     """Yield the shard arrays for every window of one random scene."""
     rng = np.random.default_rng([seed, 77])
     block = BlockPlan.plan(seed, 1)
@@ -49,11 +56,18 @@ def render_scene_windows(seed: int, randomize: bool, framing: Framing) -> Iterat
     )
     for pose_index in range(POSES_PER_SCENE):
         shot = draw_shot(plan, scene, 0, pose_index, calibration, Faults())
-        if randomize:
+        if daylight:
+            shot = switch_to_daylight(shot, rng)
+        elif randomize:
             shot = replace(shot, light=randomize_light(shot.light, rng))
         renderer = Renderer(scene, shot.pose, calibration, shot.light)
         for _ in range(WINDOWS_PER_POSE):
-            exposure = replace(shot, sensor=Sensor.draw(rng), tilt_px=float(rng.normal(0, 0.25)))
+            sensor = (
+                replace(shot.sensor, seed=int(rng.integers(2**31)))
+                if daylight
+                else Sensor.draw(rng)
+            )
+            exposure = replace(shot, sensor=sensor, tilt_px=float(rng.normal(0, 0.25)))
             yield framing(rng, renderer, exposure)
 
 
@@ -135,12 +149,15 @@ def main() -> None:
         "--count", type=int, default=1000, help="number of scenes, four windows each"
     )
     parser.add_argument(
-        "--wild",
+        "--randomize",
         action="store_true",
         help="randomize the appearance beyond that of the simulated orchard",
     )
     parser.add_argument(
         "--close", action="store_true", help="render single clusters, for mask training"
+    )
+    parser.add_argument(
+        "--daylight", action="store_true", help="use no flash, and the sensor of a cheap USB camera"
     )
     arguments = parser.parse_args()
     framing = render_close_up if arguments.close else render_stereo_window
@@ -151,7 +168,8 @@ def main() -> None:
         last = arguments.out / f"{seed}_{POSES_PER_SCENE * WINDOWS_PER_POSE - 1}.npz"
         if last.exists():
             continue
-        for index, window in enumerate(render_scene_windows(seed, arguments.wild, framing)):
+        windows = render_scene_windows(seed, arguments.randomize, framing, arguments.daylight)
+        for index, window in enumerate(windows):
             path = arguments.out / f"{seed}_{index}.npz"
             temp_path = path.with_suffix(".part")  # readers must never see a partial file
             with temp_path.open("wb") as file:

@@ -142,7 +142,7 @@ class SceneLight:
             lamp_color=np.exp(rng.normal(0, 0.05, 3)).astype(np.float32),
             sky=(daylight * np.exp(tint + np.array([-0.1, 0, 0.15]))).astype(np.float32),
             ground=(0.4 * daylight * np.exp(tint + np.array([0, 0.15, -0.2]))).astype(np.float32),
-            backdrop=_paint_backdrop(rng, daylight),
+            backdrop=paint_backdrop(rng, daylight),
         )
 
     def shade(
@@ -198,7 +198,7 @@ class SceneLight:
         )
 
 
-def _paint_backdrop(rng: np.random.Generator, daylight: float) -> F32:
+def paint_backdrop(rng: np.random.Generator, daylight: float) -> F32:
     """Paint blurred distant trees, sky and grass, as bright as the daylight."""
     side = 400
     layers = np.zeros((side, side, 1), np.float32)

@@ -32,6 +32,10 @@ class Sensor:
     vignetting: float
     dirt: float
     seed: int
+    sharpening: float = 0.0
+    """The strength of the in-camera unsharp mask, which cheap USB cameras apply."""
+    jpeg_quality: int | None = None
+    """The quality at which the camera compresses its images, or None if it does not."""
 
     @classmethod
     def draw(cls, rng: np.random.Generator) -> Sensor:
@@ -83,7 +87,19 @@ class Sensor:
         light += noise * np.sqrt(self.shot_noise * 0.05 * np.clip(light, 0, 1) + self.read_noise**2)
         image = np.clip(light, 0, 1) ** (1 / self.gamma) * 255
         quantized = np.round(image).astype(np.uint8)
-        return _apply_bayer(quantized) if self.bayer else quantized
+        return self._process(_apply_bayer(quantized) if self.bayer else quantized)
+
+    def _process(self, image: ImageU8) -> ImageU8:
+        """Apply the camera's sharpening and JPEG compression, if it has any."""
+        if self.sharpening:
+            soft = cv2.GaussianBlur(image, (0, 0), 1.2)
+            sharp = cv2.addWeighted(image, 1 + self.sharpening, soft, -self.sharpening, 0)
+            image = np.asarray(sharp, np.uint8)
+        if self.jpeg_quality is not None:
+            options = [cv2.IMWRITE_JPEG_QUALITY, self.jpeg_quality]
+            _, data = cv2.imencode(".jpg", np.ascontiguousarray(image[..., ::-1]), options)
+            image = np.asarray(cv2.imdecode(data, cv2.IMREAD_COLOR_RGB), np.uint8)
+        return image
 
     def _through_lens(self, radiance: F32, depth_mm: F32) -> F32:
         """Blur the radiance as the lens would, more strongly away from the focus distance."""
