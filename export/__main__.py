@@ -10,7 +10,7 @@ COMMANDS = {
         "render stereo pairs of the simulated orchard with ground truth",
     ),
     "render-windows": ("data.render_windows", "render training windows of the simulated orchard"),
-    "draw-crops": ("data.draw_crops", "draw synthetic 2D training windows"),
+    "make-masks": ("data.segmentation.teacher", "turn box labels into masks with SAM 2.1"),
     "init-weights": (
         "train.init_weights",
         "build initial segmentation weights from pretrained features",
@@ -31,6 +31,7 @@ COMMANDS = {
         "convert a published RAFT-Stereo checkpoint to ONNX",
     ),
     "quantize": ("convert.quantize", "quantize the networks to int8"),
+    "evaluate-accuracy": ("evaluate.accuracy", "write the accuracy page, with real photos first"),
     "evaluate-sizes": ("evaluate.sizes", "measure sizing accuracy on held-out rendered pairs"),
     "evaluate-stages": ("evaluate.stages", "measure mask and disparity quality"),
     "evaluate-verdict": (

@@ -4,7 +4,9 @@ Run `python -m export convert-segmentation CHECKPOINT --out models_onnx`.
 
 The graph takes `image` (3, H, W), RGB 0..255, of any size and returns `boxes` (N, 4), `scores`
 (N,), `mask_boxes` (N, 4) and `mask_logits` (N, C, M, M). Boxes use pixel-edge coordinates: pixel i
-spans i to i + 1. For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`.
+spans i to i + 1. The optional input `extra_boxes` (K, 4) adds K rows to the end of each output.
+
+For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`.
 """
 
 import argparse
@@ -18,16 +20,17 @@ import numpy as np
 import numpy.typing as npt
 import onnx
 import torch
+from onnx.numpy_helper import from_array
 from torch import Tensor, nn
 
 from export.common import run_command
 from export.convert.manifest import update_manifest
-from export.data.draw_crops import draw_window
+from export.data.segmentation.clusters import draw_window
 from export.models.checkpoints import get_inherited_metadata
 from export.models.mask_rcnn import FruitletMaskRCNN
 from export.train.segmentation_state import load_weights
 from fieldcam.vision.onnx_session import OnnxModel
-from fieldcam.vision.segmentation import MIN_FAINT_SCORE, SIGNATURE
+from fieldcam.vision.segmentation import EXTRA_BOXES, MIN_FAINT_SCORE, SIGNATURE
 
 OPSET = 17
 SCORE_THRESHOLD = 0.8
@@ -49,6 +52,8 @@ class Graph(nn.Module):
     channels: int
     """The number of mask channels."""
     outputs: tuple[str, ...]
+    accepts_boxes = False
+    """Whether `forward` takes extra boxes as a second argument."""
 
 
 class FruitletGraph(Graph):
@@ -56,6 +61,7 @@ class FruitletGraph(Graph):
 
     channels = 2
     outputs = (*OUTPUTS, *CERTAINTY)
+    accepts_boxes = True
 
     def __init__(self, model: FruitletMaskRCNN) -> None:
         super().__init__()
@@ -63,9 +69,9 @@ class FruitletGraph(Graph):
         # Skip the masks of detections that fieldcam would ignore.
         model.box_heads.score_thresh = MIN_FAINT_SCORE
 
-    def forward(self, image: Tensor) -> Outputs:
+    def forward(self, image: Tensor, extra_boxes: Tensor | None = None) -> Outputs:
         """Return boxes, scores, mask boxes, mask logits and certainty for one image."""
-        detections = self.model.detect(image)
+        detections = self.model.detect(image, extra_boxes)
         certainty = detections.visible_fractions, detections.width_sds
         return (
             detections.boxes,
@@ -79,17 +85,26 @@ class FruitletGraph(Graph):
 def write_onnx(graph: Graph, path: Path) -> None:
     """Trace and save the graph, with dynamic height, width and detection count."""
     graph.eval()
-    image = torch.rand(3, *TRACE_SIZE) * 255
+    inputs = {"image": torch.rand(3, *TRACE_SIZE) * 255}
+    axes = {"image": {1: "height", 2: "width"}, **{name: {0: "n"} for name in graph.outputs}}
+    if graph.accepts_boxes:
+        inputs[EXTRA_BOXES] = torch.tensor([[20.0, 30.0, 60.0, 70.0], [90.0, 50.0, 200.0, 170.0]])
+        axes[EXTRA_BOXES] = {0: "k"}
     torch.onnx.export(
         graph,
-        (image,),
+        tuple(inputs.values()),
         str(path),
-        input_names=["image"],
+        input_names=list(inputs),
         output_names=list(graph.outputs),
-        dynamic_axes={"image": {1: "height", 2: "width"}, **{n: {0: "n"} for n in graph.outputs}},
+        dynamic_axes=axes,
         opset_version=OPSET,
         dynamo=False,
     )
+    if graph.accepts_boxes:
+        # In ONNX, an initializer with the name of an input is that input's default value.
+        model = onnx.load(path)
+        model.graph.initializer.append(from_array(np.zeros((0, 4), np.float32), EXTRA_BOXES))
+        onnx.save(model, path)
     onnx.checker.check_model(str(path))
 
 
@@ -126,7 +141,7 @@ def draw_parity_images() -> list[Tensor]:
     """Draw synthetic test images of several sizes."""
     images = []
     for seed, (height, width) in enumerate(PARITY_SIZES):
-        drawn = draw_window(np.random.default_rng(seed)).image[:height, :width]
+        drawn = draw_window(np.random.default_rng(seed), max(height, width)).image[:height, :width]
         images.append(torch.from_numpy(drawn.transpose(2, 0, 1).astype(np.float32)))
     return images
 
@@ -138,6 +153,7 @@ def build_manifest_entry(graph: Graph, metadata: dict[str, Any]) -> dict[str, An
         "box_origin": "pixel edge: pixel i covers i to i + 1",
         "mask_channels": ["visible", "whole"][: graph.channels],
         "score_threshold": SCORE_THRESHOLD,
+        "accepts_boxes": graph.accepts_boxes,
         **metadata,
     }
 

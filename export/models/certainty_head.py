@@ -12,6 +12,8 @@ WIDTH = 24
 MIN_LOG_SD, MAX_LOG_SD = -6.0, 1.0
 """A range from 0.25% of the width to three times the width."""
 MIN_AXIS_CELLS2 = 1e-3
+BACKGROUND_LOG_SD = -1.2
+"""A box without fruit should predict a width error of at least 30%."""
 
 
 class CertaintyHead(nn.Module):
@@ -51,7 +53,11 @@ def compute_minor_axes(masks: Tensor) -> Tensor:
 
 
 def compute_certainty_loss(
-    certainty: Tensor, logits: Tensor, targets: Tensor, inside: Tensor
+    certainty: Tensor,
+    logits: Tensor,
+    targets: Tensor,
+    inside: Tensor,
+    overflow: Tensor | float = 0.0,
 ) -> Tensor:
     """Return the visible fraction's cross-entropy plus the width error's Laplace NLL.
 
@@ -61,6 +67,7 @@ def compute_certainty_loss(
         targets: (N, 2, M, M) true visible and amodal masks.
         inside: (N, 1 or 2, M, M), 0 outside the image or where a mask is unknown. Fruitlets with
             any such cell are ignored.
+        overflow: (N,) fraction of each fruitlet outside its window, which counts as width error.
     """
     if not len(certainty):
         return certainty.sum() * 0.0
@@ -72,8 +79,18 @@ def compute_certainty_loss(
     )
     error = (
         compute_minor_axes(logits.detach()[:, 1].sigmoid()) / compute_minor_axes(whole) - 1
-    ).abs()
+    ).abs() + overflow
     log_sd = certainty[:, 1].clamp(MIN_LOG_SD, MAX_LOG_SD)
     # Use a Laplace rather than a Gaussian likelihood, so that one outlier cannot dominate.
     likelihood = log_sd + 2**0.5 * error * torch.exp(-log_sd)
     return ((visibility_loss + likelihood) * uncut).sum() / uncut.sum().clamp(min=1.0)
+
+
+def compute_background_loss(certainty: Tensor, batch_boxes: int) -> Tensor:
+    """Return the loss of the head's (N, 2) output for boxes that hold no fruit.
+
+    Such a box should have a visible fraction of zero and a large width error. The sum is divided
+    by `batch_boxes`, the number of boxes with and without fruit.
+    """
+    too_certain = F.relu(BACKGROUND_LOG_SD - certainty[:, 1])
+    return (F.softplus(certainty[:, 0]) + 0.5 * too_certain).sum() / batch_boxes

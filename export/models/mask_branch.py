@@ -82,6 +82,15 @@ def make_soft_targets(masks: Tensor, windows: Tensor, cells: int) -> Tensor:
     return blur_cells(averaged, EDGE_SIGMA_CELLS)
 
 
+def compute_overflow(masks: Tensor, targets: Tensor, windows: Tensor) -> Tensor:
+    """Return the (N,) fractions of the visible masks that lie outside their windows.
+
+    `targets` is the result of `make_soft_targets` for these masks and windows.
+    """
+    inside_px = targets[:, 0].mean(dim=(1, 2)) * (windows[:, 2:] - windows[:, :2]).prod(dim=1)
+    return (1 - inside_px / masks[:, 0].sum(dim=(1, 2)).clamp(min=1.0)).clamp(min=0)
+
+
 def compute_inside_weight(windows: Tensor, size: tuple[int, int], cells: int) -> Tensor:
     """Return (N, 1, cells, cells) weights: 1 where a cell's center is in the (H, W) image."""
     steps = (torch.arange(cells, device=windows.device) + 0.5) / cells

@@ -24,12 +24,13 @@ from torchvision.models.detection.rpn import RegionProposalNetwork, RPNHead
 from torchvision.ops import MultiScaleRoIAlign, box_area, box_iou, clip_boxes_to_image
 
 from export.models.backbone import LEVELS, STRIDES, ResidualBackbone
-from export.models.certainty_head import compute_certainty_loss
+from export.models.certainty_head import compute_background_loss, compute_certainty_loss
 from export.models.mask_branch import (
     MaskBranch,
     MaskShape,
     compute_inside_weight,
     compute_mask_loss,
+    compute_overflow,
     compute_width_loss,
     expand_boxes,
     make_soft_targets,
@@ -46,7 +47,8 @@ MASKS_PER_IMAGE = 6
 Target = dict[str, Tensor]
 """`boxes` (N, 4), `labels` (N,) and `masks` (K, 2, H, W) from 0 to 1.
 
-Labels are 1, or -1 for ignored boxes, which come last. The masks belong to the first K boxes.
+Labels are 1, or -1 for ignored boxes, which come last. The masks belong to the first K boxes. The
+optional scalar `min_labeled_px` is the width below which fruit may lack a label.
 """
 
 
@@ -62,6 +64,15 @@ def overlaps_ignored(boxes: Tensor, ignored: Tensor) -> Tensor:
     return torch.any(hit, dim=1)
 
 
+def may_be_unlabeled(boxes: Tensor, target: Target) -> Tensor:
+    """Return an (N,) mask of the (N, 4) boxes that could be distant fruit without a label.
+
+    A small box on a labeled fruit is excluded, because it is certainly a false detection.
+    """
+    is_small = box_area(boxes).sqrt() < target.get("min_labeled_px", 0.0)
+    return torch.logical_and(is_small, ~overlaps_ignored(boxes, target["boxes"]))
+
+
 class IgnoringRpn(RegionProposalNetwork):  # type: ignore[misc]
     """A region proposal network that excludes targets with label -1 from the loss."""
 
@@ -73,7 +84,8 @@ class IgnoringRpn(RegionProposalNetwork):  # type: ignore[misc]
         labels, matched = super().assign_targets_to_anchors(anchors, kept)
         for assigned, boxes, target in zip(labels, anchors, targets, strict=True):
             ignored = target["boxes"][target["labels"] == IGNORED]
-            assigned[(assigned == 0) & overlaps_ignored(boxes, ignored)] = IGNORED
+            unknown = overlaps_ignored(boxes, ignored) | may_be_unlabeled(boxes, target)
+            assigned[(assigned == 0) & unknown] = IGNORED
         return labels, matched
 
 
@@ -102,7 +114,8 @@ class IgnoringBoxHeads(RoIHeads):  # type: ignore[misc]
         targets: list[dict[str, Tensor]],
     ) -> dict[str, Tensor]:
         """Return the classification and regression losses on a sample of the proposals."""
-        chosen, _, labels, regression = self.select_training_samples(list(proposals), targets)
+        known = [p[~may_be_unlabeled(p, t)] for p, t in zip(proposals, targets, strict=True)]
+        chosen, _, labels, regression = self.select_training_samples(known, targets)
         logits, offsets = self.predict(features, chosen, size)
         class_loss, box_loss = fastrcnn_loss(logits, offsets, labels, regression)
         return {"loss_classifier": class_loss, "loss_box_reg": box_loss}
@@ -201,12 +214,28 @@ def _build_box_heads(shape: NetworkShape) -> IgnoringBoxHeads:
 
 
 def jitter_boxes(boxes: Tensor) -> Tensor:
-    """Jitter (N, 4) boxes more than detection does, so masks rely on edges for size."""
+    """Jitter (N, 4) boxes more than detection does, so masks rely on edges for size.
+
+    A few are far off, like a box around a click. A few lose one side, like a detection that stops
+    at a stalk across the fruit.
+    """
     size = boxes[:, 2:] - boxes[:, :2]
-    strength = torch.where(torch.rand(len(boxes), 1) < 0.2, 0.10, 0.05).to(boxes)
+    draw = torch.rand(len(boxes), 1)
+    strength = (0.05 + 0.05 * (draw < 0.22) + 0.08 * (draw < 0.05)).to(boxes)
     center = 0.5 * (boxes[:, :2] + boxes[:, 2:]) + torch.randn_like(size) * strength * size
     half = 0.5 * size * torch.exp(torch.randn_like(size) * strength * 1.5)
-    return torch.cat([center - half, center + half], dim=1)
+    side = F.one_hot(torch.randint(4, (len(boxes),)), 4) * (draw > 0.95)
+    cut = side * torch.cat([half, -half], dim=1) * (0.4 + 0.6 * torch.rand(len(boxes), 1))
+    return torch.cat([center - half, center + half], dim=1) + cut
+
+
+def _sample_background_boxes(target: Target, size: tuple[int, int]) -> Tensor:
+    """Return at most one random (4,) box in an (H, W) image that holds no fruit, as (N, 4)."""
+    half = 0.5 * 22 * 4 ** torch.rand(1, 1) * torch.exp(0.15 * torch.randn(1, 2))
+    center = (0.15 + 0.7 * torch.rand(1, 2)) * torch.tensor(size[::-1])
+    box = torch.cat([center - half, center + half], dim=1).to(target["boxes"])
+    is_free = (box_iou(box, target["boxes"]) < 0.05).all(dim=1)
+    return box[is_free & ~may_be_unlabeled(box, target) & (torch.rand(1) < 0.6)]
 
 
 def _sample_mask_indices(target: Target) -> Tensor:
@@ -290,7 +319,15 @@ class FruitletMaskRCNN(nn.Module):
         if not len(everything):
             return {"loss_mask": padded.sum() * 0.0}
         masks = torch.cat([t["masks"][i] for t, i in zip(targets, chosen, strict=True)])
-        logits, certainty = self.masks(padded, features[LEVELS[0]], windows)
+        # The certainty head also learns to reject boxes without fruit. The masks do not, so that
+        # they still outline fruit that looks unfamiliar.
+        background = [
+            expand_boxes(_sample_background_boxes(t, size), self.shape.mask.growth) for t in targets
+        ]
+        pairs = list(zip(windows, background, strict=True))
+        is_fruit = torch.cat([torch.arange(len(a) + len(b)) < len(a) for a, b in pairs])
+        outputs = self.masks(padded, features[LEVELS[0]], [torch.cat(pair) for pair in pairs])
+        logits, certainty = (output[is_fruit] for output in outputs)
         cells = self.shape.mask.cells
         truth = make_soft_targets(masks, everything, cells)
         # Third-party labels lack amodal masks, so exclude empty masks from the loss.
@@ -299,15 +336,25 @@ class FruitletMaskRCNN(nn.Module):
         return {
             "loss_mask": compute_mask_loss(logits, truth, inside),
             "loss_width": compute_width_loss(logits.float(), truth, inside),
-            "loss_certainty": compute_certainty_loss(certainty, logits.float(), truth, inside),
+            "loss_certainty": compute_certainty_loss(
+                certainty, logits.float(), truth, inside, compute_overflow(masks, truth, everything)
+            ),
+            "loss_background": compute_background_loss(outputs[1][~is_fruit], len(is_fruit)),
         }
 
-    def detect(self, image: Tensor) -> Detections:
-        """Detect fruitlets in one (3, H, W) RGB 0..255 image, highest score first."""
+    def detect(self, image: Tensor, extra_boxes: Tensor | None = None) -> Detections:
+        """Detect fruitlets in one (3, H, W) RGB 0..255 image, highest score first.
+
+        The (K, 4) `extra_boxes` are scored and outlined too, and come last in the result.
+        """
         padded, features = self._encode(image[None])
         size = (image.shape[-2], image.shape[-1])
         proposals, _ = self._propose(padded, features, size, None)
         boxes, scores = self.box_heads.detect(features, proposals, size)
+        if extra_boxes is not None:
+            extra_logits, _ = self.box_heads.predict(features, [extra_boxes], size)
+            boxes = [torch.cat([boxes[0], extra_boxes])]
+            scores = [torch.cat([scores[0], extra_logits.softmax(dim=1)[:, 1]])]
         windows = expand_boxes(boxes[0], self.shape.mask.growth)
         logits, certainty = self.masks(padded, features[LEVELS[0]], [windows])
         fractions, sds = certainty[:, 0].sigmoid(), certainty[:, 1].exp()

@@ -2,12 +2,11 @@
 
 To fine-tune, run `python -m export train-segmentation LABELS --out lab`. LABELS is a folder of COCO
 files, such as `fieldcam export coco` writes, or of YOLO boxes. The heads of the bundled network are
-trained on boxes first, then on masks if the labels have them. The output is an ONNX file for
-`fieldcam models add segmentation`.
+trained on boxes first, then on masks if the labels have them. `python -m export make-masks`
+adds masks to box labels. The output is an ONNX file for `fieldcam models add segmentation`.
 
 To train the whole network, run `python -m export train-segmentation --rendered
-export/.cache/orchard --drawn export/.cache/drawn --real ../shared/real/fruit --out
-export/.cache/segmentation --start weights.safetensors`.
+export/.cache/orchard --real export/.cache/masks --out export/.cache/segmentation`.
 
 Both modes resume from the last checkpoint when they are run again.
 """
@@ -19,7 +18,8 @@ from pathlib import Path
 from export.common import FRESH, add_fold_arguments, run_command
 from export.data.segmentation.crops import CropSettings
 from export.data.segmentation.dataset import DEFAULT_FRACTIONS, SourceKind, Sources
-from export.data.segmentation.yolo import read_tiles
+from export.data.segmentation.labels import load_labeled_images
+from export.data.segmentation.yolo import is_held_out
 from export.data.shards import check_shards
 from export.models.mask_rcnn import Stage
 from export.train.segmentation_finetune import BUNDLED_WEIGHTS, train_on_labels
@@ -36,7 +36,7 @@ def main(argv: list[str] | None = None) -> int:
 def _train(options: argparse.Namespace) -> None:
     if options.labels is not None:
         train_on_labels(options)
-    elif options.rendered or options.drawn or options.real:
+    elif options.rendered or options.real:
         train_until_stopped(build_config(options))
     else:
         raise InputError("No training data was given.", "Specify a folder of labeled images.")
@@ -44,24 +44,16 @@ def _train(options: argparse.Namespace) -> None:
 
 def build_config(options: argparse.Namespace) -> SegmentationConfig:
     """Build the configuration for full training from the command-line options."""
-    for root in filter(None, (*options.rendered, options.drawn)):
+    for root in options.rendered:
         check_shards(root)
     train, val = (
-        Sources(
-            rendered=tuple(root / part for root in options.rendered),
-            drawn=options.drawn and options.drawn / part,
-        )
+        Sources(rendered=tuple(root / part for root in options.rendered))
         for part in ("train", "val")
     )
-    fractions = dict(zip(SourceKind, options.shares, strict=True))
-    photographs = read_tiles(options.real) if options.real is not None else ()
-    if options.real is not None and not photographs:
-        raise InputError(
-            f"No readable labeled photos were found in {options.real}.",
-            "Photos must be in `images` folders, each with a `labels` folder next to it.",
-        )
-    held_out = tuple(tile for tile in photographs if tile.is_held_out)
-    training_photos = tuple(tile for tile in photographs if not tile.is_held_out)
+    fractions = dict(zip(SourceKind, options.fractions, strict=True))
+    photos = load_labeled_images(options.real) if options.real is not None else ()
+    held_out = tuple(photo for photo in photos if is_held_out(photo.path))
+    training_photos = tuple(photo for photo in photos if not is_held_out(photo.path))
     return SegmentationConfig(
         sources=replace(train, photos=training_photos, fractions=fractions),
         validation=replace(val, photos=held_out),
@@ -140,9 +132,8 @@ def _add_full_training_arguments(group: argparse._ArgumentGroup) -> None:
         help="folders of rendered shards, with train/ and val/",
     )
     group.add_argument(
-        "--drawn", type=Path, help="folder of synthetic 2D shards, with train/ and val/"
+        "--real", type=Path, help="folder of labeled photos, or the output of make-masks"
     )
-    group.add_argument("--real", type=Path, help="folder of photos with YOLO boxes")
     group.add_argument(
         "--held-minutes",
         type=float,
@@ -152,7 +143,7 @@ def _add_full_training_arguments(group: argparse._ArgumentGroup) -> None:
     )
     group.add_argument("--cooling-steps", type=int, default=1500)
     group.add_argument(
-        "--shares",
+        "--fractions",
         type=float,
         nargs=len(SourceKind),
         default=DEFAULT_FRACTIONS.values(),

@@ -24,7 +24,7 @@ from export.convert.segmentation import (
     write_onnx,
 )
 from export.data.segmentation.crops import CropSettings
-from export.data.segmentation.dataset import Sources
+from export.data.segmentation.dataset import SourceKind, Sources
 from export.data.segmentation.labels import (
     LabeledImage,
     has_masks,
@@ -95,7 +95,8 @@ def build_finetuning_config(options: argparse.Namespace) -> SegmentationConfig:
     if not masked and not keep_features:
         raise InputError(
             "Masks cannot be learned from boxes alone.",
-            "Start from trained weights, and do not use --learn-features.",
+            "Add masks with `python -m export make-masks`, or start from trained weights without"
+            " --learn-features.",
         )
     stages = (Stage.BOXES, Stage.MASKS) if masked else (Stage.BOXES,)
     minutes = options.minutes / len(stages)
@@ -104,7 +105,7 @@ def build_finetuning_config(options: argparse.Namespace) -> SegmentationConfig:
         f" Stages: {'boxes, then masks' if masked else 'boxes only (masks are unchanged)'}.\n"
     )
     return SegmentationConfig(
-        sources=Sources(photos=train),
+        sources=Sources(photos=train, fractions={SourceKind.REAL: 1.0}),
         validation=Sources(photos=held_out),
         out=options.out,
         seed=options.seed,

@@ -27,7 +27,7 @@ from export.data.segmentation.dataset import (
     has_images,
     iter_batches,
 )
-from export.data.segmentation.labels import has_masks
+from export.data.segmentation.labels import get_teacher, has_masks
 from export.data.shards import list_shards
 from export.models.mask_rcnn import FruitletMaskRCNN, NetworkShape, Stage
 from export.train.optimizer import Muon, freeze_batch_norms, update_average
@@ -57,7 +57,6 @@ def validate_model(
 ) -> dict[str, CocoScores]:
     """Score up to `max_images` held-out images of each kind, omitting kinds with none."""
     shards = [path for folder in sources.rendered for path in list_shards(folder)]
-    shards = shards or list_shards(sources.drawn)
     kinds: dict[str, list[Callable[[], Window | None]]] = {
         "photographs": [image.read for image in _subsample(sources.photos, max_images)],
         "rendered": [partial(read_window, path) for path in _subsample(shards, max_images)],
@@ -112,9 +111,11 @@ class SegmentationConfig:
 
     def get_sources(self, stage: Stage) -> Sources:
         """Return a stage's sources, excluding box-only photos from the mask stage."""
-        if stage is Stage.MASKS and not any(map(has_masks, self.sources.photos)):
-            return replace(self.sources, fractions={**self.sources.fractions, SourceKind.REAL: 0.0})
-        return self.sources
+        if stage is not Stage.MASKS:
+            return self.sources
+        if masked := tuple(filter(has_masks, self.sources.photos)):
+            return replace(self.sources, photos=masked)
+        return replace(self.sources, fractions={**self.sources.fractions, SourceKind.REAL: 0.0})
 
     def to_metadata(self) -> dict[str, Any]:
         """Return the settings as plain values, without paths, for the log and the manifest."""
@@ -122,9 +123,10 @@ class SegmentationConfig:
             "seed": self.seed,
             "batch": self.batch,
             "crop": asdict(self.crop),
-            "shares": {str(k): v for k, v in self.sources.fractions.items()},
+            "fractions": {str(k): v for k, v in self.sources.fractions.items()},
             "started_from": load_weights(self.start)[1] if self.start else None,
-            "own_pictures": len(self.sources.photos),
+            "photos": len(self.sources.photos),
+            "teacher": get_teacher(self.sources.photos),
             "stages": [stage.name.lower() for stage in self.stages],
             "keep_features": self.keep_features,
             "rate": self.rate,
@@ -383,7 +385,7 @@ def train_until_stopped(config: SegmentationConfig) -> SegmentationTrainer:
         if not has_images(config.get_sources(stage)):
             raise InputError(
                 f"Stage {stage.value} ({stage.name.lower()}) has no training images.",
-                "Provide --rendered or --drawn windows, or omit the stage with --stages.",
+                "Provide --rendered windows or --real photos, or omit the stage with --stages.",
             )
     run = SegmentationTrainer(config)
     if run.finished:

@@ -51,7 +51,7 @@ class PairScores:
 
     error_px: float | None
     """The mean disparity error in full-resolution pixels."""
-    wrong_share: float | None
+    wrong_fraction: float | None
     difference: float | None
     """For pairs without ground truth, the mean photometric error in gray levels."""
 
@@ -60,7 +60,7 @@ class PairScores:
         """The available metrics, keyed by table label."""
         with_truth = {
             "mean disparity error, px": self.error_px,
-            f"fraction with error over {OUTLIER_PX:g} px": self.wrong_share,
+            f"fraction with error over {OUTLIER_PX:g} px": self.wrong_fraction,
         }
         without = {"photometric error, gray levels": self.difference}
         labeled = {} if self.error_px is None else with_truth

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from export.convert.quantization import MAX_STEPS, compute_second_moments, quantize, round_gptq
-from export.data.draw_crops import draw_window
+from export.data.segmentation.clusters import draw_window
 from fieldcam.vision.model_registry import Precision, find_models
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 from fieldcam.vision.segmentation import SIGNATURE, Segmenter

@@ -93,7 +93,9 @@ def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:
         for part in range(2):
             _tile(tmp_path, f"DSC_{photograph}_{part}", side=8)
     tiles = yolo.read_tiles(tmp_path)
-    photographs = {(tile.path.stem.rsplit("_", 1)[0], tile.is_held_out) for tile in tiles}
+    photographs = {
+        (tile.path.stem.rsplit("_", 1)[0], yolo.is_held_out(tile.path)) for tile in tiles
+    }
     assert len(photographs) == 40
     assert 0 < sum(held_back for _, held_back in photographs) < 20
 

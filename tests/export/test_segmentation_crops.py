@@ -4,12 +4,10 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from shards import write_shard
 
-from export.data import draw_crops as drawn
-from export.data import drawing as objects
-from export.data.segmentation import augment, dataset
+from export.data.segmentation import augment, clusters, dataset, sprites
 from export.data.segmentation import crops as windows
-from export.data.shards import list_shards
 
 pytestmark = pytest.mark.export
 
@@ -100,35 +98,24 @@ def test_lighting_augmentation_changes_only_color() -> None:
 def test_synthetic_outline_is_exact(radius: float) -> None:
     turn = np.linspace(0, 2 * np.pi, 300, endpoint=False)
     points = np.stack([np.cos(turn), np.sin(turn)], axis=1) * radius + (80.3, 91.8)
-    x, y, alpha = objects.fill_outline(points.astype(np.float32))
+    x, y, alpha = sprites.fill_outline(points.astype(np.float32))
     rows, columns = np.mgrid[0 : alpha.shape[0], 0 : alpha.shape[1]]
     assert np.sqrt(alpha.sum() / np.pi) == pytest.approx(radius, abs=0.03)
     assert (columns * alpha).sum() / alpha.sum() + x == pytest.approx(80.3, abs=0.03)
     assert (rows * alpha).sum() / alpha.sum() + y == pytest.approx(91.8, abs=0.03)
 
 
-def test_synthetic_windows_round_trip_through_a_shard(tmp_path: Path) -> None:
-    canvas = drawn.draw_canvas(np.random.default_rng(5))
-    window = canvas.to_window()
-    drawn.save_canvas(canvas, tmp_path / "5.npz")
-    again = windows.read_window(tmp_path / "5.npz")
-    assert np.array_equal(again.image, window.image)
-    assert np.array_equal(again.labels, window.labels)
-    assert np.array_equal(again.whole, window.whole)
-    assert [p.name for p in list_shards(tmp_path)] == ["5.npz"]
-
-
 def test_synthetic_visible_pixels_lie_inside_their_outline() -> None:
     for seed in (0, 1, 2):
-        window = drawn.draw_window(np.random.default_rng(seed))
+        window = clusters.draw_window(np.random.default_rng(seed))
         for index, whole in enumerate(window.whole, start=1):
             assert not np.any((window.labels == index) & ~whole)
 
 
 def test_stream_is_reproducible_from_any_sample(tmp_path: Path) -> None:
     for seed in range(3):
-        drawn.save_canvas(drawn.draw_canvas(np.random.default_rng(seed)), tmp_path / f"{seed}.npz")
-    sources = dataset.Sources(drawn=tmp_path)
+        write_shard(tmp_path, seed)
+    sources = dataset.Sources(rendered=(tmp_path,))
     settings = windows.CropSettings(size_px=96)
     first = iter(dataset.CropStream(sources, settings, 3, 0))
     images = [next(first)[0] for _ in range(4)]

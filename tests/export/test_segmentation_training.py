@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 import torch
+from shards import write_shard
 
 from export.convert import segmentation as conversion
-from export.data import draw_crops as drawn
 from export.data.segmentation import dataset
 from export.data.segmentation.crops import CropSettings
 from export.models import mask_rcnn as ignore
@@ -18,6 +18,8 @@ from export.models.mask_branch import MaskShape
 from export.train import segmentation, segmentation_state
 from export.train import segmentation_trainer as train
 from fieldcam.errors import InputError, StorageError
+from fieldcam.vision.onnx_session import OnnxModel
+from fieldcam.vision.segmentation import SIGNATURE
 
 pytestmark = pytest.mark.export
 
@@ -36,15 +38,14 @@ def shards(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for part, seeds in (("train", (5, 9)), ("val", (12,))):
         (folder / part).mkdir()
         for seed in seeds:
-            canvas = drawn.draw_canvas(np.random.default_rng(seed))
-            drawn.save_canvas(canvas, folder / part / f"{seed}.npz")
+            write_shard(folder / part, seed)
     return folder
 
 
 def _recipe(shards: Path, out: Path) -> train.SegmentationConfig:
     return train.SegmentationConfig(
-        sources=dataset.Sources(drawn=shards / "train"),
-        validation=dataset.Sources(drawn=shards / "val"),
+        sources=dataset.Sources(rendered=(shards / "train",)),
+        validation=dataset.Sources(rendered=(shards / "val",)),
         out=out,
         batch=2,
         threads=1,
@@ -85,7 +86,7 @@ def test_run_survives_unwritable_weights(shards: Path, tmp_path: Path) -> None:
     assert segmentation_state.load_weights(blocked)[1]["progress"]["step"] == 3
 
 
-@pytest.mark.parametrize("option", ["--real", "--drawn", "--rendered"])
+@pytest.mark.parametrize("option", ["--real", "--rendered"])
 def test_mistyped_folder_is_reported(
     tmp_path: Path, option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -300,6 +301,20 @@ def test_onnx_agrees_on_every_size(graph: conversion.FruitletGraph, tmp_path: Pa
     sides = found[0][:, 2:] - found[0][:, :2]
     grown = found[2][:, 2:] - found[2][:, :2]
     assert np.allclose(grown, sides * SHAPE.mask.growth, atol=1e-3)
+
+
+def test_onnx_appends_extra_boxes(graph: conversion.FruitletGraph, tmp_path: Path) -> None:
+    path, (image,) = tmp_path / "s.onnx", _images((97, 161))
+    conversion.write_onnx(graph, path)
+    boxes = torch.tensor([[5.0, 6.0, 40.0, 44.0], [-8.0, 30.0, 90.0, 120.0], [70, 9, 92, 31]])
+    (plain,) = conversion.run_exported(path, [image])
+    inputs = {"image": image.numpy(), "extra_boxes": boxes.numpy()}
+    extended = OnnxModel(path, SIGNATURE).run(inputs).values()
+    with torch.no_grad():
+        expected = graph(image, boxes)
+    for before, after, wanted in zip(plain, extended, expected, strict=True):
+        assert np.allclose(after[:-3], before, atol=1e-4)
+        assert np.allclose(after[-3:], wanted[-3:].numpy(), atol=0.02)
 
 
 def test_onnx_without_detections(tmp_path: Path) -> None:

@@ -78,16 +78,16 @@ def _sample_motion_kernel(rng: np.random.Generator) -> npt.NDArray[np.float32]:
 
 
 def _soften(image: ImageU8, rng: np.random.Generator) -> ImageU8:
-    if _chance(rng, 0.15):
+    if _chance(rng, 0.3):
         blurred = cv2.filter2D(image, -1, _sample_motion_kernel(rng))
     else:
-        blurred = cv2.GaussianBlur(image, (0, 0), float(rng.uniform(0.4, 1.8)))
+        blurred = cv2.GaussianBlur(image, (0, 0), float(rng.uniform(0.4, 1.5)))
     return np.asarray(blurred, dtype=np.uint8)
 
 
 def _sharpen(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     soft = cv2.GaussianBlur(image, (0, 0), 1.0)
-    amount = float(rng.uniform(0.3, 1.2))
+    amount = float(rng.uniform(0.3, 1.6))
     sharper = cv2.addWeighted(image, 1 + amount, soft, -amount, 0)
     return np.asarray(sharper, dtype=np.uint8)
 
@@ -116,10 +116,10 @@ def jitter(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU
         (0.25, _add_dappled_light),
         (0.2, _add_hard_shadow),
         (0.85, _adjust_tone),
-        (0.35, _soften),
-        (0.1, _sharpen),
-        (0.6, _add_noise),
-        (0.25, _compress_jpeg),
+        (0.3, _soften),
+        (0.5, _add_noise),
+        (0.25, _sharpen),
+        (0.4, _compress_jpeg),
     ):
         if _chance(rng, fraction):
             image = change(image, rng)

@@ -9,7 +9,7 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -17,7 +17,7 @@ import msgspec
 import numpy as np
 from pycocotools import mask as coco_mask
 
-from export.data.segmentation.crops import Box, Window, to_box_array
+from export.data.segmentation.crops import Box, Window, make_photo_window, to_box_array
 from export.data.segmentation.yolo import IMAGE_SUFFIXES, try_read_image
 from fieldcam.errors import InputError
 
@@ -66,6 +66,7 @@ class CocoFile(msgspec.Struct, frozen=True):
     images: list[CocoImage]
     annotations: list[CocoAnnotation]
     categories: list[CocoCategory] = msgspec.field(default_factory=list)
+    info: Any = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +80,8 @@ class CocoSample:
     """Boxes of fruit that has no mask."""
     unknown: tuple[Box, ...]
     """Ignore regions, which are neither fruit nor background."""
+    teacher: Mapping[str, str] | None = None
+    """The model that drew the masks and its license, or None if people drew them."""
 
     def read(self) -> Window | None:
         """Load the image with its labels, or warn and return None if it cannot be decoded."""
@@ -88,9 +91,8 @@ class CocoSample:
         labels = np.zeros(image.shape[:2], np.uint8)
         for number, packed in enumerate(self.masks, 1):
             labels[coco_mask.decode(packed) > 0] = number
-        # Human labels cover only the visible part of a fruit.
-        unknown = np.broadcast_to(np.False_, (len(self.masks), *labels.shape))
-        return Window(image, labels, unknown, to_box_array(self.boxes), to_box_array(self.unknown))
+        boxes, unknown = to_box_array(self.boxes), to_box_array(self.unknown)
+        return make_photo_window(image, labels, boxes, unknown, len(self.masks))
 
 
 @dataclass(slots=True)
@@ -108,6 +110,7 @@ class CocoReader:
     def read(self, path: Path) -> Iterator[CocoSample]:
         """Yield the labeled images of one file, raising InputError if it is not valid COCO."""
         content = _load_coco(path)
+        teacher = content.info.get("teacher") if isinstance(content.info, dict) else None
         classes = self._select_classes(path, content)
         labels: dict[int | str, list[CocoAnnotation]] = {}
         for each in content.annotations:
@@ -130,7 +133,8 @@ class CocoReader:
                         f"{found.name} is labeled in both {first} and {path}.",
                         "Keep only one of these files in the folder.",
                     )
-                yield self._make_sample(found, labels.get(image.id, []), *size)
+                sample = self._make_sample(found, labels.get(image.id, []), *size)
+                yield replace(sample, teacher=teacher)
         for absent in labels.keys() - {image.id for image in content.images}:
             self.skipped["label", "for an image that the COCO file does not list"] += len(
                 labels[absent]

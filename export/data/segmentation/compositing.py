@@ -1,4 +1,4 @@
-"""Compositing of rendered and synthetic fruit onto photos of real foliage.
+"""Compositing of rendered fruit onto photos of real foliage.
 
 A window's foreground is everything no farther away than its fruit: the fruit, stems, leaves and
 tag. Boxes in the photo that the foreground partly covers become ignore regions.
@@ -9,7 +9,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.data.segmentation.crops import F32, CropTransform, Window, read_window
+from export.data.segmentation.crops import F32, CropTransform, Window, get_all_boxes, read_window
 from fieldcam.types import BoolMask, ImageU8
 
 BEHIND_PX = (1.0, 25.0)
@@ -21,16 +21,13 @@ MAX_COVERED_FRACTION = 0.2
 
 
 def read_foreground(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
-    """Read a rendered or synthetic shard and its (H, W) foreground mask.
+    """Read a rendered shard and its (H, W) foreground mask.
 
-    For a rendered shard, a randomly chosen fruit sets the depth limit of the foreground.
+    A randomly chosen fruit sets the depth limit of the foreground.
     """
     window = read_window(path)
     labels = window.labels
     with np.load(path) as shard:
-        if "front" in shard.files:
-            packed = shard["front"]
-            return window, np.unpackbits(packed, axis=-1, count=labels.shape[1]).astype(bool)
         disparity = shard["disparity"]
     ranges = [
         float(np.nanmedian(disparity[labels == k])) if (labels == k).any() else -np.inf
@@ -53,15 +50,21 @@ def paste(
     behind = _match_brightness(background.image, window.image[foreground], rng)
     image = window.image * alpha + behind * (1 - alpha)
     labels = np.where(foreground, window.labels, 0).astype(np.uint8)
-    boxes, partly = _split_by_coverage(background.boxes, foreground)
-    unknown = np.concatenate([partly, *_split_by_coverage(background.unknown, foreground)])
+    boxes, unknown = remove_covered_labels(background, foreground)
     return Window(
         np.clip(image, 0, 255).astype(np.uint8),
         labels,
         window.whole,
         boxes,
         unknown,
+        background.min_labeled_px,
     )
+
+
+def remove_covered_labels(background: Window, foreground: BoolMask) -> tuple[F32, F32]:
+    """Return the (N, 4) fruit boxes and ignore regions of a photo after a foreground covers it."""
+    boxes, partly = _split_by_coverage(background.boxes, foreground)
+    return boxes, np.concatenate([partly, *_split_by_coverage(background.unknown, foreground)])
 
 
 def _match_brightness(image: ImageU8, foreground: ImageU8, rng: np.random.Generator) -> F32:
@@ -88,9 +91,9 @@ def _split_by_coverage(boxes: F32, foreground: BoolMask) -> tuple[F32, F32]:
 
 
 def sample_square(window: Window, side: int, rng: np.random.Generator) -> Window:
-    """Crop a random square from a photo without masks and resize it to `side`."""
+    """Crop a random square from a photo and resize it to `side`, turning masks into boxes."""
     height, width = window.labels.shape
-    source = int(rng.integers(min(side, height, width) * 3 // 4, min(height, width) + 1))
+    source = int(rng.integers(min(side, height, width) // 2, min(2 * side, height, width) + 1))
     x, y = int(rng.integers(0, width - source + 1)), int(rng.integers(0, height - source + 1))
     square = CropTransform(x, y, source, side, 0, False)
     return Window(
@@ -98,8 +101,11 @@ def sample_square(window: Window, side: int, rng: np.random.Generator) -> Window
         np.zeros((side, side), np.uint8),
         np.zeros((0, side, side), bool),
         *_clip_to_square(
-            square.apply_to_boxes(window.boxes), square.apply_to_boxes(window.unknown), side
+            square.apply_to_boxes(get_all_boxes(window)),
+            square.apply_to_boxes(window.unknown),
+            side,
         ),
+        window.min_labeled_px * side / source,
     )
 
 

@@ -7,12 +7,13 @@ pixel-edge coordinates: pixel i spans i to i + 1.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import cv2
 import numpy as np
 import numpy.typing as npt
+from scipy.ndimage import find_objects
 
 from fieldcam.types import BoolMask, ImageU8
 
@@ -26,6 +27,8 @@ MIN_BOX_FRACTION = 0.45
 """A box with less than this fraction inside the crop becomes an ignore region."""
 ELLIPSE_IOU = 0.94
 """A mask with at least this IoU with its moment ellipse is considered unoccluded."""
+DISTANT_FRACTION = 0.55
+"""In a photo, fruit narrower than this fraction of the median labeled one counts as distant."""
 ON_FRUIT_FRACTION = 0.85
 """The fraction of crops that are positioned on a fruit."""
 
@@ -49,6 +52,8 @@ class Window:
     """(B, 4) boxes of fruit that has no mask."""
     unknown: F32 = field(default_factory=to_box_array)
     """(U, 4) ignore regions, which may or may not be fruit."""
+    min_labeled_px: float = 0.0
+    """The width below which fruit may lack a label, because it hangs on a more distant tree."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -64,6 +69,8 @@ class Sample:
     """The number of boxes that are fruit. The rest are excluded from the loss."""
     occluded: ImageU8
     """(J, 2, H, W) masks of mostly occluded fruitlets, for the first J ignored boxes."""
+    min_labeled_px: float = 0.0
+    """The width below which fruit may lack a label, in the crop's pixels."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,13 +83,35 @@ class CropSettings:
 
 
 def read_window(path: Path) -> Window:
-    """Read a rendered or synthetic shard, loading only the arrays that are needed."""
+    """Read a rendered shard, loading only the arrays that are needed."""
     with np.load(path) as shard:
-        image = shard["left"] if "left" in shard.files else shard["image"]
+        image = shard["left"]
         labels = shard["labels"]
         packed = shard["whole"]
     whole = np.unpackbits(packed, axis=-1, count=labels.shape[1]).astype(bool)
     return Window(image, labels, whole)
+
+
+def make_photo_window(
+    image: ImageU8, labels: ImageU8, boxes: F32, unknown: F32, mask_count: int = 0
+) -> Window:
+    """Build the window of a labeled photo, in which distant fruit and occluded parts are unknown.
+
+    People label only the nearest tree, and only the visible part of each fruit.
+    """
+    whole = np.broadcast_to(np.False_, (mask_count, *labels.shape))
+    window = Window(image, labels, whole, boxes, unknown)
+    labeled = get_all_boxes(window)
+    widths = np.sqrt(np.prod(labeled[:, 2:] - labeled[:, :2], axis=1))
+    typical_px = float(np.median(widths)) if len(widths) else 0.0
+    return replace(window, min_labeled_px=DISTANT_FRACTION * typical_px)
+
+
+def get_all_boxes(window: Window) -> F32:
+    """Return the (N, 4) boxes of all labeled fruit, including fruit that has a mask."""
+    found = filter(None, find_objects(window.labels)) if len(window.whole) else ()
+    masked = to_box_array([(x.start, y.start, x.stop, y.stop) for y, x in found])
+    return np.concatenate([masked, window.boxes])
 
 
 def compute_tight_box(mask: ImageU8) -> tuple[int, int, int, int]:
@@ -143,7 +172,7 @@ def _sample_focus(window: Window, rng: np.random.Generator) -> tuple[float, floa
     spots = len(fruit) + len(window.boxes)
     if not spots or rng.random() > ON_FRUIT_FRACTION:
         return float(rng.integers(width)), float(rng.integers(height))
-    if len(window.boxes) and (not len(fruit) or rng.random() < 0.5):
+    if len(window.boxes) and (not len(fruit) or rng.random() < 0.25):
         x0, y0, x1, y1 = window.boxes[int(rng.integers(len(window.boxes)))]
         center = (x0 + x1) / 2, (y0 + y1) / 2
         return float(np.clip(center[0], 0, width - 1)), float(np.clip(center[1], 0, height - 1))
@@ -187,7 +216,9 @@ def cut_crop(window: Window, transform: CropTransform, size_px: int, fill: int =
         transform.apply_to_boxes(window.unknown), transform.out, min_fraction=np.inf
     )
     boxes = [_mask_boxes(kept), certain, _mask_boxes(occluded), uncertain, unknown]
-    return Sample(image, kept, np.concatenate(boxes), len(kept) + len(certain), occluded)
+    min_labeled_px = window.min_labeled_px * transform.out / transform.side
+    count = len(kept) + len(certain)
+    return Sample(image, kept, np.concatenate(boxes), count, occluded, min_labeled_px)
 
 
 def _crop_masks(window: Window, transform: CropTransform, size_px: int) -> tuple[ImageU8, ImageU8]:

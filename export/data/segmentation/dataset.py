@@ -1,8 +1,7 @@
 """An endless stream of Mask R-CNN training crops from real and synthetic sources.
 
 A shard is one window in an `.npz` file. Rendered shards (from `render-windows`) contain `left`,
-`labels`, `whole` and `disparity`. Synthetic 2D shards (from `draw-crops`) contain `image`,
-`labels`, `whole` and `front`.
+`labels`, `whole` and `disparity`. Photos and pasted images are prepared on the fly.
 """
 
 import signal
@@ -11,6 +10,7 @@ import zlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from functools import cached_property
 from pathlib import Path
 from typing import TypeVar
 
@@ -21,6 +21,7 @@ from torch import Tensor
 from torch.utils.data import DataLoader, IterableDataset, get_worker_info
 
 from export.data.segmentation.augment import jitter
+from export.data.segmentation.clusters import WINDOW_PX, cut_skins, paste_clusters
 from export.data.segmentation.compositing import paste, read_foreground, sample_square
 from export.data.segmentation.crops import (
     CropSettings,
@@ -30,9 +31,10 @@ from export.data.segmentation.crops import (
     read_window,
     sample_transform,
 )
-from export.data.segmentation.labels import LabeledImage
+from export.data.segmentation.labels import LabeledImage, has_masks
 from export.data.shards import list_shards
 from export.models.mask_rcnn import IGNORED
+from fieldcam.types import ImageU8
 
 Item = TypeVar("Item")
 
@@ -47,15 +49,17 @@ class SourceKind(StrEnum):
 
     REAL = "real"
     RENDERED = "rendered"
-    DRAWN = "drawn"
+    CLUSTERS = "clusters"
+    """Clusters of real cut-outs, pasted on a photo."""
     PASTED = "pasted"
+    """Rendered fruit, pasted on a photo."""
 
 
 DEFAULT_FRACTIONS = {
-    SourceKind.REAL: 0.4,
-    SourceKind.RENDERED: 0.25,
-    SourceKind.DRAWN: 0.15,
-    SourceKind.PASTED: 0.2,
+    SourceKind.REAL: 0.3,
+    SourceKind.RENDERED: 0.3,
+    SourceKind.CLUSTERS: 0.35,
+    SourceKind.PASTED: 0.05,
 }
 
 
@@ -65,7 +69,6 @@ class Sources:
 
     rendered: tuple[Path, ...] = ()
     """Each folder is sampled equally often, regardless of how many windows it holds."""
-    drawn: Path | None = None
     photos: tuple[LabeledImage, ...] = ()
     """Labeled photos."""
     fractions: dict[SourceKind, float] = field(default_factory=lambda: dict(DEFAULT_FRACTIONS))
@@ -88,6 +91,7 @@ def as_tensors(sample: Sample) -> tuple[Tensor, dict[str, Tensor]]:
         "boxes": torch.from_numpy(sample.boxes),
         "labels": torch.from_numpy(labels.astype(np.int64)),
         "masks": torch.from_numpy(sample.masks),
+        "min_labeled_px": torch.tensor(sample.min_labeled_px),
     }
     return torch.from_numpy(np.ascontiguousarray(sample.image.transpose(2, 0, 1))), target
 
@@ -106,15 +110,18 @@ class _WindowSampler:
     def relist(self) -> None:
         """Scan the shard folders again."""
         self._rendered = [found for found in map(list_shards, self._sources.rendered) if found]
-        self._drawn = list_shards(self._sources.drawn)
+
+    @cached_property
+    def _skins(self) -> list[ImageU8]:
+        return cut_skins(photo.read() for photo in self._sources.photos if has_masks(photo))
 
     def kinds(self) -> list[SourceKind]:
         """Return the source types that have data and a nonzero sampling weight."""
         has = {
             SourceKind.REAL: bool(self._sources.photos),
             SourceKind.RENDERED: bool(self._rendered),
-            SourceKind.DRAWN: bool(self._drawn),
-            SourceKind.PASTED: bool(self._sources.photos) and bool(self._rendered or self._drawn),
+            SourceKind.CLUSTERS: bool(self._sources.photos),
+            SourceKind.PASTED: bool(self._sources.photos) and bool(self._rendered),
         }
         return [
             kind for kind in SourceKind if has[kind] and self._sources.fractions.get(kind, 0) > 0
@@ -134,11 +141,13 @@ class _WindowSampler:
             return self._sample_photo(rng)
         if kind is SourceKind.PASTED:
             return self._sample_composite(rng)
-        files = self._drawn if kind is SourceKind.DRAWN else _choose(self._rendered, rng)
-        return read_window(_choose(files, rng))
+        if kind is SourceKind.CLUSTERS:
+            photo = self._sample_photo(rng)
+            return photo and paste_clusters(sample_square(photo, WINDOW_PX, rng), self._skins, rng)
+        return read_window(_choose(_choose(self._rendered, rng), rng))
 
     def _sample_composite(self, rng: np.random.Generator) -> Window | None:
-        files = _choose([files for files in (*self._rendered, self._drawn) if files], rng)
+        files = _choose(self._rendered, rng)
         background = self._sample_photo(rng)
         if background is None:
             return None

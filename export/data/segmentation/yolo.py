@@ -13,7 +13,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.data.segmentation.crops import Box, Window, to_box_array
+from export.data.segmentation.crops import Box, Window, make_photo_window, to_box_array
 from fieldcam._util.text import format_count
 from fieldcam.types import ImageU8
 
@@ -38,24 +38,25 @@ class Tile:
     boxes: tuple[Box, ...]
     unknown: tuple[Box, ...] = ()
 
-    @property
-    def is_held_out(self) -> bool:
-        """Whether the photo that this tile was cut from is held out for validation."""
-        photograph = self.path.stem.rsplit("_", 1)[0]
-        return zlib.crc32(photograph.encode()) % HOLD_OUT_EVERY == 0
-
     def read(self) -> Window | None:
         """Load the image with its boxes, or warn and return None if it cannot be decoded."""
         image = try_read_image(self.path)
         if image is None:
             return None
         height, width = image.shape[:2]
-        labels, whole = np.zeros((height, width), np.uint8), np.zeros((0, height, width), bool)
         size = np.array([width, height] * 2, np.float32)
         boxes, unknown = (
             np.clip(to_box_array(each) * size, 0, size) for each in (self.boxes, self.unknown)
         )
-        return Window(image, labels, whole, boxes, unknown)
+        return make_photo_window(image, np.zeros((height, width), np.uint8), boxes, unknown)
+
+
+def is_held_out(path: Path) -> bool:
+    """Return whether an image is in the validation split, with all other tiles of its photo.
+
+    Tiles of one photo have names that differ only after the last underscore.
+    """
+    return zlib.crc32(path.stem.rsplit("_", 1)[0].encode()) % HOLD_OUT_EVERY == 0
 
 
 def try_read_image(path: Path) -> ImageU8 | None:
