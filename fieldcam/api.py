@@ -41,6 +41,7 @@ from fieldcam.types import (
     StereoPair,
     Verdict,
 )
+from fieldcam.types.results import find_manual_fruitlet
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
@@ -70,6 +71,8 @@ class SizeResult:
     """(H, W, 3) uint8 RGB: the rectified left image, which all pixel coordinates refer to."""
     disclaimer: str
     """One sentence on what the networks were trained on."""
+    points_px: tuple[tuple[float, float], ...] = ()
+    """The points that were given to `size`."""
 
     @property
     def verdict(self) -> Verdict:
@@ -84,11 +87,16 @@ class SizeResult:
         """
         return self.analysis.fruitlets
 
+    @property
+    def fruitlets_at_points(self) -> tuple[Fruitlet | None, ...]:
+        """The fruitlet at each of the given points, or None where there is no fruit."""
+        return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.points_px)
+
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
         from fieldcam.report.documents.result import result_document
 
-        return _to_plain(result_document(self.analysis))
+        return _to_plain(result_document(self.analysis, self.points_px))
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet, with the pair's tag and verdict, for a data frame."""
@@ -131,6 +139,7 @@ def size(
     method: str = "default",
     stereo: str = "raft",
     whole_image: bool = False,
+    points: Iterable[Sequence[float]] = (),
     tag_size_mm: float = TAG_SIZE_MM,
     models: StrPath | None = None,
     data: StrPath | None = None,
@@ -151,6 +160,10 @@ def size(
         method: "default", or "paper" for the sizing method of Freeman et al.
         stereo: "raft" for RAFT-Stereo, or "sgbm" for semi-global block matching.
         whole_image: Search the whole image instead of the region around the tag.
+        points: (x, y) pixels of the rectified left image at which to measure fruit that the
+            detector may miss. Such a fruitlet has the flag "manual" and joins the cluster. It has
+            no diameter if its predicted error exceeds 4%. A point on a leaf adds nothing; see
+            `SizeResult.fruitlets_at_points`.
         tag_size_mm: The side length of the tag's black square.
         models: A folder with custom networks and their manifest.
         data: The data folder whose custom networks are used, if it has any. By default it is
@@ -186,13 +199,14 @@ def size(
         bool(whole_image),
         _check_positive("tag_size_mm", tag_size_mm),
     )
+    points_px = _check_points(points)
     pair, camera = _load_pair(left, right, _check_path("calibration", calibration), rectify)
     networks = find_models(
         find_data_path(None if data is None else _check_path("data", data)),
         named=None if models is None else _check_path("models", models),
     )
-    analysis = _load_pipeline(networks).analyze(pair, camera, expectation, settings)
-    return SizeResult(analysis, pair.left, networks.notice)
+    analysis = _load_pipeline(networks).analyze(pair, camera, expectation, settings, points_px)
+    return SizeResult(analysis, pair.left, networks.notice, points_px)
 
 
 @dataclass(frozen=True, slots=True)
@@ -656,6 +670,19 @@ def _check_positive(name: str, value: object) -> float:
     if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) < math.inf:
         raise InputError(f"{name} must be a positive number, not {value!r}.")
     return float(value)
+
+
+def _check_points(points: Iterable[Sequence[float]]) -> tuple[tuple[float, float], ...]:
+    try:
+        checked = np.array(list(points), np.float64)
+    except (TypeError, ValueError):
+        checked = np.array([math.nan])
+    if len(checked) and (checked.shape[1:] != (2,) or not np.isfinite(checked).all()):
+        raise InputError(
+            f"points must be a list of (x, y) pairs, not {points!r}.",
+            "For one point, pass points=[(720, 540)].",
+        )
+    return tuple((x, y) for x, y in checked.tolist())
 
 
 def _check_optional(name: str, value: object) -> float | None:

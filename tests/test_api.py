@@ -107,6 +107,29 @@ def test_paths_arrays_and_the_command_give_the_same_sizes(
 
 
 @pytest.mark.usefixtures("samples")
+def test_points_match_the_command(capsys: Capture) -> None:
+    plain = fieldcam.size(*PAIR)
+    fruit, tag = max(plain.analysis.target, key=lambda f: f.visible_fraction), plain.analysis.tag
+    assert tag is not None and "points" not in plain.to_dict()
+    result = fieldcam.size(*PAIR, points=np.array([fruit.center_px, tag.center_px]))
+    on_fruit, on_tag = result.fruitlets_at_points
+    assert on_fruit is not None and on_fruit.flags == ("manual",) and on_tag is None
+    options = [f"--point={x},{y}" for x, y in result.points_px]
+    printed = run(capsys, "size", *PAIR[:2], "--calibration", PAIR[2], "--json", *options)[1]
+    assert json.loads(printed)["fruitlets"] == result.to_dict()["fruitlets"]
+    assert [each["fruitlet"] for each in json.loads(printed)["points"]] == [on_fruit.id, None]
+
+
+@pytest.mark.usefixtures("samples")
+@pytest.mark.parametrize(
+    "points", [(700, 500), [(1, 2, 3)], "700,500", 7, [(float("nan"), 1)], [(1440, 5)], [(5, -1)]]
+)
+def test_invalid_points_are_input_errors(points: Any) -> None:  # noqa: ANN401
+    with pytest.raises(fieldcam.InputError):
+        fieldcam.size(*PAIR, points=points)
+
+
+@pytest.mark.usefixtures("samples")
 def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
     table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
     options = ("--calipers", "gala.csv", "--bloom-clusters", 70, "--target", 110, "--json")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -83,8 +84,26 @@ def register_size(commands: Subparsers[Parser]) -> None:
     size.add_argument(
         "--whole-image", action="store_true", help="search the whole image, not only around the tag"
     )
+    size.add_argument(
+        "--point",
+        type=_parse_point,
+        action="append",
+        default=[],
+        metavar="X,Y",
+        help="also measure the fruit at this pixel of the left image; can be repeated",
+    )
     size.add_argument("--overlay", type=Path, metavar="PNG", help="write an image of the result")
     add_json(size)
+
+
+def _parse_point(text: str) -> tuple[float, float]:
+    try:
+        x, y = map(float, text.split(","))
+    except ValueError:
+        x = y = math.nan
+    if not math.isfinite(x + y):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a pixel position such as 720,540")
+    return x, y
 
 
 def _run_size(arguments: argparse.Namespace) -> None:
@@ -107,6 +126,7 @@ def _run_size(arguments: argparse.Namespace) -> None:
         method=arguments.method,
         stereo=arguments.stereo,
         whole_image=arguments.whole_image,
+        points=arguments.point,
         tag_size_mm=resolve_tag_size(arguments),
         models=arguments.models,
         data=arguments.data,
@@ -115,7 +135,9 @@ def _run_size(arguments: argparse.Namespace) -> None:
         write_png(arguments.overlay, result.overlay())
     if arguments.json:
         narrate(result.disclaimer)
-    lines = (*format_result(result.analysis), "", result.disclaimer)
+    at_points = zip(result.points_px, result.fruitlets_at_points, strict=True)
+    refused = [f"No fruit was found at {x:g},{y:g}." for (x, y), each in at_points if each is None]
+    lines = (*format_result(result.analysis), *refused, "", result.disclaimer)
     emit_either(arguments.json, result.to_dict(), lines)
 
 

@@ -1,6 +1,7 @@
 """The analysis result of one stereo pair, and its verdict."""
 
 import math
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -133,16 +134,22 @@ class Instance:
     width_sd: float | None = None
     """The relative standard deviation of the amodal mask's width, or None if it is not predicted.
     """
+    is_manual: bool = False
+    """Whether the user pointed at the fruitlet, so that its score does not matter."""
 
 
 class Flag(StrEnum):
-    """The reason why a detected fruitlet was not sized."""
+    """A note on a fruitlet. Each flag except `MANUAL` is a reason why it was not sized."""
 
     HIDDEN = "hidden"
     NO_DEPTH = "no_depth"
     BAD_OUTLINE = "bad_outline"
     CUT_BY_BORDER = "cut_by_border"
     OUTLIER = "outlier"
+    UNCERTAIN = "uncertain"
+    """The outline of a fruitlet that was pointed at is too uncertain for a size."""
+    MANUAL = "manual"
+    """The user pointed at this fruitlet."""
 
     @property
     def label(self) -> str:
@@ -177,6 +184,22 @@ class Fruitlet:
     """(N, 3) visible surface, downsampled to a 1 mm grid. Empty if there is no depth."""
     sd_mm: float | None = None
     """The standard deviation of the diameter, or None if it is unavailable."""
+
+
+def find_manual_fruitlet(
+    fruitlets: Iterable[Fruitlet], point_px: tuple[float, float]
+) -> Fruitlet | None:
+    """Return the fruitlet that was measured from a point, or None if there was no fruit there."""
+
+    def distance_px(fruitlet: Fruitlet) -> float:
+        return math.dist(fruitlet.center_px, point_px)
+
+    def reach_px(fruitlet: Fruitlet) -> float:
+        x0, y0, x1, y1 = fruitlet.box_px
+        return 0.6 * max(x1 - x0, y1 - y0, fruitlet.outline.major_px if fruitlet.outline else 0)
+
+    near = (f for f in fruitlets if Flag.MANUAL in f.flags and distance_px(f) <= reach_px(f))
+    return min(near, key=distance_px, default=None)
 
 
 class Method(StrEnum):

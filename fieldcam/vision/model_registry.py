@@ -25,8 +25,7 @@ MANIFEST_SCHEMA = 1
 BUNDLED_FOLDER = Path(__file__).parents[1] / "models_onnx"
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 BUNDLED_NETWORKS_NOTICE = (
-    "The bundled networks were trained on daylight photos, with synthetic masks and simulated"
-    " flash."
+    "The bundled networks have not yet been checked against calipers on real fruitlets."
 )
 CUSTOM_NETWORKS_NOTICE = "Sizes are measured with custom networks."
 
@@ -81,6 +80,8 @@ class SegmentationModel(ModelFile):
     edge_bias_px: float
     max_width_sd: float
     uncertainty: Uncertainty
+    accepts_boxes: bool = False
+    """Whether the graph can outline boxes that it is given, which measuring from a point needs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,6 +301,7 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
         if "max_width_sd" in model.metadata
         else math.inf,
         uncertainty=_parse_uncertainty(model),
+        accepts_boxes=model.metadata.get("accepts_boxes") is True,
     )
 
 

@@ -17,7 +17,7 @@ import numpy as np
 
 from fieldcam import __version__
 from fieldcam._util.cpu import detect_cpu_class
-from fieldcam.errors import CalibrationError
+from fieldcam.errors import CalibrationError, InputError
 from fieldcam.types import (
     BEST_RANGE_MM,
     AnalysisResult,
@@ -50,10 +50,17 @@ from fieldcam.vision.clustering import (
     find_clusters,
     find_target_cluster,
     merge_split_clusters,
+    reclaim_fruitlets,
 )
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.quality import Evidence, measure_quality
-from fieldcam.vision.segmentation import Segmentation, Segmenter
+from fieldcam.vision.segmentation import (
+    POINT_REACH_PX,
+    PointPx,
+    Segmentation,
+    Segmenter,
+    get_point_region,
+)
 from fieldcam.vision.sizing import SizedOutline, SizingParameters, size_by_paper, size_fruitlet
 from fieldcam.vision.stereo import (
     RaftMatcher,
@@ -140,6 +147,8 @@ class AnalysisTask:
     settings: Settings
     center_px: tuple[float, float] | None = None
     """The center of the search region, if it differs from the tag's."""
+    points_px: tuple[PointPx, ...] = ()
+    """Positions in the left image at which the user sees fruit."""
 
     @property
     def searches_whole_image(self) -> bool:
@@ -158,6 +167,17 @@ class AnalysisTask:
         anchor = replace(tag, center_px=self.center_px or tag.center_px)
         return get_tag_region(anchor, self.calibration, *size_px)
 
+    def widen_to_points(self, tag: TagPose | None) -> Self:
+        """Return a task that searches the whole image if a point is not well inside the region."""
+        region, whole = self.select_region(tag), Region.whole(*self.pair.size_px)
+        needed = (
+            get_point_region(each).expand(-POINT_REACH_PX // 2).intersect(whole)
+            for each in self.points_px
+        )
+        if all(each.intersect(region) == each for each in needed):
+            return self
+        return replace(self, settings=replace(self.settings, whole_image=True))
+
     def plan_second_pass(self, first: AnalysisResult) -> Self | None:
         """Return a task with a shifted search region if target fruitlets were cut off.
 
@@ -167,7 +187,7 @@ class AnalysisTask:
         if first.verdict.status is Status.RETAKE:
             return None
         cut = [each.center_px for each in first.target if Flag.CUT_BY_BORDER in each.flags]
-        if not cut or first.tag is None or self.searches_whole_image:
+        if not cut or first.tag is None or self.searches_whole_image or first.settings.whole_image:
             return None
         tag_px = np.array(first.tag.center_px)
         x, y = tag_px + SHIFT_FRACTION * (np.mean(cut, axis=0) - tag_px)
@@ -230,7 +250,7 @@ def make_fruitlet(
     cluster = next((k for k, group in enumerate(groups) if index in group), None)
     return Fruitlet(
         id=index,
-        in_target=index in target,
+        in_target=index in target or instance.is_manual,
         diameter_mm=size.diameter_mm,
         center_px=center,
         box_px=instance.box_px,
@@ -238,7 +258,7 @@ def make_fruitlet(
         disparity_px=size.disparity_px,
         range_mm=None if size.disparity_px is None else calibration.range_mm(size.disparity_px),
         visible_fraction=size.visible_fraction,
-        flags=size.flags,
+        flags=(*size.flags, Flag.MANUAL) if instance.is_manual else size.flags,
         mask=instance.visible,
         outline=size.outline,
         cluster=cluster,
@@ -318,15 +338,29 @@ class Pipeline:
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
+        points_px: Sequence[PointPx] = (),
     ) -> AnalysisResult:
         """Size the fruitlets of the target cluster in a rectified pair, and judge the capture.
 
+        The fruit at each of `points_px`, x and y in the left image, is measured too, even if the
+        detector missed it. It gets `Flag.MANUAL` and joins the target cluster. A point without
+        fruit adds nothing.
+
         Raises:
+            InputError: If a point is outside the image.
+            ModelError: If there are points and the network cannot measure from a point.
             PairMismatchError: If either image does not have the calibration's size.
             CalibrationError: If the calibration cannot describe a stereo camera.
         """
         _check_calibration(pair, calibration)
-        task = AnalysisTask(pair, calibration, expectation or Expectation(), settings or Settings())
+        _check_points(points_px, pair.size_px)
+        task = AnalysisTask(
+            pair,
+            calibration,
+            expectation or Expectation(),
+            settings or Settings(),
+            points_px=tuple(points_px),
+        )
         timer = _StageTimer()
         with timer.stage("total"):
             first = self._run_stages(task, timer)
@@ -341,9 +375,12 @@ class Pipeline:
             tags = () if untagged else self._read_tags(pair.left, calibration, settings.tag_size_mm)
             tag = choose_tag(tags, task.expectation.tag_id, pair.size_px)
             right_tag = find_in_right(self._read_tags, pair.right, tag, calibration)
-        region = task.select_region(tag)
+        task = task.widen_to_points(tag)
+        settings, region = task.settings, task.select_region(tag)
         with timer.stage("segmentation"):
             segmented = self._segmenter.segment(pair.left, region)
+            for point_px in task.points_px:
+                segmented = self._segmenter.add_point(pair.left, segmented, point_px)
         with timer.stage("stereo"):
             window = task.compute_disparity(
                 self._matchers[settings.stereo], tag, segmented.instances
@@ -428,6 +465,16 @@ def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:
         )
 
 
+def _check_points(points_px: Sequence[PointPx], size_px: tuple[int, int]) -> None:
+    width, height = size_px
+    for x, y in points_px:
+        if not (0 <= x <= width - 1 and 0 <= y <= height - 1):
+            raise InputError(
+                f"The point {x:g},{y:g} is outside the image of {width} x {height} pixels.",
+                "Give x and y in pixels from the top left corner of the left image.",
+            )
+
+
 def _cluster_fruitlets(
     task: AnalysisTask,
     tag: TagPose | None,
@@ -450,15 +497,16 @@ def _cluster_fruitlets(
         found = merge_split_clusters(
             add_singletons(found, sure), centroids, parameters.clustering.merge_mm
         )
-    groups = tuple(tuple(placed[i][0] for i in group) for group in found)
-    if task.expectation.untagged and groups:
-        return groups, min(
-            groups, key=lambda g: task.distance_from_center_px([instances[k] for k in g])
-        )
-    if tag is None or tag.translation_mm is None:
-        return groups, ()
-    best = find_target_cluster(found, centroids, tag.translation_mm)
-    return groups, () if best is None else groups[best]
+    best = None
+    if task.expectation.untagged and found:
+        members = ([instances[placed[i][0]] for i in group] for group in found)
+        best = int(np.argmin([task.distance_from_center_px(each) for each in members]))
+    elif tag is not None and tag.translation_mm is not None:
+        best = find_target_cluster(found, centroids, tag.translation_mm)
+    if best is not None and task.settings.method is not Method.PAPER:
+        found = reclaim_fruitlets(found, best, centroids, parameters.clustering.reclaim_mm)
+    groups = [tuple(placed[i][0] for i in group) for group in found]
+    return tuple(filter(None, groups)), () if best is None else groups[best]
 
 
 class _StageTimer:

@@ -2,7 +2,12 @@
 
 The graph outputs each mask as logits on a small grid spread evenly over `mask_box`. The logits are
 resampled only onto the mask's own window, never onto a full-size image.
+
+The mask head can outline fruit that the detector misses. fieldcam's own graph therefore takes
+optional `extra_boxes`, (K, 4) in its input's pixels, and appends their masks to its outputs.
 """
+
+from __future__ import annotations
 
 import math
 from collections.abc import Sequence
@@ -13,10 +18,13 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.types import FloatMap, ImageU8, Instance, Mask, Region
+from fieldcam.errors import ModelError
+from fieldcam.types import FloatMap, Floats, ImageU8, Instance, Mask, Region
 from fieldcam.vision.model_registry import SegmentationModel
 from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
 
+PointPx = tuple[float, float]
+"""An x, y position in image pixels."""
 SIGNATURE = Signature(
     frozenset({"image"}),
     frozenset({"boxes", "scores", "mask_boxes", "mask_logits"}),
@@ -28,6 +36,23 @@ MIN_AREA_PX = 30
 """Smaller visible masks are specks, about 1.4 mm across at working distance."""
 MAX_COVERED = 0.6
 """An instance is a duplicate if a higher-scoring one covers more than this fraction of it."""
+EXTRA_BOXES = "extra_boxes"
+POINT_BOX_SIDES_PX = (22, 30, 41, 56, 76, 104)
+"""The squares that are tried around a point, for fruit of about 5 to 30 mm at working distance."""
+POINT_REFINEMENTS = 3
+POINT_REACH_PX = 112
+"""Half the side of the region that the network sees around a point."""
+MIN_POINT_VISIBLE = 0.6
+"""The predicted visible fraction below which a box holds no fruit. It is trained to be 0 there."""
+MAX_POINT_WIDTH_SD = 0.06
+"""The predicted relative width error above which an outline is not that of a fruit."""
+MIN_POINT_SCORE = 0.02
+"""The detector misses some fruit, but it gives leaves an even lower score.
+
+On tuning images, these three limits accept 61 of 62 clicks on fruit and 4 of 133 on foliage.
+"""
+SURE_POINT_SCORE = 0.5
+"""From this score on, a point is on fruit even if much of the fruit is hidden."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -47,30 +72,115 @@ class Segmentation(Protocol):
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         ...
 
+    def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
+        """Mark or add the fruitlet at a point, if there is one."""
+        ...
+
 
 class Segmenter:
     """The Mask R-CNN detector, which resizes images by `scale` first."""
 
-    def __init__(self, network: Network, score_threshold: float, scale: float = 1.0) -> None:
+    def __init__(
+        self,
+        network: Network,
+        score_threshold: float,
+        scale: float = 1.0,
+        accepts_boxes: bool = False,
+    ) -> None:
         self._network, self._score_threshold, self._scale = network, score_threshold, scale
+        self._accepts_boxes = accepts_boxes
 
     @classmethod
     def from_model(cls, model: SegmentationModel) -> Self:
         """Create a segmenter from a model file and its manifest entry."""
-        return cls(OnnxModel(model.path, SIGNATURE), model.score_threshold, model.scale)
+        network = OnnxModel(model.path, SIGNATURE)
+        return cls(network, model.score_threshold, model.scale, model.accepts_boxes)
 
     def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
+        raw = self._run(image, region)
+        found = decode_instances(raw, region, self._score_threshold)
+        return Detections(found, find_faint_centers(raw, found, self._score_threshold))
+
+    def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
+        """Mark the fruitlet at a point as manual, outlining it first if it was not detected.
+
+        A detection at the point keeps its outline unless the new one is clearly more certain.
+
+        Args:
+            image: The (H, W, 3) or (H, W) image.
+            found: The detections so far.
+            point_px: A position inside the image.
+
+        Returns:
+            The updated detections, which are unchanged if there is no fruit at the point.
+
+        Raises:
+            ModelError: If the network cannot outline boxes that it is given.
+        """
+        instances = list(found.instances)
+        new = self.outline_at(image, point_px)
+        same = [k for k, each in enumerate(instances) if _is_same_fruit(each, new, point_px)]
+        if same:
+            old = instances[same[0]]
+            is_better = (
+                new and not old.is_manual and (new.width_sd or 0) < 0.8 * (old.width_sd or 0)
+            )
+            instances[same[0]] = replace(new if new and is_better else old, is_manual=True)
+        elif new is not None:
+            instances.append(new)
+        else:
+            return found
+        manual = [each for each in instances if each.is_manual]
+        faint_px = tuple(at for at in found.faint_px if not _is_inside_any(*at, manual))
+        return Detections(tuple(_resolve_manual_overlaps(instances)), faint_px)
+
+    def outline_at(self, image: ImageU8, point_px: PointPx) -> Instance | None:
+        """Outline the fruit at a point without the detector, or return None if there is none.
+
+        The fruit's size is unknown, so squares of several sizes are tried. Each is refined by
+        replacing it with the bounding box of its mask. The most certain outline wins.
+
+        Raises:
+            ModelError: If the network cannot outline boxes that it is given.
+        """
+        if not self._accepts_boxes:
+            raise ModelError(
+                "This segmentation network cannot measure from a point.",
+                "Use the bundled network, or one made with `python -m export train-segmentation`.",
+            )
+        whole = Region.whole(image.shape[1], image.shape[0])
+        region = get_point_region(point_px).intersect(whole)
+        halves = np.array(POINT_BOX_SIDES_PX)[:, None] / 2 * (-1, -1, 1, 1)
+        boxes_px, candidates = np.tile(point_px, 2) + 0.5 + halves, []
+        for _ in range(POINT_REFINEMENTS + 1):
+            raw = self._run(image, region, boxes_px)
+            indices = range(len(raw.scores) - len(boxes_px), len(raw.scores))
+            decoded = (_decode_instance(raw, index, region) for index in indices)
+            candidates = [each for each in decoded if each and each.visible.area_px >= MIN_AREA_PX]
+            if not candidates:
+                return None
+            tight = (each.visible.tight.region for each in candidates)
+            boxes_px = np.unique([(box.x0, box.y0, box.x1, box.y1) for box in tight], axis=0)
+        fruit = [each for each in candidates if _is_fruit(each) and _covers(each, point_px)]
+        best = min(fruit, key=lambda each: each.width_sd or 0.0, default=None)
+        return best and replace(best, is_manual=True)
+
+    def _run(self, image: ImageU8, region: Region, boxes_px: Floats | None = None) -> RawInstances:
+        """Run the graph on a region of the image, with optional (K, 4) extra boxes to outline."""
         crop = image[region.slices]
         if self._scale != 1.0:
             size = (round(region.width * self._scale), round(region.height * self._scale))
             crop = np.asarray(cv2.resize(crop, size, interpolation=cv2.INTER_AREA), np.uint8)
-        output = self._network.run({"image": to_network_input(crop)})
         grow = np.array([region.width / crop.shape[1], region.height / crop.shape[0]] * 2)
         shift = np.array([region.x0, region.y0] * 2)
-        raw = RawInstances(
+        inputs = {"image": to_network_input(crop)}
+        if boxes_px is not None:
+            inputs[EXTRA_BOXES] = ((boxes_px - shift) / grow).astype(np.float32)
+        output = self._network.run(inputs)
+        return RawInstances(
             boxes_px=output["boxes"] * grow + shift,
             scores=output["scores"],
             mask_boxes_px=output["mask_boxes"] * grow + shift,
@@ -78,8 +188,47 @@ class Segmenter:
             seen_fractions=output.get("visible_fractions"),
             width_sds=output.get("width_sds"),
         )
-        found = decode_instances(raw, region, self._score_threshold)
-        return Detections(found, find_faint_centers(raw, found, self._score_threshold))
+
+
+def get_point_region(point_px: PointPx) -> Region:
+    """Return the square in which the fruit at a point is outlined. It may exceed the image."""
+    x, y = round(point_px[0]), round(point_px[1])
+    return Region(x, y, x, y).expand(POINT_REACH_PX)
+
+
+def _is_fruit(candidate: Instance) -> bool:
+    """Return whether an outline around a point looks like a fruit rather than foliage."""
+    return candidate.score >= SURE_POINT_SCORE or (
+        candidate.score >= MIN_POINT_SCORE
+        and (candidate.seen_fraction or 0.0) >= MIN_POINT_VISIBLE
+        and (candidate.width_sd or 0.0) <= MAX_POINT_WIDTH_SD
+    )
+
+
+def _covers(instance: Instance, point_px: PointPx, visible_only: bool = False) -> bool:
+    """Return whether a point is on a fruitlet, by default including its occluded part."""
+    logits = instance.whole_logits
+    if visible_only or logits is None:
+        logits = instance.visible_logits
+    column, row = round(point_px[0]) - instance.visible.x0, round(point_px[1]) - instance.visible.y0
+    height, width = logits.shape
+    return 0 <= row < height and 0 <= column < width and bool(logits[row, column] > 0)
+
+
+def _is_same_fruit(detected: Instance, outlined: Instance | None, point_px: PointPx) -> bool:
+    """Return whether a detection is the fruit at a point, which `outline_at` may have outlined."""
+    if _covers(detected, point_px, visible_only=True):
+        return True
+    if outlined is None:
+        return False
+    smaller_px = min(detected.visible.area_px, outlined.visible.area_px)
+    return detected.visible.count_overlap_px(outlined.visible) > MAX_COVERED * smaller_px
+
+
+def _resolve_manual_overlaps(instances: Sequence[Instance]) -> list[Instance]:
+    """Clip the manual masks where they overlap others, whose sizes must stay the same."""
+    clipped = resolve_overlaps(instances)
+    return [new if old.is_manual else old for old, new in zip(instances, clipped, strict=True)]
 
 
 @dataclass(frozen=True, slots=True, eq=False)

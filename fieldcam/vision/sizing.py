@@ -309,8 +309,12 @@ class SizingParameters:
     """The minimum score for sizing. Weaker detections are often parts of two overlapping fruitlets.
     """
     max_sd_mm: float = 0.5
-    """A diameter with a larger standard deviation is not reported."""
+    """A diameter with a larger standard deviation is not reported, except on large fruit."""
+    allowed_sd_fraction: float = 0.05
+    """A standard deviation within this fraction of the diameter is acceptable on large fruit."""
     max_sd_fraction: float = 0.12
+    max_manual_sd_fraction: float = 0.04
+    """The limit for a fruitlet that was pointed at, which the detector has not vouched for."""
     min_coverage: float = 0.35
     min_visible_fraction: float = 0.35
     max_residual_px: float = 1.0
@@ -433,7 +437,7 @@ def size_fruitlet(
         return SizedOutline(None, None, None, median, 1.0, (*problems, Flag.BAD_OUTLINE))
     ellipse = fit.ellipse
     visible = _visible_fraction(observed.instance, ellipse.area_px)
-    problems += _outline_flags(fit, visible, observed.instance.score, parameters)
+    problems += _outline_flags(fit, visible, observed.instance, parameters)
     diameter = sd = None
     if median is not None:
         calibration = observed.calibration
@@ -441,6 +445,8 @@ def size_fruitlet(
         outline_sd = fit.minor_sd_px * calibration.baseline_mm / median
         sd = parameters.uncertainty.sd_mm(diameter, outline_sd, observed.instance.width_sd)
         problems += _value_flags(diameter, sd, spread, parameters)
+        if observed.instance.is_manual and sd > parameters.max_manual_sd_fraction * diameter:
+            problems.append(Flag.UNCERTAIN)
     flags = tuple(dict.fromkeys(problems))
     return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)
 
@@ -528,7 +534,7 @@ def _opencv_ellipse(points: Floats) -> Ellipse:
 
 
 def _outline_flags(
-    fit: EllipseFit, visible: float, score: float, parameters: SizingParameters
+    fit: EllipseFit, visible: float, instance: Instance, parameters: SizingParameters
 ) -> Iterator[Flag]:
     """Yield flags if too little of the outline is visible or it fits an ellipse poorly."""
     if fit.coverage < parameters.min_coverage or visible < parameters.min_visible_fraction:
@@ -536,7 +542,8 @@ def _outline_flags(
     minor = fit.ellipse.minor_px
     rough = max(parameters.max_residual_px, parameters.max_residual_fraction * minor)
     flat = minor < parameters.min_axis_ratio * fit.ellipse.major_px
-    if fit.residual_px > rough or flat or score < parameters.min_score:
+    is_weak = instance.score < parameters.min_score and not instance.is_manual
+    if fit.residual_px > rough or flat or is_weak:
         yield Flag.BAD_OUTLINE
 
 
@@ -544,7 +551,8 @@ def _value_flags(
     diameter_mm: float, sd_mm: float, spread_mm: float, parameters: SizingParameters
 ) -> Iterator[Flag]:
     """Yield flags if a diameter is too uncertain or implausible, or its depths disagree."""
-    if sd_mm > min(parameters.max_sd_mm, parameters.max_sd_fraction * diameter_mm):
+    limit_mm = max(parameters.max_sd_mm, parameters.allowed_sd_fraction * diameter_mm)
+    if sd_mm > min(limit_mm, parameters.max_sd_fraction * diameter_mm):
         yield Flag.HIDDEN
     plausible = parameters.min_diameter_mm <= diameter_mm <= parameters.max_diameter_mm
     if spread_mm > parameters.max_depth_spread_mm or not plausible:

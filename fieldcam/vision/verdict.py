@@ -41,6 +41,7 @@ from fieldcam.types import (
 )
 from fieldcam.vision.clustering import tag_distance_mm
 from fieldcam.vision.quality import Evidence, PatchMatches, Quality
+from fieldcam.vision.segmentation import PointPx
 
 Finding = tuple[Status, Reason]
 MIN_PX_PER_MM = 2.7
@@ -48,8 +49,6 @@ MIN_PX_PER_MM = 2.7
 
 At 1.8, rendered pairs have size errors of 1 mm and lose 20% of the fruitlets.
 """
-PointPx = tuple[float, float]
-"""An x, y position in image pixels."""
 REACH_MM = 45.0
 """The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
 DEPTH_REACH_MM = 35.0
@@ -83,6 +82,8 @@ MAX_CLIPPED = 0.1
 MAX_CLIPPED_AROUND = 0.3
 """Applies if no fruitlet was detected."""
 MAX_TAG_BLUR_PX = 2.1
+USUAL_PX_PER_MM = 3.9
+"""The resolution at which `MAX_TAG_BLUR_PX` was set. A closer cluster tolerates more pixels."""
 MAX_EDGE_BLUR_PX = 2.2
 MIN_DEPTH = 0.4
 BORDER_MM = 5.0
@@ -327,7 +328,7 @@ def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
         The most severe status. Causes are listed before their consequences, so the fruitlet count
         comes last.
     """
-    torn, light = list(_judge_completeness(evidence)), list(_judge_image_quality(evidence.quality))
+    torn, light = list(_judge_completeness(evidence)), list(_judge_image_quality(evidence))
     findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
     if evidence.other_camera:
         findings.append(OTHER_CAMERA)
@@ -358,8 +359,9 @@ def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
         yield retake(ReasonCode.TORN, f"{subject} incomplete (corrupted file). Retake the photo.")
 
 
-def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
-    """Yield retake findings for a photo that is too dark, overexposed or blurred."""
+def _judge_image_quality(evidence: Evidence) -> Iterator[Finding]:
+    """Yield retake findings for an image that is too dark, overexposed or blurred."""
+    quality = evidence.quality
     if _is_too_dark(quality):
         what = "photo" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
         yield retake(
@@ -370,7 +372,7 @@ def _judge_image_quality(quality: Quality) -> Iterator[Finding]:
         yield retake(ReasonCode.TOO_DARK, "The right image is too dark. Check its lens and flash.")
     if quality.clipped_fraction > _get_clipping_limit(quality):
         yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed. Lower the exposure.")
-    if _is_blurred(quality):
+    if _is_blurred(evidence):
         yield retake(ReasonCode.BLURRED, "The photo is blurred. Hold still and wipe the lens.")
 
 
@@ -386,10 +388,13 @@ def _get_clipping_limit(quality: Quality) -> float:
     return MAX_CLIPPED_AROUND if quality.fruit_brightness is None else MAX_CLIPPED
 
 
-def _is_blurred(quality: Quality) -> bool:
-    """Return whether the tag's edges, or else the image's other edges, are too blurred."""
+def _is_blurred(evidence: Evidence) -> bool:
+    """Return whether the blur, measured in millimeters on the tag, is too large for sizing."""
+    quality, tag = evidence.quality, evidence.tag
     if quality.tag_blur_px is not None:
-        return quality.tag_blur_px > MAX_TAG_BLUR_PX
+        range_mm = None if tag is None else tag.range_mm
+        px_per_mm = 0.0 if range_mm is None else evidence.calibration.px_per_mm(range_mm)
+        return quality.tag_blur_px > MAX_TAG_BLUR_PX * max(1.0, px_per_mm / USUAL_PX_PER_MM)
     return quality.edge_blur_px is not None and quality.edge_blur_px > MAX_EDGE_BLUR_PX
 
 

@@ -13,6 +13,7 @@ from fieldcam.vision.clustering import (
     find_clusters,
     find_target_cluster,
     merge_split_clusters,
+    reclaim_fruitlets,
 )
 
 Vectors = npt.NDArray[np.float64]
@@ -151,3 +152,11 @@ def test_halves_of_one_bud_are_rejoined_and_two_buds_are_not() -> None:
     assert merge_split_clusters(halves, bud, 38.0) == ((0, 1, 2, 3, 4, 5),)
     apart = bud + (np.arange(6) >= 3)[:, None] * [45.0, 0.0, 0.0]
     assert merge_split_clusters(halves, apart, 38.0) == halves
+
+
+def test_target_reclaims_fruitlets_that_a_neighbor_pulled_away() -> None:
+    """These are the centroids of the demo's tag 11 on day 4. Fruitlet 1 is the neighbor's."""
+    points = at((34, 46, 351), (36, 87, 385), (22, 57, 374), (-7, 33, 347))
+    found = merge_split_clusters(add_singletons(find_clusters(points), range(4)), points, 38.0)
+    assert found == ((0, 1, 2), (3,))
+    assert reclaim_fruitlets(found, 1, points, PARAMETERS.reclaim_mm) == ((1,), (0, 2, 3))

@@ -33,7 +33,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.vision.pipeline import Pipeline, compute_search_radius_px, get_tag_region
-from fieldcam.vision.segmentation import Detections
+from fieldcam.vision.segmentation import Detections, PointPx
 from fieldcam.vision.stereo import RaftMatcher, match_region
 
 tag_pose = partial(make_tag, camera=CAMERA)
@@ -87,6 +87,9 @@ class FakeSegmenter:
             if region.x0 <= box.x0 < region.x1 and region.y0 <= box.y0:
                 inside.append(instance)
         return Detections(tuple(inside), ((12.0, 34.5),))
+
+    def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
+        return found
 
 
 @dataclass

@@ -46,6 +46,11 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
         Status.RETAKE, {"overexposed", "no_tag"},
     ),
     ("blurred tag", {"tag_blur_px": 3.0}, Status.RETAKE, {"blurred"}),
+    ("slight blur at working range", {"tag_blur_px": 2.3}, Status.RETAKE, {"blurred"}),
+    (
+        "the same blur in pixels, but closer", {"tag_blur_px": 2.3, "tag": make_tag(z_mm=350.0)},
+        Status.ACCEPT, set(),
+    ),
     ("soft edges but a sharp tag", {"edge_blur_px": 2.5}, Status.ACCEPT, set()),
     ("unread and blurred", UNREAD | {"edge_blur_px": 2.6}, Status.RETAKE, {"blurred", "no_tag"}),
     ("unread, sharp", UNREAD, Status.RETAKE, {"no_tag"}),

@@ -1,0 +1,109 @@
+"""Measuring from a point, with the bundled networks on a rendered pair."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+
+from fieldcam.errors import ModelError
+from fieldcam.simulator import BlockPlan, SimulatedCapture, TrueFruitlet, render_capture
+from fieldcam.types import AnalysisResult, Expectation, Flag, Matcher, Settings, Status
+from fieldcam.types.results import find_manual_fruitlet
+from fieldcam.types.serialization import dump_result, parse_result
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.pipeline import AnalysisTask, Pipeline
+from fieldcam.vision.segmentation import PointPx
+
+
+@pytest.fixture(scope="module")
+def capture() -> SimulatedCapture:
+    """The demo's tag 9, whose three fruitlets are in full view."""
+    block = BlockPlan.plan(1, 4)
+    return render_capture(block, [each.tag_id for each in block.clusters].index(9), day=0)
+
+
+@pytest.fixture(scope="module")
+def pipeline() -> Pipeline:
+    return Pipeline.from_models(find_models())
+
+
+@pytest.fixture(scope="module")
+def blind() -> Pipeline:
+    """A pipeline whose detector misses everything."""
+    models = find_models()
+    segmentation = replace(models.segmentation, score_threshold=2.0)
+    return Pipeline.from_models(replace(models, segmentation=segmentation))
+
+
+def analyze(
+    pipeline: Pipeline, capture: SimulatedCapture, points: Sequence[PointPx]
+) -> AnalysisResult:
+    return pipeline.analyze(capture.pair, capture.calibration, Expectation(9, 3), None, points)
+
+
+def click_near(fruit: TrueFruitlet) -> PointPx:
+    """Return a point that is a tenth of the fruit's width off its center."""
+    off_px = 0.07 * (fruit.box_px[2] - fruit.box_px[0])
+    return fruit.center_px[0] + off_px, fruit.center_px[1] - off_px
+
+
+def test_missed_fruit_is_measured_and_counted(blind: Pipeline, capture: SimulatedCapture) -> None:
+    result = analyze(blind, capture, [click_near(fruit) for fruit in capture.truth.target])
+    assert len(result.target) == len(result.fruitlets) == 3
+    for fruit in capture.truth.target:
+        measured = find_manual_fruitlet(result.fruitlets, click_near(fruit))
+        assert measured is not None and measured.flags == (Flag.MANUAL,)
+        assert measured.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.05)
+    assert result.verdict.status is not Status.RETAKE
+    assert Flag.MANUAL in dump_result(result) and parse_result(dump_result(result))
+
+
+def test_points_on_leaves_stalks_and_background_add_nothing(
+    blind: Pipeline, capture: SimulatedCapture
+) -> None:
+    leaves, stalk, bark, background = (
+        [(510, 780), (770, 570), (860, 680)],
+        (850, 755),
+        (880, 580),
+        (700, 900),
+    )
+    assert not analyze(blind, capture, [*leaves, stalk, bark, background]).fruitlets
+
+
+def test_detected_fruit_is_not_duplicated(pipeline: Pipeline, capture: SimulatedCapture) -> None:
+    fruit = capture.truth.target[0]
+    plain = analyze(pipeline, capture, [])
+    pointed = analyze(pipeline, capture, [fruit.center_px, click_near(fruit)])
+    assert sum(Flag.MANUAL in each.flags for each in pointed.fruitlets) == 1
+    for before, after in zip(plain.fruitlets, pointed.fruitlets, strict=True):
+        assert (after.diameter_mm or 0) == pytest.approx(before.diameter_mm or 0, rel=0.02)
+
+
+def test_uncertain_outline_is_counted_without_a_size(
+    blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sizing = replace(blind.parameters.sizing, max_manual_sd_fraction=0.001)
+    monkeypatch.setattr(blind, "parameters", replace(blind.parameters, sizing=sizing))
+    (fruitlet,) = analyze(blind, capture, [capture.truth.target[0].center_px]).target
+    assert fruitlet.diameter_mm is None
+    assert fruitlet.flags == (Flag.UNCERTAIN, Flag.MANUAL)
+
+
+def test_point_far_from_the_tag_widens_the_search(
+    pipeline: Pipeline, capture: SimulatedCapture
+) -> None:
+    tag = analyze(pipeline, capture, []).tag
+    task = AnalysisTask(
+        capture.pair, capture.calibration, Expectation(9), Settings(stereo=Matcher.SGBM)
+    )
+    near = replace(task, points_px=(capture.truth.target[0].center_px,))
+    far = replace(task, points_px=((1400.0, 30.0),))
+    assert not near.widen_to_points(tag).searches_whole_image
+    assert far.widen_to_points(tag).searches_whole_image
+
+
+def test_network_without_extra_boxes_says_so(capture: SimulatedCapture) -> None:
+    models = find_models()
+    custom = replace(models, segmentation=replace(models.segmentation, accepts_boxes=False))
+    with pytest.raises(ModelError, match="from a point"):
+        analyze(Pipeline.from_models(custom), capture, [(700.0, 700.0)])
