@@ -17,11 +17,12 @@ MEASURE_ARGS ?=
 STUDY_ARGS ?=
 COVERAGE_ARGS ?=
 BENCH_ARGS ?=
+ACCURACY_ARGS ?=
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-export test-browser test-runtime bench evaluate fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference docs clean
+.PHONY: demo test lint test-export test-browser test-runtime bench accuracy fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
@@ -55,8 +56,8 @@ test-runtime: $(VENV)/.test-ready
 bench: $(VENV)/.export-ready
 	$(BIN)/python -m export benchmark $(BENCH_ARGS)
 
-evaluate: $(VENV)/.demo-ready
-	$(BIN)/python -m export evaluate-sizes
+accuracy: $(VENV)/.demo-ready
+	$(BIN)/python -m export evaluate-accuracy --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
 
 fuzz: $(VENV)/.test-ready
 	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)

@@ -59,8 +59,8 @@ def measure_accuracy(config: ScalingOptions) -> Iterator[Row]:
             "MAE": found.mae_mm,
             "bias": found.bias_mm,
             "95 % within": found.p95_mm,
-            "sized of the well visible": found.sized_share_well_visible,
-            "foreign of the target": found.foreign_share,
+            "sized of the well visible": found.sized_fraction_well_visible,
+            "foreign of the target": found.false_positive_fraction,
         }
 
 

@@ -129,8 +129,8 @@ def format_table(rows: Rows) -> Iterator[str]:
         shared = [abs(e) for key, e in _collect_errors(outcomes).items() if key in common]
         yield (
             f"| {label} | {f.sizes} | {f.mae_mm:.3f} | {f.bias_mm:+.3f} | {f.p95_mm:.2f} "
-            f"| {np.mean(shared):.3f} | {f.sized_share_well_visible:.1%} "
-            f"| {f.sized_share_living:.1%} |"
+            f"| {np.mean(shared):.3f} | {f.sized_fraction_well_visible:.1%} "
+            f"| {f.sized_fraction:.1%} |"
         )
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.data.render_orchard import RenderJob, iter_pair_folders, write_capture
+from export.data.render_orchard import RenderJob, write_capture
 from export.evaluate.sizes import Outcome, measure
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture
@@ -25,7 +25,7 @@ from fieldcam.simulator.meshes import F32, Mesh, MeshPart
 from fieldcam.simulator.render import Renderer, SceneLight
 from fieldcam.simulator.scene import Scene
 
-CACHE = Path("export/.cache/strange")
+CACHE = Path("export/.cache/out-of-distribution")
 SEED = 8_500_001
 MIN_RECALL = 0.5
 """The recall of clearly visible target fruitlets below which ACCEPT is wrong."""
@@ -154,6 +154,13 @@ def generate_jobs(clusters: int) -> Iterator[VariantJob]:
             yield VariantJob(seed, 1, 0, float(number % 3) * 2.0, look=name)
 
 
+def iter_variant_folders(clusters: int) -> Iterator[Path]:
+    """Yield the folders of `clusters` pairs of each variant, rendering any that are missing."""
+    for job in generate_jobs(clusters):
+        write_capture(job, CACHE / job.name)
+        yield CACHE / job.name
+
+
 def compute_recall(outcome: Outcome) -> float | None:
     """Return the recall of clearly visible target fruitlets, or None if there are none."""
     well = [
@@ -200,9 +207,8 @@ def main() -> None:
     parser.add_argument("--clusters", type=int, default=6)
     arguments = parser.parse_args()
     cv2.setNumThreads(1)
-    for order in generate_jobs(arguments.clusters):
-        write_capture(order, CACHE / order.name)
-    sys.stdout.write("\n".join(format_table(measure(iter_pair_folders(CACHE), []))) + "\n")
+    outcomes = measure(iter_variant_folders(arguments.clusters), [])
+    sys.stdout.write("\n".join(format_table(outcomes)) + "\n")
 
 
 if __name__ == "__main__":

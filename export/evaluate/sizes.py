@@ -21,6 +21,7 @@ import numpy as np
 
 from export.data.render_orchard import VALIDATION, iter_pair_folders
 from export.data.rendered import Json, read_truth
+from export.evaluate.boxes import box_iou
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.report.scoring import WELL_VISIBLE
 
@@ -35,17 +36,19 @@ class Metrics:
     sizes: int
     mae_mm: float
     bias_mm: float
+    bias_fraction: float
+    """The mean error divided by the mean true diameter."""
     p95_mm: float
-    above_1_mm_share: float
-    within_1_sd_share: float
+    above_1_mm_fraction: float
+    within_1_sd_fraction: float
     """Fraction within one stated standard deviation; 0.68 if these are well calibrated."""
-    within_95_share: float
+    within_95_fraction: float
     """Fraction within 1.96 standard deviations."""
-    sized_share_well_visible: float
-    sized_share_living: float
-    foreign_share: float
-    target_right_share: float
-    retake_share: float
+    sized_fraction_well_visible: float
+    sized_fraction: float
+    false_positive_fraction: float
+    target_right_fraction: float
+    retake_fraction: float
     median_seconds: float
 
 
@@ -109,28 +112,34 @@ def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
     """Compute the metrics over all reported sizes, regardless of fruitlet visibility."""
     errors = np.array([e for o in outcomes for e in o.errors_mm.values()])
     in_sds = np.array([e for o in outcomes for e in o.errors_in_sds] or [np.nan])
-    living = [
+    in_cluster = [
         (f["visible_fraction"] >= WELL_VISIBLE, k in o.errors_mm)
         for o in outcomes
         for k, f in enumerate(o.truth["fruitlets"])
         if f["in_target"]
     ]
-    well = [sized for visible, sized in living if visible]
+    well = [sized for visible, sized in in_cluster if visible]
+    true_total_mm = sum(
+        o.truth["fruitlets"][k]["diameter_mm"] for o in outcomes for k in o.errors_mm
+    )
     detections = sum(len(o.target) for o in outcomes)
     return Metrics(
         pairs=len(outcomes),
         sizes=len(errors),
         mae_mm=round(float(np.abs(errors).mean()), 4),
         bias_mm=round(float(errors.mean()), 4),
+        bias_fraction=round(float(errors.sum()) / true_total_mm, 4),
         p95_mm=round(float(np.quantile(np.abs(errors), 0.95)), 4),
-        above_1_mm_share=round(float((np.abs(errors) > 1).mean()), 4),
-        within_1_sd_share=round(float((in_sds < 1).mean()), 4),
-        within_95_share=round(float((in_sds < 1.96).mean()), 4),
-        sized_share_well_visible=round(sum(well) / max(len(well), 1), 4),
-        sized_share_living=round(sum(s for _, s in living) / max(len(living), 1), 4),
-        foreign_share=round(sum(o.false_positives for o in outcomes) / max(detections, 1), 4),
-        target_right_share=round(sum(o.is_target_correct for o in outcomes) / len(outcomes), 4),
-        retake_share=round(
+        above_1_mm_fraction=round(float((np.abs(errors) > 1).mean()), 4),
+        within_1_sd_fraction=round(float((in_sds < 1).mean()), 4),
+        within_95_fraction=round(float((in_sds < 1.96).mean()), 4),
+        sized_fraction_well_visible=round(sum(well) / max(len(well), 1), 4),
+        sized_fraction=round(sum(s for _, s in in_cluster) / max(len(in_cluster), 1), 4),
+        false_positive_fraction=round(
+            sum(o.false_positives for o in outcomes) / max(detections, 1), 4
+        ),
+        target_right_fraction=round(sum(o.is_target_correct for o in outcomes) / len(outcomes), 4),
+        retake_fraction=round(
             sum(o.report["verdict"]["status"] == "retake" for o in outcomes) / len(outcomes), 4
         ),
         median_seconds=round(
@@ -156,7 +165,7 @@ def _match_fruitlets(report: Json, truth: Json) -> tuple[int | None, ...]:
     target = [f for f in report["fruitlets"] if f["in_target"]]
     overlaps = sorted(
         (
-            (_box_iou(f["box_px"], t["box_px"]), i, k)
+            (box_iou(f["box_px"], t["box_px"]), i, k)
             for i, f in enumerate(target)
             for k, t in enumerate(truth["fruitlets"])
             if t["visible_px"]
@@ -168,15 +177,6 @@ def _match_fruitlets(report: Json, truth: Json) -> tuple[int | None, ...]:
         if iou >= SAME_BOX_IOU and i not in found and k not in found.values():
             found[i] = k
     return tuple(found.get(i) for i in range(len(target)))
-
-
-def _box_iou(a: Sequence[float], b: Sequence[float]) -> float:
-    width = min(a[2], b[2]) - max(a[0], b[0])
-    height = min(a[3], b[3]) - max(a[1], b[1])
-    if width <= 0 or height <= 0:
-        return 0.0
-    areas = [(c[2] - c[0]) * (c[3] - c[1]) for c in (a, b)]
-    return float(width * height / (sum(areas) - width * height))
 
 
 def main() -> None:

@@ -64,7 +64,7 @@ def _format_row(label: str, pairs: Sequence[ObservedPair], parameters: SizingPar
     f = compute_metrics(sized)
     return (
         f"| {label} | {f.sizes} | {f.mae_mm:.3f} | {f.bias_mm:+.3f} | {f.p95_mm:.2f} "
-        f"| {f.sized_share_well_visible:.1%} |"
+        f"| {f.sized_fraction_well_visible:.1%} |"
     )
 
 

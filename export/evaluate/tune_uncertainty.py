@@ -1,8 +1,9 @@
-"""Fit the size uncertainty model to the true errors on the tuning pairs.
+"""Fit the size uncertainty model to the true errors on rendered pairs and real photos.
 
-`python -m export tune-uncertainty [--folder DIR ...]` sizes every target fruitlet with the quality
-limits disabled and fits `Uncertainty` by maximum likelihood. It prints the parameters, the coverage
-of the intervals, and the accuracy obtained with each limit on the standard deviation.
+`python -m export tune-uncertainty --real MASKS` sizes the fruitlets of the flash and daylight
+tuning pairs with the quality limits disabled. MASKS is the output of `make-masks`, of which the
+fully visible fruit in the validation split is used. The command fits `Uncertainty` by maximum
+likelihood, and prints its parameters and the coverage of the intervals for each source.
 """
 
 import argparse
@@ -16,8 +17,13 @@ import numpy as np
 import numpy.typing as npt
 from scipy.optimize import minimize
 
-from export.data.render_orchard import TUNING, iter_pair_folders
+from export.common import run_command
+from export.data.render_orchard import DAYLIGHT_TUNING, TUNING, iter_pair_folders
+from export.data.segmentation.crops import compute_tight_box, infer_amodal_mask
+from export.data.segmentation.yolo import is_held_out
 from export.evaluate.ablation import ObservedPipeline, analyze_pair
+from export.evaluate.photos import Reference, iter_planar_scenes
+from fieldcam.errors import InputError
 from fieldcam.types import Settings
 from fieldcam.types.results import Uncertainty
 from fieldcam.vision.model_registry import find_models
@@ -58,12 +64,52 @@ def disable_limits(parameters: SizingParameters) -> SizingParameters:
 
 
 def collect_errors(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Errors:
-    """Collect the errors of all target fruitlets in the pairs."""
+    """Collect the errors of all target fruitlets in the rendered pairs."""
     rows: list[tuple[float, ...]] = []
     parameters = disable_limits(pipeline.parameters.sizing)
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
         rows += _measure_pair(pipeline, folder, parameters)
+    return Errors(*np.array(rows).T)
+
+
+def list_validation_references(masks: Path) -> Iterator[Reference]:
+    """Yield the fully visible fruit of the validation split in the output of `make-masks`."""
+    from export.data.segmentation.labels import load_labeled_images  # needs the export extra
+
+    for photo in load_labeled_images(masks):
+        if not is_held_out(photo.path) or (window := photo.read()) is None:
+            continue
+        for label in range(1, len(window.whole) + 1):
+            mask = (window.labels == label).astype(np.uint8) * 255
+            if mask.any() and infer_amodal_mask(mask).any():
+                variances = np.linalg.eigvalsh(np.cov(np.nonzero(mask)))
+                minor_px = 4 * float(np.sqrt(variances[0]))
+                yield Reference(str(photo.path.resolve()), compute_tight_box(mask), minor_px)
+
+
+def collect_photo_errors(pipeline: ObservedPipeline, references: Sequence[Reference]) -> Errors:
+    """Collect the differences from the reference outlines of real fruit, as sizes on a plane."""
+    rows, limited = [], pipeline.parameters
+    pipeline.parameters = replace(limited, sizing=disable_limits(limited.sizing))
+    for scene in iter_planar_scenes(references, Path()):
+        for each in scene.measure(pipeline):
+            if (found := each.fruitlet) and found.diameter_mm and each.error is not None:
+                error_mm = found.diameter_mm * each.error / (1 + each.error)
+                width_sd = pipeline.observed[found.id].instance.width_sd or 0.0
+                rows.append(
+                    (
+                        error_mm,
+                        found.diameter_mm,
+                        found.sd_mm,
+                        width_sd,
+                        found.visible_fraction,
+                        1.0,
+                    )
+                )
+    pipeline.parameters = limited
+    if not rows:
+        raise InputError("No fruit of the validation split was sized.", "Make more masks.")
     return Errors(*np.array(rows).T)
 
 
@@ -84,13 +130,16 @@ def _measure_pair(
         )  # fmt: skip
 
 
-def fit_uncertainty(errors: Errors) -> Uncertainty:
-    """Fit the uncertainty parameters by maximum likelihood, clipping outliers."""
+def fit_uncertainty(sources: Sequence[Errors]) -> Uncertainty:
+    """Fit the parameters by maximum likelihood, weighting each source equally."""
 
     def negative_log_likelihood(logs: Floats) -> float:
-        sds = errors.predict_sds(Uncertainty(*np.exp(logs)))
-        abs_error = np.minimum(np.abs(errors.error_mm) / sds, OUTLIER_SD)
-        return float(np.mean(np.log(sds) + abs_error**2 / 2))
+        total = 0.0
+        for errors in sources:
+            sds = errors.predict_sds(Uncertainty(*np.exp(logs)))
+            abs_error = np.minimum(np.abs(errors.error_mm) / sds, OUTLIER_SD)
+            total += float(np.mean(np.log(sds) + abs_error**2 / 2))
+        return total
 
     start = np.log([2.0, 0.5, 0.08, 0.003])
     fit = minimize(negative_log_likelihood, start, method="Nelder-Mead", options={"maxiter": 2000})
@@ -98,9 +147,8 @@ def fit_uncertainty(errors: Errors) -> Uncertainty:
 
 
 def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
-    """Yield the lines of the report on the fit."""
+    """Yield the lines of the report on how well the fit describes the errors of one source."""
     sds, abs_error = errors.predict_sds(fit), np.abs(errors.error_mm)
-    yield json.dumps(asdict(fit))
     yield (
         f"{len(abs_error)} sizes, median |error| / sd {np.median(abs_error / sds):.2f}"
         " (expected 0.67)"
@@ -126,15 +174,23 @@ def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
             )
 
 
-def main() -> None:
-    """Fit the model and print the report."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING])
-    arguments = parser.parse_args()
-    folders = [folder for each in arguments.folder for folder in iter_pair_folders(each)]
-    errors = collect_errors(ObservedPipeline.from_models(find_models()), folders)
-    sys.stdout.write("\n".join(format_report(errors, fit_uncertainty(errors))) + "\n")
+def _tune(options: argparse.Namespace) -> None:
+    pipeline = ObservedPipeline.from_models(find_models(named=options.models))
+    sources = {f: collect_errors(pipeline, list(iter_pair_folders(f))) for f in options.folder}
+    if options.real:
+        references = list(list_validation_references(options.real))
+        sources[options.real] = collect_photo_errors(pipeline, references)
+    fit = fit_uncertainty(list(sources.values()))
+    lines = [json.dumps(asdict(fit))]
+    for folder, errors in sources.items():
+        lines += ["", str(folder), *format_report(errors, fit)]
+    sys.stdout.write("\n".join(lines) + "\n")
 
 
-if __name__ == "__main__":
-    main()
+def main() -> int:
+    """Fit the model, print the report and return the exit status."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING, DAYLIGHT_TUNING])
+    parser.add_argument("--real", type=Path, metavar="MASKS", help="the output of make-masks")
+    parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
+    return run_command(lambda: _tune(parser.parse_args()))

@@ -1,7 +1,8 @@
 """The box metrics used to evaluate segmentation on photos are correct."""
 
 import pytest
-from support.box_metrics import Box, BoxScore, box_iou, score_boxes, total, yolo_boxes
+
+from export.evaluate.boxes import Box, BoxScore, box_iou, score_boxes, total, yolo_boxes
 
 SQUARE: Box = (0, 0, 10, 10)
 

@@ -4,8 +4,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import cv2
-from support.box_metrics import score_boxes, total, yolo_boxes
 
+from export.evaluate.boxes import score_boxes, total, yolo_boxes
 from fieldcam.cli.common import load_verified_models, open_segmenter
 from fieldcam.io.images import read_image
 

@@ -17,20 +17,22 @@ class BoxScore:
 
     @property
     def precision(self) -> float:
+        """The fraction of the detections that match a true box."""
         return self.matched / self.found if self.found else 1.0
 
     @property
     def recall(self) -> float:
+        """The fraction of the true boxes that were detected."""
         return self.matched / self.true if self.true else 1.0
 
 
-def score_boxes(found: Sequence[Box], true: Sequence[Box], least_iou: float = 0.5) -> BoxScore:
+def score_boxes(found: Sequence[Box], true: Sequence[Box], min_iou: float = 0.5) -> BoxScore:
     """Greedily match each detection, best first, to the free true box with the highest IoU."""
     free = list(true)
     matched = 0
     for box in found:
         best = max(free, key=lambda other: box_iou(box, other), default=None)
-        if best is not None and box_iou(box, best) >= least_iou:
+        if best is not None and box_iou(box, best) >= min_iou:
             free.remove(best)
             matched += 1
     return BoxScore(len(found), len(true), matched)
@@ -44,7 +46,7 @@ def total(scores: Iterable[BoxScore]) -> BoxScore:
     )
 
 
-def box_iou(a: Box, b: Box) -> float:
+def box_iou(a: Sequence[float], b: Sequence[float]) -> float:
     """Return the intersection over union of two boxes."""
     width = min(a[2], b[2]) - max(a[0], b[0])
     height = min(a[3], b[3]) - max(a[1], b[1])
