@@ -155,14 +155,15 @@ def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Boots
     rates, multiplicity = _impute_rates(
         rng, fruitlets, draw_cluster_weights(rng, len(tags))[:, cluster], noise
     )
-    rates += _draw_shared_errors(fruitlets, noise)
+    # The shared errors have a mean of zero, so they are left out of the reference rate.
+    shifted = rates + _draw_shared_errors(fruitlets, noise)
     # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
     clusters = draw_cluster_weights(rng, len(tags))[:, cluster] * multiplicity
     total = multiplicity.sum(axis=1, keepdims=True)
     weights = clusters * total / clusters.sum(axis=1, keepdims=True)
     eligible = _reference_mask(fruitlets)
-    of_tagged = _persisting_fractions(rates, multiplicity, eligible)
-    of_trees = _persisting_fractions(rates, weights, eligible)
+    of_tagged = _persisting_fractions(shifted, multiplicity, eligible)
+    of_trees = _persisting_fractions(shifted, weights, eligible)
     return Bootstrap(
         set_of_tagged_pct=100.0 * of_tagged,
         set_of_trees_pct=100.0 * of_trees,
