@@ -51,6 +51,8 @@ MIN_POINT_SCORE = 0.02
 
 On tuning images, these three limits accept 61 of 62 clicks on fruit and 4 of 133 on foliage.
 """
+MAX_POINT_SIDE_PX = 140
+"""An outline that has grown far beyond the largest square is that of a leaf."""
 SURE_POINT_SCORE = 0.5
 """From this score on, a point is on fruit even if much of the fruit is hidden."""
 
@@ -198,8 +200,10 @@ def get_point_region(point_px: PointPx) -> Region:
 
 def _is_fruit(candidate: Instance) -> bool:
     """Return whether an outline around a point looks like a fruit rather than foliage."""
+    x0, y0, x1, y1 = candidate.box_px
     return candidate.score >= SURE_POINT_SCORE or (
-        candidate.score >= MIN_POINT_SCORE
+        max(x1 - x0, y1 - y0) <= MAX_POINT_SIDE_PX
+        and candidate.score >= MIN_POINT_SCORE
         and (candidate.seen_fraction or 0.0) >= MIN_POINT_VISIBLE
         and (candidate.width_sd or 0.0) <= MAX_POINT_WIDTH_SD
     )
