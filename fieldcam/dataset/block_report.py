@@ -15,7 +15,6 @@ from fieldcam.dataset.forecast import (
     build_untagged_report,
     track_clusters,
 )
-from fieldcam.dataset.trees import forecast_trees
 from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.growth.warnings import CorruptResults
@@ -56,6 +55,9 @@ def forecast_stored_block(
         InputError: If there is no forecast for these visits, or if `method` or `size_rule` is given
             for an untagged block.
     """
+    # This loads SciPy, which the app must not do at startup.
+    from fieldcam.dataset.trees import forecast_trees
+
     database, simulated = store.database, store.folder.kind is DataKind.SIMULATED
     today = None if simulated else date.today()
     notes = ("The captures are simulated.",) if simulated else ()

@@ -1,10 +1,15 @@
 """The input of the text, JSON and HTML forms of a growth report."""
 
+from __future__ import annotations
+
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.growth.trees import TreeForecast
+
+if TYPE_CHECKING:  # The module loads SciPy, which the app must not do at startup.
+    from fieldcam.growth.trees import TreeForecast
 
 
 @dataclass(frozen=True, slots=True, eq=False)

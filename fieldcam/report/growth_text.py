@@ -160,13 +160,13 @@ def _how_to_thin(evidence: Evidence) -> str:
         return f"Thinners work until the fruitlets reach {THINNING_LIMIT_MM:g} mm."
     if window.closes_on is None:
         return (
-            f"Thin by hand. At {window.diameter_mm:.1f} mm, the fruitlets are too large for"
+            f"Hand-thin instead. At {window.diameter_mm:.1f} mm, the fruitlets are too large for"
             " chemical thinners."
         )
     if window.is_open(evidence.earliest_action):
         return f"Thinners work until about {format_day(window.closes_on)}."
     return (
-        "Thin by hand. Chemical thinners were effective only until about"
+        "Hand-thin instead. Chemical thinners were effective only until about"
         f" {format_day(window.closes_on)}."
     )
 

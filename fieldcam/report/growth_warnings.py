@@ -70,7 +70,7 @@ _SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
     warnings.OddGrowth: ("Some fruitlets grew or shrank implausibly.", _CHECK_PHOTOS),
     warnings.UncertainMatches: (
         "Some matches are uncertain.",
-        "Press M on the Growth screen to review them.",
+        "Review them on the Growth screen (M).",
     ),
     warnings.SizeOrderDiffers: ("A simpler method disagrees.", "No action is needed."),
     warnings.MixedUpClusters: ("Tags may have been swapped.", _CHECK_PHOTOS),
@@ -289,8 +289,8 @@ def _format_growth_warning(warning: warnings.GrowthWarning) -> str:
             return (
                 f"The match confidence is below {MIN_MATCH_CONFIDENCE * 100:.0f}% for"
                 f" {format_count(len(fruitlets), 'fruitlet')}: {_format_fruitlets(fruitlets)}."
-                " Uncertain matches are excluded from the reference. Press M on the Growth screen"
-                " to review them."
+                " Uncertain matches are excluded from the reference. Review them on the Growth"
+                " screen (M)."
             )
         case warnings.SizeOrderDiffers(set_pct, other_pct):
             return (

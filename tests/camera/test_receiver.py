@@ -61,13 +61,13 @@ def place(point: GeoPoint) -> tuple[float, float]:
 @pytest.mark.parametrize(
     ("begins", "goes_on", "trouble"),
     [
-        (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "reports 0, 0"),
+        (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "position 0, 0"),
         (WALK, lambda n: lie(FAR, n), "jumped 4.1 km"),
         (WALK, lambda n: None, "has no fix"),
         (WALK, lambda n: WALK[-1], "keeps reporting an old fix"),
         ([], lambda n: None, "has no fix"),
         ([], lambda n: replace(lie(FAR, n), accuracy_m=60.0), INACCURATE),
-        ([], lambda n: lie(GeoPoint(0.0, 1e-5), n), "reports 0, 0"),
+        ([], lambda n: lie(GeoPoint(0.0, 1e-5), n), "position 0, 0"),
         ([], lambda n: lie(FAR, "the same"), "keeps reporting an old fix"),
     ],
 )

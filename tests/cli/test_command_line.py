@@ -202,5 +202,5 @@ def test_the_installed_command_gives_its_exit_status() -> None:
     assert done.stderr == "fieldcam: The image missing.png does not exist.\n"
 
 
-def test_network_notice_mentions_rendered_data() -> None:
-    assert "masks and simulated flash" in BUNDLED_NETWORKS_NOTICE
+def test_network_notice_says_that_real_fruitlets_are_untested() -> None:
+    assert "not yet been checked against calipers" in BUNDLED_NETWORKS_NOTICE

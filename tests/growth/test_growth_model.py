@@ -26,7 +26,7 @@ from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.sensitivity import compute_influences
 from fieldcam.growth.visits import BlockVisit, group_visits, rank_by_size, select_interval
 from fieldcam.growth.warnings import OddGrowth, UncertainMatches
-from fieldcam.report.growth_text import figure_lines
+from fieldcam.report.growth_text import unit_lines
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
@@ -510,5 +510,5 @@ def test_difference_from_target_is_given_as_fruit_count_and_value() -> None:
     trunk = trunk_cm2(girth_mm=math.pi * 40)
     assert trunk == pytest.approx(4 * math.pi)
     plan = CropPlan(6.5, target_fruit=100, trunk_cm2=trunk, price_per_fruit=0.2)
-    *_, other_units = figure_lines(compute_growth_report(block, block, plan=plan))
+    other_units = "; ".join(unit_lines(compute_growth_report(block, block, plan=plan)))
     assert other_units == "10.3 fruit per cm² TCSA; 30 over target, worth 6.00 per tree"

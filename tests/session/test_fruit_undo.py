@@ -71,7 +71,7 @@ def test_undo_affects_only_matches_of_this_cluster(cluster: Cluster) -> None:
 
     told = [cluster.do(UndoMatch(11)) for _ in range(2)]
     assert told == ["Undone: the match on tag 11."] * 2
-    with pytest.raises(CommandRefusedError, match="No match to undo for tag 11"):
+    with pytest.raises(CommandRefusedError, match="no match to undo for tag 11"):
         cluster.do(UndoMatch(11))
     left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
     assert cluster.list_active() == [*before, *left]
@@ -96,6 +96,6 @@ def test_undo_covers_names_sizes_and_king_but_not_decisions(cluster: Cluster) ->
         "Undone: the mark on tag 11.",
         "Undone: the fruit's name and the caliper size on tag 11.",
     ]
-    with pytest.raises(CommandRefusedError, match="No size, name or king to undo for tag 11"):
+    with pytest.raises(CommandRefusedError, match="no size, name or king to undo for tag 11"):
         cluster.do(UndoFruit(11))
     assert cluster.list_active() == [*before, "fruitlet_name", "fruitlet_mark"]

@@ -51,7 +51,7 @@ def test_fewer_fruitlets_than_before_require_confirmation() -> None:
     assert load_result(before.text).verdict.status is Status.ACCEPT
     verdict = load_result(after.text).verdict
     assert verdict.status is Status.CONFIRM
-    assert f"last visit {len(before.fruit)}" in verdict.reasons[0].text
+    assert f"instead of {len(before.fruit)}" in verdict.reasons[0].text
 
 
 @pytest.mark.parametrize("eye", ["left", "right"])

@@ -142,7 +142,7 @@ def test_copy_without_wal_is_reported_and_unchanged(
 ) -> None:
     with copy_without_wal(tmp_path / "data", tmp_path / "card") as card:
         before = contents(card)
-        with pytest.raises(MissingRowsError, match="-wal next to it"):
+        with pytest.raises(MissingRowsError, match="-wal file left behind"):
             opened(card)
         assert contents(card) == before
         log = tmp_path / "data" / f"{DATABASE_NAME}-wal"

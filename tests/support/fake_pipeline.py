@@ -32,6 +32,7 @@ class FakePipeline:
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
+        points_px: object = (),
     ) -> AnalysisResult:
         self.asked.append(PipelineCall(pair, calibration, expectation, settings))
         return self.answer(expectation)

@@ -124,11 +124,11 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
         await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
         assert "Press F2 to compare the days." in driven.text
         await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
-        assert "Decide first: F3 fallen, H hidden, or R retake." in driven.text
+        assert "Decide first. Press F3 if they fell, H if they are hidden" in driven.text
         await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))
         assert "F4 on Walk undoes that." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)
     assert format_refusal("Decide first.", Alternative.ANSWER_OR_RETAKE).startswith(
-        "Decide first: F fallen"
+        "Decide first. Press F if they fell"
     )

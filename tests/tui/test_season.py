@@ -73,7 +73,7 @@ def test_season_is_created_atomically(tmp_path: Path, monkeypatch: pytest.Monkey
         (path / "objects").mkdir(parents=True)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(demo, "_write_in_subprocess", cut_off)
+    monkeypatch.setattr(demo, "run_task", lambda write, path: cut_off(path))
     with pytest.raises(KeyboardInterrupt):
         demo.ensure_season(tmp_path / "new")
     assert not list(tmp_path.iterdir())
