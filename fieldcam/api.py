@@ -187,6 +187,13 @@ def size(
     """
     from fieldcam.store.folder import find_data_path
 
+    for name, flag in {
+        "rectify": rectify,
+        "untagged": untagged,
+        "whole_image": whole_image,
+    }.items():
+        if flag not in (True, False):
+            raise InputError(f"{name} must be True or False, not {flag!r}.")
     if untagged and tag is not None:
         raise InputError("tag and untagged cannot be used together.", "Pass only one of them.")
     expectation = Expectation(
@@ -211,7 +218,7 @@ def size(
 
 @dataclass(frozen=True, slots=True)
 class Recommendation:
-    """Whether to spray thinner again."""
+    """Whether to thin again. If it is too late to spray, `reason` advises hand thinning."""
 
     code: str
     """One of "thin_again", "on_target", "do_not_thin" and "none"."""
@@ -479,6 +486,8 @@ class Block:
         """
         from fieldcam.dataset.block_report import forecast_stored_block
 
+        if not (progress is None or callable(progress)):
+            raise InputError(f"progress must be a function or None, not {progress!r}.")
         details = forecast_stored_block(
             self._folder.store,
             self._summary.id,

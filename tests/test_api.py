@@ -130,6 +130,15 @@ def test_invalid_points_are_input_errors(points: Any) -> None:  # noqa: ANN401
 
 
 @pytest.mark.usefixtures("samples")
+def test_flags_and_callbacks_of_the_wrong_type_are_input_errors() -> None:
+    text: Any = "False"
+    with pytest.raises(fieldcam.InputError):
+        fieldcam.size(*PAIR, untagged=text)
+    with fieldcam.open("season") as data, pytest.raises(fieldcam.InputError):
+        data.block().forecast(progress=text)
+
+
+@pytest.mark.usefixtures("samples")
 def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
     table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)
     options = ("--calipers", "gala.csv", "--bloom-clusters", 70, "--target", 110, "--json")

@@ -373,7 +373,7 @@ def compute_diameter(
         center = np.median(depth * oblique + radius * ahead)
         radius = _radius(float(center), short_px / 2 / focal, corrections.perspective)
     residual = depth * oblique + radius * ahead - center
-    return 2 * radius, float(1.4826 * np.median(np.abs(residual)))
+    return float(2 * radius), float(1.4826 * np.median(np.abs(residual)))
 
 
 def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:

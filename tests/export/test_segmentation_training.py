@@ -155,7 +155,12 @@ def test_mask_only_stage_freezes_everything_else(shards: Path, tmp_path: Path) -
     run.start_stage(network.Stage.MASKS)
     parts = {name: _weights(getattr(run.model, name)) for name in ("backbone", "rpn", "box_heads")}
     masks = _weights(run.model.masks)
-    assert set(run.step(_batch())) == {"loss_mask", "loss_width", "loss_certainty"}
+    assert set(run.step(_batch())) == {
+        "loss_mask",
+        "loss_width",
+        "loss_certainty",
+        "loss_background",
+    }
     assert all(_same(getattr(run.model, name), before) for name, before in parts.items())
     assert not _same(run.model.masks, masks)
 

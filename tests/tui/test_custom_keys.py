@@ -126,7 +126,7 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
         await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
         assert "Decide first. Press F3 if they fell, H if they are hidden" in driven.text
         await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))
-        assert "F4 on Walk undoes that." in driven.text
+        assert "Press F4 on the Walk screen to undo that." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)
     assert format_refusal("Decide first.", Alternative.ANSWER_OR_RETAKE).startswith(

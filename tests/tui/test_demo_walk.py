@@ -89,6 +89,7 @@ class FlakyPipeline(FakePipeline):
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
+        points_px: object = (),
     ) -> AnalysisResult:
         if self.off:
             raise WorkerStoppedError("The analysis has stopped.")
