@@ -64,7 +64,7 @@ def test_no_import_cycles(imports: grimp.ImportGraph) -> None:
 def test_caliper_forecast_does_not_load_the_database() -> None:
     table = ROOT / "tests/samples/forecast/blanks.csv"
     loaded = loaded_by(f"import fieldcam; fieldcam.read_calipers({str(table)!r}).forecast()")
-    assert "scipy" in loaded and "sqlite_utils" not in loaded
+    assert "numpy" in loaded and "sqlite_utils" not in loaded
 
 
 @pytest.mark.parametrize(
