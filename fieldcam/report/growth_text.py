@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import date, timedelta
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_interval
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, compute_crop_forecast
 from fieldcam.growth.forecast import Forecast, FruitletState
@@ -174,11 +174,6 @@ def _how_to_thin(evidence: Evidence) -> str:
 def format_day(day: date) -> str:
     """Return a day without its year, such as "May 7"."""
     return f"{day:%b} {day.day}"
-
-
-def format_interval(interval: Interval, spec: str = ".0f") -> str:
-    """Return an interval such as "92\N{EN DASH}129"; `spec` is the format of each number."""
-    return f"{interval[0]:{spec}}\N{EN DASH}{interval[1]:{spec}}"
 
 
 def format_percent(value_pct: float | None, spec: str = ".0f") -> str:

@@ -59,11 +59,6 @@ def side_by_side(*sections: Html) -> Html:
     return element("div", Html("\n").join(sections), "side-by-side")
 
 
-def column(*sections: Html) -> Html:
-    """Return sections that stay stacked inside `side_by_side`."""
-    return element("div", Html("\n").join(sections))
-
-
 def figure(content: Html, caption: str) -> Html:
     """Return a figure with a caption."""
     return _call_macro("figure", content, caption)
