@@ -50,7 +50,7 @@ TOMATOES = """\
 Clearly visible green tomatoes on the plant, with hand-drawn outlines. They are small and green, and
 have sepals and crossing stalks, as fruitlets do. The networks have never seen a tomato. Each photo
 is laid on a plane, so this tests detection and outlines but not depth. The errors include those of
-the hand-drawn outlines. These photos had a say in which of three trained networks was shipped.
+the hand-drawn outlines. These photos were also used to choose among three trained networks.
 A click is up to 10% of the fruit's width off its center.
 """
 CALIPERED = """\
@@ -114,18 +114,17 @@ def summarize(comparisons: Sequence[photos.Comparison]) -> list[str]:
     ]
 
 
-def evaluate_widths(models: Models, folder: Path) -> str:
+def evaluate_widths(pipeline: Pipeline, folder: Path, with_clicks: bool) -> str:
     """Return the table for a folder with `widths.json`, without and with clicks on missed fruit."""
-    pipeline = Pipeline.from_models(models)
     automatic: list[photos.Comparison] = []
     clicked: list[photos.Comparison] = []
     for scene in photos.iter_planar_scenes(photos.load_references(folder / "widths.json"), folder):
         found = scene.measure(pipeline)
         automatic += found
-        if models.segmentation.accepts_boxes:
+        if with_clicks:
             clicked += photos.measure_with_clicks(pipeline, scene, found)
-    with_clicks = {"with one click on each unmeasured fruit": clicked} if clicked else {}
-    return format_comparisons({"automatic": automatic, **with_clicks})
+    second_row = {"with one click on each unmeasured fruit": clicked} if clicked else {}
+    return format_comparisons({"automatic": automatic, **second_row})
 
 
 def evaluate_boxes(models: Models, folder: Path) -> str:
@@ -179,7 +178,8 @@ def iter_sections(
     hashes = ", ".join(f"{role} `{digest[:12]}`" for role, digest in models.hashes.items())
     yield from (INTRODUCTION, f"Networks: {hashes}.\n", "## Real photos\n", TOMATOES)
     missing = "Not measured, because `--{}` was not given.\n".format
-    yield evaluate_widths(models, real / "tomato_green") if real else missing("real")
+    with_clicks = models.segmentation.accepts_boxes
+    yield evaluate_widths(pipeline, real / "tomato_green", with_clicks) if real else missing("real")
     yield CALIPERED
     if calipered:
         comparisons = list(photos.measure_calipered_apples(pipeline, calipered))
