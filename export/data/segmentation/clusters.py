@@ -37,6 +37,8 @@ MIN_SKIN_PX = 28
 """A narrower cut-out is too blurred when it is enlarged."""
 SKIN_MARGIN = 0.9
 """The fraction of a cut-out's radius that is used, which excludes the background at its rim."""
+MIN_VISIBLE_FRACTION = 0.4
+"""Pasted fruit often has the color of the leaves, so a smaller part of it can't be recognized."""
 Point = tuple[float, float]
 
 
@@ -130,7 +132,8 @@ def paste_clusters(backdrop: Window, skins: Sequence[ImageU8], rng: np.random.Ge
     boxes, unknown = remove_covered_labels(backdrop, canvas.front)
     whole = np.array(canvas.whole, bool).reshape(-1, *canvas.labels.shape)
     image = np.clip(canvas.image, 0, 255).astype(np.uint8)
-    return Window(image, canvas.labels, whole, boxes, unknown, backdrop.min_labeled_px)
+    limits = backdrop.min_labeled_px, MIN_VISIBLE_FRACTION
+    return Window(image, canvas.labels, whole, boxes, unknown, *limits)
 
 
 class _Painter:

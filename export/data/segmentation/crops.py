@@ -54,6 +54,8 @@ class Window:
     """(U, 4) ignore regions, which may or may not be fruit."""
     min_labeled_px: float = 0.0
     """The width below which fruit may lack a label, because it hangs on a more distant tree."""
+    min_visible_fraction: float = MIN_VISIBLE_FRACTION
+    """A fruit with less of its amodal mask in view is ignored: neither fruit nor background."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -237,14 +239,17 @@ def _crop_masks(window: Window, transform: CropTransform, size_px: int) -> tuple
             else infer_amodal_mask(visible)
         )
         pair = np.stack([_pad(visible, size_px, 0), _pad(outline, size_px, 0)])
-        (kept if is_visible_enough(area, float(whole.sum()) * zoom) else occluded).append(pair)
+        is_kept = is_visible_enough(area, float(whole.sum()) * zoom, window.min_visible_fraction)
+        (kept if is_kept else occluded).append(pair)
     nothing = np.zeros((0, 2, size_px, size_px), np.uint8)
     return np.stack(kept) if kept else nothing, np.stack(occluded) if occluded else nothing
 
 
-def is_visible_enough(visible_px: float, whole_px: float) -> bool:
+def is_visible_enough(
+    visible_px: float, whole_px: float, min_fraction: float = MIN_VISIBLE_FRACTION
+) -> bool:
     """Return whether a fruitlet should be detected; `whole_px` is 0 if unknown."""
-    return visible_px >= MIN_VISIBLE_PX and visible_px >= MIN_VISIBLE_FRACTION * whole_px
+    return visible_px >= MIN_VISIBLE_PX and visible_px >= min_fraction * whole_px
 
 
 def infer_amodal_mask(visible: ImageU8) -> ImageU8:
