@@ -40,15 +40,15 @@ class Rectifier:
 
     def __init__(self, rig: StereoRig) -> None:
         self.rig = rig
-        self._left = _compute_maps(rig, rig.left)
-        self._right = _compute_maps(rig, rig.right)
+        self.left_maps = _compute_maps(rig, rig.left)
+        self.right_maps = _compute_maps(rig, rig.right)
 
     def rectify(self, pair: StereoPair) -> StereoPair:
         """Rectify a pair. Pixels outside the raw images are black."""
         for image in (pair.left, pair.right):
             check_size((image.shape[1], image.shape[0]), self.rig.size_px)
         return replace(
-            pair, left=_remap(pair.left, self._left), right=_remap(pair.right, self._right)
+            pair, left=_remap(pair.left, self.left_maps), right=_remap(pair.right, self.right_maps)
         )
 
 
@@ -92,6 +92,10 @@ class CalibratedCamera:
     def rectify(self, pair: StereoPair) -> StereoPair:
         """Rectify a pair, unless it is already rectified."""
         return pair if self.rectifier is None else self.rectifier.rectify(pair)
+
+    def rectify_left(self, image: ImageU8) -> ImageU8:
+        """Rectify a left image, unless it is already rectified."""
+        return image if self.rectifier is None else _remap(image, self.rectifier.left_maps)
 
 
 def load_calibrated_camera(

@@ -18,6 +18,7 @@ from fieldcam.store.queries.measurements import (
     list_match_annotations,
     match_by_name,
 )
+from fieldcam.store.rows.fruit import FIRST_MANUAL_ID
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -196,6 +197,7 @@ def _as_accepted(database: Database, record: CaptureRecord) -> AcceptedCapture:
         area_px=0,
         struck_out=marked[MarkKind.NOT_A_FRUITLET],
         fallen=marked[MarkKind.FALLEN],
+        manual=frozenset(seen.id for seen in record.result.fruitlets if seen.id >= FIRST_MANUAL_ID),
     )
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from sqlite_utils import Database
 
 from fieldcam.io.block_tables import BlockRows, TableRow
-from fieldcam.store.captures import fetch_result, fetch_verified_document
+from fieldcam.store.captures import fetch_packed_result, fetch_result
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
 from fieldcam.store.queries.history import (
     list_annotations,
@@ -18,7 +18,7 @@ from fieldcam.store.queries.history import (
 from fieldcam.store.queries.measurements import get_fruit_names, list_caliper_sizes
 from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
 from fieldcam.types.images import ColorRatio
-from fieldcam.types.serialization import ResultSchema, parse_result
+from fieldcam.types.serialization import ResultSchema
 
 
 def list_block_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
@@ -73,7 +73,7 @@ def iter_fruitlet_rows(
         if record.result is None:
             yield from builder.fruitlet_rows(record)
         else:
-            parsed = parse_result(fetch_verified_document(database, record.result.id)).parsed
+            parsed = fetch_packed_result(database, record.result.id)
             names = get_fruit_names(database, record.result.id)
             yield from builder.fruitlet_rows(record, parsed, names, colors(record.id, parsed))
     days = {visit.id: visit.day for visit in list_visits(database, block.id)}

@@ -14,6 +14,7 @@ from fieldcam.types import (
     AnalysisResult,
     BlockRecord,
     Calibration,
+    Flag,
     Fruitlet,
     FruitletRecord,
     FruitletRef,
@@ -207,12 +208,15 @@ def extract_points(view: View) -> ClusterPoints:
 def select_target_fruitlets(view: View) -> Sequence[Fruitlet]:
     """Return the target cluster's detections, except those marked as not a fruitlet.
 
-    If the operator chose another cluster as the target, that one is used.
+    If the operator chose another cluster as the target, that one is used. Fruitlets that the
+    operator pointed at always belong to the target.
     """
     chosen = (
         view.result.target
         if view.cluster is None
-        else [f for f in view.result.fruitlets if f.cluster == view.cluster]
+        else [
+            f for f in view.result.fruitlets if f.cluster == view.cluster or Flag.MANUAL in f.flags
+        ]
     )
     return [f for f in chosen if f.id not in view.struck_out]
 

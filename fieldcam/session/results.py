@@ -8,18 +8,21 @@ from time import perf_counter
 from typing import Protocol
 
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
-from fieldcam.session.actions.context import learn_cluster
+from fieldcam.session.actions.context import learn_cluster, require_result
+from fieldcam.session.actions.fruit import add_fruitlet
 from fieldcam.session.aiming import PreviewDetector
 from fieldcam.session.calibration import CameraCalibration
+from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView
-from fieldcam.store.captures import build_result_row
+from fieldcam.store.captures import build_result_row, fetch_result
 from fieldcam.store.queries.captures import has_same_failure, may_receive_result
+from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.store.rows.annotations import Decision, Undo
 from fieldcam.store.rows.base import MIN_LOGICAL_TIME, Draft, EntryReason, new_id
 from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.store.store import Store
-from fieldcam.types import Action, EntryId, Expectation, SavedCapture
-from fieldcam.types.events import AnalysisFailed, Listener, VerdictReady
+from fieldcam.types import Action, AnalysisResult, EntryId, Expectation, SavedCapture
+from fieldcam.types.events import AnalysisFailed, Done, Listener, Refused, VerdictReady
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
 
@@ -56,6 +59,11 @@ class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
     @property
     def is_responsive(self) -> bool:
         """Whether the worker is answering within its deadline."""
+
+    def measure_point(
+        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    ) -> Future[EncodedResult]:
+        """Return a future for `result` reduced to the fruitlet at a point, if there is one."""
 
     def restart(self) -> None:
         """Restart the worker."""
@@ -214,6 +222,33 @@ class AnalysisQueue:
             expected = replace(expected, tag_id=summary.tag_read)
         saved = SavedCapture(shown.id, shown.left, shown.right, self.view.store.database_path)
         self.submit(saved, expected, urgent=True)
+
+    def measure_point(self, capture: EntryId, point_px: tuple[float, float]) -> None:
+        """Have the worker measure the fruit at a point, which is then added to the capture.
+
+        Raises:
+            CommandRefusedError: If the capture has no result.
+        """
+        database = self.view.store.database
+        result = fetch_result(database, require_result(self.view, capture)[1].id)
+        saved = find_saved_capture(database, capture)
+        assert saved is not None  # It has a result.
+        attached = None if self.calibration is None else self.calibration.attach_to(saved)
+        self.analysis.measure_point(attached or saved, result, point_px).add_done_callback(
+            lambda done: self.post(partial(self._handle_point, capture, done))
+        )
+
+    def _handle_point(self, capture: EntryId, done: Future[EncodedResult]) -> None:
+        """Store the fruitlet that the worker found at a point, or report why there is none."""
+        try:
+            found = next(iter(done.result().decode().fruitlets), None)
+        except FieldcamError as error:
+            self.notify(Refused(str(error)))
+            return
+        try:
+            self.notify(Done(self.view.store.transact(add_fruitlet, self.view, capture, found)))
+        except CommandRefusedError as refusal:
+            self.notify(Refused(refusal.message, refusal.alternative))
 
     def submit_pending(self, again: bool) -> None:
         """Submit the block's captures that an earlier run of the app or worker left unanalyzed.

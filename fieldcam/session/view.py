@@ -42,6 +42,7 @@ from fieldcam.types import (
     EntryId,
     Expectation,
     MarkKind,
+    ResultSummary,
     Status,
     Stop,
     WalkRoute,
@@ -114,8 +115,11 @@ class VisitView:
 
     store: Store | ReadOnlyStore
     visit: EntryId
-    _results: dict[EntryId, AnalysisResult] = field(default_factory=dict)
-    """A cache of the last result, because decoding one is slow."""
+    _results: dict[ResultSummary, AnalysisResult] = field(default_factory=dict)
+    """A cache of the last result, because decoding one is slow.
+
+    The key is the summary, which changes when the operator adds a fruitlet.
+    """
     _latest: tuple[tuple[int, ...], WalkRoute, Location] | None = None
     """The cached route and location, with the change token at which they were read."""
 
@@ -207,13 +211,13 @@ class VisitView:
 
     def _build_displayed(self, record: CaptureRecord) -> DisplayedCapture:
         """Load a capture's full result, if it has one, and combine the two for display."""
-        result = None if record.result is None else self._load_result(record.result.id)
+        result = None if record.result is None else self._load_result(record.result)
         return build_displayed_capture(self.store.database, record, result)
 
-    def _load_result(self, result: EntryId) -> AnalysisResult:
+    def _load_result(self, result: ResultSummary) -> AnalysisResult:
         """Load a full analysis result, caching only the most recent one."""
         if result not in self._results:
-            self._results = {result: fetch_result(self.store.database, result)}
+            self._results = {result: fetch_result(self.store.database, result.id)}
         return self._results[result]
 
 

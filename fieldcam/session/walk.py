@@ -40,7 +40,13 @@ from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, Work
 from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
 
 _QueuedCommand = (
-    c.Shoot | c.SecondView | c.RestartAnalysis | c.StartSync | c.Refresh | c.WriteCommand
+    c.Shoot
+    | c.SecondView
+    | c.MeasureAt
+    | c.RestartAnalysis
+    | c.StartSync
+    | c.Refresh
+    | c.WriteCommand
 )
 
 
@@ -155,6 +161,9 @@ class LiveWalk:
             case c.SecondView():
                 self._check_shutter()
                 return self._fire(plan_second_view(self._view))
+            case c.MeasureAt(capture, point_px):
+                self._results.measure_point(capture, point_px)
+                return ""
             case c.RestartAnalysis():
                 self._analysis.restart()
                 self._results.submit_pending(again=True)

@@ -13,16 +13,23 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
+import msgspec
 from sqlite_utils import Database
 
 from fieldcam.errors import CorruptResultError, ImageReadError, InvalidResultError, StorageError
 from fieldcam.io.images_raw import decode_raw, encode_raw, raw_suffix
-from fieldcam.store.connection import fetch_rows, get_database_path, translate_sqlite_errors
+from fieldcam.store.connection import (
+    fetch_as,
+    fetch_rows,
+    get_database_path,
+    translate_sqlite_errors,
+)
 from fieldcam.store.folder import SIDECAR_SUFFIX, DataFolder, Objects, check_not_offloaded
 from fieldcam.store.journal import append
 from fieldcam.store.queries.captures import get_row, read_capture_row
 from fieldcam.store.rows.annotations import Undo
 from fieldcam.store.rows.base import Moment, format_utc, from_columns, to_columns
+from fieldcam.store.rows.fruit import ManualFruitlet
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, Capture, ResultRow, Visit, compute_checksum
 from fieldcam.types import (
@@ -35,7 +42,14 @@ from fieldcam.types import (
     SavedCapture,
     cluster_name,
 )
-from fieldcam.types.serialization import EncodedResult, FruitletSchema, load_result
+from fieldcam.types.serialization import (
+    EncodedResult,
+    FruitletSchema,
+    ResultSchema,
+    parse_fruitlet,
+    parse_result,
+    unpack_result,
+)
 
 CORRUPT_REASON = "it was damaged"
 _MAX_NAMED = 5
@@ -165,16 +179,36 @@ def build_result_row(capture: EntryId, result: EncodedResult, duration_ms: float
 def fetch_result(database: Database, key: EntryId) -> AnalysisResult:
     """Load a complete result with masks, point clouds and disparity.
 
+    It includes the fruitlets that the operator added to its capture.
+
     Raises:
         CorruptResultError: If the stored row is corrupted.
     """
-    document = fetch_verified_document(database, key)
     try:
-        return load_result(document)
+        return unpack_result(fetch_packed_result(database, key))
     except InvalidResultError as error:
         if get_row(database, "result", key)["sha256"] is None:
             raise make_corrupt_result_error(database, key) from error
         raise
+
+
+def fetch_packed_result(database: Database, key: EntryId) -> ResultSchema:
+    """Load a result like `fetch_result`, but without unpacking its arrays."""
+    parsed = parse_result(fetch_verified_document(database, key)).parsed
+    manual = fetch_as(
+        database,
+        ManualFruitlet,
+        "SELECT manual.* FROM result JOIN current_manual_fruitlet AS manual USING (capture)"
+        " WHERE result.id = ? ORDER BY manual.fruitlet",
+        key,
+    )
+    detected = (
+        each
+        for each in parsed.fruitlets
+        if not any(row.is_same_fruit(each.center_px) for row in manual)
+    )
+    added = (parse_fruitlet(row.document) for row in manual)
+    return msgspec.structs.replace(parsed, fruitlets=(*detected, *added))
 
 
 def _summarize_fruitlet(fruitlet: FruitletSchema) -> dict[str, Any]:

@@ -1,6 +1,6 @@
 """The format and validation of rows that are synced between machines."""
 
-from dataclasses import fields
+from dataclasses import fields, replace
 from datetime import date, datetime
 from functools import cache
 from typing import Any
@@ -11,11 +11,12 @@ import msgspec
 from fieldcam._util.text import is_valid_name
 from fieldcam.errors import InvalidResultError
 from fieldcam.store.rows.base import Row, from_columns
+from fieldcam.store.rows.fruit import FIRST_MANUAL_ID, ManualFruitlet
 from fieldcam.store.rows.orchard import Block, BlockDetails, DeviceName, Operator
 from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.rows.walk import Capture, ResultRow
 from fieldcam.types import EntryId
-from fieldcam.types.serialization import parse_result
+from fieldcam.types.serialization import parse_fruitlet, parse_result
 
 MAX_LOGICAL_TIME = 10**15
 """A logical time near SQLite's integer limit would leave no room for later rows."""
@@ -78,6 +79,8 @@ def is_valid_row(device: EntryId, row: LogRow) -> bool:
         _check_values(row, parsed)
         if isinstance(parsed, ResultRow):
             _check_result(parsed, row.row["sha256"])
+        if isinstance(parsed, ManualFruitlet):
+            _check_manual_fruitlet(parsed)
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError, InvalidResultError):
         return False
     # A device's first row describes the device itself.
@@ -133,3 +136,13 @@ def _check_result(parsed: ResultRow, sha256: Value) -> None:
         raise ValueError(sha256)
     parse_result(parsed.document)
     msgspec.convert(parsed.sizes, tuple[_Size, ...])
+
+
+def _check_manual_fruitlet(parsed: ManualFruitlet) -> None:
+    """Validate a manual fruitlet, whose columns must agree with its document."""
+    index, fruitlet = parsed.fruitlet - FIRST_MANUAL_ID, parse_fruitlet(parsed.document).to_value()
+    expected = ManualFruitlet.from_fruitlet(parsed.capture, index, fruitlet)
+    if not 0 <= index < FIRST_MANUAL_ID or parsed != replace(expected, document=parsed.document):
+        raise ValueError(parsed.fruitlet)
+    if fruitlet.id != parsed.fruitlet:
+        raise ValueError(fruitlet.id)

@@ -141,8 +141,8 @@ def _translate_view(statement: str, required: set[str]) -> str:
     return re.sub(r"\b(\w+)\.(\w+) IS (\w+\.\w+)", rewrite, statement)
 
 
-_FRUITLET = """
-CREATE VIEW current_fruitlet AS
+_DETECTED_FRUITLET = """
+CREATE VIEW detected_fruitlet AS
 SELECT
     result.id AS result,
     result.capture AS capture,
@@ -162,7 +162,8 @@ SELECT
         WHERE mark.result = result.id
             AND mark.fruitlet = size.fruitlet
             AND mark.mark IN ('fallen', 'not_a_fruitlet')
-    ) AS living
+    ) AS living,
+    size.area_px AS area_px
 FROM current_result AS result
 CROSS JOIN LATERAL (
     SELECT
@@ -170,11 +171,19 @@ CROSS JOIN LATERAL (
         (value ->> 'cluster')::bigint AS cluster,
         (value ->> 'diameter_mm')::double precision AS diameter_mm,
         (value ->> 'sd_mm')::double precision AS sd_mm,
-        (value ->> 'in_target')::boolean AS in_target
+        (value ->> 'in_target')::boolean AS in_target,
+        (value ->> 'area_px')::bigint AS area_px,
+        (value ->> 'x_px')::double precision AS x_px,
+        (value ->> 'y_px')::double precision AS y_px
     FROM jsonb_array_elements(result.sizes) AS value
 ) AS size
+WHERE NOT EXISTS (
+    SELECT 1 FROM current_manual_fruitlet AS manual
+    WHERE manual.capture = result.capture
+        AND (size.x_px - manual.x_px) ^ 2 + (size.y_px - manual.y_px) ^ 2 < manual.reach_px ^ 2
+)
 """
-_POSTGRES_VIEWS = {"current_fruitlet": _FRUITLET.strip()}
+_POSTGRES_VIEWS = {"detected_fruitlet": _DETECTED_FRUITLET.strip()}
 """The views that read JSON, which need PostgreSQL's own syntax."""
 
 

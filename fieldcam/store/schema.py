@@ -4,6 +4,7 @@
 version 0.1.0 wrote. SQLite's `user_version` holds the schema version.
 """
 
+import re
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
@@ -31,7 +32,7 @@ from fieldcam.store.rows.walk import ResultRow
 
 _LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """Selects the highest logical time, then the later wall-clock time, then the ID."""
-SCHEMA_VERSION = 10
+SCHEMA_VERSION = 11
 
 
 def select_latest(kind: type[Row], condition: str) -> str:
@@ -117,7 +118,7 @@ UNION ALL SELECT tag_id, capture FROM tag_correction
 """
 """The captures that may belong to a tag. Filtering by these avoids a full scan."""
 
-_FRUITLET = """
+_DETECTED_FRUITLET = """
 SELECT
     result.id AS result,
     result.capture AS capture,
@@ -137,18 +138,63 @@ SELECT
         WHERE mark.result = result.id
             AND mark.fruitlet = json_extract(size.value, '$.id')
             AND mark.mark IN ('fallen', 'not_a_fruitlet')
-    ) AS living
+    ) AS living,
+    json_extract(size.value, '$.area_px') AS area_px
 FROM current_result AS result, json_each(result.sizes) AS size
+WHERE NOT EXISTS (
+    SELECT 1 FROM current_manual_fruitlet AS manual
+    WHERE manual.capture = result.capture
+        AND (json_extract(size.value, '$.x_px') - manual.x_px)
+            * (json_extract(size.value, '$.x_px') - manual.x_px)
+            + (json_extract(size.value, '$.y_px') - manual.y_px)
+            * (json_extract(size.value, '$.y_px') - manual.y_px)
+            < manual.reach_px * manual.reach_px
+)
 """
+"""The detections of each capture's current result, except those that a manual fruitlet replaces."""
+
+_POINTED_FRUITLET = """
+SELECT
+    result.id AS result,
+    result.capture AS capture,
+    manual.fruitlet AS fruitlet,
+    CAST(NULL AS INTEGER) AS cluster,
+    manual.diameter_mm AS diameter_mm,
+    manual.sd_mm AS sd_mm,
+    TRUE AS in_target,
+    NOT EXISTS (
+        SELECT 1 FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id
+            AND mark.fruitlet = manual.fruitlet
+            AND mark.mark IN ('fallen', 'not_a_fruitlet')
+    ) AS living,
+    manual.area_px AS area_px
+FROM current_manual_fruitlet AS manual
+JOIN current_result AS result ON result.capture = manual.capture
+"""
+"""The fruitlets that the operator pointed at, as part of each capture's current result."""
+
+_FRUITLET = "SELECT * FROM detected_fruitlet UNION ALL SELECT * FROM pointed_fruitlet"
 """The fruitlets of each capture's current result, with corrections and marks applied."""
 
-_COUNT = """
+
+def sum_over_target(value: str, capture: str) -> str:
+    """Return SQL that sums `value` over the living target fruitlets of the capture `capture`.
+
+    The two parts of `current_fruitlet` are summed separately, because SQLite would compute the
+    whole union for every capture.
+    """
+    return " + ".join(
+        f"(SELECT coalesce(sum({value}), 0) FROM {view} AS fruitlet"
+        f" WHERE fruitlet.capture = {capture} AND fruitlet.in_target AND fruitlet.living)"
+        for view in ("detected_fruitlet", "pointed_fruitlet")
+    )
+
+
+_COUNT = f"""
 SELECT
     result.capture AS capture,
-    (
-        SELECT count(*) FROM current_fruitlet AS fruitlet
-        WHERE fruitlet.capture = result.capture AND fruitlet.in_target AND fruitlet.living
-    ) + (
+    {sum_over_target("1", "result.capture")} + (
         SELECT coalesce(sum(mark.count), 0) FROM current_fruitlet_mark AS mark
         WHERE mark.result = result.id AND mark.fruitlet IS NULL AND mark.mark = 'added_by_hand'
     ) AS living
@@ -202,7 +248,7 @@ SELECT
 FROM captures JOIN current_fruitlet AS fruitlet ON fruitlet.capture = captures.capture_id
 WHERE captures.decision = 'accept' AND fruitlet.in_target AND fruitlet.living
 """
-"""One row per detected fruitlet of the tagged cluster in each accepted capture."""
+"""One row per fruitlet of the tagged cluster in each accepted capture."""
 
 _VISITS = """
 SELECT
@@ -237,6 +283,8 @@ def build_views() -> dict[str, str]:
         "current_visit": _VISIT,
         "current_capture": _CAPTURE,
         "tag_candidate": _TAG_CANDIDATE,
+        "detected_fruitlet": _DETECTED_FRUITLET,
+        "pointed_fruitlet": _POINTED_FRUITLET,
         "current_fruitlet": _FRUITLET,
         "current_count": _COUNT,
         "captures": _CAPTURES,
@@ -282,7 +330,7 @@ def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
             if version == upgrade.OLD_SCHEMA_VERSION and keep_copy:
                 _copy_database(path, path.with_name(path.name + upgrade.COPY_SUFFIX))
             if version < SCHEMA_VERSION:
-                _build_schema(database, is_new=version == 0)
+                _build_schema(database, version)
     renew_views(database)
 
 
@@ -314,18 +362,18 @@ def is_schema_current(database: Database) -> bool:
     return get_schema_version(database) >= SCHEMA_VERSION and not find_stale_views(database)
 
 
-def _build_schema(database: Database, *, is_new: bool) -> None:
-    """Create the tables, or upgrade them if not `is_new`, and add indexes and triggers."""
+def _build_schema(database: Database, version: int) -> None:
+    """Upgrade the tables of this schema version, and add missing tables, indexes and triggers."""
     script = (files("fieldcam.store") / "schema.sql").read_text(encoding="utf-8")
-    if not is_new:
+    if version == upgrade.OLD_SCHEMA_VERSION:
         upgrade.upgrade_tables(database)
     for statement in _split_statements(script):
-        if is_new or statement.lstrip().startswith("CREATE INDEX"):
-            database.execute(statement)
+        database.execute(re.sub(r"(?m)^CREATE \w+", r"\g<0> IF NOT EXISTS", statement))
     for table in database.table_names():
         for action in ("UPDATE", "DELETE"):
             database.execute(
-                f"CREATE TRIGGER no_{action.lower()}_of_{table} BEFORE {action} ON {table} BEGIN"
+                f"CREATE TRIGGER IF NOT EXISTS no_{action.lower()}_of_{table}"
+                f" BEFORE {action} ON {table} BEGIN"
                 f" SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
             )
     database.execute(f"PRAGMA application_id={APPLICATION_ID}")

@@ -325,3 +325,18 @@ CREATE TABLE position (
     age_s REAL NOT NULL CHECK (age_s >= 0)
 ) STRICT;
 CREATE INDEX position_capture ON position (capture);
+
+-- A fruitlet that the operator pointed at. It belongs to the capture, so it outlives reprocessing.
+CREATE TABLE manual_fruitlet (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    capture TEXT NOT NULL REFERENCES capture (id),
+    fruitlet INTEGER NOT NULL,
+    x_px REAL NOT NULL,  -- the center in the rectified left image
+    y_px REAL NOT NULL,
+    reach_px REAL NOT NULL CHECK (reach_px > 0),  -- it replaces detections centered this close
+    area_px INTEGER NOT NULL,
+    diameter_mm REAL CHECK (diameter_mm > 0),
+    sd_mm REAL,
+    document TEXT NOT NULL  -- the fruitlet with its mask, as in a result's document
+) STRICT;
+CREATE INDEX manual_fruitlet_capture ON manual_fruitlet (capture);

@@ -32,6 +32,15 @@ class Refresh:
 
 
 @dataclass(frozen=True, slots=True)
+class MeasureAt:
+    """Measure the fruit at a point of a capture from any visit, and add it to the cluster."""
+
+    capture: EntryId
+    point_px: tuple[float, float]
+    """The x and y in the rectified left image."""
+
+
+@dataclass(frozen=True, slots=True)
 class RestartAnalysis:
     """Restart a stopped worker and analyze the pending captures."""
 
@@ -216,6 +225,7 @@ Command = (
     | StopPreview
     | Shoot
     | SecondView
+    | MeasureAt
     | Refresh
     | RestartAnalysis
     | StartSync

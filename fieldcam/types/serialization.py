@@ -381,10 +381,15 @@ class EncodedResult:
 
     def decode(self) -> AnalysisResult:
         """Unpack the masks, clouds and disparity, raising InvalidResultError if corrupted."""
-        try:
-            return self.parsed.to_value()
-        except (OverflowError, ValueError, zlib.error) as error:
-            raise InvalidResultError(CORRUPTED_MESSAGE) from error
+        return unpack_result(self.parsed)
+
+
+def unpack_result(parsed: ResultSchema) -> AnalysisResult:
+    """Unpack a parsed result's arrays, raising InvalidResultError if they are corrupted."""
+    try:
+        return parsed.to_value()
+    except (OverflowError, ValueError, zlib.error) as error:
+        raise InvalidResultError(CORRUPTED_MESSAGE) from error
 
 
 def dump_result(result: AnalysisResult) -> str:
@@ -408,6 +413,16 @@ def parse_result(text: str) -> EncodedResult:
 def load_result(text: str) -> AnalysisResult:
     """Parse and fully decode a result, raising InvalidResultError if it is invalid."""
     return parse_result(text).decode()
+
+
+def parse_fruitlet(text: str) -> FruitletSchema:
+    """Parse one fruitlet, raising InvalidResultError unless its mask and cloud can be unpacked."""
+    try:
+        parsed = msgspec.json.decode(text, type=FruitletSchema)
+        parsed.to_value()
+    except (msgspec.DecodeError, OverflowError, ValueError, RecursionError, zlib.error) as error:
+        raise InvalidResultError(CORRUPTED_MESSAGE) from error
+    return parsed
 
 
 class _Version(Schema, frozen=True):

@@ -26,6 +26,7 @@ from fieldcam.types import (
     Expectation,
     Flag,
     Fruitlet,
+    ImageU8,
     Instance,
     Matcher,
     Method,
@@ -55,6 +56,7 @@ from fieldcam.vision.clustering import (
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.quality import Evidence, measure_quality
 from fieldcam.vision.segmentation import (
+    MAX_COVERED,
     POINT_REACH_PX,
     PointPx,
     Segmentation,
@@ -367,6 +369,51 @@ class Pipeline:
             retry = task.plan_second_pass(first)
             return first if retry is None else self._run_stages(retry, timer)
 
+    def measure_point(
+        self, left: ImageU8, result: AnalysisResult, point_px: PointPx
+    ) -> Fruitlet | None:
+        """Outline and size the fruit at a point of a pair that was already analyzed.
+
+        The result's disparity is reused, so this takes a fraction of the time of `analyze`.
+
+        Args:
+            left: The rectified (H, W, 3) or (H, W) left image.
+            result: The pair's analysis result.
+            point_px: The x and y of the fruit in that image.
+
+        Returns:
+            The fruitlet with `Flag.MANUAL`, or None if there is no fruit at the point. A detection
+            at the point is returned instead if it has a size or the new outline is another fruit.
+
+        Raises:
+            InputError: If the point is outside the image, or the pair has no valid depth there.
+            ModelError: If the network cannot measure from a point.
+        """
+        _check_points([point_px], result.calibration.size_px)
+        window, calibration = _require_depth(result, point_px), result.calibration
+        x, y = round(point_px[0]), round(point_px[1])
+        pixel = Region(x, y, x + 1, y + 1)
+        detected = next((each for each in result.fruitlets if each.mask.crop_to(pixel).any()), None)
+        is_sized = detected is not None and detected.diameter_mm is not None
+        new = None if is_sized else self._segmenter.outline_at(left, point_px)
+        if detected is not None and (new is None or not _is_mostly_inside(detected, new)):
+            flags = tuple(dict.fromkeys((*detected.flags, Flag.MANUAL)))
+            return replace(detected, in_target=True, cluster=None, flags=flags)
+        if new is None:
+            return None
+        others = [
+            Instance(each.box_px, each.score, each.mask, each.mask.window.astype(np.float32), None)
+            for each in result.fruitlets
+            if each.mask.area_px and not _is_mostly_inside(each, new)
+        ]
+        clouds = [
+            compute_cloud(each.visible, window, calibration, self.parameters.clouds)
+            for each in (new, *others)
+        ]
+        observed = build_observations([new, *others], clouds, window, calibration)[:1]
+        (size,) = self.compute_sizes(observed, result.settings.method)
+        return make_fruitlet(len(result.fruitlets), new, clouds[0], size, calibration, (), ())
+
     def _run_stages(self, task: AnalysisTask, timer: _StageTimer) -> AnalysisResult:
         """Run one analysis pass, from tag detection to fruitlet sizes and the verdict."""
         pair, calibration, settings = task.pair, task.calibration, task.settings
@@ -473,6 +520,23 @@ def _check_points(points_px: Sequence[PointPx], size_px: tuple[int, int]) -> Non
                 f"The point {x:g},{y:g} is outside the image of {width} x {height} pixels.",
                 "Give x and y in pixels from the top left corner of the left image.",
             )
+
+
+def _require_depth(result: AnalysisResult, point_px: PointPx) -> DisparityWindow:
+    """Return a result's disparity, or raise InputError if it cannot give a size at a point."""
+    is_valid = INVALID_STEREO_REASONS.isdisjoint(each.code for each in result.verdict.reasons)
+    has_range = result.tag is not None or result.expectation.untagged
+    if result.window is None or not is_valid or not has_range:
+        raise InputError("This photo has no reliable depth.", "Retake it.")
+    region = result.window.region
+    if not (region.x0 <= point_px[0] < region.x1 and region.y0 <= point_px[1] < region.y1):
+        raise InputError("That spot is too far from the cluster to be measured.")
+    return result.window
+
+
+def _is_mostly_inside(fruitlet: Fruitlet, outlined: Instance) -> bool:
+    """Return whether a detection is the same fruit as a new outline, or a part of it."""
+    return fruitlet.mask.count_overlap_px(outlined.visible) > MAX_COVERED * fruitlet.mask.area_px
 
 
 def _cluster_fruitlets(

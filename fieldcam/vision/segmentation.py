@@ -47,10 +47,7 @@ MIN_POINT_VISIBLE = 0.6
 MAX_POINT_WIDTH_SD = 0.06
 """The predicted relative width error above which an outline is not that of a fruit."""
 MIN_POINT_SCORE = 0.02
-"""The detector misses some fruit, but it gives leaves an even lower score.
-
-On tuning images, these three limits accept 61 of 62 clicks on fruit and 4 of 133 on foliage.
-"""
+"""The detector misses some fruit, but it gives leaves an even lower score."""
 MAX_POINT_SIDE_PX = 140
 """An outline that has grown far beyond the largest square is that of a leaf."""
 SURE_POINT_SCORE = 0.5
@@ -76,6 +73,10 @@ class Segmentation(Protocol):
 
     def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
         """Mark or add the fruitlet at a point, if there is one."""
+        ...
+
+    def outline_at(self, image: ImageU8, point_px: PointPx) -> Instance | None:
+        """Outline the fruit at a point, or return None if there is none."""
         ...
 
 

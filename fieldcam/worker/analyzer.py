@@ -23,6 +23,7 @@ from fieldcam.types import (
     AnalysisResult,
     Calibration,
     Expectation,
+    Fruitlet,
     ImageU8,
     SavedCapture,
     Settings,
@@ -56,6 +57,12 @@ class VisionBackend:
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         """Analyze a saved stereo pair, given the expected tag and fruitlet count."""
         return self.analyzer.analyze(saved, expectation)
+
+    def measure_point(
+        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    ) -> Fruitlet | None:
+        """Measure the fruit at a point of an analyzed capture. See `Pipeline.measure_point`."""
+        return self._pipeline.measure_point(self.analyzer.load_left(saved), result, point_px)
 
     def find_tags(
         self, image: Path, downsample: int, calibration: Path | None = None
@@ -149,6 +156,11 @@ class CaptureAnalyzer:
         return self._pipeline.analyze(
             camera.rectify(pair), camera.calibration, expectation, settings
         )
+
+    def load_left(self, saved: SavedCapture) -> ImageU8:
+        """Load the rectified left image of a saved pair."""
+        pair = demosaic_pair(read_capture(saved).decode_pair(decode_stored))
+        return self._get_camera(saved.calibration, pair.size_px).rectify_left(pair.left)
 
     def _get_settings(self, tag_size_mm: float | None) -> Settings:
         """Return the analysis settings, with the tag size replaced unless it is None."""

@@ -7,7 +7,7 @@ stored.
 
 import traceback
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Protocol
 
@@ -16,7 +16,7 @@ import msgspec
 from fieldcam import errors
 from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
-from fieldcam.types import AnalysisResult, Expectation, SavedCapture, TagPose
+from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture, TagPose
 from fieldcam.types.serialization import (
     EncodedResult,
     TagSchema,
@@ -42,6 +42,19 @@ class Analyze:
     expectation: Expectation
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class MeasurePoint:
+    """A request to measure the fruit at a point of a pair that was already analyzed.
+
+    The reply is the result reduced to that one fruitlet, or to none if there is no fruit there.
+    """
+
+    saved: SavedCapture
+    result: AnalysisResult
+    point_px: tuple[float, float]
+    """The x and y in the rectified left image."""
+
+
 @dataclass(frozen=True, slots=True)
 class FindTags:
     """A request to detect the tags in a preview."""
@@ -59,7 +72,7 @@ class Ping:
     """A health check."""
 
 
-Request = WarmUp | Analyze | FindTags | Ping
+Request = WarmUp | Analyze | MeasurePoint | FindTags | Ping
 Tags = tuple[TagPose, ...]
 """The tags of a preview, in its own pixels."""
 Answer = AnalysisResult | Tags | FieldcamError | None
@@ -148,6 +161,11 @@ class Backend(Protocol):
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         """Analyze a saved capture, given the expected tag and fruitlet count."""
 
+    def measure_point(
+        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    ) -> Fruitlet | None:
+        """Measure the fruit at a point of an analyzed capture, or return None if there is none."""
+
     def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> Tags:
         """Detect the tags in a preview image."""
 
@@ -183,6 +201,9 @@ class Service:
                 self._get_backend().warm_up()
             case Analyze(saved, expectation):
                 return self._get_backend().analyze(saved, expectation)
+            case MeasurePoint(saved, result, point_px):
+                found = self._get_backend().measure_point(saved, result, point_px)
+                return replace(result, fruitlets=() if found is None else (found,), window=None)
             case FindTags(image, downsample, calibration):
                 return self._get_backend().find_tags(image, downsample, calibration)
         return None

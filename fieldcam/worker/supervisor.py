@@ -23,12 +23,13 @@ from fieldcam._util.subprocesses import (
     Wakeup,
 )
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
-from fieldcam.types import Expectation, SavedCapture
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.worker.protocol import (
     Analyze,
     FindTags,
+    MeasurePoint,
     Ping,
     Reply,
     Request,
@@ -38,7 +39,7 @@ from fieldcam.worker.protocol import (
 )
 
 Listener = Callable[[AnalysisStatus], None]
-Asked = TypeVar("Asked", Analyze, FindTags)
+Asked = TypeVar("Asked", Analyze | MeasurePoint, FindTags)
 Outcome = TypeVar("Outcome", EncodedResult, Tags)
 WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
@@ -71,7 +72,7 @@ class Job(Generic[Asked, Outcome]):
             self.future.set_result(outcome)
 
 
-PairJob = Job[Analyze, EncodedResult]
+PairJob = Job[Analyze | MeasurePoint, EncodedResult]
 PreviewJob = Job[FindTags, Tags]
 
 
@@ -334,6 +335,14 @@ class Supervisor:
         """
         pair = PairJob(Analyze(saved, expectation))
         self._queue.submit(pair, urgent, again)
+        return pair.future
+
+    def measure_point(
+        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    ) -> Future[EncodedResult]:
+        """Queue a `MeasurePoint` request ahead of all pairs, and return a future for its reply."""
+        pair = PairJob(MeasurePoint(saved, result, point_px))
+        self._queue.submit(pair, urgent=True, again=False)
         return pair.future
 
     def find_tags(

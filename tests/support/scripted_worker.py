@@ -12,7 +12,7 @@ from threading import Event, Timer
 import numpy as np
 
 from fieldcam.errors import ImageReadError, ModelError
-from fieldcam.types import AnalysisResult, Expectation, SavedCapture, TagPose
+from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture, TagPose
 from fieldcam.types.serialization import dump_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.main import serve
@@ -109,6 +109,12 @@ class Scripted:
             saved.left.write_text(str(os.getpid()))
         DEEDS[saved.key.partition(" ")[0]]()
         return make_analysis_result([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
+
+    def measure_point(
+        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    ) -> Fruitlet | None:
+        DEEDS[saved.key.partition(" ")[0]]()
+        return made_fruitlet(0, point_px)
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> tuple[TagPose, ...]:
         """Does what the file's first word says and then sees one tag, whose id is `shrunk`."""

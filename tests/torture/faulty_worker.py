@@ -38,6 +38,9 @@ class Treacherous:
         DEEDS[fault_of(saved, self.one_in)]()
         return make_walk_result(expectation.tag_id or 0)
 
+    def measure_point(self, *_: object) -> None:
+        return None
+
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
         return ()
 

@@ -88,6 +88,9 @@ class FakeSegmenter:
                 inside.append(instance)
         return Detections(tuple(inside), ((12.0, 34.5),))
 
+    def outline_at(self, image: ImageU8, point_px: tuple[float, float]) -> None:
+        return None
+
     def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
         return found
 

@@ -3,7 +3,6 @@
 from typing import assert_never
 
 from fieldcam.session.actions import captures, fruit, navigation
-from fieldcam.session.actions import captures as pictures
 from fieldcam.session.view import WalkView
 from fieldcam.types import commands as c
 
@@ -17,17 +16,17 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
     """
     match command:
         case c.Accept():
-            return pictures.accept(view, confirmed)
+            return captures.accept(view, confirmed)
         case c.Retake():
-            return pictures.retake(view)
+            return captures.retake(view)
         case c.AnswerQuestion(answer):
             return captures.answer_question(view, answer)
         case c.CorrectTag(tag_id):
-            return pictures.correct_tag(view, tag_id, confirmed)
+            return captures.correct_tag(view, tag_id, confirmed)
         case c.SwitchTarget():
-            return pictures.switch_target(view)
+            return captures.switch_target(view)
         case c.Strike(fruitlet):
-            return pictures.exclude_fruitlet(view, fruitlet)
+            return captures.exclude_fruitlet(view, fruitlet)
         case c.AcceptCapture(capture):
             return captures.accept_capture(view, capture)
         case c.ExplainMissing():
@@ -41,7 +40,7 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
         case c.MatchFruit(annotation):
             return fruit.match_fruit(view, annotation)
         case c.WriteNote(text):
-            return pictures.write_note(view, text)
+            return captures.write_note(view, text)
         case c.SkipCluster(reason):
             return navigation.skip_cluster(view, reason)
         case c.GoTo(tag_id):

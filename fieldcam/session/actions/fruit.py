@@ -1,22 +1,27 @@
-"""Actions on individual fruit: caliper sizes, names, matches and the king fruit."""
+"""Actions on individual fruit: adding one, caliper sizes, names, matches and the king fruit."""
 
 from collections.abc import Iterator, Mapping
 from itertools import count
 
+from fieldcam._util.text import format_sd
 from fieldcam.session.actions.context import require_result
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.view import WalkView
+from fieldcam.store.captures import fetch_packed_result
 from fieldcam.store.queries.history import find_capture_of_result
 from fieldcam.store.queries.measurements import (
+    count_manual_fruitlets,
     get_fruit_names,
     list_caliper_sizes,
     list_named_fruitlets,
 )
 from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualFruitlet, ManualMatch
 from fieldcam.types import (
     EntryId,
+    Flag,
+    Fruitlet,
     FruitletSummary,
     MarkKind,
     MatchAnnotation,
@@ -29,6 +34,14 @@ from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 MAX_MM = 100.0
 """No apple is this large in its first weeks."""
 MAX_NAME_CHARS = 20
+UNSIZED_REASONS = {
+    Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
+    Flag.HIDDEN: "too much of it is hidden",
+    Flag.NO_DEPTH: "only one of the two cameras sees it",
+    Flag.OUTLIER: "the size would be implausible",
+    Flag.MANUAL: "its outline is too uncertain",
+}
+"""Why a fruitlet that was pointed at has no size. The first entry whose flag it has applies."""
 MAX_DIFFERENCE_MM = 3.0
 MAX_DIFFERENCE_FRACTION = 1 / 3
 """A caliper size needs confirmation if it differs from the camera's by more than both."""
@@ -94,6 +107,34 @@ def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
         raise CommandRefusedError("Select a fruitlet in the list first.")
     view.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result.id, fruitlet))
     return f"Fruitlet {result.letter(fruitlet)} is the king."
+
+
+def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> str:
+    """Add the fruitlet that was measured from a point to a capture; return a status message.
+
+    Raise CommandRefusedError if there was no fruit at the point, or if adding it would not give
+    the cluster a new fruitlet or a new size.
+    """
+    if found is None:
+        raise CommandRefusedError("No fruit was found there. Point at the center of a fruitlet.")
+    database, (_, summary) = view.store.database, require_result(view, capture)
+    row = ManualFruitlet.from_fruitlet(capture, count_manual_fruitlets(database, capture), found)
+    counted = {seen.id for seen in summary.target if seen.living}
+    same = [
+        each
+        for each in fetch_packed_result(database, summary.id).fruitlets
+        if each.id in counted and row.is_same_fruit(each.center_px)
+    ]
+    if any(each.diameter_mm is not None for each in same):
+        raise CommandRefusedError("That fruitlet is already measured.")
+    if found.diameter_mm is not None:
+        view.store.append(row)
+        return f"Added a fruitlet of {found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}."
+    reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
+    if same:
+        raise CommandRefusedError(f"That fruitlet is counted, but has no size because {reason}.")
+    view.store.append(row)
+    return f"Added a fruitlet without a size, because {reason}."
 
 
 def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed: bool) -> str:

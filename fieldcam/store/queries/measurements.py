@@ -13,16 +13,14 @@ from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.rows.base import from_columns
 from fieldcam.store.rows.fruit import CaliperSize, ManualMatch, MissingFruitlet
+from fieldcam.store.schema import sum_over_target
 from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind, MatchAnnotation
 
 MAX_VIEWS = 2
 """The number of captures per cluster and visit that are used."""
-_TARGET_AREA = (
-    "SELECT coalesce(sum(json_extract(size.value, '$.area_px')), 0)"
-    " FROM result, json_each(result.sizes) AS size"
-    " JOIN current_fruitlet AS fruitlet ON fruitlet.capture = capture.id"
-    " AND fruitlet.fruitlet = json_extract(size.value, '$.id')"
-    " WHERE result.id = capture.result AND fruitlet.in_target AND fruitlet.living"
+_TARGET_AREA = sum_over_target("fruitlet.area_px", "capture.id")
+_MANUAL = (
+    "SELECT json_group_array(fruitlet) FROM current_manual_fruitlet WHERE capture = capture.id"
 )
 _MARKED = (
     "SELECT json_group_array(fruitlet) FROM current_fruitlet_mark"
@@ -49,6 +47,8 @@ class AcceptedCapture:
     """The detections marked as not being fruitlets."""
     fallen: frozenset[int]
     """The fruitlets marked as fallen."""
+    manual: frozenset[int] = frozenset()
+    """The fruitlets that the operator pointed at."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,7 +181,7 @@ def _fetch_accepted(database: Database, block: EntryId, tag_id: int | None) -> l
         "SELECT visit.day, capture.tag_id, capture.id AS capture, capture.result,"
         " (SELECT cluster FROM current_target_correction WHERE result = capture.result) AS cluster,"
         " (SELECT living FROM current_count WHERE capture = capture.id) AS living,"
-        f" ({_TARGET_AREA}) AS area_px, ({_ADDED}) AS added,"
+        f" ({_TARGET_AREA}) AS area_px, ({_ADDED}) AS added, ({_MANUAL}) AS manual,"
         f" ({_MARKED} 'not_a_fruitlet') AS struck_out, ({_MARKED} 'fallen') AS fallen"
         " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
         " WHERE visit.block = ? AND capture.action = 'accept'"
@@ -298,10 +298,17 @@ def list_named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruit
 
     Detections marked as not being fruitlets are excluded.
     """
-    found = fetch_rows(
+    size = " FROM {} AS size WHERE size.capture = capture.id AND size.fruitlet = own.fruitlet"
+    diameter_mm, sd_mm = (
+        f"coalesce((SELECT {name}{size.format('detected_fruitlet')}),"
+        f" (SELECT {name}{size.format('pointed_fruitlet')})) AS {name}"
+        for name in ("diameter_mm", "sd_mm")
+    )
+    return fetch_as(
         database,
+        NamedFruitlet,
         "SELECT capture.tag_id, visit.day, capture.id AS capture, result.id AS result,"
-        " own.fruitlet, own.fruit, result.sizes FROM current_fruitlet_name AS own"
+        f" own.fruitlet, own.fruit, {diameter_mm}, {sd_mm} FROM current_fruitlet_name AS own"
         " JOIN result ON result.id = own.result"
         " JOIN current_capture AS capture ON capture.id = result.capture"
         " AND capture.result = result.id"
@@ -314,7 +321,12 @@ def list_named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruit
         " ORDER BY capture.tag_id, visit.day, capture.logical_time, own.fruit",
         block,
     )
-    return tuple(_to_named_fruitlet(row) for row in found)
+
+
+def count_manual_fruitlets(database: Database, capture: EntryId) -> int:
+    """Count the fruitlets that were ever added to a capture, including those that were undone."""
+    sql = "SELECT count(*) AS fruitlets FROM manual_fruitlet WHERE capture = ?"
+    return int(fetch_rows(database, sql, capture)[0]["fruitlets"])
 
 
 def get_fruit_names(database: Database, result_id: EntryId) -> dict[int, str]:
@@ -338,11 +350,3 @@ def pair_measurements(
             both = size.diameter_mm, best.diameter_mm
             found.append(PairedMeasurement(size.tag_id, size.day, size.fruit, *both))
     return tuple(found)
-
-
-def _to_named_fruitlet(row: dict[str, Any]) -> NamedFruitlet:
-    """Build a named fruitlet from a row, looking up its size in the `sizes` JSON column."""
-    sizes = {size["id"]: size for size in json.loads(row["sizes"])}
-    size = sizes.get(row["fruitlet"], {})
-    known = {"diameter_mm": size.get("diameter_mm"), "sd_mm": size.get("sd_mm")}
-    return from_columns(NamedFruitlet, {**row, **known})

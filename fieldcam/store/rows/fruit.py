@@ -1,8 +1,9 @@
-"""Rows about individual fruit: caliper sizes, names and matches between captures."""
+"""Rows about individual fruit: manual outlines, caliper sizes, names and matches."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import math
+from dataclasses import dataclass, replace
 from datetime import date
 from typing import ClassVar
 
@@ -11,10 +12,12 @@ from fieldcam.store.rows.base import (
     ClusterSubject,
     LetterLookup,
     Row,
+    make_capture_subject,
     make_result_subject,
     match_columns,
 )
-from fieldcam.types import Answer, EntryId, FruitletRef, MatchAnnotation
+from fieldcam.types import Answer, EntryId, Fruitlet, FruitletRef, MatchAnnotation
+from fieldcam.types.serialization import FruitletSchema, dump_json
 
 _ONE_TO_ONE = (
     "other.one_result = own.one_result AND other.other_result = own.other_result"
@@ -23,6 +26,70 @@ _ONE_TO_ONE = (
     " AND (other.one_fruitlet = own.other_fruitlet OR other.other_fruitlet = own.one_fruitlet)"
 )
 """The key of a match, regardless of the order of its two results."""
+
+
+FIRST_MANUAL_ID = 1000
+"""The lowest ID of a manual fruitlet. A result has at most a few hundred detections."""
+REACH_FRACTION = 0.8
+"""Two outlines are of the same fruit if their centers are within this fraction of its radius."""
+
+
+@dataclass(frozen=True, slots=True)
+class ManualFruitlet(Row):
+    """A fruitlet that the operator pointed at, with its mask and size.
+
+    It is part of every result of its capture, and replaces a detection of the same fruit there.
+    """
+
+    table: ClassVar[str] = "manual_fruitlet"
+    undo_label: ClassVar[str] = "the added fruitlet"
+    applies_to: ClassVar[ClusterSubject] = make_capture_subject()
+    key: ClassVar[str] = (
+        "other.capture = own.capture AND (other.fruitlet = own.fruitlet OR"
+        " (other.x_px - own.x_px) * (other.x_px - own.x_px)"
+        " + (other.y_px - own.y_px) * (other.y_px - own.y_px) < other.reach_px * other.reach_px)"
+    )
+    capture: EntryId
+    fruitlet: int
+    """The fruitlet's ID in the capture's results."""
+    x_px: float
+    """The center in the rectified left image."""
+    y_px: float
+    reach_px: float
+    """The distance within which the center of another outline is that of the same fruit."""
+    area_px: int
+    diameter_mm: float | None
+    """None if the outline was too uncertain for a size."""
+    sd_mm: float | None
+    document: str
+    """The `FruitletSchema` as JSON."""
+
+    @classmethod
+    def from_fruitlet(cls, capture: EntryId, index: int, fruitlet: Fruitlet) -> ManualFruitlet:
+        """Build the row for a fruitlet. `index` counts the capture's earlier manual fruitlets."""
+        fruitlet = replace(fruitlet, id=FIRST_MANUAL_ID + index)
+        return cls(
+            capture,
+            fruitlet.id,
+            *fruitlet.center_px,
+            REACH_FRACTION * math.sqrt(max(fruitlet.mask.area_px, 1) / math.pi),
+            fruitlet.mask.area_px,
+            fruitlet.diameter_mm,
+            fruitlet.sd_mm,
+            dump_json(FruitletSchema.from_value(fruitlet)),
+        )
+
+    def is_same_fruit(self, center_px: tuple[float, float]) -> bool:
+        """Return whether an outline with this center is of the same fruit.
+
+        The view `detected_fruitlet` applies the same test in SQL.
+        """
+        return math.dist(center_px, (self.x_px, self.y_px)) < self.reach_px
+
+    def describe(self, letter: LetterLookup) -> str:
+        """Return the fruitlet's size as text for a list of annotations."""
+        size = "no size" if self.diameter_mm is None else f"{self.diameter_mm:.2f} mm"
+        return f"fruitlet added on the photo, {size}"
 
 
 @dataclass(frozen=True, slots=True)

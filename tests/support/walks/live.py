@@ -132,6 +132,11 @@ class ScriptedAnalysis:
             future.set_result(encoded(outcome))
         return future
 
+    def measure_point(
+        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    ) -> Future[EncodedResult]:
+        return self.submit(saved, result.expectation)
+
     def find_tags(
         self, image: Path, shrunk: int, calibration: Path | None
     ) -> Future[tuple[TagPose, ...]]:

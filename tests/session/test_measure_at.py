@@ -1,0 +1,145 @@
+"""Adding a missed fruitlet by pointing at it: storage, undo, tracking, reprocessing and sync."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.results import encoded, made_fruitlet, make_analysis_result
+from support.sync import Laptop, Office, give_each_folder_its_disk
+from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
+from support.walks.stored import FIRST_DAY
+
+from fieldcam.dataset.clusters import compute_tracks, load_cluster_rows, load_visits
+from fieldcam.dataset.export import load_reviewed_capture
+from fieldcam.errors import InputError
+from fieldcam.io.coco import _annotations
+from fieldcam.store.captures import build_result_row
+from fieldcam.store.queries.history import find_capture_record
+from fieldcam.store.rows.fruit import ManualFruitlet
+from fieldcam.store.store import Store
+from fieldcam.types import EntryId, Flag, Fruitlet
+from fieldcam.types.commands import Accept, MeasureAt, SwitchTarget, UndoLast
+from fieldcam.types.events import Done, Refused
+from fieldcam.types.state import WalkState
+
+SPOT = (130.0, 140.0)
+POINTED = made_fruitlet(0, SPOT, 8.25, cluster=None, flags=(Flag.MANUAL,), sd_mm=0.2)
+
+
+@pytest.fixture
+def walk(tmp_path: Path) -> Iterator[WalkHarness]:
+    with open_walk_harness(tmp_path) as found:
+        found.start()
+        yield found
+
+
+def shoot(walk: WalkHarness) -> EntryId:
+    shown = walk.shoot(make_walk_result(11, 3)).shown
+    assert shown is not None
+    return shown.id
+
+
+def point(
+    walk: WalkHarness, capture: EntryId, found: Fruitlet | None, outcome: type[Done | Refused]
+) -> WalkState:
+    walk.analysis.outcomes.append(make_analysis_result([] if found is None else [found]))
+    return walk.after(MeasureAt(capture, SPOT), outcome)[1]
+
+
+def get_sizes(store: Store, capture: EntryId) -> tuple[float, ...]:
+    """Return the target's sizes, on which the SQL views and the full result must agree."""
+    record = find_capture_record(store.database, capture)
+    assert record is not None and record.result is not None
+    result = load_reviewed_capture(store.database, record).result
+    assert sorted(each.id for each in result.fruitlets) == sorted(
+        each.id for each in record.result.fruitlets
+    )
+    assert record.result.living == len(result.target)
+    return record.result.sizes_mm
+
+
+def test_pointed_fruitlet_joins_the_cluster_and_can_be_undone(walk: WalkHarness) -> None:
+    capture = shoot(walk)
+    shown = point(walk, capture, POINTED, Done).shown
+    assert shown is not None and shown.result is not None
+    assert shown.living == len(shown.result.target) == 4
+    assert get_sizes(walk.store, capture) == (8.25, 9, 10, 11)
+    shown = walk.after(UndoLast(), Done)[1].shown
+    assert shown is not None and shown.result is not None
+    assert shown.living == len(shown.result.target) == 3
+
+
+def test_pointed_fruitlet_is_tracked_and_exported_with_its_mask(walk: WalkHarness) -> None:
+    capture, database = shoot(walk), walk.store.database
+    point(walk, capture, POINTED, Done)
+    walk.after(Accept(), Done)
+    rows = load_cluster_rows(database, walk.made.block, 11)
+    tracks = compute_tracks(rows, load_visits(database, rows))
+    assert 8.25 in [track.visits[FIRST_DAY].sighting.diameter_mm for track in tracks]
+    record = find_capture_record(database, capture)
+    assert record is not None
+    reviewed = load_reviewed_capture(database, record)
+    reviewed = replace(reviewed, result=replace(reviewed.result, window=None))
+    assert list(_annotations(reviewed))[-1]["area"] == POINTED.mask.area_px
+
+
+def test_pointed_fruitlet_stays_when_the_target_changes(walk: WalkHarness) -> None:
+    capture = shoot(walk)
+    point(walk, capture, POINTED, Done)
+    walk.after(SwitchTarget(), Done)
+    assert get_sizes(walk.store, capture) == (8.25,)
+
+
+def test_uncertain_outline_is_counted_without_a_size(walk: WalkHarness) -> None:
+    capture = shoot(walk)
+    unsized = replace(POINTED, diameter_mm=None, sd_mm=None, flags=(Flag.UNCERTAIN, Flag.MANUAL))
+    shown = point(walk, capture, unsized, Done).shown
+    assert shown is not None and shown.living == 4
+    point(walk, capture, unsized, Refused)
+    shown = point(walk, capture, POINTED, Done).shown
+    assert shown is not None and shown.living == 4
+    assert get_sizes(walk.store, capture) == (8.25, 9, 10, 11)
+
+
+@pytest.mark.parametrize("found", [None, replace(POINTED, center_px=(131.0, 101.0))])
+def test_nothing_is_added_for_foliage_or_a_measured_fruitlet(
+    walk: WalkHarness, found: Fruitlet | None
+) -> None:
+    capture = shoot(walk)
+    point(walk, capture, found, Refused)
+    assert get_sizes(walk.store, capture) == (9, 10, 11)
+
+
+def test_worker_error_is_a_refusal(walk: WalkHarness) -> None:
+    capture = shoot(walk)
+    walk.analysis.outcomes.append(InputError("No depth."))
+    assert walk.after(MeasureAt(capture, SPOT), Refused)[1].failed == 0
+
+
+@pytest.mark.parametrize("is_detected", [False, True])
+def test_pointed_fruitlet_counts_once_after_reprocessing(
+    walk: WalkHarness, is_detected: bool
+) -> None:
+    capture = shoot(walk)
+    point(walk, capture, POINTED, Done)
+    again = [made_fruitlet(0, (100.0, 100.0), 9.1), made_fruitlet(1, (132.0, 139.0), 8.4)]
+    result = make_analysis_result(again[: 1 + is_detected])
+    walk.store.append(build_result_row(capture, encoded(result), 1.0))
+    assert get_sizes(walk.store, capture) == (8.25, 9.1)
+
+
+def test_pointed_fruitlet_reaches_the_office(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    give_each_folder_its_disk(monkeypatch)
+    laptop, office, stick = Laptop(tmp_path / "a"), Office(tmp_path / "office"), tmp_path / "stick"
+    stick.mkdir()
+    (capture,) = laptop.walk(11)
+    with laptop.opened() as store:
+        store.append(ManualFruitlet.from_fruitlet(capture, 0, POINTED))
+    office.admit(laptop)
+    laptop.send(stick)
+    office.ingest(stick)
+    with office.opened() as store:
+        assert get_sizes(store, capture)[0] == 8.25
