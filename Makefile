@@ -22,7 +22,7 @@ ACCURACY_ARGS ?=
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-export test-browser test-runtime bench accuracy fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference docs clean
+.PHONY: demo test lint test-export test-browser test-runtime bench accuracy fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference screenshots docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
@@ -46,6 +46,9 @@ test-browser: $(VENV)/.test-ready
 
 reference: $(VENV)/.demo-ready
 	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
+
+screenshots: $(VENV)/.test-ready
+	PYTHONPATH=tests $(BIN)/python -m screenshots
 
 docs: $(VENV)/.docs-ready
 	$(BIN)/mkdocs build

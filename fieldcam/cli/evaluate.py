@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from fieldcam.dataset.evaluation import Reanalyzer
     from fieldcam.growth.evaluation import Evaluation, NamedCluster
+    from fieldcam.io.calipers.tables import CaliperTable
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"
@@ -29,7 +30,10 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     add_block(parser, "the block", required=True)
     parser.add_argument(
-        "--calipers", type=Path, required=True, metavar="FILE", help="a caliper table or workbook"
+        "--calipers",
+        type=Path,
+        metavar="FILE",
+        help="a caliper table or workbook (default: the sizes entered in the app)",
     )
     add_blank(parser)
     parser.add_argument(
@@ -51,11 +55,23 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
     """
     from fieldcam.cli.evaluation_text import format_evaluation
     from fieldcam.dataset.evaluation import evaluate_block
-    from fieldcam.io.calipers.tables import read_calipers
     from fieldcam.report.documents.evaluation import evaluation_report
-    from fieldcam.types import SizeSource
 
     _check_targets(arguments)
+    table = None if arguments.calipers is None else _read_table(arguments)
+    with open_data(arguments.data) as store:
+        block = choose_block(store.database, arguments.block)
+        by_sgbm = _make_sgbm_reanalyzer(arguments.data, store.database) if arguments.sgbm else None
+        found = evaluate_block(store, block, table, by_sgbm)
+    _write_files(arguments, found)
+    emit_either(arguments.json, evaluation_report(found), format_evaluation(found))
+
+
+def _read_table(arguments: argparse.Namespace) -> CaliperTable:
+    """Read the table given with `--calipers`, which must hold named caliper sizes."""
+    from fieldcam.io.calipers.tables import read_calipers
+    from fieldcam.types import SizeSource
+
     table = read_calipers(arguments.calipers, block=arguments.block, blank=arguments.blank)
     if not table.named:
         raise InputError(
@@ -69,12 +85,7 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
             " `fieldcam export wide`.",
             "Specify a table of caliper sizes.",
         )
-    with open_data(arguments.data) as store:
-        block = choose_block(store.database, arguments.block)
-        by_sgbm = _make_sgbm_reanalyzer(arguments.data, store.database) if arguments.sgbm else None
-        found = evaluate_block(store, block, table, by_sgbm)
-    _write_files(arguments, found)
-    emit_either(arguments.json, evaluation_report(found), format_evaluation(found))
+    return table
 
 
 def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:

@@ -4,18 +4,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 from itertools import groupby
+from typing import Self
 
 from sqlite_utils import Database
 
+from fieldcam.growth.numbering import add_caliper_visits, get_numbers, renumber
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track, View
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import get_tag_size_mm
+from fieldcam.store.queries.calipers import list_caliper_visits
 from fieldcam.store.queries.history import find_corrected_target, list_cluster_captures
 from fieldcam.store.queries.measurements import (
     AcceptedCapture,
     StoredVisit,
     list_cluster_visits,
     list_match_annotations,
+    list_pinned_numbers,
     match_by_name,
 )
 from fieldcam.store.rows.fruit import FIRST_MANUAL_ID
@@ -23,12 +27,17 @@ from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
     Answer,
+    CaliperVisit,
     CaptureRecord,
     EntryId,
+    FruitletNumbers,
+    FruitletRef,
     MarkKind,
     MatchAnnotation,
     Status,
 )
+
+MAX_CACHED = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,12 +53,25 @@ class ClusterRows:
     """The matches implied by the fruit names given for calipers."""
     tag_size_mm: float = TAG_SIZE_MM
     """The block's current tag size."""
+    pinned: tuple[tuple[FruitletRef, int], ...] = ()
+    """The numbers that the operator gave to detections, oldest first."""
+    calipers: tuple[CaliperVisit, ...] = ()
+    """The days on which the whole cluster was measured with calipers, in date order."""
+
+    def until(self, day: date) -> Self:
+        """Return the rows without the visits after a day."""
+        return replace(
+            self,
+            visits=tuple(visit for visit in self.visits if visit.day <= day),
+            calipers=tuple(visit for visit in self.calipers if visit.day <= day),
+        )
 
 
 def load_cluster_rows(database: Database, block: EntryId, tag_id: int) -> ClusterRows:
     """Load a cluster's accepted captures and annotations, without the full results."""
-    size_mm = get_tag_size_mm(database, block)
-    return _build_rows(database, tag_id, list_cluster_visits(database, block, tag_id), size_mm)
+    visits, size_mm = list_cluster_visits(database, block, tag_id), get_tag_size_mm(database, block)
+    calipers = list_caliper_visits(database, block, tag_id).get(tag_id, ())
+    return _build_rows(database, tag_id, visits, size_mm, calipers)
 
 
 def load_rows_with_undecided(
@@ -69,7 +91,7 @@ def load_rows_with_undecided(
         captures = (*visit.captures, _as_accepted(database, record))
         by_day[record.day] = replace(visit, captures=captures)
     visits = [by_day[day] for day in sorted(by_day)]
-    return _build_rows(database, tag_id, visits, rows.tag_size_mm)
+    return _build_rows(database, tag_id, visits, rows.tag_size_mm, rows.calipers)
 
 
 def list_undecided(database: Database, block: EntryId, tag_id: int) -> tuple[CaptureRecord, ...]:
@@ -108,11 +130,13 @@ def list_undecided_views(
 
 
 def load_block_rows(database: Database, block: EntryId) -> tuple[ClusterRows, ...]:
-    """Load the rows of each cluster that has an accepted capture or a mark, ordered by tag."""
-    visits, size_mm = list_cluster_visits(database, block), get_tag_size_mm(database, block)
+    """Load the rows of each cluster that was measured or marked on any visit, ordered by tag."""
+    size_mm, calipers = get_tag_size_mm(database, block), list_caliper_visits(database, block)
+    by_tag = groupby(list_cluster_visits(database, block), key=lambda visit: visit.tag_id)
+    visits = {tag_id: tuple(each) for tag_id, each in by_tag}
     return tuple(
-        _build_rows(database, tag_id, tuple(counted), size_mm)
-        for tag_id, counted in groupby(visits, key=lambda visit: visit.tag_id)
+        _build_rows(database, tag_id, visits.get(tag_id, ()), size_mm, calipers.get(tag_id, ()))
+        for tag_id in sorted({*visits, *calipers})
     )
 
 
@@ -131,16 +155,50 @@ def compute_tracks(
 
     This takes 10 to 100 ms and imports SciPy, so screens must call it from a worker thread.
     """
+    if not any(visit.views for visit in visits):
+        return _number_tracks(rows, ())
     from fieldcam.growth.tracking import track_fruitlets
 
     # Manual matches override those implied by names. The baseline methods do not get the names,
     # which would make them perfect.
     by_name = rows.by_name if method is Association.GEOMETRY else ()
-    return track_fruitlets(visits, method, (*by_name, *rows.matches), size_rule)
+    tracks = track_fruitlets(visits, method, (*by_name, *rows.matches), size_rule)
+    return _number_tracks(rows, tracks)
+
+
+def _number_tracks(rows: ClusterRows, tracks: Sequence[Track]) -> tuple[Track, ...]:
+    """Apply the operator's numbers, and add the caliper visits of days without a capture."""
+    photographed = {visit.day for visit in rows.visits if visit.captures}
+    calipers = [visit for visit in rows.calipers if visit.day not in photographed]
+    numbered = renumber(tracks, rows.pinned, calipers)
+    return add_caliper_visits(numbered, calipers, (visit.day for visit in rows.visits))
+
+
+_track_cache: dict[ClusterRows, tuple[Track, ...]] = {}
+
+
+def load_tracks(database: Database, rows: ClusterRows) -> tuple[Track, ...]:
+    """Load a cluster's results and track them by geometry, caching the tracks in memory."""
+    if (tracks := _track_cache.get(rows)) is None:
+        if len(_track_cache) >= MAX_CACHED:
+            _track_cache.clear()
+        tracks = _track_cache[rows] = compute_tracks(rows, load_visits(database, rows))
+    return tracks
+
+
+def load_numbers(database: Database, block: EntryId, tag_id: int | None) -> FruitletNumbers:
+    """Return the numbers of a cluster's fruitlets in its accepted and undecided captures."""
+    if tag_id is None:
+        return {}
+    return get_numbers(load_tracks(database, load_rows_with_undecided(database, block, tag_id)))
 
 
 def _build_rows(
-    database: Database, tag_id: int, visits: Sequence[StoredVisit], size_mm: float
+    database: Database,
+    tag_id: int,
+    visits: Sequence[StoredVisit],
+    size_mm: float,
+    calipers: tuple[CaliperVisit, ...],
 ) -> ClusterRows:
     """Bundle a cluster's visits with its manual and name-based fruitlet matches.
 
@@ -148,7 +206,8 @@ def _build_rows(
     """
     results = [capture.result for visit in visits for capture in visit.captures]
     matches, by_name = list_match_annotations(database, results), match_by_name(database, results)
-    return ClusterRows(tag_id, tuple(visits), matches, by_name, size_mm)
+    pinned = list_pinned_numbers(database, results)
+    return ClusterRows(tag_id, tuple(visits), matches, by_name, size_mm, pinned, calipers)
 
 
 def _load_visit(database: Database, visit: StoredVisit, size_mm: float) -> ClusterVisit:

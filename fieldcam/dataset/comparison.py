@@ -7,21 +7,33 @@ from itertools import combinations, pairwise, product
 
 from sqlite_utils import Database
 
+from fieldcam.dataset.calipers import CaliperSheet, load_caliper_sheet
 from fieldcam.dataset.clusters import (
     ClusterRows,
     compute_tracks,
     list_undecided,
+    load_numbers,
     load_rows_with_undecided,
+    load_tracks,
     load_visits,
 )
 from fieldcam.dataset.history import choose_tag, list_block_tags
+from fieldcam.growth.numbering import get_numbers
 from fieldcam.growth.rates import NOISE, Growth, compute_growth, flag_growth, is_uncertain_match
 from fieldcam.growth.tracks import ClusterVisit, Track
 from fieldcam.session.view import build_displayed_capture, count_unexplained
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.measurements import StoredVisit
-from fieldcam.types import Answer, Ellipse, EntryId, FruitletRef, Presence, SizeSource
+from fieldcam.types import (
+    Answer,
+    Ellipse,
+    EntryId,
+    FruitletNumbers,
+    FruitletRef,
+    Presence,
+    SizeSource,
+)
 from fieldcam.types.state import DisplayedCapture, WalkState
 
 Pair = tuple[DisplayedCapture, DisplayedCapture]
@@ -70,12 +82,16 @@ def load_comparison(
         return replace(before, tags=tags, unexplained=unexplained)
     visits = load_visits(database, rows)
     results = {view.id: view.result for visit in visits for view in visit.views}
+    tracks = compute_tracks(rows, visits)
+    numbers = get_numbers(tracks)
     days = []
     for visit in rows.visits:
         records = [find_capture_record(database, capture.capture) for capture in visit.captures]
         days.append(
             [
-                build_displayed_capture(database, record, results[record.result.id])
+                build_displayed_capture(
+                    database, record.with_numbers(numbers), results[record.result.id]
+                )
                 for record in records
                 if record is not None and record.result is not None and record.result.id in results
             ]
@@ -84,7 +100,7 @@ def load_comparison(
         tags,
         rows,
         pair_captures([day for day in days if day]),
-        compute_tracks(rows, visits),
+        tracks,
         unexplained,
     )
 
@@ -107,6 +123,7 @@ def pair_captures(days: Sequence[Sequence[DisplayedCapture]]) -> tuple[tuple[Pai
 class FruitletGrowth:
     """The growth of one fruitlet in the current capture."""
 
+    number: int
     growth: Growth | None
     """None unless it has a size on both visits."""
     sd_mm: float | None
@@ -120,7 +137,6 @@ class MissingTrack:
     """A fruitlet that had not fallen by the last visit and is in no current capture."""
 
     number: int
-    """The track number, as on the Two days screen."""
     diameter_mm: float | None
     """The last known diameter."""
     presence: Presence
@@ -156,8 +172,7 @@ def load_last_visit(
     """
     if state.tag_id is None:
         return None
-    rows = load_rows_with_undecided(database, state.route.block, state.tag_id, since=state.day)
-    rows = replace(rows, visits=tuple(v for v in rows.visits if v.day <= state.day))
+    rows = _load_current_rows(database, state, state.tag_id)
     now = None if state.shown is None or state.shown.result is None else state.shown.record.result
     result_id = None if now is None else now.id
     if before is not None and before.rows == rows and before.result_id == result_id:
@@ -165,17 +180,51 @@ def load_last_visit(
     earlier = [visit for visit in rows.visits if visit.day < state.day and visit.captures]
     if not earlier:
         return None
-    found = LastVisit(state.tag_id, rows, _load_fullest_capture(database, earlier[-1]), result_id)
+    tracks = load_tracks(database, rows)
+    shown = _load_fullest_capture(database, earlier[-1]).with_numbers(get_numbers(tracks))
+    found = LastVisit(state.tag_id, rows, shown, result_id)
     today = rows.visits[-1]
     if result_id is None or result_id not in [capture.result for capture in today.captures]:
         return found
     visits = load_visits(database, rows)
-    tracks = compute_tracks(rows, visits)
     return replace(
         found,
         growth=dict(_iter_growth(tracks, (earlier[-1].day, today.day), result_id)),
         missing=tuple(_iter_missing(visits, tracks, today.day, result_id, dict(today.answers))),
     )
+
+
+def load_current_numbers(database: Database, state: WalkState) -> FruitletNumbers:
+    """Return the numbers of the current cluster's fruitlets, in today's and earlier captures."""
+    if state.tag_id is None:
+        return {}
+    return get_numbers(load_tracks(database, _load_current_rows(database, state, state.tag_id)))
+
+
+def load_numbered_capture(
+    database: Database, block: EntryId, capture: EntryId
+) -> DisplayedCapture | None:
+    """Load a capture for display with its fruitlets' numbers, or None if it does not exist."""
+    if (record := find_capture_record(database, capture)) is None:
+        return None
+    result = None if record.result is None else fetch_result(database, record.result.id)
+    record = record.with_numbers(load_numbers(database, block, record.tag_id))
+    return build_displayed_capture(database, record, result)
+
+
+def load_sheet_and_photo(
+    database: Database, block: EntryId, tag_id: int, day: date
+) -> tuple[CaliperSheet, DisplayedCapture | None]:
+    """Load a cluster's caliper sheet for a day, and the photo that shows its fruitlets, if any."""
+    sheet = load_caliper_sheet(database, block, tag_id, day)
+    photo = None if sheet.photo is None else load_numbered_capture(database, block, sheet.photo)
+    return sheet, photo
+
+
+def _load_current_rows(database: Database, state: WalkState, tag_id: int) -> ClusterRows:
+    """Load a cluster's rows up to the walk's day, including that day's undecided captures."""
+    rows = load_rows_with_undecided(database, state.route.block, tag_id, since=state.day)
+    return rows.until(state.day)
 
 
 def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCapture:
@@ -202,7 +251,10 @@ def _iter_growth(
         uncertain = wrong or is_uncertain_match(now.sighting)
         for ref in now.refs:
             if ref.result == result_id:
-                yield ref.fruitlet, FruitletGrowth(growth, now.sighting.sd_mm, uncertain)
+                yield (
+                    ref.fruitlet,
+                    FruitletGrowth(track.number, growth, now.sighting.sd_mm, uncertain),
+                )
 
 
 def _iter_missing(

@@ -1,17 +1,25 @@
-"""Loading of stored images, with PNG and JPEG decoded in a subprocess.
+"""Loading of stored images for display, with all work that needs OpenCV done in a subprocess.
 
-Decoding loads OpenCV, which the UI process must not.
+The UI process must not load OpenCV.
 """
 
 import os
 from functools import lru_cache
 from pathlib import Path
 
+import numpy as np
+import numpy.typing as npt
+
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
-from fieldcam.errors import ImageReadError
+from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw
 from fieldcam.store.folder import check_not_offloaded
-from fieldcam.types import ImageU8
+from fieldcam.types import ImageU8, PixelFormat, Region
+from fieldcam.types.images import BAYER_CELLS, as_rgb
+from fieldcam.types.state import DisplayedCapture
+
+SourcePixels = tuple[npt.NDArray[np.int16], npt.NDArray[np.int16]]
+"""The (H, W) columns and rows in a raw image."""
 
 TIMEOUT_S = 20.0
 """Decoding takes half a second on an idle machine."""
@@ -32,6 +40,72 @@ def load_stored_image(path: Path) -> ImageU8:
         return decode_raw(path.read_bytes(), path.name)
     path.stat()
     return _decode_in_subprocess(path)
+
+
+def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
+    """Return a region of a capture's rectified left image, to which its outlines refer.
+
+    The result is (h, w, 3) RGB at full resolution, and black outside the image. See
+    `load_stored_image` for the errors.
+    """
+    raw, pixel_format = load_stored_image(shown.left), shown.record.pixel_format
+    whole = Region.whole(raw.shape[1], raw.shape[0])
+    found, inside = np.zeros((region.height, region.width, 3), np.uint8), region.intersect(whole)
+    if not (inside.width and inside.height):
+        return found
+    file = shown.calibration
+    sources = None if file is None else _load_source_pixels(file, whole.width, whole.height)
+    if sources is None:
+        found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)
+        return found
+    x, y = (each[inside.slices] for each in sources)
+    needed = Region(int(x.min()), int(y.min()), int(x.max()) + 1, int(y.max()) + 1)
+    found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, needed)[
+        y - needed.y0, x - needed.x0
+    ]
+    return found
+
+
+def demosaic_region(raw: ImageU8, pixel_format: PixelFormat, region: Region) -> ImageU8:
+    """Convert a region of a raw image to (h, w, 3) RGB, interpolating a Bayer image bilinearly."""
+    if raw.ndim == 3 or pixel_format not in BAYER_CELLS:
+        return as_rgb(raw[region.slices])
+    # Mirroring at the border keeps the color pattern.
+    padded = np.pad(raw, 1, "reflect")[region.y0 : region.y1 + 2, region.x0 : region.x1 + 2]
+    red, green, other_green, blue = BAYER_CELLS[pixel_format]
+    channels = []
+    for cells in ((red,), (green, other_green), (blue,)):
+        plane = np.zeros(padded.shape, np.uint16)
+        for row, column in cells:
+            at = np.s_[(row - region.y0 + 1) % 2 :: 2, (column - region.x0 + 1) % 2 :: 2]
+            plane[at] = padded[at]
+        plane = plane[:-2] + 2 * plane[1:-1] + plane[2:]
+        channels.append((plane[:, :-2] + 2 * plane[:, 1:-1] + plane[:, 2:]) // (4 * len(cells)))
+    return np.stack(channels, axis=2).astype(np.uint8)
+
+
+@lru_cache(maxsize=2)
+def _load_source_pixels(calibration: Path, width: int, height: int) -> SourcePixels | None:
+    """Return the raw pixel of each rectified one, or None if the images are already rectified."""
+    try:
+        return run_task(_compute_source_pixels, calibration, width, height, timeout_s=TIMEOUT_S)
+    except (TimeoutError, SubprocessExitedError) as error:
+        raise ImageReadError(f"Cannot load the calibration {calibration.name}.") from error
+
+
+def _compute_source_pixels(calibration: Path, width: int, height: int) -> SourcePixels | None:
+    """Lower this process's priority and round the left camera's rectification maps."""
+    os.nice(NICENESS)
+    from fieldcam.calibration.rectification import load_calibrated_camera
+
+    try:
+        rectifier = load_calibrated_camera(calibration, (width, height)).rectifier
+    except FieldcamError:
+        return None  # The raw image is still worth showing.
+    if rectifier is None or rectifier.rig.size_px != (width, height):
+        return None
+    x, y = (np.rint(each) for each in rectifier.left_maps)
+    return x.clip(0, width - 1).astype(np.int16), y.clip(0, height - 1).astype(np.int16)
 
 
 @lru_cache(maxsize=2)

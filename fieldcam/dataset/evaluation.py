@@ -6,6 +6,7 @@ from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.dataset.calipers import load_caliper_record, name_sizes
 from fieldcam.dataset.clusters import load_block_rows, load_visits
 from fieldcam.errors import InputError
 from fieldcam.growth.agreement import MIN_CLUSTERS
@@ -30,7 +31,8 @@ from fieldcam.report.evaluation_notes import (
 )
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.store.queries.blocks import list_visits
-from fieldcam.store.queries.measurements import list_caliper_sizes, list_named_fruitlets
+from fieldcam.store.queries.calipers import list_caliper_sizes
+from fieldcam.store.queries.measurements import list_named_fruitlets
 from fieldcam.store.queries.walks import compute_visit_times
 from fieldcam.store.read_only import ReadOnlyStore
 from fieldcam.types import BlockRecord, BlockSummary, DataKind, EntryId, FruitletRef, is_pause
@@ -44,21 +46,23 @@ Reanalyzer = Callable[[Iterable[NamedCluster], int], Iterable[NamedCluster]]
 def evaluate_block(
     store: ReadOnlyStore,
     block: BlockSummary,
-    table: CaliperTable,
+    table: CaliperTable | None = None,
     by_sgbm: Reanalyzer | None = None,
 ) -> Evaluation:
     """Compare a block's sizes and forecasts with a caliper table, and report its timing.
 
-    `by_sgbm` reanalyzes the captures with SGBM stereo, as in the paper.
+    Without `table`, the caliper sizes that were entered in the app are used. `by_sgbm` reanalyzes
+    the captures with SGBM stereo, as in the paper.
 
     Raises:
         InputError: If the camera and the calipers have no fruit in common.
     """
-    typos = find_typos(table.record)
     database = store.database
+    table = table or _load_entered_table(database, block)
+    typos = find_typos(table.record)
     calipers = replace(without_typos(table.record, typos), name=block.name)
     days = [v.day for v in list_visits(database, block.id) if v.accepted]
-    photographed = frozenset(rows.tag_id for rows in load_block_rows(database, block.id))
+    photographed = frozenset(r.tag_id for r in load_block_rows(database, block.id) if r.visits)
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
     forecasts = _Forecasts(calipers, days, photographed & measured)
     clusters = iter_named_clusters(database, block.id)
@@ -96,6 +100,17 @@ def evaluate_block(
         tuple(note for note in notes if note),
         refused,
     )
+
+
+def _load_entered_table(database: Database, block: BlockSummary) -> CaliperTable:
+    """Return the caliper sizes that were entered in the app, or raise InputError if none were."""
+    record = load_caliper_record(database, block.id)
+    if not record.fruitlets:
+        raise InputError(
+            f"No caliper sizes were entered for block {block.name}.",
+            "Enter them on the app's Calipers screen, or name a table with --calipers.",
+        )
+    return CaliperTable(record, (), named=True, alternatives={}, cells=name_sizes(record))
 
 
 class _Forecasts:
@@ -140,8 +155,9 @@ def iter_named_clusters(database: Database, block: EntryId) -> Iterator[NamedClu
     for each in list_named_fruitlets(database, block):
         names.setdefault(each.tag_id, {})[FruitletRef(each.result, each.fruitlet)] = each.fruit
     for rows in load_block_rows(database, block):
-        found = names.get(rows.tag_id, {})
-        yield NamedCluster(rows.tag_id, load_visits(database, rows), found, rows.matches)
+        if rows.visits:
+            found = names.get(rows.tag_id, {})
+            yield NamedCluster(rows.tag_id, load_visits(database, rows), found, rows.matches)
 
 
 def _describe_entered_sizes(database: Database, block: EntryId, table: BlockRecord) -> str:

@@ -5,9 +5,11 @@ from dataclasses import replace
 
 from sqlite_utils import Database
 
+from fieldcam.dataset.clusters import load_numbers
 from fieldcam.io.block_tables import BlockRows, TableRow
 from fieldcam.store.captures import fetch_packed_result, fetch_result
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
+from fieldcam.store.queries.calipers import list_caliper_sizes, list_caliper_visits
 from fieldcam.store.queries.history import (
     list_annotations,
     list_capture_rows,
@@ -15,16 +17,18 @@ from fieldcam.store.queries.history import (
     list_other_notes,
     list_visit_captures,
 )
-from fieldcam.store.queries.measurements import get_fruit_names, list_caliper_sizes
+from fieldcam.store.queries.measurements import get_fruit_names
 from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
 from fieldcam.types.images import ColorRatio
 from fieldcam.types.serialization import ResultSchema
 
 
 def list_block_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
-    """Return all captures of a block in date order."""
-    found = (list_visit_captures(database, visit.id) for visit in list_visits(database, block))
-    return tuple(record for records in found for record in records)
+    """Return all captures of a block in date order, with the numbers of their fruitlets."""
+    visits = list_visits(database, block)
+    records = [record for visit in visits for record in list_visit_captures(database, visit.id)]
+    numbers = {tag: load_numbers(database, block, tag) for tag in {each.tag_id for each in records}}
+    return tuple(record.with_numbers(numbers[record.tag_id]) for record in records)
 
 
 def list_accepted_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
@@ -67,7 +71,7 @@ def iter_fruitlet_rows(
     records: Sequence[CaptureRecord],
     colors: ColorLookup,
 ) -> Iterator[TableRow]:
-    """Yield a table row for each fruitlet in these captures and each unseen one."""
+    """Yield a table row for each fruitlet in these captures, unseen, or measured with calipers."""
     builder = _make_row_builder(database, block)
     for record in records:
         if record.result is None:
@@ -80,6 +84,11 @@ def iter_fruitlet_rows(
     for tag_id in builder.tags(records):
         for mark in list_cluster_marks(database, block.id, tag_id):
             yield from builder.mark_rows(tag_id, days[mark.visit], mark)
+    photographed = {(each.tag_id, each.day) for each in records if each.action is Action.ACCEPT}
+    for tag_id, visits in list_caliper_visits(database, block.id).items():
+        for visit in visits:
+            if (tag_id, visit.day) not in photographed:
+                yield from builder.caliper_rows(tag_id, visit)
 
 
 def iter_annotation_rows(
@@ -88,7 +97,8 @@ def iter_annotation_rows(
     """Yield a table row for each active annotation on a block's clusters, captures and visits."""
     builder = _make_row_builder(database, block)
     for tag_id in builder.tags(records):
-        for annotation in list_annotations(database, block.id, tag_id):
+        numbers = load_numbers(database, block.id, tag_id)
+        for annotation in list_annotations(database, block.id, tag_id, numbers):
             yield builder.annotation_row(tag_id, annotation)
     for note in list_other_notes(database, block.id):
         yield builder.annotation_row(None, note)

@@ -19,6 +19,7 @@ from sqlite_utils import Database
 
 import fieldcam.growth
 from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam.dataset.calipers import name_sizes
 from fieldcam.dataset.clusters import (
     ClusterRows,
     compute_tracks,
@@ -33,6 +34,7 @@ from fieldcam.growth.report import (
     GrowthReport,
     UntaggedReport,
     compute_growth_report,
+    compute_table_report,
     compute_untagged_report,
 )
 from fieldcam.growth.tracks import (
@@ -56,7 +58,7 @@ from fieldcam.store.queries.blocks import (
 from fieldcam.store.queries.captures import count_analyzed_differently
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
-from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId
+from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId, SizeSource
 
 COMPARED = (Association.GEOMETRY, Association.SIZE_ORDER)
 """The app's association method, and the one that serves as a cross-check."""
@@ -186,14 +188,12 @@ def build_block_report(
     Raises:
         InputError: If the requested visits do not exist or nothing grew between them.
     """
-    return compute_growth_report(
-        load_block_record(database, block, known, method),
-        load_block_record(database, block, known, Association.SIZE_ORDER),
-        between,
-        load_crop_plan(database, block),
-        list_sprays(database, block),
-        today,
-    )
+    record = load_block_record(database, block, known, method)
+    plan, sprays = load_crop_plan(database, block), list_sprays(database, block)
+    if record.source is SizeSource.CALIPERS:
+        return compute_table_report(record, {}, name_sizes(record), between, plan, sprays, today)
+    by_size_order = load_block_record(database, block, known, Association.SIZE_ORDER)
+    return compute_growth_report(record, by_size_order, between, plan, sprays, today)
 
 
 def load_block_record(

@@ -7,21 +7,21 @@ behind it.
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
-from itertools import groupby
 
 from sqlite_utils import Database
 
 from fieldcam.dataset.clusters import (
     ClusterRows,
-    compute_tracks,
     load_block_rows,
     load_cluster_rows,
-    load_visits,
+    load_numbers,
+    load_tracks,
 )
 from fieldcam.growth.agreement import Agreement, compute_agreement
 from fieldcam.session.view import build_displayed_capture
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import list_visits
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import (
     list_annotations,
     list_captured_tags,
@@ -31,7 +31,6 @@ from fieldcam.store.queries.history import (
 )
 from fieldcam.store.queries.measurements import (
     NamedFruitlet,
-    list_caliper_sizes,
     list_named_fruitlets,
     pair_measurements,
 )
@@ -49,8 +48,6 @@ from fieldcam.types import (
     VisitTimes,
 )
 from fieldcam.types.state import DisplayedCapture, WalkState
-
-MAX_CACHED = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +88,7 @@ class BlockDay:
 
 
 def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
-    """Return the visits on which a cluster has captures or marks, in date order."""
+    """Return the visits on which a cluster has captures, marks or caliper sizes, in date order."""
     captures: dict[EntryId | None, list[CaptureRecord]] = {}
     for record in list_cluster_captures(database, block, tag_id):
         captures.setdefault(record.visit, []).append(record)
@@ -100,7 +97,7 @@ def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[
     found = []
     for visit in list_visits(database, block):
         here = tuple(mark for mark in marks if mark.visit == visit.id)
-        if visit.id in captures or here:
+        if visit.id in captures or here or any(each.day == visit.day for each in rows.calipers):
             taken = tuple(captures.get(visit.id, ()))
             counted = _select_counted(rows, visit.day, taken)
             shown = _collect_sizes(database, rows, visit.day, counted)
@@ -109,9 +106,9 @@ def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[
 
 
 def load_block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
-    """Return a block's visits that have captures, in date order."""
+    """Return a block's visits that have captures or caliper sizes, in date order."""
     rows = {each.tag_id: each for each in load_block_rows(database, block)}
-    taken = (visit for visit in list_visits(database, block) if visit.captures)
+    taken = (visit for visit in list_visits(database, block) if visit.captures or visit.calipered)
     return tuple(_build_block_day(database, visit.id, visit.day, rows) for visit in taken)
 
 
@@ -120,20 +117,20 @@ def _build_block_day(
 ) -> BlockDay:
     """Summarize one visit to a block: its fruitlet sizes and the states of its clusters."""
     captures = list_visit_captures(database, visit)
-    by_tag = groupby(sorted(captures, key=_get_sort_tag), key=_get_sort_tag)
+    stops = load_route(database, visit).stops
+    calipered = {stop.tag_id for stop in stops if stop.is_calipered}
+    accepted = {each.tag_id for each in captures if each.action is Action.ACCEPT} | calipered
     sizes: list[float] = []
-    for tag_id, taken in by_tag:
-        if tag_id in rows:
-            counted = _select_counted(rows[tag_id], day, tuple(taken))
-            sizes += _collect_sizes(database, rows[tag_id], day, counted)[1]
-    states = [stop.state for stop in load_route(database, visit).stops]
+    for tag_id in rows.keys() & accepted:
+        counted = _select_counted(rows[tag_id], day, captures)
+        sizes += _collect_sizes(database, rows[tag_id], day, counted)[1]
     return BlockDay(
         visit=visit,
         day=day,
         sizes_mm=tuple(sorted(sizes)),
-        accepted=len({p.tag_id for p in captures if p.action is Action.ACCEPT} - {None}),
+        accepted=len(accepted - {None}),
         retaken=len(find_retaken_captures(database, visit)),
-        skipped=states.count(ClusterState.SKIPPED),
+        skipped=sum(stop.state is ClusterState.SKIPPED for stop in stops),
         unanalyzed=sum(p.result is None and p.action is not Action.DISCARD for p in captures),
         times=compute_visit_times(database, visit),
     )
@@ -158,46 +155,25 @@ def _collect_sizes(
     tracking, as in the growth model.
     """
     results = [capture.result for capture in counted if capture.result is not None]
+    calipers = next((visit for visit in rows.calipers if visit.day == day), None)
+    if calipers is not None and not results:
+        entered = (seen.diameter_mm for _, seen in calipers.sightings)
+        sizes_mm = tuple(sorted(size_mm for size_mm in entered if size_mm is not None))
+        return len(sizes_mm), sizes_mm
     if len(results) < 2:
         living = sum(result.living for result in results)
         return living, tuple(size for result in results for size in result.sizes_mm)
     by_hand = max((result.by_hand_mm for result in results), key=len)
-    sizes = _track_sizes(database, rows)[day]
+    tracks = load_tracks(database, rows)
+    sizes = _get_living_sizes(track.visits[day].sighting for track in tracks if day in track.visits)
     sized = [size for size in (*sizes, *by_hand) if size is not None]
     return len(sizes) + len(by_hand), tuple(sorted(sized))
-
-
-_size_cache: dict[ClusterRows, Mapping[date, Sequence[float | None]]] = {}
-"""A cache, since rows are immutable and tracking is slow."""
-
-
-def _track_sizes(database: Database, rows: ClusterRows) -> Mapping[date, Sequence[float | None]]:
-    """Track a cluster and return, by day, the diameters in mm of the fruitlets seen.
-
-    A fruitlet that was seen but not sized gives None. Results are cached in memory.
-    """
-    if rows not in _size_cache:
-        if len(_size_cache) >= MAX_CACHED:
-            _size_cache.clear()
-        tracks = compute_tracks(rows, load_visits(database, rows))
-        _size_cache[rows] = {
-            visit.day: _get_living_sizes(
-                track.visits[visit.day].sighting for track in tracks if visit.day in track.visits
-            )
-            for visit in rows.visits
-        }
-    return _size_cache[rows]
 
 
 def _get_living_sizes(sightings: Iterable[Sighting]) -> list[float | None]:
     """Return the diameter in mm of each fruitlet that was seen, or None if it is unsized."""
     here = (Presence.SIZED, Presence.SEEN)
     return [each.diameter_mm for each in sightings if each.presence in here]
-
-
-def _get_sort_tag(record: CaptureRecord) -> int:
-    """Return a capture's tag ID as a sort key, using -1 for no tag."""
-    return -1 if record.tag_id is None else record.tag_id
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,6 +219,7 @@ def load_history(
     if tag_id is None:
         return ClusterHistory()
     days = load_cluster_days(database, block, tag_id)
+    numbers = load_numbers(database, block, tag_id)
     shown = _load_displayed(database, days, capture)
     sizes, named = list_caliper_sizes(database, block), list_named_fruitlets(database, block)
     result = None if shown is None else shown.record.result
@@ -251,8 +228,8 @@ def load_history(
         tag_id,
         tags,
         days,
-        list_annotations(database, block, tag_id),
-        shown,
+        list_annotations(database, block, tag_id, numbers),
+        shown and shown.with_numbers(numbers),
         {} if result is None else _collect_names(result.id, sizes, named),
         compute_agreement([p.camera_mm for p in pairs], [p.calipers_mm for p in pairs]),
     )

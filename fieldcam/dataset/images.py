@@ -11,6 +11,7 @@ from sqlite_utils import Database
 from fieldcam.calibration.rectification import CalibratedCamera, demosaic_pair, load_cached_camera
 from fieldcam.dataset.forecast import CachedCluster
 from fieldcam.errors import CalibrationError, ImageReadError, StorageError
+from fieldcam.growth.numbering import get_numbers
 from fieldcam.growth.tracks import TrackedCluster
 from fieldcam.report.overlay import render_thumbnail
 from fieldcam.store.calibrations import find_current_calibration
@@ -22,6 +23,7 @@ from fieldcam.types import (
     Calibration,
     EntryId,
     Fruitlet,
+    FruitletRef,
     ImageU8,
     SavedCapture,
     StereoPair,
@@ -122,14 +124,9 @@ def _number_fruitlets(
     result: AnalysisResult, capture: AcceptedCapture, tracked: TrackedCluster
 ) -> dict[str, Fruitlet]:
     """Return a capture's tracked fruitlets, keyed by their track number as text."""
-    numbers = {
-        ref.fruitlet: str(track.number)
-        for track in tracked.tracks
-        for visit in track.visits.values()
-        for ref in visit.refs
-        if ref.result == capture.result
-    }
-    return {numbers[f.id]: f for f in result.fruitlets if f.id in numbers}
+    numbers = get_numbers(tracked.tracks)
+    refs = {FruitletRef(capture.result, each.id): each for each in result.fruitlets}
+    return {str(numbers[ref]): each for ref, each in refs.items() if ref in numbers}
 
 
 def measure_fruit_colors(

@@ -7,7 +7,8 @@ from statistics import median
 
 from fieldcam.growth import untagged, warnings
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
-from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT, GrowthFlag
+from fieldcam.growth.intervals import visits_between
+from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT, GrowthFlag, find_endpoints
 from fieldcam.growth.recommendation import MAX_NOT_SEEN, MIN_START_MM, SPRAY_ACTS_AFTER_DAYS
 from fieldcam.growth.typos import SizeKey, Typo
 from fieldcam.growth.untagged import MIN_WALK_GAP_DAYS, SizeForecast
@@ -211,6 +212,19 @@ def _warn_missing_data(forecast: Forecast) -> Iterator[ForecastWarning]:
     yield from capture_warnings(forecast.block)
     if forecast.block.analyzed_differently:
         yield warnings.AnalyzedDifferently(forecast.block.analyzed_differently)
+    if mixed := {
+        each.fruitlet.tag_id for each in forecast.fruitlets if _mixes_instruments(each, forecast)
+    }:
+        yield warnings.MixedInstruments(len(mixed))
+
+
+def _mixes_instruments(each: FruitletForecast, forecast: Forecast) -> bool:
+    """Return whether a fruitlet's growth rate compares a camera size with a caliper size."""
+    block = forecast.block
+    if each.growth is None or not block.by_other_source:
+        return False
+    ends = find_endpoints(each.fruitlet, visits_between(block, forecast.start, forecast.end))
+    return len({(each.fruitlet.tag_id, end[0]) in block.by_other_source for end in ends if end}) > 1
 
 
 def capture_warnings(block: BlockRecord) -> Iterator[ForecastWarning]:

@@ -71,10 +71,15 @@ def _group_fruitlets(captures: Sequence[PreparedView], odds: ByPair) -> list[Poi
     return sorted(found, key=lambda indices: _appearance_key(captures, indices))
 
 
-def _appearance_key(captures: Sequence[PreparedView], indices: PointIndices) -> tuple[int, float]:
-    """Return a key that sorts fruitlets by first visit seen, then by decreasing size."""
+def _appearance_key(captures: Sequence[PreparedView], indices: PointIndices) -> tuple[float, ...]:
+    """Return a key that sorts fruitlets by the first capture, then by decreasing size.
+
+    Fruitlets that the operator added come last in their capture, in the order of adding, so that
+    neither they nor a second view change the numbers on the screen.
+    """
     first = min(indices)
-    return captures[first].visit, -(captures[first].points.seen[indices[first]].diameter_mm or 0.0)
+    seen = captures[first].points.seen[indices[first]]
+    return first, seen.ref.fruitlet if seen.is_manual else -(seen.diameter_mm or 0.0)
 
 
 def _zero_fall_probabilities(

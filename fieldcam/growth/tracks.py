@@ -1,6 +1,7 @@
 """The inputs and outputs of tracking: a cluster's views, 3D fruitlets and tracks."""
 
 import math
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import date
@@ -101,6 +102,8 @@ class SeenFruitlet:
     center_mm: tuple[float, float, float]
     """The fruitlet's center in the camera frame of its capture."""
     cloud_mm: Points
+    is_manual: bool = False
+    """Whether the operator pointed at it."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -142,6 +145,7 @@ class TrackedVisit:
     """The fruitlet in each of the visit's captures that shows it."""
     by_hand: bool = False
     """Whether the operator made or confirmed the match."""
+    source: SizeSource = SizeSource.CAMERA
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,7 +153,7 @@ class Track:
     """One fruitlet of a cluster, tracked across visits."""
 
     number: int
-    """1, 2, ... in order of first appearance, and then by decreasing size."""
+    """The fruitlet's name on all screens and reports. See `fieldcam.growth.numbering`."""
     visits: dict[date, TrackedVisit]
     """An entry for every visit of the cluster since the fruitlet first appeared."""
 
@@ -237,6 +241,7 @@ def _make_seen_fruitlet(
         fruitlet.sd_mm,
         center,
         fruitlet.cloud_mm,
+        Flag.MANUAL in fruitlet.flags,
     )
 
 
@@ -260,7 +265,7 @@ class TrackedCluster:
 
     tag_id: int
     days: tuple[date, ...]
-    """The days on which the cluster was photographed or marked."""
+    """The days on which the cluster was photographed, marked or measured with calipers."""
     tracks: tuple[Track, ...]
 
 
@@ -268,27 +273,30 @@ def make_tracked_cluster(
     tag_id: int, visits: Sequence[ClusterVisit], tracks: Sequence[Track]
 ) -> TrackedCluster:
     """Build a tracked cluster, dropping the visits' results to save memory."""
-    return TrackedCluster(tag_id, tuple(v.day for v in visits), tuple(tracks))
+    days = {visit.day for visit in visits}.union(*(track.visits for track in tracks))
+    return TrackedCluster(tag_id, tuple(sorted(days)), tuple(tracks))
 
 
 def build_block_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRecord:
-    """Convert tracked clusters to growth model input, naming fruitlets 1, 2, ... in each."""
+    """Convert tracked clusters to growth model input, naming fruitlets by their numbers.
+
+    The block's source is the instrument that measured most of its clusters.
+    """
     fruitlets: list[FruitletRecord] = []
-    visited: dict[date, set[int]] = {}
+    sources: dict[tuple[int, date], SizeSource] = {}
     for cluster in clusters:
-        for day in cluster.days:
-            visited.setdefault(day, set()).add(cluster.tag_id)
-        fruitlets += [_track_to_record(cluster.tag_id, track) for track in cluster.tracks]
+        sources |= {(cluster.tag_id, day): SizeSource.CAMERA for day in cluster.days}
+        for track in cluster.tracks:
+            sources |= {(cluster.tag_id, day): each.source for day, each in track.visits.items()}
+            sightings = {day: each.sighting for day, each in track.visits.items()}
+            fruitlets.append(FruitletRecord(cluster.tag_id, str(track.number), sightings))
+    days, counts = sorted({day for _, day in sources}), Counter(sources.values())
+    source = max(SizeSource, key=counts.__getitem__)
     return BlockRecord(
         name,
-        SizeSource.CAMERA,
-        tuple(sorted(visited)),
-        {day: frozenset(tags) for day, tags in sorted(visited.items())},
+        source,
+        tuple(days),
+        {day: frozenset(tag for tag, on in sources if on == day) for day in days},
         tuple(fruitlets),
+        by_other_source=frozenset(key for key, each in sources.items() if each is not source),
     )
-
-
-def _track_to_record(tag_id: int, track: Track) -> FruitletRecord:
-    """Convert a tracked fruitlet to the growth model's record of sightings by day."""
-    sightings = {day: visit.sighting for day, visit in track.visits.items()}
-    return FruitletRecord(tag_id, str(track.number), sightings)

@@ -179,6 +179,14 @@ class AnalyzedDifferently:
 
 
 @dataclass(frozen=True, slots=True)
+class MixedInstruments:
+    """Some growth rates compare a camera size with a caliper size."""
+
+    code: ClassVar[str] = "mixed_instruments"
+    clusters: int
+
+
+@dataclass(frozen=True, slots=True)
 class CorruptResults:
     """Stored results failed verification and are excluded."""
 
@@ -187,7 +195,9 @@ class CorruptResults:
     """The store's own message, which names the results."""
 
 
-CaptureWarning = UnanalyzedCaptures | UndecidedCaptures | AnalyzedDifferently | CorruptResults
+CaptureWarning = (
+    UnanalyzedCaptures | UndecidedCaptures | AnalyzedDifferently | MixedInstruments | CorruptResults
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,13 +7,16 @@ from typing import Any
 
 from fieldcam.io.output import round_optional
 from fieldcam.types import (
+    Action,
     ActiveAnnotation,
     BlockSummary,
+    CaliperVisit,
     CaptureRecord,
     ClusterMark,
     FruitletSummary,
     MarkKind,
     Position,
+    Presence,
     SizeSource,
     is_untagged,
 )
@@ -24,7 +27,8 @@ FRUITLET_COLUMNS = (
     "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
     "latitude_deg", "longitude_deg", "accuracy_m",
     "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "corrected", "notes",
-    "fruitlet", "fruit", "in_target", "marks", "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
+    "fruitlet", "detection", "fruit", "in_target", "marks",
+    "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
     "flags", "visible_fraction", "score", "range_mm", "red_over_green", "red_over_green_spread",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
     "capture", "result", "left_file", "right_file", "without_tag",
@@ -91,7 +95,8 @@ class BlockRows:
         for seen in record.result.fruitlets:
             fruit = (names or {}).get(seen.id, "")
             yield cells | {
-                "fruitlet": record.result.letter(seen.id),
+                "fruitlet": seen.number,
+                "detection": seen.id,
                 "fruit": fruit,
                 "calipers_mm": self.calipers_mm.get((record.tag_id, record.day, fruit)),
                 **_fruitlet_cells(seen, detected[seen.id]),
@@ -106,6 +111,21 @@ class BlockRows:
         """Yield a row for each marked fruitlet that none of the visit's captures shows."""
         for _ in range(mark.count):
             yield self._cluster_cells(tag_id, day) | {"in_target": True, "marks": mark.mark}
+
+    def caliper_rows(self, tag_id: int, visit: CaliperVisit) -> Iterator[TableRow]:
+        """Yield a row for each fruitlet of a cluster that was measured with calipers only."""
+        marks = {Presence.FALLEN: MarkKind.FALLEN, Presence.NOT_SEEN: MarkKind.HIDDEN}
+        for number, seen in visit.sightings:
+            yield self._cluster_cells(tag_id, visit.day) | {
+                "decision": Action.ACCEPT,
+                "fruitlet": number,
+                "fruit": str(number),
+                "in_target": True,
+                "marks": marks.get(seen.presence),
+                "diameter_mm": seen.diameter_mm,
+                "calipers_mm": seen.diameter_mm,
+                "measured_by": None if seen.diameter_mm is None else SizeSource.CALIPERS,
+            }
 
     def annotation_row(self, tag_id: int | None, annotation: ActiveAnnotation) -> TableRow:
         """Return the row of an annotation. `tag_id` is None if it is about a visit."""

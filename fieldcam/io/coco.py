@@ -14,7 +14,7 @@ import numpy as np
 from fieldcam import __version__
 from fieldcam.io.images import encode_png
 from fieldcam.io.output import Json, round_optional
-from fieldcam.types import Fruitlet, ImageU8, Mask, ReviewedCapture
+from fieldcam.types import Flag, Fruitlet, ImageU8, Mask, ReviewedCapture
 
 ANNOTATIONS = "annotations/instances_default.json"
 IMAGES = "images/default"
@@ -90,11 +90,12 @@ def _annotations(capture: ReviewedCapture) -> Iterator[Json]:
 
 
 def _fruitlet_attributes(capture: ReviewedCapture, fruitlet: Fruitlet) -> Json:
-    """Return a fruitlet's letter, name, target membership, diameter and score for COCO."""
+    """Return a fruitlet's number, name, target membership, diameter and score for COCO."""
     return {
-        "fruitlet": capture.letter(fruitlet.id),
+        "fruitlet": capture.record.get_number(fruitlet.id),
         "fruit": capture.names.get(fruitlet.id, ""),
         "in_target": fruitlet.in_target,
+        "manual": Flag.MANUAL in fruitlet.flags,
         "diameter_mm": round_optional(fruitlet.diameter_mm, 2),
         "score": round_optional(fruitlet.score, 3),
     }

@@ -77,4 +77,6 @@ def _comments(capture: ReviewedCapture) -> Iterator[str]:
         size = "not sized" if each.diameter_mm is None else f"{each.diameter_mm:.2f} mm"
         name = f" ({capture.names[each.id]!a})" if each.id in capture.names else ""
         where = "target" if each.in_target else "other cluster"
-        yield f"fruitlet {each.id} is {capture.letter(each.id)}{name}: {size}, {where}"
+        number = record.get_number(each.id)
+        tracked = "not tracked" if number is None else f"number {number}"
+        yield f"fruitlet {each.id} is {tracked}{name}: {size}, {where}"

@@ -62,6 +62,10 @@ _SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
         "Photos were analyzed in different ways.",
         "Run `fieldcam reprocess --use`.",
     ),
+    warnings.MixedInstruments: (
+        "Camera and caliper sizes are mixed.",
+        "Use the same instrument on both visits.",
+    ),
     warnings.CorruptResults: ("Some results are corrupted.", "Run `fieldcam recover`."),
     warnings.OddReference: (
         "The growth rates are implausible.",
@@ -269,6 +273,12 @@ def _format_capture_warning(warning: warnings.CaptureWarning) -> str:
                 f"A different network or method was used for {format_count(captures, 'photo')}, so"
                 " sizes may differ by more than the fruitlets grew. Run `fieldcam reprocess --use`"
                 " to analyze all photos the same way."
+            )
+        case warnings.MixedInstruments(clusters):
+            return (
+                f"The growth of {format_count(clusters, 'cluster')} compares a camera size with a"
+                " caliper size. The two can differ by a few tenths of a millimeter, which counts"
+                " as growth. Use the same instrument on both visits."
             )
         case warnings.CorruptResults(summary):
             return f"{summary} Run `fieldcam recover` to analyze their captures again."

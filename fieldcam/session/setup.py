@@ -32,8 +32,8 @@ from fieldcam.store.queries.blocks import (
     list_sprays,
     list_visits,
 )
+from fieldcam.store.queries.calipers import get_entered_sizes, list_caliper_entries
 from fieldcam.store.queries.captures import get_row
-from fieldcam.store.queries.measurements import get_entered_sizes
 from fieldcam.store.queries.walks import (
     find_last_operator,
     is_planned,
@@ -242,14 +242,20 @@ class WalkSetup:
         self._store.append(*new)
         return f"The block has {format_count(count, 'tree')}."
 
-    def set_setting(self, name: Setting, value: float | None, tree: EntryId | None = None) -> str:
+    def set_setting(
+        self,
+        name: Setting,
+        value: float | None,
+        tree: EntryId | None = None,
+        confirmed: bool = False,
+    ) -> str:
         """Store a number for the block or one of its trees. None marks it as unknown.
 
         Raises:
-            SetupConfirmationError: If the value is outside its plausible range.
+            SetupConfirmationError: If the value is outside its plausible range and not `confirmed`.
         """
         write = partial(self._write_setting, name, value, tree)
-        if warning := format_setting_warning(name, value or None):
+        if not confirmed and (warning := format_setting_warning(name, value or None)):
             raise SetupConfirmationError(warning, write)
         return write()
 
@@ -367,7 +373,10 @@ class WalkSetup:
     def _correct_day(self, visit: EntryId, before: date, day: date, reason: str | None) -> None:
         """Write the rows that move a visit and its caliper sizes from `before` to `day`."""
         typed = get_entered_sizes(self._store.database, visit, before)
-        rows = [replace(size, day=day) for size in typed.values()]
+        # A size that a later "fallen" superseded must not become the latest entry again.
+        entries = list_caliper_entries(self._store.database, self._require_block())
+        absent = {(e.tag_id, e.fruit) for e in entries if e.day == before and e.answer is not None}
+        rows = [replace(s, day=day) for s in typed.values() if (s.tag_id, s.fruit) not in absent]
         self._store.append(VisitDay(visit, day), *rows, *map(Undo, typed), why=reason)
 
     def _get_visit_days(self) -> tuple[date, ...]:

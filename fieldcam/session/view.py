@@ -1,12 +1,16 @@
 """The state and summary of a walk, as read from the store."""
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.errors import StorageError
+from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.captures import fetch_result
+from fieldcam.store.connection import get_database_path
 from fieldcam.store.folder import get_objects
 from fieldcam.store.journal import get_change_token
 from fieldcam.store.queries.blocks import get_trees, list_visits
@@ -59,7 +63,7 @@ def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
     marks = count_unseen_fruitlets(database, route.visit)
     captures = list_visit_captures(database, route.visit)
     accepted = [record for record in captures if record.action is Action.ACCEPT]
-    others = (v for v in list_visits(database, route.block) if v.id != route.visit and v.accepted)
+    others = (v for v in list_visits(database, route.block) if v.id != route.visit)
     return WalkSummary(
         taken=route.taken,
         retaken=len(find_retaken_captures(database, route.visit)),
@@ -73,7 +77,7 @@ def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
                 if record.tag_id is not None and _is_overridden(record)
             )
         ),
-        visited_before=any(others),
+        visited_before=any(v.accepted or v.calipered for v in others),
     )
 
 
@@ -259,9 +263,14 @@ def build_displayed_capture(
 ) -> DisplayedCapture:
     """Combine a capture and its full result for display."""
     objects = get_objects(database)
-    return DisplayedCapture(
-        record, objects.path(record.left_file), objects.path(record.right_file), result
-    )
+    left, right = objects.path(record.left_file), objects.path(record.right_file)
+    calibration = None
+    if record.calibration is not None:
+        calibration = objects.path(record.calibration)
+    elif not record.simulated:  # It was taken before the camera was calibrated.
+        with suppress(StorageError):  # The walk reports unreadable calibrations itself.
+            calibration = find_current_calibration(get_database_path(database).parent)
+    return DisplayedCapture(record, left, right, result, calibration=calibration)
 
 
 def is_learning(route: WalkRoute, tree: EntryId | None) -> bool:

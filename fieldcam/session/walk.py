@@ -182,6 +182,8 @@ class LiveWalk:
         """
         if isinstance(command, c.CaptureCommand):
             self._check_shown()
+        if isinstance(command, c.EnterCaliper) and (day := self._check_date()) is not None:
+            raise DateChangedError(day)
         done = self._store.transact(self._apply, command, confirmed)
         if isinstance(command, c.CorrectTag):
             self._results.reanalyze(command.tag_id)

@@ -207,7 +207,7 @@ def fetch_packed_result(database: Database, key: EntryId) -> ResultSchema:
         for each in parsed.fruitlets
         if not any(row.is_same_fruit(each.center_px) for row in manual)
     )
-    added = (parse_fruitlet(row.document) for row in manual)
+    added = (parse_fruitlet(row.details) for row in manual)
     return msgspec.structs.replace(parsed, fruitlets=(*detected, *added))
 
 

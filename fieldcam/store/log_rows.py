@@ -139,10 +139,10 @@ def _check_result(parsed: ResultRow, sha256: Value) -> None:
 
 
 def _check_manual_fruitlet(parsed: ManualFruitlet) -> None:
-    """Validate a manual fruitlet, whose columns must agree with its document."""
-    index, fruitlet = parsed.fruitlet - FIRST_MANUAL_ID, parse_fruitlet(parsed.document).to_value()
+    """Validate a manual fruitlet, whose columns must agree with its details."""
+    index, fruitlet = parsed.fruitlet - FIRST_MANUAL_ID, parse_fruitlet(parsed.details).to_value()
     expected = ManualFruitlet.from_fruitlet(parsed.capture, index, fruitlet)
-    if not 0 <= index < FIRST_MANUAL_ID or parsed != replace(expected, document=parsed.document):
+    if not 0 <= index < FIRST_MANUAL_ID or parsed != replace(expected, details=parsed.details):
         raise ValueError(parsed.fruitlet)
     if fruitlet.id != parsed.fruitlet:
         raise ValueError(fruitlet.id)

@@ -240,7 +240,7 @@ SELECT
     captures.tree AS tree,
     captures.tag AS tag,
     captures.view AS view,
-    fruitlet.fruitlet AS fruitlet,
+    fruitlet.fruitlet AS detection,
     fruitlet.diameter_mm AS diameter_mm,
     fruitlet.sd_mm AS sd_mm,
     captures.block_id AS block_id,

@@ -337,6 +337,24 @@ CREATE TABLE manual_fruitlet (
     area_px INTEGER NOT NULL,
     diameter_mm REAL CHECK (diameter_mm > 0),
     sd_mm REAL,
-    document TEXT NOT NULL  -- the fruitlet with its mask, as in a result's document
+    details TEXT NOT NULL  -- the fruitlet with its mask, as in a result's document
 ) STRICT;
 CREATE INDEX manual_fruitlet_capture ON manual_fruitlet (capture);
+
+-- A fruitlet that has no caliper size on a visit, because it has fallen or was not found.
+CREATE TABLE caliper_absence (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    visit TEXT NOT NULL REFERENCES visit (id),
+    tag_id INTEGER NOT NULL,
+    fruit TEXT NOT NULL CHECK (fruit <> ''),
+    answer TEXT NOT NULL
+) STRICT;
+CREATE INDEX caliper_absence_visit ON caliper_absence (visit, tag_id, fruit);
+
+-- A cluster whose fruitlets were all measured with calipers on a visit.
+CREATE TABLE calipered_cluster (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    visit TEXT NOT NULL REFERENCES visit (id),
+    tag_id INTEGER NOT NULL
+) STRICT;
+CREATE INDEX calipered_cluster_visit ON calipered_cluster (visit, tag_id);

@@ -13,14 +13,20 @@ from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.rows.annotations import FruitletMark, Undo
 from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualFruitlet, ManualMatch
+from fieldcam.store.rows.fruit import (
+    CaliperAbsence,
+    CaliperIdentity,
+    CaliperSize,
+    ManualFruitlet,
+    ManualMatch,
+)
 from fieldcam.store.rows.registry import ANNOTATION_KINDS, KIND_BY_TABLE, SETUP_KINDS
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, MarkKind
 
 MATCH_KINDS = (ManualMatch,)
 """The annotations made on the Two days screen."""
-FRUIT_KINDS = (CaliperSize, CaliperIdentity, FruitletMark, ManualFruitlet)
+FRUIT_KINDS = (CaliperSize, CaliperAbsence, CaliperIdentity, FruitletMark, ManualFruitlet)
 """The annotations made on the Cluster screen."""
 _SAME_MOMENT = (
     "FROM (SELECT here.* FROM active_entry AS here JOIN entry AS last"

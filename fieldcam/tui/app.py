@@ -40,11 +40,13 @@ from fieldcam.tui.palette import ExtraCommand, iter_palette_commands
 from fieldcam.tui.screens.aim_screen import AimScreen
 from fieldcam.tui.screens.base import CapturePage, FullScreen, Page
 from fieldcam.tui.screens.block_screen import BlockScreen
+from fieldcam.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
 from fieldcam.tui.screens.growth_screen import ClusterCache, GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.log_screen import LogScreen
+from fieldcam.tui.screens.photo_screen import PhotoScreen
 from fieldcam.tui.screens.route_screen import RouteScreen
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.two_days_screen import TwoDaysScreen
@@ -63,6 +65,7 @@ QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
 WALK_ACTIONS = (
     "route",
     "aim",
+    "calipers",
     "cluster",
     "two_days",
     "block",
@@ -161,6 +164,12 @@ class NavigationApp(BaseApp[None]):
         if not isinstance(self.screen, AimScreen):
             self.open_page(lambda walk, state: AimScreen(walk, state, self.automatic))
 
+    def action_calipers(self) -> None:
+        """Open the Calipers screen over the Walk screen."""
+        if not isinstance(self.screen, CaliperScreen):
+            self.back_to_walk()
+            self.open_page(CaliperScreen)
+
     def action_cluster(self) -> None:
         """Open the Cluster screen."""
         back = "app.growth" if isinstance(self.screen, GrowthScreen) else "app.pop_screen"
@@ -201,7 +210,7 @@ class NavigationApp(BaseApp[None]):
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
         """Open the screen that `make(walk, state)` creates, unless a dialog is open.
 
-        It opens over the Walk or Aim screen, and replaces any other page.
+        It opens over the Walk, Aim or Calipers screen, and replaces any other page.
         """
         if isinstance(self.screen, SetUpScreen):
             self.back_to_walk()
@@ -215,7 +224,7 @@ class NavigationApp(BaseApp[None]):
             self._left_growth_details = (
                 isinstance(self.screen, GrowthScreen) and self.screen.details
             )
-        if isinstance(self.screen, WalkScreen | AimScreen):
+        if isinstance(self.screen, WalkScreen | AimScreen | CaliperScreen):
             self.push_screen(page)
         else:
             self.switch_screen(page)
@@ -228,8 +237,8 @@ class NavigationApp(BaseApp[None]):
             self.walk.submit(Refresh())
 
     def leave_aim(self) -> None:
-        """Close the Aim screen, because the Walk screen shows the new capture."""
-        if isinstance(self.screen, AimScreen):
+        """Close the Aim or Photo screen, because the Walk screen shows the new capture."""
+        if isinstance(self.screen, AimScreen | PhotoScreen):
             self.pop_screen()
 
     def configure_page(self, page: Page) -> Page:
@@ -255,7 +264,7 @@ class FieldcamApp(NavigationApp):
             Binding("v", "cluster", "Cluster", tooltip="Cluster: photos from all days"),
             Binding("b", "block", "Block", tooltip="Block: sizes, missing clusters"),
             Binding("i", "device", "Device", tooltip="Device: camera, disk, networks"),
-            Binding("e", "set_up", "Set-up", show=False, tooltip="Setup: block, route, sprays"),
+            Binding("e", "set_up", "Setup", show=False, tooltip="Setup: block, route, sprays"),
             Binding("l", "log", "Log", show=False, tooltip="Log: events of this walk"),
             Binding("d", "switch_theme", "Theme", show=False, tooltip="Theme: day or night colors"),
             Binding(
@@ -532,7 +541,8 @@ class FieldcamApp(NavigationApp):
         for page in self.mounted_screens:
             if isinstance(page, Page):
                 page.show(state)
-        if self.automatic.on and before is not None and has_advanced(before, state):
+        by_caliper = any(isinstance(screen, CaliperScreen) for screen in self.screen_stack)
+        if self.automatic.on and before and not by_caliper and has_advanced(before, state):
             self.action_aim()
 
     def _announce(self, notice: Notice) -> None:

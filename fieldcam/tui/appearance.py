@@ -1,12 +1,12 @@
 """The app's appearance on a terminal: color themes and the way images are drawn.
 
 `FIELDCAM_IMAGES` may be `kitty`, `sixel`, `blocks`, `cells` or `none`. If it is unset, the
-terminal is queried when the `images` extra is installed, and half blocks are used otherwise.
+terminal is asked whether it can show pixels, and half blocks are used if it cannot.
 
 Status colors have a contrast of at least 7:1. Green is good, yellow needs an answer, red is bad or
-excluded, and blue is selected or in progress. White and gray are neutral. The 16-color Linux
-console has its own themes, because its red lacks contrast and only black is dark enough on its
-gray.
+excluded, and blue is selected or in progress. White and gray are neutral. Terminals with 16
+colors have their own themes, because their red lacks contrast and only black is dark enough on
+their gray.
 """
 
 import sys
@@ -15,13 +15,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 
 from textual.theme import Theme
 
 from fieldcam._util.paths import UserFolder, get_user_folder
-from fieldcam.errors import MissingExtraError, StorageError
+from fieldcam.errors import StorageError
 from fieldcam.io.atomic import write_durably
 from fieldcam.tui.text.glyphs import has_utf8
 
@@ -94,7 +93,6 @@ OPPOSITE_THEME = {
 }
 """The day or night counterpart of each theme."""
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
-IMAGE_LIBRARY = "textual_image"
 
 
 class ImageStyle(StrEnum):
@@ -113,7 +111,7 @@ class ImageStyle(StrEnum):
 
 
 PIXEL_STYLES = (ImageStyle.KITTY, ImageStyle.SIXEL)
-"""The styles that need the `images` extra."""
+"""The styles that show true pixels, through textual-image."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +126,7 @@ class Appearance:
 def detect_image_style() -> ImageStyle:
     """Query the terminal's graphics support. This reads stdin, so call it before the app runs."""
     at_a_terminal = all(stream.isatty() for stream in (sys.stdin, sys.stdout))
-    if not at_a_terminal or find_spec(IMAGE_LIBRARY) is None:
+    if not at_a_terminal:
         return ImageStyle.BLOCKS
     from textual_image import renderable
 
@@ -155,8 +153,16 @@ def choose_appearance(
     if style is ImageStyle.BLOCKS and not has_utf8(environ):
         style = ImageStyle.CELLS
     if style in PIXEL_STYLES:
-        _load_image_library()
-    return Appearance(style)
+        # The import queries the terminal's cell size, so it must precede the app.
+        import_module("textual_image.widget")
+    return Appearance(style, CONSOLE.name if _has_only_16_colors(environ) else DARK.name)
+
+
+def _has_only_16_colors(environ: Mapping[str, str]) -> bool:
+    """Return whether Rich will reduce all colors to 16, which makes the dark panels black."""
+    terminal, colors = environ.get("TERM", "").lower(), environ.get("COLORTERM", "").lower()
+    has_more = colors in ("truecolor", "24bit") or terminal.endswith(("256color", "kitty"))
+    return bool(terminal) and not has_more
 
 
 def apply_theme(appearance: Appearance, theme: str | None) -> Appearance:
@@ -166,16 +172,6 @@ def apply_theme(appearance: Appearance, theme: str | None) -> Appearance:
         if theme == OPPOSITE_THEME[appearance.theme]
         else appearance
     )
-
-
-def _load_image_library() -> None:
-    """Import the image library, which queries the cell size and so must precede the app."""
-    if find_spec(IMAGE_LIBRARY) is None:
-        raise MissingExtraError(
-            "Pixel graphics require the `images` extra.",
-            f"Install it with `pip install 'fieldcam[images]'`, or unset {IMAGE_STYLE_VARIABLE}.",
-        )
-    import_module(f"{IMAGE_LIBRARY}.widget")
 
 
 def load_saved_theme() -> str | None:

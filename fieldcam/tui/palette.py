@@ -16,6 +16,7 @@ FIRST_COMMANDS = (
 )
 """The name, description and action of the commands listed before the camera's own."""
 OTHER_COMMANDS = (
+    ("Calipers", "Walk the route without a camera", "calipers"),
     ("Cluster", "Photos and sizes from all days", "cluster"),
     ("Two days", "Match fruitlets between days", "two_days"),
     ("Block", "Sizes by day, missing clusters", "block"),

@@ -32,11 +32,13 @@ from fieldcam.types.blocks import (
 from fieldcam.types.fruitlets import (
     BlankMeaning,
     BlockRecord,
+    CaliperVisit,
     FruitletRecord,
     Presence,
     Sighting,
     SizeSource,
     normalize_fruit_name,
+    parse_fruit_number,
 )
 from fieldcam.types.images import (
     BoolMask,
@@ -59,13 +61,13 @@ from fieldcam.types.records import (
     ActiveAnnotation,
     CaptureRecord,
     ClusterMark,
+    FruitletNumbers,
     FruitletRef,
     FruitletSummary,
     LastCamera,
     MatchAnnotation,
     ResultSummary,
     ReviewedCapture,
-    index_to_letters,
 )
 from fieldcam.types.results import (
     BEST_RANGE_MM,

@@ -96,6 +96,8 @@ class VisitSummary:
     captures: int
     accepted: int
     """The number of clusters with an accepted capture."""
+    calipered: int = 0
+    """The number of clusters that were measured with calipers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,6 +161,8 @@ class Stop:
     state: ClusterState
     captures: tuple[EntryId, ...]
     """This visit's captures, except discarded ones. The last one determines the state."""
+    is_calipered: bool = False
+    """Whether all of its fruitlets were measured with calipers on this visit."""
 
 
 @dataclass(frozen=True, slots=True)

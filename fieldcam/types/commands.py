@@ -133,13 +133,38 @@ class AddByHand:
 class NameFruit:
     """Name a fruitlet and optionally record its caliper diameter for that day.
 
-    If the name is empty, the fruitlet keeps its name or gets the cluster's next free number.
+    If the name is empty, the fruitlet keeps its name or the number that the screens show.
     """
 
     capture: EntryId
     fruitlet: int
     fruit: str
     diameter_mm: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class EnterCaliper:
+    """Record a caliper size in the current cluster, or that a fruitlet dropped or was not found.
+
+    The walk moves on once every fruitlet that is known from earlier has an entry.
+    """
+
+    value: float | Answer
+    """The diameter in mm, or the reason why there is none."""
+    number: int | None = None
+    """The fruitlet's number. None means the next one without an entry, or else a new one."""
+
+
+@dataclass(frozen=True, slots=True)
+class FinishCalipers:
+    """State that the current cluster has no more fruitlets to measure, and move on."""
+
+
+@dataclass(frozen=True, slots=True)
+class OpenCluster:
+    """Move to a cluster, first adding it to the current tree if it is not on the route."""
+
+    tag_id: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,6 +234,9 @@ WriteCommand = (
     | MarkKing
     | AddByHand
     | NameFruit
+    | EnterCaliper
+    | FinishCalipers
+    | OpenCluster
     | MatchFruit
     | WriteNote
     | SkipCluster

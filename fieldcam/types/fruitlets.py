@@ -66,6 +66,21 @@ class FruitletRecord:
         return sorted(self.sightings.items(), key=lambda entry: entry[0])
 
 
+@dataclass(frozen=True, slots=True)
+class CaliperVisit:
+    """The caliper measurements of a whole cluster on one day."""
+
+    day: date
+    sightings: tuple[tuple[int, Sighting], ...]
+    """The fruitlets' numbers and sightings, in ascending order."""
+
+
+def parse_fruit_number(name: str) -> int | None:
+    """Return the number that a fruit name stands for, or None for a name such as `king`."""
+    name = normalize_fruit_name(name)
+    return int(name) if re.fullmatch(r"[1-9][0-9]{0,2}", name) else None
+
+
 def normalize_fruit_name(text: str) -> str:
     """Normalize a fruitlet name, so that `fl3` (authors' workbooks) and `3.0` become `3`."""
     number = _NUMBERED.fullmatch(text.strip())
@@ -94,6 +109,8 @@ class BlockRecord:
     """The number of clusters with analyzed captures but no accepted one, by date."""
     analyzed_differently: int = 0
     """The number of accepted captures analyzed with a minority network or method."""
+    by_other_source: frozenset[tuple[int, date]] = frozenset()
+    """The tag and day of each measurement of a cluster that was not made with `source`."""
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:
         """Return the block restricted to the given clusters."""

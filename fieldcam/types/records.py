@@ -1,14 +1,27 @@
 """Stored captures with their results and the operator's annotations."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date, datetime
-from string import ascii_uppercase
+from typing import Self
 
 from fieldcam.types.blocks import Action, Answer, EntryId, MarkKind
 from fieldcam.types.images import PixelFormat, Region
 from fieldcam.types.positions import Position
 from fieldcam.types.results import AnalysisResult, ReasonCode, Status
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class FruitletRef:
+    """A reference to one fruitlet in one result."""
+
+    result: str
+    fruitlet: int
+    """The `Fruitlet.id` in that result."""
+
+
+FruitletNumbers = Mapping[FruitletRef, int]
+"""The number that identifies each tracked fruitlet of a cluster on all screens and reports."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +36,8 @@ class FruitletSummary:
     marks: tuple[MarkKind, ...]
     sd_mm: float | None = None
     """The standard deviation of the diameter, or None if it is unknown."""
+    number: int | None = None
+    """The fruitlet's number in its cluster, or None if it is not tracked or not looked up yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,17 +57,9 @@ class ResultSummary:
 
     @property
     def target(self) -> tuple[FruitletSummary, ...]:
-        """The fruitlets of the tagged cluster."""
-        return tuple(fruitlet for fruitlet in self.fruitlets if fruitlet.in_target)
-
-    def letter(self, fruitlet: int) -> str:
-        """Return the letter that screens show for a fruitlet. The target's are A, B, C, ...
-
-        Numbers are reserved for fruitlets that are tracked across visits.
-        """
-        others = (seen for seen in self.fruitlets if not seen.in_target)
-        ids = [seen.id for seen in (*self.target, *others)]
-        return index_to_letters(ids.index(fruitlet) if fruitlet in ids else fruitlet)
+        """The fruitlets of the tagged cluster by number, followed by those that have none."""
+        found = (fruitlet for fruitlet in self.fruitlets if fruitlet.in_target)
+        return tuple(sorted(found, key=lambda each: (each.number is None, each.number or 0)))
 
     @property
     def sizes_mm(self) -> tuple[float, ...]:
@@ -89,6 +96,23 @@ class CaptureRecord:
     simulated: bool = False
     position: Position | None = None
     """The GPS position, or None if it is unknown."""
+    calibration: str | None = None
+    """The name of the capture's own calibration file, if it has one."""
+
+    def with_numbers(self, numbers: FruitletNumbers) -> Self:
+        """Return the record with the numbers of its fruitlets filled in."""
+        if (result := self.result) is None:
+            return self
+        fruitlets = tuple(
+            replace(each, number=numbers.get(FruitletRef(result.id, each.id)))
+            for each in result.fruitlets
+        )
+        return replace(self, result=replace(result, fruitlets=fruitlets))
+
+    def get_number(self, fruitlet: int) -> int | None:
+        """Return the number of the fruitlet with this ID, or None if it has none."""
+        fruitlets = () if self.result is None else self.result.fruitlets
+        return next((each.number for each in fruitlets if each.id == fruitlet), None)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -112,11 +136,6 @@ class ReviewedCapture:
         """The part of the left image that was searched for fruitlets."""
         window, camera = self.result.window, self.result.calibration
         return Region.whole(*camera.size_px) if window is None else window.region
-
-    def letter(self, fruitlet: int) -> str:
-        """Return the letter that screens show for a fruitlet."""
-        read = self.record.result
-        return index_to_letters(fruitlet) if read is None else read.letter(fruitlet)
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,15 +168,6 @@ class ClusterMark:
     count: int
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class FruitletRef:
-    """A reference to one fruitlet in one result."""
-
-    result: str
-    fruitlet: int
-    """The `Fruitlet.id` in that result."""
-
-
 @dataclass(frozen=True, slots=True)
 class MatchAnnotation:
     """A manual match of fruitlet `one` to fruitlet `other`, or to nothing."""
@@ -175,9 +185,3 @@ class LastCamera:
     left_serial: str
     right_serial: str
     taken_at: datetime
-
-
-def index_to_letters(index: int) -> str:
-    """Convert a zero-based index to letters: A, B, ..., Z, AA, AB, ..."""
-    rest, last = divmod(index, len(ascii_uppercase))
-    return (index_to_letters(rest - 1) if rest else "") + ascii_uppercase[last]

@@ -1,11 +1,12 @@
 """Snapshots of a walk, the aiming preview and the analysis worker, as screens show them."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
 from math import dist
 from pathlib import Path
+from typing import Self
 
 from fieldcam.types import (
     FARTHEST_MM,
@@ -15,6 +16,7 @@ from fieldcam.types import (
     CaptureRecord,
     ClusterMark,
     EntryId,
+    FruitletNumbers,
     FruitletSummary,
     GpsStatus,
     Progress,
@@ -120,6 +122,12 @@ class DisplayedCapture:
     result: AnalysisResult | None
     reanalyzing: bool = False
     """Whether the capture is being analyzed again, regardless of the earlier outcome."""
+    calibration: Path | None = None
+    """The calibration file that rectifies the images, or None if they need none."""
+
+    def with_numbers(self, numbers: FruitletNumbers) -> Self:
+        """Return the capture with the numbers of its fruitlets filled in."""
+        return replace(self, record=self.record.with_numbers(numbers))
 
     @property
     def id(self) -> EntryId:

@@ -138,7 +138,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     assert [word.text for word in words] == [
         "accepted, missing fruitlets fallen",
         "2 fallen",
-        "fruitlet E king",
+        "a fruitlet: king",
         "tag set to 11",
         "cluster 2 is the target",
         "note: A leaf.",

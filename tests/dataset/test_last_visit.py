@@ -33,7 +33,9 @@ def cluster(tmp_path: Path) -> Iterator[Revisited]:
 def test_last_visit_is_shown_before_capture(cluster: Revisited) -> None:
     last = cluster.look_back()
     assert format_last_heading(last) == "Last visit, 21 May: 6 fruitlets"
-    assert format_last_sizes(last) == ("Sizes on 21 May (mm):\nA 9.0 B 8.0 C 7.5 D 8.5 E 6.5 F 7.0")
+    assert format_last_sizes(last) == (
+        "Sizes on 21 May (mm):\n1: 9.0  2: 8.5  3: 8.0  4: 7.5  5: 7.0  6: 6.5"
+    )
     assert (last.growth, last.missing, last.result_id) == ({}, (), None)
 
 
@@ -129,7 +131,7 @@ def test_uncertain_size_near_cutoff_suggests_another_view(
     assert shown is not None
     assert (
         format_second_view_hint(last, shown, 0.25)
-        == "Take a second view (S) of fruitlet A (near the cutoff)."
+        == "Take a second view (S) of fruitlet 1 (near the cutoff)."
     )
     assert (
         format_second_view_hint(last, shown, 0.9)

@@ -8,9 +8,9 @@ import pytest
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.measurements import (
     get_fruit_names,
-    list_caliper_sizes,
     list_match_annotations,
 )
 from fieldcam.types import EntryId, FruitletRef, MatchAnnotation
@@ -70,20 +70,20 @@ def test_fruitlets_are_named_and_measured(walk: WalkHarness) -> None:
         done, _ = walk.after(name(fruitlet, fruit, size), Done)
         said.append(done.message)
     assert said == [
-        "Fruitlet A is named 3, 9.25 mm by caliper.",
-        "Fruitlet B is named 1, 8.50 mm by caliper.",
-        "Fruitlet C is named 2.",
+        "This is fruitlet 3, 9.25 mm by caliper.",
+        "This is fruitlet 2, 8.50 mm by caliper.",
+        "This is fruitlet 1.",
     ]
     database = walk.made.store.database
-    assert get_fruit_names(database, reading) == {0: "3", 1: "1", 2: "2"}
-    assert sizes(walk) == [(11, "1", 8.5), (11, "3", 9.25)]
+    assert get_fruit_names(database, reading) == {0: "3", 1: "2", 2: "1"}
+    assert sizes(walk) == [(11, "2", 8.5), (11, "3", 9.25)]
     undone, _ = walk.after(UndoLast(), Done)
     assert undone.message == "Undone: the fruit's name on tag 11."
     undone, _ = walk.after(UndoLast(), Done)
     assert undone.message == "Undone: the fruit's name and the caliper size on tag 11."
     assert get_fruit_names(database, reading) == {0: "3"}
     again, _ = walk.after(name(0, "", 9.5), Done)
-    assert again.message == "Fruitlet A is named 3, 9.50 mm by caliper."
+    assert again.message == "This is fruitlet 3, 9.50 mm by caliper."
     assert sizes(walk) == [(11, "3", 9.5)]
 
 
@@ -92,7 +92,7 @@ def test_duplicate_name_needs_confirmation(walk: WalkHarness) -> None:
     name, database = partial(NameFruit, shown.id), walk.made.store.database
     walk.after(name(0, "fl3", 9.25), Done)
     doubt, _ = walk.after(name(1, " 3", 8.5), ConfirmationRequested)
-    assert doubt.message == "A is already named 3. Move the name to B?"
+    assert doubt.message == "Another fruitlet is already named 3. Move the name to this one?"
     assert get_fruit_names(database, reading) == {0: "3"} and sizes(walk) == [(11, "3", 9.25)]
     walk.after(doubt.confirm, Done)
     assert get_fruit_names(database, reading) == {1: "3"} and sizes(walk) == [(11, "3", 8.5)]
@@ -108,7 +108,7 @@ def test_renaming_fruitlet_needs_confirmation(walk: WalkHarness) -> None:
     walk.after(name(0, "fl3", 9.25), Done)
     walk.after(name(0, "3", 9.0), Done)
     doubt, _ = walk.after(name(0, "fl4", None), ConfirmationRequested)
-    assert doubt.message == "A is already named 3. Rename it to 4?"
+    assert doubt.message == "This fruitlet is already named 3. Rename it to 4?"
     assert get_fruit_names(database, reading) == {0: "3"}
     walk.after(doubt.confirm, Done)
     assert get_fruit_names(database, reading) == {0: "4"}
@@ -130,8 +130,7 @@ def test_size_far_from_camera_size_is_confirmed_once(
         return
     doubt, _ = walk.after(command, ConfirmationRequested)
     assert doubt.message == (
-        f"The camera measured {camera_mm:.2f} mm for A. Is the caliper size really"
-        f" {told_mm:.2f} mm?"
+        f"The camera measured {camera_mm:.2f} mm. Is the caliper size really {told_mm:.2f} mm?"
     )
     assert sizes(walk) == []
     walk.after(doubt.confirm, Done)

@@ -20,9 +20,9 @@ from fieldcam.dataset.history import load_cluster_days
 from fieldcam.growth.tracks import SizeRule, combine_views
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.measurements import (
-    list_caliper_sizes,
     list_named_fruitlets,
     pair_measurements,
 )

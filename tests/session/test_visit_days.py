@@ -18,8 +18,8 @@ from fieldcam.growth.visits import group_visits
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_day_corrections, list_visits
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.measurements import (
-    list_caliper_sizes,
     list_named_fruitlets,
     pair_measurements,
 )

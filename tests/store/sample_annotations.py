@@ -2,7 +2,7 @@
 
 from datetime import date
 
-from support.factories.results import encoded, make_analysis_result
+from support.factories.results import encoded, made_fruitlet, make_analysis_result
 from support.walks.stored import FIRST_DAY, StoredWalk
 
 from fieldcam.store.captures import build_result_row
@@ -16,7 +16,15 @@ from fieldcam.store.rows.annotations import (
     Undo,
 )
 from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch, MissingFruitlet
+from fieldcam.store.rows.fruit import (
+    CaliperAbsence,
+    CaliperedCluster,
+    CaliperIdentity,
+    CaliperSize,
+    ManualFruitlet,
+    ManualMatch,
+    MissingFruitlet,
+)
 from fieldcam.store.rows.orchard import BlockDetails, BlockSetting, DeviceName, Route, Spray
 from fieldcam.store.rows.walk import CapturePosition, VisitDay
 from fieldcam.types import Answer, EntryId, MarkKind, Reason, ReasonCode, Setting, Status, Verdict
@@ -60,6 +68,12 @@ def add_every_annotation(walk: StoredWalk) -> None:
         FruitletMark.on_fruitlet(MarkKind.FALLEN, shown, 2),
         FruitletMark(MarkKind.ADDED_BY_HAND, shown, count=2),
         FruitletMark.on_cluster(MarkKind.HIDDEN, later, 11),
+        ManualFruitlet.from_fruitlet(one, 0, made_fruitlet(0, (221.0, 101.0), 8.0)),
+        ManualFruitlet.from_fruitlet(one, 1, made_fruitlet(0, (100.0, 150.0), None)),
+        CaliperAbsence(later, 12, "1", Answer.FALLEN),
+        CaliperAbsence(later, 12, "2", Answer.HIDDEN),
+        CaliperedCluster(later, 12),
+        CaliperedCluster(first, 22),
         TagCorrection(other, 22),
         TagCorrection(other, 21),
         TargetCorrection(again, 0),

@@ -16,11 +16,11 @@ from fieldcam.dataset.clusters import load_block_rows, load_cluster_rows, load_v
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import identify, insert
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import list_annotations
 from fieldcam.store.queries.measurements import (
     PairedMeasurement,
     get_fruit_names,
-    list_caliper_sizes,
     list_cluster_visits,
     list_match_annotations,
     list_named_fruitlets,
@@ -304,9 +304,9 @@ def test_fruit_annotations_appear_in_history(walk: StoredWalk) -> None:
     walk.store.append(size(walk, "fl1", 9.0, tag_id=12), *sayings)
     words = list_annotations(walk.store.database, walk.block, 11)[-3:]
     assert [word.text for word in words] == [
-        "fl1 measured 9.00 mm by caliper on 21 May",
-        "fruitlet A is named fl1",
-        "fruitlet C is not in another photo",
+        "fruitlet fl1: 9.00 mm by caliper on 21 May",
+        "a fruitlet is named fl1",
+        "a fruitlet is not in another photo",
     ]
     assert [word.capture for word in words] == [None, a, b]
     assert [word.other_capture for word in words] == [None, None, a]

@@ -20,6 +20,7 @@ from support.walks.stored import small_store, unpack_old_version
 
 import fieldcam
 from fieldcam.errors import ExitCode, StorageError
+from fieldcam.io.block_tables import FRUITLET_COLUMNS
 from fieldcam.store.recovery.repair import recover
 from fieldcam.store.recovery.verify import verify_folder
 
@@ -93,7 +94,9 @@ def test_annotations_and_reasons_survive(old: Path, capsys: Capture) -> None:
         list(csv.reader(re.sub("[\0\t ]", "", (old / name).read_text()).splitlines()))[1:]
         for name in ("annotated.csv", "new.csv")
     )
-    assert after == before
+    # A fruitlet's letter in one photo has become its number and the ID of its detection.
+    at = FRUITLET_COLUMNS.index("fruitlet")
+    assert [row[:at] + row[at + 2 :] for row in after] == [r[:at] + r[at + 1 :] for r in before]
 
 
 def test_a_failed_upgrade_changes_nothing(old: Path) -> None:

@@ -15,7 +15,6 @@ from support.walks.live import make_walk_result
 from support.walks.stored import StoredWalk, small_store
 from textual.widget import Widget
 
-from fieldcam.errors import MissingExtraError
 from fieldcam.session.view import WalkView
 from fieldcam.tui import appearance
 from fieldcam.tui.appearance import (
@@ -46,7 +45,8 @@ CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘�
         ({"TERM": "linux"}, ON_CONSOLE),
         ({"TERM": "linux", "FIELDCAM_IMAGES": "sixel"}, ON_CONSOLE),
         ({"TERM": "linux", "FIELDCAM_IMAGES": "none"}, Appearance(ImageStyle.NONE, CONSOLE.name)),
-        ({"TERM": "xterm", "NO_COLOR": ""}, Appearance(ImageStyle.SIXEL)),
+        ({"TERM": "xterm", "NO_COLOR": ""}, Appearance(ImageStyle.SIXEL, CONSOLE.name)),
+        ({"TERM": "foot", "COLORTERM": "truecolor"}, Appearance(ImageStyle.SIXEL)),
         ({"TERM": "linux", "NO_COLOR": "1"}, COLORLESS),
         ({"TERM": "dumb"}, COLORLESS),
         ({"TERM": "vt100", "FIELDCAM_IMAGES": "kitty"}, COLORLESS),
@@ -56,20 +56,12 @@ def test_appearance_depends_on_terminal(
     environ: dict[str, str], expected: Appearance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loaded: list[str] = []
-    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
     monkeypatch.setattr(appearance, "import_module", loaded.append)
     assert choose_appearance(environ, lambda: ImageStyle.SIXEL) == expected
     assert loaded == ["textual_image.widget"] * (expected.image_style is ImageStyle.SIXEL)
 
 
-def test_requested_image_style_must_be_installed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(appearance, "find_spec", lambda name: None)
-    with pytest.raises(MissingExtraError, match="`images` extra"):
-        choose_appearance({"TERM": "xterm", "FIELDCAM_IMAGES": "sixel"})
-
-
 def test_only_real_terminal_is_queried(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
     # Querying would raise ImportError or write to the terminal.
     monkeypatch.setitem(sys.modules, "textual_image", None)
     monkeypatch.setattr("sys.stdin.isatty", lambda: False)
@@ -81,7 +73,6 @@ def test_terminal_reports_its_capabilities(monkeypatch: pytest.MonkeyPatch) -> N
     vars(renderable).update(TGPImage="tgp", SixelImage="sixel", Image="tgp")
     vars(library).update(renderable=renderable)
     monkeypatch.setitem(sys.modules, "textual_image", library)
-    monkeypatch.setattr(appearance, "find_spec", lambda name: object())
     for stream in ("stdin", "stdout"):
         monkeypatch.setattr(f"sys.{stream}.isatty", lambda: True)
     found = {}

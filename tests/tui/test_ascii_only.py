@@ -34,7 +34,7 @@ UMLAUT_IN_LATIN_1 = "\udcfc"
 )
 def test_utf8_is_detected_from_locale(environ: dict[str, str], expected: bool) -> None:
     assert has_utf8(environ) is expected
-    look = choose_appearance({"TERM": "xterm", **environ}, lambda: ImageStyle.BLOCKS)
+    look = choose_appearance({"TERM": "xterm-256color", **environ}, lambda: ImageStyle.BLOCKS)
     assert look == Appearance(ImageStyle.BLOCKS if expected else ImageStyle.CELLS)
 
 

@@ -17,7 +17,6 @@ from fieldcam.tui.text.history import format_agreement
 from fieldcam.tui.widgets.capture_view import CaptureView
 from fieldcam.tui.widgets.sizes import SizesView
 from fieldcam.tui.widgets.sketch import CaptureSketch
-from fieldcam.types import index_to_letters
 from fieldcam.types.commands import NameFruit
 from fieldcam.types.events import Done
 from fieldcam.types.state import WalkState
@@ -55,7 +54,7 @@ def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(at_tag.state)
         await driven.press("v", "down", "down", "c")
-        assert "Caliper size of fruitlet C:" in driven.text
+        assert "Caliper size of fruitlet 3:" in driven.text
         await driven.type("9,25")
         await driven.type("fl3")
         await driven.press("down", "c", "enter")
@@ -75,7 +74,7 @@ def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
 
     assert drive(SMALL, script).walk.asked == [
         NameFruit(at_tag.capture, 2, "fl3", 9.25),
-        NameFruit(at_tag.capture, 3, "fl4", None),
+        NameFruit(at_tag.capture, 1, "fl4", None),
     ]
 
 
@@ -105,10 +104,10 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
             CaliperSize(block, 11, FIRST_DAY, "fl3", 10.25),
         )
         await driven.tell(at_tag.state)
-        assert 'B  10.00 mm "fl3" 10.25' in driven.text and 'C  11.00 mm "fl4" ' in driven.text
+        assert "3  10.00 mm caliper 10.25" in driven.text and "4  11.00 mm " in driven.text
         assert "Camera minus caliper, 1 fruitlet: -0.25 mm (19 more needed" in driven.text
-        assert "photo 1: fruitlet C" in driven.text
-        await driven.press("down", "c")
+        assert "photo 1: fruitlet 4" in driven.text
+        await driven.press("down", "down", "c")
         assert driven.app.screen.query(Input).last().value == "fl3"
 
     drive(SMALL, script)
@@ -151,18 +150,19 @@ def test_clicking_a_fruitlet_selects_it(
             await driven.press("v")
         assert driven.text.startswith(f" {screen}")
         view = driven.app.screen.query_one(CaptureView)
-        assert chosen(driven) == 0
+        assert chosen(driven) == 4
         columns, rows = view.CELL_PX
         width, height = view.size.width * columns, view.size.height * rows
         sketch = view.sketch
         assert isinstance(sketch, CaptureSketch)
-        labels = sketch.paint((width, height)).labels
-        for label in (labels[3], labels[1]):
+        for index in (3, 1):
+            assert view.sketch is not None
+            label = view.sketch.paint((width, height)).labels[index]
             offset = (int(label.x / columns), int(label.y / rows))
             await driven.pilot.click(CaptureView, offset=offset)
             await driven.settle()
             found = chosen(driven)
-            assert found is not None and index_to_letters(found) == label.text
+            assert label.ref is not None and found == label.ref.fruitlet
         before = chosen(driven)
         await driven.pilot.click(CaptureView, offset=(0, 0))
         assert chosen(driven) == before

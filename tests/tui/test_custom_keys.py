@@ -36,7 +36,10 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
     ("text", "why"),
     [
         ('acept = "f5"', "There is no command 'acept'. Did you mean accept?"),
-        ('xyzzy = "f5"', "There is no command 'xyzzy'. The commands are aim, accept, retake, "),
+        (
+            'xyzzy = "f5"',
+            "There is no command 'xyzzy'. The commands are aim, zoom, calipers, accept, retake, ",
+        ),
         ('accept = "r"', "accept keeps its default key because R is used for Retake."),
         (
             'accept = "f5"\nretake = "f5"',
@@ -103,12 +106,12 @@ def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
 
 
 def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
-    found = read(tmp_path, 'accept = "f5"\nretake = "j"\nnote = "f6"\ncapture = "f7"\n')
+    found = read(tmp_path, 'accept = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
     assert found.problems == ()
 
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
-        assert "f6 Note" in driven.text and "n Note" not in driven.text
+        assert "f6 Skip" in driven.text and "k Skip" not in driven.text
         assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
         await driven.press("r", "enter", "j", "f5", "f7")
         await driven.press("question_mark")
@@ -122,7 +125,7 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
-        assert "Press F2 to compare the days." in driven.text
+        assert "Press F2 to compare the days" in driven.text
         await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
         assert "Decide first. Press F3 if they fell, H if they are hidden" in driven.text
         await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))

@@ -85,7 +85,9 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
         assert set(PLAIN) <= set(commands)
         own = {binding.tooltip for binding in vars(type(screen))["BINDINGS"] if binding.tooltip}
-        assert {name for name in own if name not in ("Aim with the live view",)} <= set(commands)
+        assert {
+            name for name in own if name not in ("Aim with the live view", "Measure with calipers")
+        } <= set(commands)
         for name in PLAIN[:3]:
             commands[name].callback()
             await driven.settle()

@@ -182,7 +182,7 @@ def test_annotations_are_shown(past: Past) -> None:
             FruitletMark(MarkKind.ADDED_BY_HAND, result=reading, diameter_mm=9.5),
         )
         await driven.tell(past.state)
-        assert "D  12.00 mm king" in driven.text
+        assert "  12.00 mm king" in driven.text
         assert "+   9.50 mm  by hand" in driven.text
         assert "Ann, photo 3: added" in driven.text
 

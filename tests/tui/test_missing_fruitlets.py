@@ -70,7 +70,7 @@ def test_confirm_opens_two_days_for_undecided_capture(
         assert "2 missing." in driven.text
         await driven.press("2")
         assert "undecided   2 left to mark" in driven.text
-        assert "D 12.00" in chosen(driven) and "its spot looks empty" in chosen(driven)
+        assert "12.00" in chosen(driven) and "its spot looks empty" in chosen(driven)
         await driven.press("f", "down", "h")
         await driven.press("up", "up", "h")
         assert "3 is not missing" in driven.text
@@ -136,7 +136,7 @@ def test_answer_is_shown_and_next_fruitlet_is_selected(asked: PendingConfirmatio
         await driven.tell(asked.state())
         assert "undecided   1 left to mark" in driven.text
         assert "fallen, marked by hand" in driven.text
-        assert "E 13.00" in chosen(driven) and "missing" in chosen(driven)
+        assert "13.00" in chosen(driven) and "missing" in chosen(driven)
         await driven.press("u")
         await driven.tell(Refused("It cannot be."))
         assert "It cannot be." in driven.text
@@ -169,7 +169,7 @@ def test_fruitlet_without_depth_is_shown_and_explained(
     async def script(driven: AppDriver) -> None:
         await driven.tell(asked.state())
         await driven.press("2")
-        assert "C on 23 May has no depth data and could match any of these" in driven.text
-        assert "C?" in driven.text.split("mm/day")[0]
+        assert "on 23 May has no depth data and could be any of these" in driven.text
+        assert "?" in driven.text.split("mm/day")[0]
 
     drive(LARGE, script)

@@ -12,6 +12,7 @@ from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
 
+from fieldcam.dataset.decoder import demosaic_region
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.tui import appearance
 from fieldcam.tui.runner import iter_variable_warnings
@@ -22,13 +23,15 @@ from fieldcam.tui.widgets.capture_view import render_full_cells, render_half_blo
 from fieldcam.tui.widgets.sketch import (
     EXCLUDED,
     OUTLINE,
+    CaptureSketch,
     Crop,
     choose_crop,
     downscale,
     render_capture,
     to_preview_rgb,
 )
-from fieldcam.types import PixelFormat, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import FruitletRef, PixelFormat, Reason, ReasonCode, Region, Status, Verdict
+from fieldcam.types.images import BAYER_CELLS, to_bayer
 
 MIN_CONTRAST = 7.0
 
@@ -152,18 +155,41 @@ def test_thumbnail_shows_target_and_outlines(tmp_path: Path) -> None:
     reading = make_walk_result(12)
     shown = shown_with(tmp_path, reading, struck=(1,), pixel_format=PixelFormat.MONO8)
     shown.left.write_bytes(encode_raw(np.full((480, 640), 40, np.uint8)))
-    small = render_capture(shown, (40, 30))
-    frame = choose_crop(reading, (640, 480), (40, 30))
+    small = render_capture(shown, (200, 60), None, Crop(60, 70, 1))
     for fruitlet in reading.target:
-        x, y = fruitlet.center_px
-        row, column = (y - frame.y0) / frame.px_per_cell, (x + 9 - frame.x0) / frame.px_per_cell
+        row, column = round(fruitlet.center_px[1] - 70), round(fruitlet.center_px[0] - 60)
         color = EXCLUDED if fruitlet.id == 1 else OUTLINE
-        assert tuple(small[int(row), int(column)]) == color
-    assert (small == 40).any()
+        assert color in map(tuple, small[row, column + 9 : column + 12])
+        assert (small[row, column - 7 : column + 8] == 40).all()
+
+
+@pytest.mark.parametrize("size", [(38, 18), (70, 50)])
+def test_labels_are_beside_the_fruit_and_the_close_up_is_bare(
+    tmp_path: Path, size: tuple[int, int]
+) -> None:
+    shown = shown_with(tmp_path, make_walk_result(12, 3), pixel_format=PixelFormat.MONO8)
+    shown.left.write_bytes(encode_raw(np.full((480, 640), 40, np.uint8)))
+    assert shown.record.result is not None
+    refs = [FruitletRef(shown.record.result.id, n) for n in range(3)]
+    sketch = CaptureSketch(shown.with_numbers(dict(zip(refs, (3, 2, 1), strict=True))), chosen=0)
+    painted = sketch.paint(size)
+    beside = [label for label in painted.labels if label.ref is not None]
+    assert [(label.ref, label.text) for label in beside] == list(zip(refs, "321", strict=True))
+    assert all(sketch.find_at(label.x, label.y, size) not in refs for label in beside)
+    assert (painted.image[:, -size[0] // 3 :] == 40).all()
+
+
+@pytest.mark.parametrize("pixel_format", BAYER_CELLS)
+@pytest.mark.parametrize("region", [Region(0, 0, 8, 6), Region(1, 2, 6, 5), Region(3, 1, 8, 6)])
+def test_any_region_of_a_bayer_image_keeps_its_colors(
+    pixel_format: PixelFormat, region: Region
+) -> None:
+    raw = to_bayer(np.full((6, 8, 3), (200, 90, 30), np.uint8), pixel_format)
+    assert (demosaic_region(raw, pixel_format, region) == (200, 90, 30)).all()
 
 
 def test_whole_image_is_shown_without_result() -> None:
-    assert choose_crop(None, (640, 480), (40, 30)) == Crop(0, 0, 16)
+    assert choose_crop((640, 480), (40, 30)) == Crop(0, 0, 16)
 
 
 def test_image_is_rendered_as_half_blocks() -> None:

@@ -186,7 +186,7 @@ def decided(folder: Path, action: Action) -> WalkState:
 def test_removed_fruitlet_is_marked(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path, make_walk_result(12), struck=(1,)))
     text = screen_of(SMALL, state)
-    assert "B  struck out" in text and "4 fruitlets, last visit 5" in text
+    assert "  struck out" in text and "4 fruitlets, last visit 5" in text
 
 
 def test_bars_are_left_aligned(tmp_path: Path) -> None:

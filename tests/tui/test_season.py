@@ -7,6 +7,7 @@ from pathlib import Path
 from shutil import copytree
 
 import pytest
+from support.tutorial import OUTPUT, TUTORIAL, regenerate_tutorial
 
 from fieldcam.cli import main
 from fieldcam.dataset.demo_season import BLOCK
@@ -27,6 +28,13 @@ from fieldcam.types import DataKind, Setting
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:
     return copytree(demo_season, tmp_path_factory.mktemp("data") / "season")
+
+
+def test_tutorial_shows_current_output(folder: Path, tmp_path: Path) -> None:
+    """If this fails, run `make screenshots`."""
+    text = TUTORIAL.read_text(encoding="utf-8")
+    assert len(OUTPUT.findall(text)) == 2
+    assert regenerate_tutorial(copytree(folder, tmp_path / "season")) == text
 
 
 def test_season_passes_verification(folder: Path) -> None:

@@ -118,11 +118,8 @@ def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Pat
         await choose(driven, Subject.TREES)
         await driven.type("2")
         await choose(driven, Subject.BLOOM)
-        await driven.press("end", "enter")
-        await driven.type("120")
-        await choose(driven, Subject.BLOOM)
-        await driven.press("home", "enter")
-        await driven.type("95,5")
+        for text in ("120", "95,5", ""):
+            await driven.type(text)
         await choose(driven, Subject.TARGET)
         await driven.type("40")
         await choose(driven, Subject.SPRAYS)
@@ -164,10 +161,12 @@ def test_trunk_sizes_and_prices_are_parsed_as_entered(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.TRUNK)
-        await driven.press("home", "enter")
+        await driven.press("down")
         await driven.type("5")
         assert "5 needs a unit: mm, cm or in." in driven.text
         await driven.type("5 in")
+        assert "12.7 cm" in driven.text and "Tree 2" in driven.text
+        await driven.press("escape")
         assert "12.7 cm, mean of 1 tree" in driven.text
         await choose(driven, Subject.DENSITY)
         assert "The typical value for young Gala trees is 6." in driven.text
@@ -200,7 +199,7 @@ def test_number_can_be_cleared_and_restored_but_not_zero(
         await choose(driven, subject)
         await driven.type("0")
         assert why in driven.text
-        await driven.press("end", "ctrl+u", "enter")
+        await driven.type("" if subject is Subject.TARGET else "-")
         assert north.get_state().get_setting(name) is None
         await driven.press("u")
 
@@ -211,10 +210,10 @@ def test_number_can_be_cleared_and_restored_but_not_zero(
 def test_an_implausible_number_is_stored_only_when_confirmed(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
-        for answer, expected_mm in (("n", None), ("y", 38)):
+        for answer, expected_mm in (("escape", None), ("enter", 38)):
             await choose(driven, Subject.TRUNK)
             await driven.type("3.8 cm")
-            assert isinstance(driven.app.screen, ConfirmDialog)
+            assert north.get_state().get_setting(Setting.TRUNK_GIRTH_MM) is None
             await driven.press(answer)
             assert north.get_state().get_setting(Setting.TRUNK_GIRTH_MM) == expected_mm
         screen: object = driven.app.screen

@@ -125,12 +125,12 @@ def test_manual_match_is_shown_without_tracking_twice(
     async def script(driven: AppDriver) -> None:
         await driven.tell(walked.state)
         await driven.press("v", "t", "down", "down")
-        assert ">  3    C 11.00    C 11.00   +0.00    ? 60% sure" in driven.text
+        assert ">  3      11.00      11.00   +0.00    ? 60% sure" in driven.text
         await driven.tell(walked.state)
         assert followed == [0]
         walked.made.store.append(ManualMatch.from_annotation(word))
         await driven.tell(walked.state)
-        assert ">  3    C 11.00    C 11.00   +0.00    by hand" in driven.text
+        assert ">  3      11.00      11.00   +0.00    by hand" in driven.text
         assert followed == [0, 1]
         walked.made.store.append(
             ManualMatch.from_annotation(
@@ -179,8 +179,8 @@ def test_side_effects_of_manual_match_are_reported(
         walked.made.store.append(ManualMatch.from_annotation(word))
         await driven.tell(Done("Matched by hand."), walked.state)
         assert (
-            "Matched by hand. Also changed: 2 (B) is now matched with C; 3 (C) no longer has a"
-            " match; 5 (E) now counts as not seen; 6 (A) no longer has a match."
+            "Matched by hand. Also changed: fruitlet 2 has a new match; fruitlet 3 no longer has a"
+            " match; fruitlet 5 now counts as not seen; fruitlet 6 no longer has a match."
         ) in " ".join(driven.text.split())
         assert "? Help" in driven.text.splitlines()[-1]
 
@@ -225,8 +225,8 @@ def test_clicks_select_on_the_left_and_match_on_the_right(walked: Walked) -> Non
         assert isinstance(sketch, PairSketch)
         size = view.size.width, view.size.height * 2
         labels = sketch.paint(size).labels
-        left = next(label for label in labels if label.text == "D")
-        right = [label for label in labels if label.text == "C"][1]
+        left = next(label for label in labels if label.text == "4")
+        right = [label for label in labels if label.text == "3"][1]
         assert left.x < size[0] / 2 < right.x
         for label in (left, right):
             offset = int(label.x), int(label.y / 2)
@@ -299,9 +299,9 @@ def test_pairs_of_days_and_views(tmp_path: Path) -> None:
         (4.9, (None, None), "8.80      13.70   +2.45"),
         (8.0, (None, None), "8.80      16.80   +4.00    ? grows too much"),
         (-0.6, (None, None), "8.80       8.20   -0.30"),
-        (-0.6, (0.1, None), "8.80 ±0.10          8.20   -0.30"),
-        (-0.6, (0.1, 0.2), "8.80 ±0.10    8.20 ±0.20   -0.30"),
-        (-0.6, (0.1, 0.1), "8.80 ±0.10    8.20 ±0.10   -0.30    ? shrinks too much"),
+        (-0.6, (0.1, None), "8.80 ±0.10         8.20   -0.30"),
+        (-0.6, (0.1, 0.2), "8.80 ±0.10   8.20 ±0.20   -0.30"),
+        (-0.6, (0.1, 0.1), "8.80 ±0.10   8.20 ±0.10   -0.30    ? shrinks too much"),
         (-1.6, (None, None), "8.80       7.20   -0.80    ? shrinks too much"),
     ],
 )
@@ -413,5 +413,5 @@ def test_clusters_with_captures_are_reachable_without_route(walked: Walked) -> N
 
     (measured, matched) = drive(SMALL, script).walk.asked
     assert isinstance(measured, NameFruit)
-    assert measured == NameFruit(measured.capture, 0, "fl3", 9.5)
+    assert measured == NameFruit(measured.capture, 3, "fl3", 9.5)
     assert matched == MatchFruit(MatchAnnotation(FruitletRef(one, 0), FruitletRef(other, 1)))

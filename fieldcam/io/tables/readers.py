@@ -39,8 +39,7 @@ from fieldcam._util.limits import (
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.io.output import unescape_formula
-from fieldcam.io.tables.sheets import Sheet, collect_rows, make_table_size_error
-from fieldcam.types import index_to_letters
+from fieldcam.io.tables.sheets import Sheet, collect_rows, format_column, make_table_size_error
 
 if TYPE_CHECKING:
     from xml.etree.ElementTree import Element
@@ -251,8 +250,7 @@ def _xlsx_cell_texts(
     for index, (value, formula) in enumerate(zip(values, written, strict=True)):
         if value is None and formula is not None:
             raise InputError(
-                f"{name}, cell {index_to_letters(index)}{number}: the formula has no"
-                " computed value.",
+                f"{name}, cell {format_column(index)}{number}: the formula has no computed value.",
                 "Open the workbook in a spreadsheet program and save it.",
             )
         if isinstance(value, datetime):

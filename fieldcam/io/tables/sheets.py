@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from string import ascii_uppercase
 
 from fieldcam._util.limits import MAX_ROWS
 from fieldcam.errors import InputError
-from fieldcam.types import index_to_letters
 
 MAX_LISTED = 100
 """A table with more problems than this has one systematic fault, which the first few show."""
@@ -49,7 +49,7 @@ class Sheet:
         """Return a location such as "gala.csv, line 3, column fruit" or "..., cell C3"."""
         if self.title is None:
             return f"{self.row_location(number)}, column {heading}"
-        return f"{self.name}, cell {index_to_letters(index)}{number}"
+        return f"{self.name}, cell {format_column(index)}{number}"
 
 
 def collect_rows(name: str, rows: Iterable[tuple[int, Iterable[str]]]) -> tuple[SheetRow, ...]:
@@ -134,3 +134,9 @@ class Problems:
 def quote(text: str) -> str:
     """Return a cell's text in quotes for an error message, shortened if it is very long."""
     return repr(text if len(text) <= MAX_QUOTED_CHARS else f"{text[:MAX_QUOTED_CHARS]}...")
+
+
+def format_column(index: int) -> str:
+    """Convert a zero-based column index to spreadsheet letters: A, B, ..., Z, AA, AB, ..."""
+    rest, last = divmod(index, len(ascii_uppercase))
+    return (format_column(rest - 1) if rest else "") + ascii_uppercase[last]

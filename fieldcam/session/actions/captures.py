@@ -6,6 +6,7 @@ from fieldcam.session.actions.context import (
     advance,
     build_cluster,
     check_tag,
+    check_tag_id,
     count_missing_now,
     move_to,
     require_capture,
@@ -25,7 +26,6 @@ from fieldcam.store.rows.annotations import (
 from fieldcam.store.rows.base import Row
 from fieldcam.store.rows.fruit import MissingFruitlet
 from fieldcam.types import (
-    HIGHEST_TAG_ID,
     Action,
     Answer,
     CaptureRecord,
@@ -85,12 +85,7 @@ def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
     CommandRefusedError.
     """
     shown, route = require_capture(view), view.get_route()
-    if route.without_tags:
-        raise CommandRefusedError("This block has no tags.")
-    if not 0 <= tag_id <= HIGHEST_TAG_ID:
-        raise CommandRefusedError(
-            f"There is no tag {tag_id}. Tags range from 0 to {HIGHEST_TAG_ID}."
-        )
+    check_tag_id(route, tag_id)
     stop = route.find_stop(tag_id)
     done = stop is not None and stop.state is ClusterState.ACCEPTED
     if not confirmed and done and shown.record.tag_id != tag_id:

@@ -3,7 +3,7 @@
 A tag that is not on the route is added to the tree being walked.
 """
 
-from fieldcam.dataset.clusters import list_undecided_views
+from fieldcam.dataset.clusters import list_undecided_views, load_numbers
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView, format_unfinished, is_learning
 from fieldcam.store.queries.blocks import get_trees
@@ -13,12 +13,14 @@ from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.types import Action, CaptureRecord, EntryId, ResultSummary
+from fieldcam.types import HIGHEST_TAG_ID, Action, CaptureRecord, EntryId, ResultSummary, WalkRoute
 from fieldcam.types.events import Alternative
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import DisplayedCapture, count_missing
 
 FIRST_TREE = "1"
+MAX_MM = 100.0
+"""No apple is this large in its first weeks."""
 
 
 def require_tag(view: WalkView) -> int:
@@ -54,6 +56,12 @@ def require_result(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, Res
     return record, record.result
 
 
+def find_number(view: WalkView, record: CaptureRecord, fruitlet: int) -> int | None:
+    """Return the number of a capture's fruitlet, or None if it is not tracked."""
+    numbers = load_numbers(view.store.database, view.get_route().block, record.tag_id)
+    return record.with_numbers(numbers).get_number(fruitlet)
+
+
 def count_missing_now(view: WalkView, shown: DisplayedCapture) -> int:
     """Count the fruitlets missing from a capture compared with the last visit."""
     return count_missing(shown.record, view.get_expectation(require_tag(view)).fruitlets)
@@ -78,6 +86,22 @@ def check_tag(shown: DisplayedCapture) -> None:
         raise CommandRefusedError(
             f"Found tag {decoded} but expected {expected}.", Alternative.RETAKE_OR_SET_TAG
         )
+
+
+def check_tag_id(route: WalkRoute, tag_id: int) -> None:
+    """Raise CommandRefusedError if there is no such tag, or the block has no tags."""
+    if route.without_tags:
+        raise CommandRefusedError("This block has no tags.")
+    if not 0 <= tag_id <= HIGHEST_TAG_ID:
+        raise CommandRefusedError(
+            f"There is no tag {tag_id}. Tags range from 0 to {HIGHEST_TAG_ID}."
+        )
+
+
+def check_diameter(diameter_mm: float) -> None:
+    """Raise CommandRefusedError unless a typed diameter is above 0 and at most `MAX_MM`."""
+    if not 0 < diameter_mm <= MAX_MM:
+        raise CommandRefusedError(f"The diameter must be between 0 and {MAX_MM:g} mm.")
 
 
 def is_learning_route(view: WalkView) -> bool:
@@ -121,12 +145,17 @@ def build_cluster(view: WalkView, capture: EntryId, tag_id: int) -> Cluster:
 
     If that tree is unknown, the block's first tree is used, and created if necessary.
     """
-    block = view.get_route().block
     tree = find_tree_at_capture(view.store.database, view.visit, capture)
+    return Cluster(view.get_route().block, tag_id, ensure_tree(view, tree))
+
+
+def ensure_tree(view: WalkView, tree: EntryId | None) -> EntryId:
+    """Return `tree` if the block has it, or else its first tree, which is created if necessary."""
+    block = view.get_route().block
     # A route import may have removed the tree since the operator went to it.
-    if tree not in get_trees(view.store.database, block):
-        tree = _ensure_first_tree(view.store, block)
-    return Cluster(block, tag_id, tree)
+    if tree is not None and tree in get_trees(view.store.database, block):
+        return tree
+    return _ensure_first_tree(view.store, block)
 
 
 def ensure_next_tree(view: WalkView) -> EntryId:

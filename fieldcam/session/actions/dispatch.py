@@ -2,7 +2,7 @@
 
 from typing import assert_never
 
-from fieldcam.session.actions import captures, fruit, navigation
+from fieldcam.session.actions import calipers, captures, fruit, navigation
 from fieldcam.session.view import WalkView
 from fieldcam.types import commands as c
 
@@ -37,6 +37,12 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
             return fruit.add_by_hand(view, capture, diameter_mm, confirmed)
         case c.NameFruit():
             return fruit.name_fruit(view, command, confirmed)
+        case c.EnterCaliper():
+            return calipers.enter_caliper(view, command, confirmed)
+        case c.FinishCalipers():
+            return calipers.finish_calipers(view)
+        case c.OpenCluster(tag_id):
+            return calipers.open_cluster(view, tag_id, confirmed)
         case c.MatchFruit(annotation):
             return fruit.match_fruit(view, annotation)
         case c.WriteNote(text):

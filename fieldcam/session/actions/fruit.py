@@ -4,15 +4,15 @@ from collections.abc import Iterator, Mapping
 from itertools import count
 
 from fieldcam._util.text import format_sd
-from fieldcam.session.actions.context import require_result
+from fieldcam.session.actions.context import check_diameter, find_number, require_result
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import fetch_packed_result
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import find_capture_of_result
 from fieldcam.store.queries.measurements import (
     count_manual_fruitlets,
     get_fruit_names,
-    list_caliper_sizes,
     list_named_fruitlets,
 )
 from fieldcam.store.rows.annotations import FruitletMark
@@ -25,14 +25,11 @@ from fieldcam.types import (
     FruitletSummary,
     MarkKind,
     MatchAnnotation,
-    ResultSummary,
     normalize_fruit_name,
 )
 from fieldcam.types.commands import NameFruit
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
-MAX_MM = 100.0
-"""No apple is this large in its first weeks."""
 MAX_NAME_CHARS = 20
 UNSIZED_REASONS = {
     Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
@@ -53,7 +50,7 @@ def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
     Unless `confirmed`, a likely mistake raises ConfirmationRequiredError.
     """
     if requested.diameter_mm is not None:
-        _check_size(requested.diameter_mm)
+        check_diameter(requested.diameter_mm)
     record, result = require_result(view, requested.capture)
     living = {seen.id: seen for seen in result.target if seen.living}
     if requested.fruitlet not in living:
@@ -62,13 +59,19 @@ def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
         raise CommandRefusedError("This photo's tag is not known yet.")
     names = get_fruit_names(view.store.database, result.id)
     typed = normalize_fruit_name(" ".join(requested.fruit.split()))
-    name = typed or names.get(requested.fruitlet) or _find_free_name(view, record.tag_id)
+    name = (
+        typed
+        or names.get(requested.fruitlet)
+        or str(
+            find_number(view, record, requested.fruitlet) or _find_free_name(view, record.tag_id)
+        )
+    )
     if len(name) > MAX_NAME_CHARS or not name.isprintable():
         raise CommandRefusedError(f"A fruit name can have at most {MAX_NAME_CHARS} characters.")
     of_living = {each: names[each] for each in living if each in names}
     warnings = [
-        *_iter_name_warnings(result, of_living, requested.fruitlet, name),
-        *_iter_size_warnings(result, living[requested.fruitlet], requested.diameter_mm),
+        *_iter_name_warnings(of_living, requested.fruitlet, name),
+        *_iter_size_warnings(living[requested.fruitlet], requested.diameter_mm),
     ]
     if warnings and not confirmed:
         raise ConfirmationRequiredError(" ".join(warnings))
@@ -79,7 +82,7 @@ def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
         written.append(CaliperSize(block, record.tag_id, day, name, requested.diameter_mm))
         measured = f", {requested.diameter_mm:.2f} mm by caliper"
     view.store.append(*written)
-    return f"Fruitlet {result.letter(requested.fruitlet)} is named {name}{measured}."
+    return f"This is fruitlet {name}{measured}."
 
 
 def match_fruit(view: WalkView, annotation: MatchAnnotation) -> str:
@@ -106,7 +109,7 @@ def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
     if not any(f.id == fruitlet and f.in_target and f.living for f in result.fruitlets):
         raise CommandRefusedError("Select a fruitlet in the list first.")
     view.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result.id, fruitlet))
-    return f"Fruitlet {result.letter(fruitlet)} is the king."
+    return "Marked as the king fruit."
 
 
 def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> str:
@@ -143,19 +146,13 @@ def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed:
     Unless `confirmed`, an implausible diameter raises ConfirmationRequiredError.
     """
     _, result = require_result(view, capture)
-    _check_size(diameter_mm)
+    check_diameter(diameter_mm)
     if not confirmed and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
         raise ConfirmationRequiredError(f"{warning} Continue?")
     view.store.append(
         FruitletMark(MarkKind.ADDED_BY_HAND, result=result.id, diameter_mm=diameter_mm)
     )
     return f"Added a fruitlet measured by hand ({diameter_mm:.2f} mm)."
-
-
-def _check_size(diameter_mm: float) -> None:
-    """Raise CommandRefusedError unless the diameter is above 0 and at most `MAX_MM`."""
-    if not 0 < diameter_mm <= MAX_MM:
-        raise CommandRefusedError(f"The diameter must be between 0 and {MAX_MM:g} mm.")
 
 
 def _check_current(view: WalkView, result: EntryId, fruitlet: int | None) -> None:
@@ -174,24 +171,18 @@ def _find_free_name(view: WalkView, tag_id: int) -> str:
     return next(name for n in count(1) if (name := str(n)) not in used)
 
 
-def _iter_name_warnings(
-    result: ResultSummary, names: Mapping[int, str], fruitlet: int, name: str
-) -> Iterator[str]:
+def _iter_name_warnings(names: Mapping[int, str], fruitlet: int, name: str) -> Iterator[str]:
     """Yield warnings if a fruitlet already has another name or `name` is already in use.
 
     `names` maps IDs to names for the fruitlets not marked as fallen or as not a fruitlet.
     """
-    letter = result.letter(fruitlet)
     if names.get(fruitlet, name) != name:
-        yield f"{letter} is already named {names[fruitlet]}. Rename it to {name}?"
-    others = (n for n, requested in names.items() if requested == name and n != fruitlet)
-    if other_letter := next(map(result.letter, others), ""):
-        yield f"{other_letter} is already named {name}. Move the name to {letter}?"
+        yield f"This fruitlet is already named {names[fruitlet]}. Rename it to {name}?"
+    if any(given == name and other != fruitlet for other, given in names.items()):
+        yield f"Another fruitlet is already named {name}. Move the name to this one?"
 
 
-def _iter_size_warnings(
-    result: ResultSummary, seen: FruitletSummary, calipers_mm: float | None
-) -> Iterator[str]:
+def _iter_size_warnings(seen: FruitletSummary, calipers_mm: float | None) -> Iterator[str]:
     """Yield a warning if a caliper size is implausible or far from the camera's size."""
     camera_mm = seen.diameter_mm
     if calipers_mm is None:
@@ -200,7 +191,7 @@ def _iter_size_warnings(
         MAX_DIFFERENCE_MM, MAX_DIFFERENCE_FRACTION * camera_mm
     ):
         yield (
-            f"The camera measured {camera_mm:.2f} mm for {result.letter(seen.id)}. Is the"
+            f"The camera measured {camera_mm:.2f} mm. Is the"
             f" caliper size really {calipers_mm:.2f} mm?"
         )
     elif warning := FRUITLET_DIAMETER_MM.format_warning(calipers_mm):

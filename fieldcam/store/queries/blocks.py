@@ -165,7 +165,8 @@ def list_visits(database: Database, block: EntryId) -> tuple[VisitSummary, ...]:
         database,
         VisitSummary,
         "SELECT visit.id, visit.day, count(capture.id) AS captures,"
-        " count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS accepted"
+        " count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS accepted,"
+        " (SELECT count(*) FROM current_calipered_cluster WHERE visit = visit.id) AS calipered"
         " FROM current_visit AS visit JOIN entry ON entry.id = visit.id"
         " LEFT JOIN current_capture AS capture ON capture.visit = visit.id"
         " WHERE visit.block = ? GROUP BY visit.id ORDER BY visit.day, entry.logical_time",

@@ -16,11 +16,12 @@ from fieldcam.types import (
     CaptureRecord,
     ClusterMark,
     EntryId,
+    FruitletNumbers,
+    FruitletRef,
     FruitletSummary,
     MarkKind,
     Position,
     ResultSummary,
-    index_to_letters,
 )
 
 _FAILURE = (
@@ -158,23 +159,23 @@ def _build_fruitlets(
             FruitletSummary, {**row, "marks": list(dict.fromkeys(marks_by_id.get(row["id"], ())))}
         )
         for row in fetch_rows(
-            database, "SELECT fruitlet AS id, * FROM current_fruitlet WHERE capture = ?", capture
+            database,
+            "SELECT fruitlet AS id, NULL AS number, * FROM current_fruitlet WHERE capture = ?",
+            capture,
         )
     )
 
 
 def list_annotations(
-    database: Database, block: EntryId, tag_id: int
+    database: Database, block: EntryId, tag_id: int, numbers: FruitletNumbers | None = None
 ) -> tuple[ActiveAnnotation, ...]:
-    """Return all active annotations of a cluster, oldest first."""
+    """Return all active annotations of a cluster, oldest first, naming fruitlets by `numbers`."""
     records = list_cluster_captures(database, block, tag_id)
     captures = [record.id for record in records]
-    results = {record.result.id: record.result for record in records if record.result}
 
-    def letter(result: EntryId, fruitlet: int) -> str:
-        """Return a fruitlet's letter, derived from its ID if the result was superseded."""
-        known = results.get(result)
-        return index_to_letters(fruitlet) if known is None else known.letter(fruitlet)
+    def name(result: EntryId, fruitlet: int) -> str:
+        number = (numbers or {}).get(FruitletRef(result, fruitlet))
+        return "a fruitlet" if number is None else f"fruitlet {number}"
 
     found = []
     for kind, subject in ANNOTATION_KINDS.items():
@@ -187,7 +188,7 @@ def list_annotations(
             f" active_entry.operator WHERE {subject.here}"
         )
         for row in fetch_rows(database, sql, json.dumps(captures), block, tag_id):
-            text = from_columns(kind, row).describe(letter)
+            text = from_columns(kind, row).describe(name)
             found.append((row["logical_time"], _build_annotation(database, row, text, kind.table)))
     return tuple(annotation for _, annotation in sorted(found, key=lambda pair: pair[0]))
 

@@ -1,4 +1,4 @@
-"""Queries for the captures, annotations and caliper sizes that growth is computed from."""
+"""Queries for the captures and annotations that growth is computed from."""
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,7 +14,14 @@ from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.rows.base import from_columns
 from fieldcam.store.rows.fruit import CaliperSize, ManualMatch, MissingFruitlet
 from fieldcam.store.schema import sum_over_target
-from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind, MatchAnnotation
+from fieldcam.types import (
+    Answer,
+    EntryId,
+    FruitletRef,
+    MarkKind,
+    MatchAnnotation,
+    parse_fruit_number,
+)
 
 MAX_VIEWS = 2
 """The number of captures per cluster and visit that are used."""
@@ -150,6 +157,21 @@ def list_match_annotations(
     return tuple(row.annotation for row in found)
 
 
+def list_pinned_numbers(
+    database: Database, results: Iterable[EntryId]
+) -> tuple[tuple[FruitletRef, int], ...]:
+    """Return the numbers that the operator gave to fruitlets of these results, oldest first."""
+    sql = (
+        "SELECT result, fruitlet, fruit FROM current_fruitlet_name"
+        " WHERE result IN (SELECT value FROM json_each(?)) ORDER BY logical_time"
+    )
+    return tuple(
+        (FruitletRef(row["result"], row["fruitlet"]), number)
+        for row in fetch_rows(database, sql, json.dumps(list(results)))
+        if (number := parse_fruit_number(row["fruit"])) is not None
+    )
+
+
 def match_by_name(database: Database, results: Sequence[EntryId]) -> tuple[MatchAnnotation, ...]:
     """Return the matches implied by equal fruit names in a time-ordered list of results."""
     sql = (
@@ -272,25 +294,6 @@ class PairedMeasurement:
     fruit: str
     calipers_mm: float
     camera_mm: float
-
-
-def list_caliper_sizes(database: Database, block: EntryId) -> tuple[CaliperSize, ...]:
-    """Return the current caliper size of each fruit and day, ordered by cluster and day."""
-    sql = "SELECT * FROM current_caliper_size WHERE block = ? ORDER BY tag_id, day, fruit"
-    return fetch_as(database, CaliperSize, sql, block)
-
-
-def get_entered_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, CaliperSize]:
-    """Return the sizes entered for a visit's clusters under this date, by row ID."""
-    found = fetch_rows(
-        database,
-        "SELECT size.* FROM current_caliper_size AS size JOIN visit ON visit.block = size.block"
-        " WHERE visit.id = ? AND size.day = ? AND size.source IS NULL"
-        " AND size.tag_id IN (SELECT tag_id FROM current_capture WHERE visit = visit.id)",
-        visit,
-        day.isoformat(),
-    )
-    return {row["id"]: from_columns(CaliperSize, row) for row in found}
 
 
 def list_named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruitlet, ...]:

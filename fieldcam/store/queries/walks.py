@@ -12,6 +12,7 @@ from fieldcam._util.text import normalize_name
 from fieldcam.store.connection import fetch_rows, get_database_path
 from fieldcam.store.folder import locate_capture
 from fieldcam.store.queries.blocks import is_untagged_block
+from fieldcam.store.queries.calipers import list_caliper_visits
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.rows.base import Moment, from_columns, seconds_between
 from fieldcam.store.rows.walk import EventKind
@@ -21,6 +22,7 @@ from fieldcam.types import (
     ClusterTime,
     EntryId,
     Expectation,
+    Presence,
     SavedCapture,
     Status,
     Stop,
@@ -40,16 +42,20 @@ def load_route(database: Database, visit: EntryId) -> WalkRoute:
     """Return a visit's route with the state of each cluster."""
     block = get_row(database, "visit", visit)["block"]
     captures = _group_captures_by_tag(database, visit)
-    skipped = _get_skip_times(database, visit)
+    skipped = _get_latest_times(database, "current_skip", visit)
+    calipered = _get_latest_times(database, "current_calipered_cluster", visit)
     stops = []
     for entry in [
         *_order_clusters(database, block),
         *map(_make_treeless_entry, filter(is_untagged, captures)),
     ]:
-        taken = captures.get(entry["tag_id"], [])
-        state = _derive_state(taken, skipped.get(entry["tag_id"], 0))
+        tag_id = entry["tag_id"]
+        taken = captures.get(tag_id, [])
+        state = _derive_state(taken, skipped.get(tag_id, 0), calipered.get(tag_id, 0))
         ids = tuple(row["id"] for row in taken)
-        stops.append(Stop(entry["tag_id"], entry["tree"], entry["label"] or "", state, ids))
+        stops.append(
+            Stop(tag_id, entry["tree"], entry["label"] or "", state, ids, tag_id in calipered)
+        )
     return WalkRoute(
         block, visit, tuple(stops), is_planned(database, block), is_untagged_block(database, block)
     )
@@ -77,13 +83,13 @@ def is_planned(database: Database, block: EntryId) -> bool:
 def get_expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
     """Return the tag and number of fruitlets that a capture of a cluster should show.
 
-    The number comes from the last earlier day on which the cluster was accepted. Fruitlets that
+    The number comes from the last earlier day on which the cluster was measured. Fruitlets that
     were hidden on that day are included, because they were alive.
     """
     current = get_row(database, "current_visit", visit)
     found = fetch_rows(
         database,
-        "SELECT visit.id,"
+        "SELECT visit.id, visit.day,"
         " max((SELECT living FROM current_count WHERE capture = capture.id)) AS living"
         " FROM current_visit AS visit JOIN current_capture AS capture ON capture.visit = visit.id"
         " WHERE visit.block = ? AND visit.day < ? AND capture.tag_id = ?"
@@ -94,6 +100,11 @@ def get_expectation(database: Database, visit: EntryId, tag_id: int) -> Expectat
         tag_id,
         tag_id,
     )
+    calipers = list_caliper_visits(database, current["block"], tag_id).get(tag_id, ())
+    photographed = found[0]["day"] if found else ""
+    if later := [v for v in calipers if photographed < v.day.isoformat() < current["day"]]:
+        living = (seen.presence is not Presence.FALLEN for _, seen in later[-1].sightings)
+        return Expectation(tag_id, sum(living))
     if not found:
         return Expectation(tag_id)
     return Expectation(tag_id, found[0]["living"] + _count_hidden(database, found[0]["id"], tag_id))
@@ -178,21 +189,19 @@ def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list
     return by_tag
 
 
-def _get_skip_times(database: Database, visit: EntryId) -> dict[int, int]:
-    """Return the logical time of each cluster's latest skip on a visit, by tag."""
-    sql = (
-        "SELECT tag_id, max(logical_time) AS logical_time FROM current_skip WHERE visit = ? GROUP"
-        " BY tag_id"
-    )
-    return {row["tag_id"]: row["logical_time"] for row in fetch_rows(database, sql, visit)}
+def _get_latest_times(database: Database, view: str, visit: EntryId) -> dict[int, int]:
+    """Return the logical time of each cluster's latest row of a view on a visit, by tag."""
+    sql = f"SELECT tag_id, max(logical_time) AS latest FROM {view} WHERE visit = ? GROUP BY tag_id"
+    return {row["tag_id"]: row["latest"] for row in fetch_rows(database, sql, visit)}
 
 
-def _derive_state(taken: list[dict[str, Any]], skipped_at: int) -> ClusterState:
-    """Return a cluster's state from its last capture or skip, whichever is later.
+def _derive_state(taken: list[dict[str, Any]], skipped_at: int, calipered_at: int) -> ClusterState:
+    """Return a cluster's state from its last capture, skip or caliper measurement.
 
-    `taken` holds its capture rows in order. `skipped_at` is the logical time of its last skip, or
-    0.
+    `taken` holds its capture rows in order. The other two are logical times, or 0 for never.
     """
+    if calipered_at > max(skipped_at, taken[-1]["logical_time"] if taken else 0):
+        return ClusterState.ACCEPTED
     if not taken or skipped_at > taken[-1]["logical_time"]:
         return ClusterState.SKIPPED if skipped_at else ClusterState.TODO
     last = taken[-1]

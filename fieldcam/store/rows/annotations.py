@@ -8,7 +8,7 @@ from typing import ClassVar
 from fieldcam.store.rows.base import (
     VISIT_SUBJECT,
     ClusterSubject,
-    LetterLookup,
+    NameLookup,
     Row,
     make_capture_subject,
     make_result_subject,
@@ -30,8 +30,8 @@ class Decision(Row):
     answer: Answer | None = None
     """The answer to a CONFIRM question, if there was one."""
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the decision as text for a cluster's list of annotations; `letter` is unused."""
+    def describe(self, name: NameLookup) -> str:
+        """Return the decision as text for a cluster's list of annotations."""
         return self.action.label + (
             "" if self.answer is None else f", missing fruitlets {self.answer}"
         )
@@ -47,8 +47,8 @@ class Skip(Row):
     visit: EntryId
     tag_id: int
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return "skipped" for a cluster's list of annotations; `letter` is unused."""
+    def describe(self, name: NameLookup) -> str:
+        """Return "skipped" for a cluster's list of annotations."""
         return "skipped"
 
 
@@ -73,16 +73,13 @@ class FruitletMark(Row):
     diameter_mm: float | None = None
     """The diameter, if it was measured by hand."""
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the mark as text for a cluster's list of annotations.
-
-        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter.
-        """
+    def describe(self, name: NameLookup) -> str:
+        """Return the mark as text for a cluster's list of annotations."""
         if self.diameter_mm is not None:
             return f"{self.mark.label}, {self.diameter_mm:.2f} mm"
         if self.fruitlet is None:
             return f"{self.count} {self.mark.label}"
-        return f"fruitlet {letter(self.result or '', self.fruitlet)} {self.mark.label}"
+        return f"{name(self.result or '', self.fruitlet)}: {self.mark.label}"
 
     @classmethod
     def on_fruitlet(cls, mark: MarkKind, result: EntryId, fruitlet: int) -> FruitletMark:
@@ -108,8 +105,8 @@ class TagCorrection(Row):
     capture: EntryId
     tag_id: int
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the corrected tag as text for a list of annotations; `letter` is unused."""
+    def describe(self, name: NameLookup) -> str:
+        """Return the corrected tag as text for a list of annotations."""
         return f"tag set to {self.tag_id}"
 
 
@@ -124,8 +121,8 @@ class TargetCorrection(Row):
     result: EntryId
     cluster: int
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the chosen target as text for a list of annotations; `letter` is unused."""
+    def describe(self, name: NameLookup) -> str:
+        """Return the chosen target as text for a list of annotations."""
         return f"cluster {self.cluster + 1} is the target"
 
 
@@ -139,8 +136,8 @@ class Note(Row):
     text: str
     subject: EntryId | None = None
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the note as text for a cluster's list of annotations; `letter` is unused."""
+    def describe(self, name: NameLookup) -> str:
+        """Return the note as text for a cluster's list of annotations."""
         return f"note: {self.text}"
 
 

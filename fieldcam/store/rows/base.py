@@ -30,8 +30,8 @@ _MACHINE_IDS = (Path("/etc/machine-id"), Path("/var/lib/dbus/machine-id"))
 _CAPTURES_SQL = "(SELECT value FROM json_each(here.captures))"
 _RESULTS_SQL = f"(SELECT id FROM result WHERE capture IN {_CAPTURES_SQL})"
 _DataclassT = TypeVar("_DataclassT")
-LetterLookup = Callable[[EntryId, int], str]
-"""A function that returns the display letter of a fruitlet in a result."""
+NameLookup = Callable[[EntryId, int], str]
+"""A function that names a fruitlet of a result, as in "fruitlet 3"."""
 _ColumnReader = Callable[[Any], object]
 """A function that converts a column value to its field's type."""
 
@@ -168,11 +168,10 @@ class Row:
     key: ClassVar[str] = ""
     """The SQL condition under which the rows `own` and `other` supersede each other."""
 
-    def describe(self, letter: LetterLookup) -> str:
+    def describe(self, name: NameLookup) -> str:
         """Return the row as text for a cluster's list of annotations.
 
-        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter, for use by
-        subclasses.
+        `name` maps a result ID and a fruitlet ID to the name of that fruitlet.
         """
         return self.undo_label
 

@@ -9,8 +9,9 @@ from typing import ClassVar
 
 from fieldcam.store.rows.base import (
     TAG_SUBJECT,
+    VISIT_SUBJECT,
     ClusterSubject,
-    LetterLookup,
+    NameLookup,
     Row,
     make_capture_subject,
     make_result_subject,
@@ -61,7 +62,7 @@ class ManualFruitlet(Row):
     diameter_mm: float | None
     """None if the outline was too uncertain for a size."""
     sd_mm: float | None
-    document: str
+    details: str
     """The `FruitletSchema` as JSON."""
 
     @classmethod
@@ -86,7 +87,7 @@ class ManualFruitlet(Row):
         """
         return math.dist(center_px, (self.x_px, self.y_px)) < self.reach_px
 
-    def describe(self, letter: LetterLookup) -> str:
+    def describe(self, name: NameLookup) -> str:
         """Return the fruitlet's size as text for a list of annotations."""
         size = "no size" if self.diameter_mm is None else f"{self.diameter_mm:.2f} mm"
         return f"fruitlet added on the photo, {size}"
@@ -109,9 +110,47 @@ class CaliperSize(Row):
     source: str | None = None
     """The source file, or None if the size was entered in the field."""
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the caliper size as text for a list of annotations; `letter` is unused."""
-        return f"{self.fruit} measured {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
+    def describe(self, name: NameLookup) -> str:
+        """Return the caliper size as text for a list of annotations."""
+        return f"fruitlet {self.fruit}: {self.diameter_mm:.2f} mm by caliper on {self.day:%d %b}"
+
+
+@dataclass(frozen=True, slots=True)
+class CaliperAbsence(Row):
+    """The reason why a fruit has no caliper size on a visit. A later size supersedes it."""
+
+    table: ClassVar[str] = "caliper_absence"
+    undo_label: ClassVar[str] = "the caliper entry"
+    applies_to: ClassVar[ClusterSubject] = VISIT_SUBJECT
+    key: ClassVar[str] = match_columns("visit", "tag_id", "fruit")
+    visit: EntryId
+    tag_id: int
+    fruit: str
+    answer: Answer
+
+    def describe(self, name: NameLookup) -> str:
+        """Return the absence as text for a list of annotations."""
+        return f"fruitlet {self.fruit} {self.answer}"
+
+
+@dataclass(frozen=True, slots=True)
+class CaliperedCluster(Row):
+    """The statement that all of a cluster's fruitlets were measured with calipers on a visit.
+
+    Only then do its caliper sizes count in the forecast, because a few sizes that were taken to
+    check the camera say nothing about the other fruitlets.
+    """
+
+    table: ClassVar[str] = "calipered_cluster"
+    undo_label: ClassVar[str] = "finishing the cluster"
+    applies_to: ClassVar[ClusterSubject] = VISIT_SUBJECT
+    key: ClassVar[str] = match_columns("visit", "tag_id")
+    visit: EntryId
+    tag_id: int
+
+    def describe(self, name: NameLookup) -> str:
+        """Return the statement as text for a list of annotations."""
+        return "measured with calipers"
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,12 +170,9 @@ class CaliperIdentity(Row):
     fruitlet: int
     fruit: str
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return text stating which name a fruitlet was given, for a list of annotations.
-
-        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter.
-        """
-        return f"fruitlet {letter(self.result, self.fruitlet)} is named {self.fruit}"
+    def describe(self, name: NameLookup) -> str:
+        """Return text stating which name a fruitlet was given, for a list of annotations."""
+        return f"{name(self.result, self.fruitlet)} is named {self.fruit}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,14 +210,11 @@ class ManualMatch(Row):
             return MatchAnnotation(one, None, self.other_result)
         return MatchAnnotation(one, FruitletRef(self.other_result, self.other_fruitlet))
 
-    def describe(self, letter: LetterLookup) -> str:
-        """Return the manual match between two photos as text for a list of annotations.
-
-        `letter` maps a result ID and a fruitlet ID to the fruitlet's display letter.
-        """
+    def describe(self, name: NameLookup) -> str:
+        """Return the manual match between two photos as text for a list of annotations."""
         other = self.other_result, self.other_fruitlet
-        partner = "not in" if other[1] is None else f"{letter(other[0], other[1])} in"
-        return f"fruitlet {letter(self.one_result, self.one_fruitlet)} is {partner} another photo"
+        partner = "not in" if other[1] is None else f"{name(other[0], other[1])} in"
+        return f"{name(self.one_result, self.one_fruitlet)} is {partner} another photo"
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,14 +22,13 @@ from fieldcam.session.setup import (
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FileDialog
+from fieldcam.tui.dialogs.trees import TreeTable
 from fieldcam.tui.text.setup import (
     Subject,
     format_spray,
-    format_tree_bloom,
-    format_tree_girth,
     format_visit,
 )
-from fieldcam.types import TAG_SIZE_MM, EntryId, Setting, events
+from fieldcam.types import TAG_SIZE_MM, Setting, events
 from fieldcam.types.trunks import check_load, parse_girth_mm
 
 Change = Callable[[], str]
@@ -171,42 +170,18 @@ class SetupDialogs:
         self._ask_form("How many trees does the block have?", [Field("Trees")], change)
 
     def ask_bloom(self) -> None:
-        """Ask for the bloom count of one tree or all trees."""
-        trees = self.state.trees
-
-        def ask_for_tree(index: int) -> None:
-            tree = trees[index]
-            known = tree.bloom_clusters
-            self._ask_number(
-                f"How many bloom clusters does tree {tree.label} have?", BLOOM, known, tree=tree
-            )
-
-        def ask_for_all() -> None:
-            self._ask_block_setting(
-                ("How many bloom clusters does a tree have (counted or estimated)?"), BLOOM
-            )
-
-        lines = [format_tree_bloom(tree) for tree in trees]
-        self._ask_choice("Bloom clusters", lines, "All trees", ask_for_tree, ask_for_all)
+        """Ask for the bloom count of all trees and of each one."""
+        question = "How many bloom clusters does each tree have?"
+        self._ask_by_tree(question, BLOOM, answers.parse_positive)
 
     def ask_target(self) -> None:
         """Ask for the target crop load."""
         self._ask_block_setting("How many apples should a tree carry at harvest?", TARGET)
 
     def ask_trunk(self) -> None:
-        """Ask for the trunk girth of one tree or all trees."""
-        trees, hint = self.state.trees, "Enter the girth (12.6 cm) or the diameter (d 4 cm)."
-
-        def ask_for_tree(index: int) -> None:
-            tree = trees[index]
-            asked = f"How thick is the trunk of tree {tree.label}? {hint}"
-            self._ask_girth(asked, tree.girth_mm, tree)
-
-        def ask_for_all() -> None:
-            self._ask_girth(f"How thick is a typical trunk? {hint}", self.state.get_setting(GIRTH))
-
-        lines = [format_tree_girth(tree) for tree in trees]
-        self._ask_choice("Trunks", lines, "All trees", ask_for_tree, ask_for_all)
+        """Ask for the trunk girth of all trees and of each one."""
+        question = "Enter each trunk's girth (12.6 cm) or diameter (d 4 cm)."
+        self._ask_by_tree(question, GIRTH, parse_girth_mm)
 
     def ask_density(self) -> None:
         """Ask for the target number of fruit per cm² of trunk cross section.
@@ -319,11 +294,14 @@ class SetupDialogs:
         """Ask for a block-wide setting."""
         self._ask_number(question, name, self.state.get_setting(name))
 
-    def _ask_girth(
-        self, question: str, known_mm: float | None, tree: TreeInfo | None = None
-    ) -> None:
-        """Ask for the trunk girth of `tree`, or of all trees; `known_mm` is the current value."""
-        self._ask_number(question, GIRTH, known_mm, parse_girth_mm, tree)
+    def _ask_by_tree(self, question: str, name: Setting, read: Callable[[str], float]) -> None:
+        """Open the table of trees for a setting. `read` parses the entered text."""
+
+        def save(value: float | None, tree: TreeInfo | None) -> None:
+            key = None if tree is None else tree.id
+            self.submit(partial(self.setup.set_setting, name, value, key, confirmed=True))
+
+        self.app.push_screen(TreeTable(question, name, read, self.state, save))
 
     def _ask_number(
         self,
@@ -331,22 +309,19 @@ class SetupDialogs:
         name: Setting,
         known: float | None,
         read: Callable[[str], float] = answers.parse_positive,
-        tree: TreeInfo | None = None,
     ) -> None:
-        """Ask for the numeric setting `name` of the block, or of `tree` if it is given.
+        """Ask for the block's numeric setting `name`.
 
         `known` is the current value, and `read` parses the entered text. An empty field clears the
         setting.
         """
-        key: EntryId | None = None if tree is None else tree.id
 
         def change(text: str) -> Change:
-            value = read(text) if text.strip() else None
-            return partial(self.setup.set_setting, name, value, key)
+            return partial(self.setup.set_setting, name, read(text) if text.strip() else None)
 
-        per_unit, unit = (10, " cm") if name is GIRTH else (1, "")
-        field = Field("Number", "" if known is None else f"{known / per_unit:.12g}{unit}")
-        self._ask_form(question, [field], change)
+        self._ask_form(
+            question, [Field("Number", "" if known is None else f"{known:.12g}")], change
+        )
 
     def _ask_form(
         self, question: str, fields: Sequence[Field], make: Callable[..., Change]

@@ -59,7 +59,10 @@ class DemoPrompt(StartupPrompt[StartChoice]):
         ("SET UP  E", "choose('set_up')", "-busy"),
         ("QUIT  Q", "quit", ""),
     )
-    footnote = "The demo walks a simulated orchard and uses a separate folder."
+    footnote = (
+        "The demo walks a simulated orchard and uses a separate folder. To work with calipers"
+        " and no camera, choose SET UP."
+    )
 
     def action_choose(self, choice: str) -> None:
         """Exit with a choice."""

@@ -95,7 +95,9 @@ class AimScreen(CapturePage):
         last, view = self.last, self.query_one(CaptureView)
         view.display = last is not None and self.image_style is not ImageStyle.NONE
         view.draw(
-            None if last is None else CaptureSketch(last.shown, title=format_last_title(last))
+            None
+            if last is None
+            else CaptureSketch(last.shown, title=format_last_title(last), shows_tag=True)
         )
         self.query_one("#last", PlainText).update("" if last is None else format_last_sizes(last))
 

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from datetime import date
 from functools import partial
 from pathlib import Path
+from types import MappingProxyType
 from typing import ClassVar, TypeVar
 
 from textual import work
@@ -15,7 +16,7 @@ from textual.screen import Screen
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam.dataset.comparison import LastVisit, load_last_visit
+from fieldcam.dataset.comparison import LastVisit, load_current_numbers, load_last_visit
 from fieldcam.errors import FieldcamError
 from fieldcam.store.read_only import Query, run_query
 from fieldcam.tui.appearance import PIXEL_STYLES, ImageStyle
@@ -30,6 +31,7 @@ from fieldcam.tui.widgets.capture_view import (
     CellCaptureView,
     HiddenCaptureView,
 )
+from fieldcam.types import FruitletNumbers
 from fieldcam.types.commands import Command, Shoot, SkipCluster, Step, UndoLast, Walk
 from fieldcam.types.state import WalkState
 
@@ -172,7 +174,41 @@ class Page(FullScreen):
         self.show_bar(state.block, state.day, state.simulated, state.free_bytes)
 
 
-class CapturePage(Page):
+class RoutePage(Page):
+    """The base of screens on which the operator moves along the route."""
+
+    def submit(self, message: str, command: Command) -> None:
+        """Submit a command. Subclasses may show `message` as immediate feedback."""
+        self.walk.submit(command)
+
+    def action_step(self, by: int) -> None:
+        """Move to the next cluster on the route if `by` is 1, or the previous if it is -1."""
+        self.submit(STEP_MESSAGES[by], Step(by))
+
+    def action_skip(self) -> None:
+        """Ask for a reason and skip the cluster."""
+        question = (
+            "Why are you skipping this cluster today? (optional)\nIf all its fruitlets fell,"
+            f" {self.format_skip_hint()}"
+        )
+        asked = PresetDialog(question, load_presets(PresetList.SKIPS))
+        self.app.push_screen(asked.get_cached(self.app), self._skip_with_reason)
+
+    def format_skip_hint(self) -> str:
+        """Explain how to record that all fruitlets fell."""
+        return "press F for each one instead."
+
+    def _skip_with_reason(self, reason: str | None) -> None:
+        """Skip the cluster with the dialog's reason, unless it was canceled with None."""
+        if reason is not None:
+            self.submit("Skipping …", SkipCluster(reason.strip()))
+
+    def action_undo(self) -> None:
+        """Undo the last command."""
+        self.submit("Undoing …", UndoLast())
+
+
+class CapturePage(RoutePage):
     """The base of the Walk and Aim screens, which both show the current cluster.
 
     Each binds skip and undo itself, because their footers differ.
@@ -187,12 +223,21 @@ class CapturePage(Page):
     ]
 
     _last: LastVisit | None = None
+    numbers: FruitletNumbers = MappingProxyType({})
+    """The numbers of the current cluster's fruitlets, which arrive just after their sizes."""
 
     def show(self, state: WalkState) -> None:
         """Display a new state and load the cluster's last visit."""
         super().show(state)
-        question = partial(load_last_visit, state=state, before=self._last)
-        self.query_store(state.folder, question, self._set_last_visit)
+        before = self._last
+        self.query_store(
+            state.folder,
+            lambda database: (
+                load_last_visit(database, state, before),
+                load_current_numbers(database, state),
+            ),
+            self._set_last_visit,
+        )
 
     @property
     def last(self) -> LastVisit | None:
@@ -204,41 +249,21 @@ class CapturePage(Page):
     def show_last(self) -> None:
         """React to the loading of the cluster's last visit; subclasses override this."""
 
-    def _set_last_visit(self, found: LastVisit | None) -> None:
-        """Remember the cluster's loaded previous visit, or None, and call `show_last`."""
-        self._last = found
+    def _set_last_visit(self, found: tuple[LastVisit | None, FruitletNumbers]) -> None:
+        """Remember the cluster's previous visit and fruitlet numbers, and call `show_last`."""
+        self._last, self.numbers = found
         self.show_last()
-
-    def submit(self, message: str, command: Command) -> None:
-        """Submit a command. Subclasses may show `message` as immediate feedback."""
-        self.walk.submit(command)
 
     def action_shoot(self) -> None:
         """Take a capture."""
         self.submit("Taking the photo …", Shoot())
 
-    def action_step(self, by: int) -> None:
-        """Move to the next cluster on the route if `by` is 1, or the previous if it is -1."""
-        self.submit(STEP_MESSAGES[by], Step(by))
-
-    def action_skip(self) -> None:
-        """Ask for a reason and skip the cluster."""
-        question = (
-            "Why are you skipping this cluster today? (optional)\nIf all its fruitlets fell,"
-            f" take a photo instead, press {get_key_label('R')}, then press {get_key_label('F')}"
+    def format_skip_hint(self) -> str:
+        """Explain how to record that all fruitlets fell."""
+        return (
+            f"take a photo instead, press {get_key_label('R')}, then press {get_key_label('F')}"
             " once for each fruitlet."
         )
-        asked = PresetDialog(question, load_presets(PresetList.SKIPS))
-        self.app.push_screen(asked.get_cached(self.app), self._skip_with_reason)
-
-    def _skip_with_reason(self, reason: str | None) -> None:
-        """Skip the cluster with the dialog's reason, unless it was canceled with None."""
-        if reason is not None:
-            self.submit("Skipping …", SkipCluster(reason.strip()))
-
-    def action_undo(self) -> None:
-        """Undo the last command."""
-        self.submit("Undoing …", UndoLast())
 
 
 class ClusterPage(Page):
@@ -265,7 +290,7 @@ class ClusterPage(Page):
 def create_capture_view(image_style: ImageStyle) -> CaptureView:
     """Create the capture view for an image style."""
     if image_style in PIXEL_STYLES:
-        # This import needs the extra and queries the terminal.
+        # This import queries the terminal.
         from fieldcam.tui.widgets.pixel_view import PixelCaptureView
 
         return PixelCaptureView(image_style)

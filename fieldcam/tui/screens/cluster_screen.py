@@ -18,6 +18,7 @@ from fieldcam.tui.screens.base import (
     ClusterPage,
     create_capture_view,
 )
+from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text.history import (
     format_agreement,
     format_annotation,
@@ -29,13 +30,14 @@ from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.capture_view import CaptureView
 from fieldcam.tui.widgets.sizes import DaysView, ScrollPanel, SizesView
-from fieldcam.tui.widgets.sketch import CaptureSketch, get_letter
+from fieldcam.tui.widgets.sketch import CaptureSketch, get_name
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.commands import (
     AcceptCapture,
     AddByHand,
     GoTo,
     MarkKing,
+    MeasureAt,
     NameFruit,
     UndoFruit,
     Walk,
@@ -64,6 +66,7 @@ class ClusterScreen(ClusterPage):
         Binding("enter", "decide", "Decide", show=False, tooltip="Accept or retake this photo"),
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
+        Binding("z", "zoom", "Zoom", show=False, tooltip="Zoom, add a missed fruitlet"),
         Binding("c", "caliper", "Size", tooltip="Enter a caliper size"),
         Binding("t", "app.two_days", "Days", tooltip="Two days: match fruitlets"),
         Binding("u", "undo", "Undo", tooltip="Undo the last size or name"),
@@ -126,6 +129,16 @@ class ClusterScreen(ClusterPage):
         self.query_one(SizesView).pick(event.place.fruitlet)
         self._highlight_selected()
 
+    def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
+        """Measure the fruit that was clicked in the photo."""
+        if (shown := self._displayed) is not None:
+            self.show_notice(Notice("Measuring …"))
+            self.walk.submit(MeasureAt(shown.id, event.point_px))
+
+    def action_zoom(self) -> None:
+        """Open the Photo screen on the displayed capture."""
+        open_photo(self, self._displayed, self.query_one(SizesView).chosen)
+
     def action_decide(self) -> None:
         """Go to the Walk screen to decide on the capture, or ask if it is from another visit."""
         shown, state = self._displayed, self.state
@@ -173,7 +186,7 @@ class ClusterScreen(ClusterPage):
         if (found := self._require_selection()) is None or self._history is None:
             return
         shown, fruitlet = found
-        known = self._history.names.get(fruitlet)
+        known, number = self._history.names.get(fruitlet), get_name(shown, fruitlet)
 
         def measured(answer: tuple[float | None, str] | None) -> None:
             if answer is not None:
@@ -182,9 +195,9 @@ class ClusterScreen(ClusterPage):
 
         fields = [
             Field("Diameter in mm (optional)", check=answers.parse_size_mm),
-            Field("Number or name", "" if known is None else known.fruit),
+            Field("Number or name", number if known is None else known.fruit),
         ]
-        question = f"Caliper size of fruitlet {get_letter(shown, fruitlet)}:"
+        question = f"Caliper size of fruitlet {number}:" if number else "Caliper size:"
         self.app.push_screen(FormDialog(question, fields, _parse_measurement), measured)
 
     def action_undo(self) -> None:

@@ -14,7 +14,7 @@ from fieldcam.growth.rates import (
     sd_of_difference,
 )
 from fieldcam.growth.tracks import Track, TrackedVisit
-from fieldcam.tui.widgets.sketch import get_letter, get_living_fruitlets
+from fieldcam.tui.widgets.sketch import get_living_fruitlets
 from fieldcam.types import (
     Answer,
     EntryId,
@@ -158,7 +158,7 @@ def format_pair_table(
         yield NO_FRUITLETS
         return
     days = [f"{shown.record.day:%d %b}" for shown in pair]
-    sizes = [_format_sizes(row, pair) for row in rows]
+    sizes = [_format_sizes(row) for row in rows]
     width = max([MIN_WIDTH, *(len(size) for of_row in sizes for size in of_row)])
     yield f"      {days[0]:>{width}}  {days[1]:>{width}}   mm/day"
     elapsed = _count_days(pair)
@@ -172,10 +172,9 @@ def format_pair_table(
         )
         grown = f"{one:>{width}}  {other:>{width}}   {_format_rate(growth):8}"
         yield f"{mark}{row.number:3}  {grown} {remark}".rstrip()
-    for day, shown, fruitlets in zip(days, pair, alone, strict=True):
-        for fruitlet in fruitlets:
-            letter = get_letter(shown, fruitlet.id)
-            yield f"   ?  {letter} on {day} has no depth data and could match any of these"
+    for day, fruitlets in zip(days, alone, strict=True):
+        for _ in fruitlets:
+            yield f"   ?  A fruitlet on {day} has no depth data and could be any of these"
 
 
 def _build_row(track: Track, pair: Pair) -> PairRow | None:
@@ -247,25 +246,17 @@ def _count_days(pair: Pair) -> int:
     return 0 if one is None or other is None else (other - one).days
 
 
-def _format_sizes(row: PairRow, pair: Pair) -> tuple[str, str]:
+def _format_sizes(row: PairRow) -> tuple[str, str]:
     """Return a fruitlet's size cells for the earlier and the later capture."""
-    one, other = (
-        _format_size(shown, ref, size, sd)
-        for shown, ref, size, sd in zip(
-            pair, (row.one, row.other), row.sizes_mm, row.sds_mm, strict=True
-        )
-    )
+    one, other = map(_format_size, (row.one, row.other), row.sizes_mm, row.sds_mm)
     return one, other
 
 
-def _format_size(
-    shown: DisplayedCapture, ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None
-) -> str:
-    """Format a fruitlet's letter and diameter in a capture, or "-" if it is not in it."""
+def _format_size(ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None) -> str:
+    """Format a fruitlet's diameter in a capture, or "-" if it is not in it."""
     if ref is None:
         return "-"
-    size = "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
-    return f"{get_letter(shown, ref.fruitlet)} {size}"
+    return "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
 
 
 def _format_rate(growth: Growth | None) -> str:
@@ -333,7 +324,7 @@ def format_side_effects(
     nothing else changed.
     """
     rows = build_pair_rows(before, pair), build_pair_rows(after, pair)
-    changes = list(_iter_pair_changes(*rows, pair, edited))
+    changes = list(_iter_pair_changes(*rows, edited))
     result_ids = {shown.record.result.id for shown in pair if shown.record.result is not None}
     if _group_outside_pair(before, result_ids) != _group_outside_pair(after, result_ids):
         changes.append(OTHER_DAYS_CHANGED)
@@ -341,21 +332,16 @@ def format_side_effects(
 
 
 def _iter_pair_changes(
-    before: Sequence[PairRow], after: Sequence[PairRow], pair: Pair, edited: frozenset[FruitletRef]
+    before: Sequence[PairRow], after: Sequence[PairRow], edited: frozenset[FruitletRef]
 ) -> Iterator[str]:
     """Yield a description of each row that changed, other than those in `edited`."""
     known = {(row.one, row.other): row for row in before}
     for row in after:
         old = known.get((row.one, row.other))
         shown = [ref for ref in (row.one, row.other) if ref is not None]
-        letters = [
-            get_letter(capture, ref.fruitlet)
-            for capture, ref in zip(pair, (row.one, row.other), strict=True)
-            if ref is not None
-        ]
-        named = f"{row.number} ({letters[0]})"
+        named = f"fruitlet {row.number}"
         if old is None and len(shown) == 2 and not edited.issuperset(shown):
-            yield f"{named} is now matched with {letters[1]}"
+            yield f"{named} has a new match"
         elif old is None and not edited.issuperset(shown):
             yield f"{named} no longer has a match"
         elif old is not None and len(shown) == 1 and old.presences[1] is not row.presences[1]:

@@ -1,11 +1,14 @@
 """The monitor's read-only versions of the Walk and Aim screens."""
 
+from functools import partial
 from pathlib import PurePath
+from types import MappingProxyType
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
+from fieldcam.dataset.comparison import load_current_numbers
 from fieldcam.session.aiming import AutoCapture
 from fieldcam.session.monitor import NoWalk
 from fieldcam.tui.appearance import ImageStyle
@@ -23,6 +26,7 @@ from fieldcam.tui.widgets.basic import ButtonSpec, KeyButton, PlainText
 from fieldcam.tui.widgets.capture_view import CaptureView, PreviewView
 from fieldcam.tui.widgets.indicators import BannerView, CuesView, LightsView, RangeView
 from fieldcam.tui.widgets.sizes import SizesView
+from fieldcam.types import FruitletNumbers
 from fieldcam.types.events import Previewed
 from fieldcam.types.state import WalkState
 
@@ -85,6 +89,7 @@ class MonitorWalkScreen(MonitorScreen):
 
     TITLE = "Walk"
     other = TO_AIM
+    _numbers: FruitletNumbers = MappingProxyType({})
 
     def build_content(self) -> ComposeResult:
         """Yield the verdict, image and sizes."""
@@ -106,6 +111,17 @@ class MonitorWalkScreen(MonitorScreen):
             headline, "" if walk is None else format_fruitlet_count(walk)
         )
         self.query_one(LightsView).show(shown)
+        self._show_capture(walk, self._numbers)
+        if walk is not None and shown is not None:
+            question = partial(load_current_numbers, state=walk)
+            self.query_store(walk.folder, question, partial(self._show_capture, walk))
+        else:
+            self.workers.cancel_group(self, "store")
+
+    def _show_capture(self, walk: WalkState | None, numbers: FruitletNumbers) -> None:
+        """Display the current capture and its sizes with the numbers that are known so far."""
+        self._numbers = numbers
+        shown = None if walk is None or walk.shown is None else walk.shown.with_numbers(numbers)
         self.query_one(CaptureView).show(shown)
         heading = "" if walk is None else format_sizes_heading(walk)
         result = None if shown is None else shown.record.result

@@ -1,7 +1,6 @@
 """A drawing of two captures side by side, with lines between matched fruitlets."""
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -16,11 +15,13 @@ from fieldcam.tui.widgets.sketch import (
     Painted,
     RgbColor,
     Size,
+    Unseen,
     crop_around,
     draw_line,
     find_nearest,
-    get_letter,
+    get_outline,
     get_target_fruitlets,
+    label_fruitlets,
     render_capture,
 )
 from fieldcam.types import Fruitlet, FruitletRef, ImageU8
@@ -40,14 +41,14 @@ class PairSketch:
     rows: tuple[PairRow, ...]
     chosen: int
     alone: tuple[tuple[Fruitlet, ...], ...] = ((), ())
-    """Each capture's fruitlets without depth, which have a letter but no track number."""
+    """Each capture's fruitlets without depth, which have no number."""
 
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
         return [(shown.left, shown.record.result) for shown in self.pair], self.rows, self.chosen
 
-    def paint(self, size: Size) -> Painted:
+    def paint(self, size: Size, label_size: float = 1.0) -> Painted:
         """Draw both captures and their matches."""
         half, second = _split_width(size)
         row = next((row for row in self.rows if row.number == self.chosen), None)
@@ -65,23 +66,18 @@ class PairSketch:
         ends = [_locate_ends(row, self.pair, half, second) for row in self.rows]
         for row, (start, end) in zip(self.rows, ends, strict=True):
             self._draw_match(image, row, start, end)
-        labels = [
-            Label(*end, get_letter(shown, ref.fruitlet), self._get_color(row))
-            for row, points in zip(self.rows, ends, strict=True)
-            for shown, ref, end in zip(self.pair, (row.one, row.other), points, strict=True)
-            if ref is not None and end is not None
-        ]
-        return Painted(image, (*labels, *self._label_unmatchable(half, second)))
+        labels = []
+        for shown, alone, x0 in zip(self.pair, self.alone, (0, second), strict=True):
+            if (frame := _crop_target(shown, half)) is not None:
+                unknown = [Unseen("?", get_outline(each)) for each in alone]
+                beside = label_fruitlets(shown, frame, half, label_size, None, unknown)
+                labels += [self._recolor(replace(each, x=each.x + x0)) for each in beside]
+        return Painted(image, tuple(labels))
 
-    def _label_unmatchable(self, half: Size, second: int) -> Iterator[Label]:
-        """Yield a label such as "A?" for each fruitlet that has no depth and cannot be matched."""
-        for shown, fruitlets, x0 in zip(self.pair, self.alone, (0, second), strict=True):
-            frame = _crop_target(shown, half)
-            if frame is None:
-                continue
-            for fruitlet in fruitlets:
-                x, y = frame.to_sketch(fruitlet.center_px)
-                yield Label(x0 + x, y, f"{get_letter(shown, fruitlet.id)}?", QUESTIONED)
+    def _recolor(self, label: Label) -> Label:
+        """Give a fruitlet's label the color of its match."""
+        rows = (row for row in self.rows if label.ref and label.ref in (row.one, row.other))
+        return next((replace(label, background=self._get_color(row)) for row in rows), label)
 
     def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
         """Return the fruitlet near a point in the drawing of this `size`, or None."""

@@ -11,6 +11,7 @@ from textual.widgets.option_list import Option
 
 from fieldcam.session.setup import SetupState, WalkSetup
 from fieldcam.tui.dialogs.setup import Change, SetupDialogs, apply_change
+from fieldcam.tui.dialogs.trees import TreeTable
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.text.setup import Subject, build_lines
 from fieldcam.tui.widgets.basic import BigButton, PlainText
@@ -68,6 +69,8 @@ class SetUpScreen(FullScreen):
             for line in build_lines(state)
         )
         options.highlighted = index or 0
+        if isinstance(self.app.screen, TreeTable):
+            self.app.screen.show(state)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         """Open the dialog that edits the selected setting."""

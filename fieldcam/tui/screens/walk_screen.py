@@ -15,6 +15,7 @@ from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.keys import FRUITLET_BINDINGS, make_configurable
 from fieldcam.tui.screens.base import CapturePage, create_capture_view
+from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import (
     Banner,
@@ -30,6 +31,7 @@ from fieldcam.tui.text.walk import (
     format_second_view_hint,
     format_sizes_heading,
     get_reliable_rates,
+    suggest_actions,
 )
 from fieldcam.tui.widgets.basic import BigButtons, PlainText
 from fieldcam.tui.widgets.capture_view import CaptureView
@@ -42,6 +44,7 @@ from fieldcam.types.commands import (
     AnswerQuestion,
     Command,
     CorrectTag,
+    MeasureAt,
     NextTree,
     Retake,
     SecondView,
@@ -58,10 +61,7 @@ class WalkScreen(CapturePage):
 
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
-    about = (
-        "The Walk screen shows one cluster. Press Space to take its photo. At CONFIRM,\nmark"
-        " missing fruitlets as fallen or hidden, here or on the Two days screen."
-    )
+    about = "The Walk screen shows one cluster. Press Space to take its photo."
     DATA_ACTIONS = frozenset(
         {
             "shoot",
@@ -79,16 +79,18 @@ class WalkScreen(CapturePage):
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
             Binding("a", "app.aim", "Aim", tooltip="Aim with the live view"),
+            Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
+            Binding("m", "app.calipers", "Calipers", tooltip="Measure with calipers"),
             Binding("enter", "accept", "Accept", show=False, tooltip="Accept the photo"),
             Binding("r,backspace", "retake", "Retake", show=False, tooltip="Retake the photo"),
             Binding("s", "second_view", "2nd view", show=False, tooltip="Add a second view"),
             Binding("f", "fallen", "Fallen", show=False, tooltip="Missing fruitlets fell"),
             Binding("h", "hidden", "Hidden", show=False, tooltip="Mark missing ones as hidden"),
             Binding("2", "two_days", "Two days", show=False, tooltip="Compare with the last visit"),
-            Binding("t", "correct_tag", "Tag", tooltip="Set the photo's tag"),
+            Binding("t", "correct_tag", "Tag", show=False, tooltip="Set the photo's tag"),
             Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
             Binding("x", "strike", "Strike", show=False, tooltip="Exclude the selected fruitlet"),
-            Binding("n", "note", "Note", tooltip="Add a note to the photo"),
+            Binding("n", "note", "Note", show=False, tooltip="Add a note to the photo"),
             Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
             Binding("u", "undo", "Undo", tooltip="Undo the last decision"),
             Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
@@ -133,6 +135,8 @@ class WalkScreen(CapturePage):
         if state.camera is CameraState.EXPOSING:
             # The previous capture's numbers must not appear to be the next one's.
             state = replace(state, shown=None)
+        elif state.shown is not None:
+            state = replace(state, shown=state.shown.with_numbers(self.numbers))
         headline = (
             self._build_banner(state)
             if not self._unsaved
@@ -144,7 +148,7 @@ class WalkScreen(CapturePage):
         self.query_one(LightsView).show(state.shown)
         self._show_sizes(state)
         self.query_one(CaptureView).draw(self._build_sketch(state))
-        self.query_one(BigButtons).show(question=state.missing > 0)
+        self.query_one(BigButtons).show(state.missing > 0, suggest_actions(state))
         self.query_one("#progress", PlainText).update(format_progress(state))
 
     def _build_banner(self, state: WalkState) -> Banner:
@@ -185,7 +189,8 @@ class WalkScreen(CapturePage):
     def _get_comparison(self, state: WalkState) -> LastVisit | None:
         """Return the last visit if it was compared with the displayed capture, or else None."""
         result, last = state.shown and state.shown.record.result, self.last
-        return last if last and result and last.result_id == result.id else None
+        is_current = last and result and last.result_id == result.id
+        return last if is_current else None
 
     def _load_days(self) -> None:
         """Load the cluster's earlier days if the screen is wide enough."""
@@ -254,6 +259,16 @@ class WalkScreen(CapturePage):
         """Select the fruitlet that was clicked in the image and redraw."""
         self.query_one(SizesView).pick(event.place.fruitlet)
         self._redraw()
+
+    def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
+        """Measure the fruit that was clicked in today's photo."""
+        if self.state is not None and self.state.shown is not None:
+            self.submit("Measuring …", MeasureAt(self.state.shown.id, event.point_px))
+
+    def action_zoom(self) -> None:
+        """Open the Photo screen on the displayed capture."""
+        sketch = None if self.state is None else self._build_sketch(self.state)
+        open_photo(self, None if sketch is None else sketch.shown, self._chosen)
 
     def action_note(self) -> None:
         """Ask for a note on the capture or visit."""

@@ -9,7 +9,7 @@ from fieldcam._util.text import format_count, format_interval
 from fieldcam.dataset.history import ClusterDay, FruitName
 from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, Agreement
 from fieldcam.growth.rates import MAX_MM_PER_DAY
-from fieldcam.types import ActiveAnnotation, CaptureRecord, EntryId, MarkKind
+from fieldcam.types import ActiveAnnotation, CaptureRecord, EntryId, MarkKind, parse_fruit_number
 
 UNDECIDED = "undecided (press Enter to decide)"
 
@@ -66,7 +66,7 @@ def format_annotation(annotation: ActiveAnnotation, numbers: Mapping[EntryId, in
 
 def _format_count(day: ClusterDay) -> str:
     """Format a day's fruitlet count and mean size, or say that it has no accepted photo."""
-    if not day.counted:
+    if not day.counted and not day.sizes_mm:
         return "no accepted photo"
     sizes = day.sizes_mm
     return f"{day.fruitlets}: {mean(sizes):.2f} mm" if sizes else f"{day.fruitlets}: no sizes"
@@ -104,9 +104,10 @@ def _format_marks(day: ClusterDay) -> list[str]:
 
 
 def format_fruit_name(fruit: FruitName) -> str:
-    """Format a fruit's name and caliper size."""
-    measured = "" if fruit.calipers_mm is None else f" {fruit.calipers_mm:.2f}"
-    return f'"{fruit.fruit}"{measured}'
+    """Format a fruit's caliper size, and its name unless that is its number."""
+    name = "" if parse_fruit_number(fruit.fruit) else f'"{fruit.fruit}"'
+    measured = "" if fruit.calipers_mm is None else f"caliper {fruit.calipers_mm:.2f}"
+    return f"{name} {measured}".strip()
 
 
 def format_agreement(found: Agreement | None) -> str:

@@ -18,6 +18,7 @@ from fieldcam.types import (
 LABEL_WIDTH = 28
 """The width of the label column."""
 UNKNOWN = "unknown"
+TREE_HEADING = f"{'Tree':20}{'Bloom clusters':18}Trunk girth"
 WITH_TAGS = "yes"
 WITHOUT_TAGS = "no (the forecast uses sizes alone)"
 
@@ -101,14 +102,14 @@ def format_spray(spray: SprayRecord) -> str:
     return f"{spray.sprayed_on}  {spray.product}  {spray.rate}".rstrip()
 
 
-def format_tree_bloom(tree: TreeInfo) -> str:
-    """Format a tree's bloom count."""
-    return f"tree {tree.label}: {_format_number(tree.bloom_clusters)}"
-
-
-def format_tree_girth(tree: TreeInfo) -> str:
-    """Format a tree's trunk girth."""
-    return f"tree {tree.label}: {_format_girth(tree.girth_mm)}"
+def format_tree_rows(state: SetupState) -> list[str]:
+    """Format the bloom count and trunk girth of all trees together, and then of each tree."""
+    common = map(state.get_setting, (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM))
+    rows = [TreeInfo("", "All trees", *common), *state.trees]
+    return [
+        f"{row.label:20.19}{_format_number(row.bloom_clusters):18}{_format_girth(row.girth_mm)}"
+        for row in rows
+    ]
 
 
 def _format_density(state: SetupState) -> str:

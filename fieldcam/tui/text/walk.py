@@ -13,6 +13,7 @@ from fieldcam.tui.keys import get_key_label
 from fieldcam.types import (
     Action,
     AnalysisResult,
+    Flag,
     Presence,
     ReasonCode,
     Status,
@@ -84,6 +85,10 @@ def build_banner(state: WalkState) -> Banner:
         return Banner("TAKING", "dots", Tone.BUSY, message)
     if state.tag_id is None and state.shown is None and not state.learning:
         return build_done_banner(state)
+    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
+    if stop is not None and stop.is_calipered and state.shown is None:
+        message = f"{_format_current_cluster(state)} was measured with calipers."
+        return Banner("DONE", "tick", Tone.GOOD, message)
     if state.shown is None:
         return _build_aim_prompt(state)
     if state.shown.record.action is Action.ACCEPT:
@@ -207,14 +212,32 @@ def _iter_route_progress(state: WalkState) -> Iterator[str]:
 
 
 def format_fruitlet_count(state: WalkState) -> str:
-    """Format the fruitlet count against the last visit, as in 5/6, once there is a result."""
-    if state.shown is None or state.shown.living is None:
+    """Format the fruitlet count against the last visit, as in 5/6, if the photo is usable."""
+    if state.shown is None or state.shown.living is None or _needs_retake(state.shown):
         return ""
     return (
         f"{state.shown.living}"
         if state.previous_count is None
         else f"{state.shown.living}/{state.previous_count}"
     )
+
+
+def _needs_retake(shown: DisplayedCapture) -> bool:
+    """Return whether the verdict or the operator asks for another photo."""
+    action = shown.record.action
+    return action is Action.RETAKE or (action is None and shown.status is Status.RETAKE)
+
+
+def suggest_actions(state: WalkState) -> tuple[str, ...]:
+    """Return the actions that answer the banner, whose buttons are highlighted."""
+    shown = state.shown
+    if shown is None or shown.record.action is Action.RETAKE:
+        return ("shoot",) if state.tag_id is not None or state.learning else ()
+    if shown.record.action is not None or shown.status is None:
+        return ()
+    if state.missing:
+        return ("fallen", "hidden")
+    return ("retake",) if shown.status is Status.RETAKE else ("accept",)
 
 
 def format_sizes_heading(state: WalkState) -> str:
@@ -239,7 +262,8 @@ def _build_aim_prompt(state: WalkState) -> Banner:
     """Return the banner that says what to photograph next, or that the camera is lost."""
     if state.camera is CameraState.LOST:
         default = "The camera is not responding. Check its cable, then press Space."
-        message = state.camera_error or default
+        calipers = f" Press {get_key_label('M')} to measure with calipers instead."
+        message = (state.camera_error or default) + calipers * (not state.route.without_tags)
         return Banner("CAMERA", "cross", Tone.BAD, message)
     if state.route.without_tags and state.tag_id is None:
         return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
@@ -281,13 +305,20 @@ def _iter_next_steps(state: WalkState, result: AnalysisResult) -> Iterator[str]:
         return
     codes = {reason.code for reason in result.verdict.reasons}
     count = None if state.shown is None else state.shown.living
-    if count not in (None, len(result.target)):
+    if count not in (None, len(result.target)) or any(
+        Flag.MANUAL in f.flags for f in result.target
+    ):
         yield f"Corrected count: {count}."
     if ReasonCode.OTHER_CLUSTER in codes:
         yield f"Press {get_key_label('C')} to select the other cluster."
     if state.missing:
         marked = f", {state.marked_count} marked" if state.marked_count else ""
-        yield f"{state.missing} missing{marked}. Press {get_key_label('2')} to compare the days."
+        yield (
+            f"{state.missing} missing{marked}. Press {get_key_label('2')} to compare the days, or"
+            f" {get_key_label('Z')} if you can see it in the photo."
+        )
+    elif ReasonCode.UNCERTAIN_FRUIT in codes:
+        yield f"Press {get_key_label('Z')} to look, or {get_key_label('Enter')} to accept."
     elif ReasonCode.MORE_THAN_BEFORE in codes:
         yield (
             f"Press {get_key_label('Enter')} to keep all, {get_key_label('X')} to exclude one, or"
@@ -333,16 +364,16 @@ def format_last_title(last: LastVisit) -> str:
 
 
 def format_last_sizes(last: LastVisit) -> str:
-    """Format two lines, such as "Last visit, 18 May, mm:" and "A 9.1 B 8.7"."""
+    """Format two lines, such as "Sizes on 18 May (mm):" and "1: 9.1  2: 8.7"."""
     result = last.shown.record.result
     if result is None:
         return ""
     sizes = (
-        f"{result.letter(seen.id)} {format_optional(seen.diameter_mm, '.1f')}"
+        f"{seen.number or '?'}: {format_optional(seen.diameter_mm, '.1f')}"
         for seen in result.target
         if seen.living
     )
-    return f"Sizes on {last.shown.record.day:%d %b} (mm):\n{' '.join(sizes)}"
+    return f"Sizes on {last.shown.record.day:%d %b} (mm):\n{'  '.join(sizes)}"
 
 
 def format_growth_by_id(last: LastVisit) -> dict[int, str]:
@@ -362,7 +393,7 @@ def format_missing_lines(last: LastVisit) -> Iterator[str]:
 
 
 def format_missing_label(missing: MissingTrack) -> str:
-    """Return a missing fruitlet's track number. Letters are for visible fruitlets."""
+    """Return a missing fruitlet's number with a question mark."""
     return f"{missing.number}?"
 
 
@@ -387,8 +418,8 @@ def format_second_view_hint(last: LastVisit, shown: DisplayedCapture, cutoff: fl
         if each.answer is None and each.presence is Presence.NOT_SEEN
     ]
     near = [
-        f"fruitlet {result.letter(fruitlet)} (near the cutoff)"
-        for fruitlet, each in last.growth.items()
+        f"fruitlet {each.number} (near the cutoff)"
+        for each in last.growth.values()
         if each.growth is not None and needs_second_view(each.growth, each.sd_mm, cutoff)
     ]
     questions = ", ".join(hidden + near)

@@ -87,11 +87,14 @@ class BigButtons(Horizontal):
         for key in ALL_BUTTONS:
             yield KeyButton(key)
 
-    def show(self, question: bool) -> None:
-        """Show the buttons for answering a CONFIRM verdict if `question`, else the normal ones."""
+    def show(self, question: bool, suggested: Sequence[str]) -> None:
+        """Show the buttons for a CONFIRM `question` or the normal ones, and color the suggested."""
         shown = QUESTION_BUTTONS if question else DEFAULT_BUTTONS
         for key in ALL_BUTTONS:
-            self.query_one(f"#do-{key.action}").display = key in shown
+            button = self.query_one(f"#do-{key.action}")
+            button.display = key in shown
+            if button.has_class(f"-{key.tone}") != (key.action in suggested):
+                button.toggle_class(f"-{key.tone}")
 
 
 class KeyLine(Static):

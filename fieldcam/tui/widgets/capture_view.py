@@ -25,6 +25,7 @@ from fieldcam.tui.widgets.sketch import (
     CaptureSketch,
     Label,
     Painted,
+    Point,
     Sketch,
     choose_crop,
     downscale,
@@ -46,6 +47,8 @@ class CaptureView(Widget):
 
     CELL_PX: ClassVar[tuple[int, int]] = (1, 2)
     """The number of pixel columns and rows per cell."""
+    LABEL_SIZE: ClassVar[float] = 1.0
+    """The width in pixels of one character of a label."""
 
     class Picked(Message):
         """The message that a fruitlet was clicked."""
@@ -54,8 +57,16 @@ class CaptureView(Widget):
             super().__init__()
             self.place = place
 
+    class Pointed(Message):
+        """The message that a point of the image was clicked, away from the target's fruitlets."""
+
+        def __init__(self, point_px: Point) -> None:
+            super().__init__()
+            self.point_px = point_px
+
     def __init__(self) -> None:
         super().__init__(id="capture")
+        self._labels: tuple[Label, ...] = ()
         self.sketch: Sketch | None = None
 
     def show(self, shown: DisplayedCapture | None, chosen: int | None = None) -> None:
@@ -73,12 +84,22 @@ class CaptureView(Widget):
         self._redraw()
 
     def on_click(self, event: Click) -> None:
-        """Report the clicked fruitlet, including for clicks on the child image widget."""
+        """Report the clicked fruitlet or point, including for clicks on the child image widget."""
         columns, rows = self.CELL_PX
         x = (event.screen_x - self.content_region.x + 0.5) * columns
         y = (event.screen_y - self.content_region.y + 0.5) * rows
-        if self.sketch is not None and (place := self.sketch.find_at(x, y, self._size_px)):
-            self.post_message(self.Picked(place))
+        on_label = (
+            label.ref
+            for label in self._labels
+            if max(abs(label.x - x), abs(label.y - y)) <= self.LABEL_SIZE
+        )
+        if self.sketch is None:
+            return
+        found = next(on_label, None) or self.sketch.find_at(x, y, self._size_px)
+        if isinstance(found, FruitletRef):
+            self.post_message(self.Picked(found))
+        elif found is not None:
+            self.post_message(self.Pointed(found))
 
     def prepare(self, content: Painted | str) -> Callable[[], None]:
         """Prepare an image or error text in a worker thread, and return the function to show it."""
@@ -107,11 +128,12 @@ class CaptureView(Widget):
         """Paint a sketch in a worker thread, then show it or its error in the UI thread."""
         content: Painted | str
         try:
-            content = sketch.paint(size)
+            content = sketch.paint(size, self.LABEL_SIZE)
         except (OSError, ImageReadError) as error:
             content = format_image_error(error)
         apply = self.prepare(content)
         if not get_current_worker().is_cancelled:
+            self._labels = () if isinstance(content, str) else content.labels
             self.call_later(apply)
 
 
@@ -265,7 +287,7 @@ class PreviewView(Widget):
             image = self._image
             rgb = as_rgb(image)
             size = (width, height * self._halves)
-            frame = choose_crop(None, (image.shape[1], image.shape[0]), size, self._around)
+            frame = choose_crop((image.shape[1], image.shape[0]), size, self._around)
             small = downscale(rgb, frame, size)
             self._strips = (
                 render_half_blocks(small) if self._halves == 2 else render_full_cells(small)

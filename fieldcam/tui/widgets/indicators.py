@@ -15,6 +15,7 @@ from fieldcam.types.state import Cue, DisplayedCapture
 SCALES = ((2, 2), (2, 1), (1, 1))
 """The candidate scales for the headline and for the shape and count, largest first."""
 GAP = "   "
+COUNT_LABEL = " fruit"
 LIGHT_LABELS = {True: "good", False: "BAD", None: "-"}
 CUE_COLORS = {True: "success", False: "error", None: "foreground"}
 
@@ -73,7 +74,13 @@ class BannerView(Vertical):
     def _draw_shape_and_count(self, banner: Banner, scale: int) -> list[str]:
         """Return lines of block art with the banner's symbol and any fruitlet count."""
         drawn = render_shape(banner.shape, scale)
-        return _join_columns(drawn, render_large(self._count, scale)) if self._count else drawn
+        if not self._count:
+            return drawn
+        label = [
+            COUNT_LABEL if row == HEIGHT - 1 else " " * len(COUNT_LABEL) for row in range(HEIGHT)
+        ]
+        count = [a + b for a, b in zip(render_large(self._count, scale), label, strict=True)]
+        return _join_columns(drawn, count)
 
 
 def _join_columns(left: list[str], right: list[str]) -> list[str]:

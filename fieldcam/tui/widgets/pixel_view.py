@@ -1,4 +1,4 @@
-"""The capture view for terminals with pixel graphics, which needs the `images` extra."""
+"""The capture view for terminals with pixel graphics."""
 
 from collections.abc import Callable
 from functools import partial
@@ -19,12 +19,15 @@ LABEL_SCALE = 2
 class PixelCaptureView(CaptureView):
     """A view drawn by textual-image, which scales the image to its cells."""
 
+    DEFAULT_CSS = "PixelCaptureView > .photo { width: 1fr; height: 1fr; }"
     CELL_PX = (8, 16)
     """At most the cell size of common terminals, so that no time is spent on unseen pixels."""
+    LABEL_SIZE = 4.0 * LABEL_SCALE
 
     def __init__(self, image_style: ImageStyle) -> None:
         super().__init__()
-        self._image = SixelImage() if image_style is ImageStyle.SIXEL else TGPImage()
+        kind = SixelImage if image_style is ImageStyle.SIXEL else TGPImage
+        self._image = kind(classes="photo")
 
     def compose(self) -> ComposeResult:
         """Yield the line for error text and the image widget."""

@@ -35,13 +35,13 @@ class SizesView(PlainText):
         self._result: ResultSummary | None = None
         self._more: Mapping[int, str] = {}
         self._below: tuple[str, ...] = ()
-        self._row = 0
+        self._picked: int | None = None
 
     @property
     def chosen(self) -> int | None:
         """The ID of the selected fruitlet, or None if the list is empty."""
-        target = self._target
-        return target[min(self._row, len(target) - 1)].id if target else None
+        ids = [seen.id for seen in self._target]
+        return self._picked if self._picked in ids else next(iter(ids), None)
 
     def show(
         self,
@@ -55,21 +55,25 @@ class SizesView(PlainText):
         `more` holds extra text to append to each line, by fruitlet ID. `below` holds lines to show
         after the list.
         """
+        before = {seen.id for seen in self._target}
+        is_same = result is not None and self._result is not None and result.id == self._result.id
         self._heading, self._result = heading, result
+        # A fruitlet that was just added is selected, so that its outline can be checked.
+        added = (seen.id for seen in self._target if seen.id not in before)
+        self._picked = next(added, self._picked) if is_same else None
         self._more, self._below = more or {}, tuple(below)
         self._redraw()
 
     def choose(self, by: int) -> None:
         """Move the selection up or down."""
-        if self._target:
-            self._row = (min(self._row, len(self._target) - 1) + by) % len(self._target)
-            self._redraw()
+        ids = [seen.id for seen in self._target]
+        if (chosen := self.chosen) is not None:
+            self.pick(ids[(ids.index(chosen) + by) % len(ids)])
 
     def pick(self, fruitlet: int) -> None:
         """Select the fruitlet with this ID."""
-        ids = [seen.id for seen in self._target]
-        if fruitlet in ids:
-            self._row = ids.index(fruitlet)
+        if any(seen.id == fruitlet for seen in self._target):
+            self._picked = fruitlet
             self._redraw()
 
     def on_resize(self) -> None:
@@ -116,20 +120,19 @@ class SizesView(PlainText):
         return entry if len(entry) < self.size.width else self._format_entry(seen, None)
 
     def _format_entry(self, seen: FruitletSummary, sd_mm: float | None) -> str:
-        """Format a fruitlet's selection marker, letter and size, or why it does not count."""
+        """Format a fruitlet's selection marker, number and size, or why it does not count."""
         mark = ">" if seen.id == self.chosen else " "
-        letter = "" if self._result is None else self._result.letter(seen.id)
         if not seen.living:
             what = "fallen" if MarkKind.FALLEN in seen.marks else "struck out"
         else:
             what = _format_size(seen.diameter_mm, sd_mm) + self._format_extras(seen)
-        return f"{mark}{letter:>3}  {what}"
+        return f"{mark}{seen.number or '':>3}  {what}"
 
     def _format_extras(self, seen: FruitletSummary) -> str:
         """Format the marks and extra text after a size."""
         labels = [label for kind, label in MARK_LABELS.items() if kind in seen.marks]
         more = [self._more[seen.id]] if seen.id in self._more else []
-        return "".join(f" {label}" for label in [*labels, *more])
+        return "".join(f" {label}" for label in [*labels, *more] if label)
 
 
 def _is_sized(seen: FruitletSummary) -> bool:

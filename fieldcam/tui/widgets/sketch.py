@@ -1,18 +1,19 @@
-"""Small drawings of a capture with fruitlet outlines and labels, using only NumPy.
+"""Drawings of a capture for the terminal, with fruitlet outlines and labels.
 
-Sketch pixels are those of the small drawing, as opposed to those of the full image.
+Sketch pixels are those of the drawing, as opposed to those of the rectified left image.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from math import hypot
+from dataclasses import dataclass, replace
+from math import ceil, cos, dist, floor, hypot, pi, sin
 from typing import Protocol, TypeVar
 
 import numpy as np
+from PIL import Image
 
-from fieldcam.dataset.decoder import load_stored_image
+from fieldcam.dataset.decoder import load_rectified_region, load_stored_image
 from fieldcam.errors import ImageOffloadedError, ImageReadError
 from fieldcam.tui.text.glyphs import BLOCK, render_large
 from fieldcam.types import (
@@ -23,6 +24,7 @@ from fieldcam.types import (
     FruitletRef,
     ImageU8,
     PixelFormat,
+    Region,
 )
 from fieldcam.types.images import BAYER_CELLS, as_rgb
 from fieldcam.types.state import DisplayedCapture
@@ -37,46 +39,79 @@ QUESTIONED: RgbColor = (255, 215, 95)
 EXCLUDED: RgbColor = (255, 90, 90)
 SELECTED: RgbColor = (90, 200, 255)
 """As in the themes: white is normal, yellow is a question, red is excluded, blue is selected."""
-MARGIN = 1.25
-"""The size of the crop relative to the cluster's extent."""
-MIN_PX = 240.0
+MARGIN = 1.3
+"""The size of the crop relative to the cluster's extent, which leaves room for the labels."""
+MIN_PX = 110.0
+"""The smallest crop's shorter side, which shows one fruitlet with its surroundings."""
 Size = tuple[int, int]
 """The width and height in sketch pixels."""
-REACH = 1.5
+Point = tuple[float, float]
+Disk = tuple[float, float, float]
+"""The x, y and radius of something that a label should not cover, in sketch pixels."""
+REACH = 1.1
 """The distance, in fruitlet radii, within which a click hits a fruitlet."""
-MIN_REACH = 3.0
+MIN_REACH = 1.5
 """The minimum of that distance in sketch pixels."""
+MIN_OUTLINED = 7
+"""The width in sketch pixels below which an outline would hide more than it shows."""
+CLOSE_UP_FRACTION = 0.42
+"""The fraction of the width that the close-up of the selected fruitlet takes."""
+CLOSE_UP_MARGIN = 1.5
+SPOT_RADIUS_PX = 18.0
+"""The radius of the ring around a weak detection, about that of a 10 mm fruitlet."""
 
 
-def render_capture(
-    shown: DisplayedCapture,
-    size: tuple[int, int],
-    chosen: int | None = None,
-    frame: Crop | None = None,
-) -> ImageU8:
-    """Render a capture with its outlines as an (h, w, 3) image, where `size` is (w, h).
-
-    The `chosen` fruitlet is highlighted. Without `frame`, the crop shows the target and its tag.
+def render_photo(shown: DisplayedCapture, frame: Crop, size: Size) -> ImageU8:
+    """Render a crop of a capture's rectified left image as an (h, w, 3) image.
 
     Raises:
         OSError: If the file cannot be read.
         ImageReadError: If it is corrupted or offloaded.
     """
-    raw = load_stored_image(shown.left)
-    image = to_preview_rgb(raw, shown.record.pixel_format)
-    frame = frame or choose_crop(shown.result, (raw.shape[1], raw.shape[0]), size)
-    ratio = image.shape[0] / raw.shape[0]
-    scaled = Crop(frame.x0 * ratio, frame.y0 * ratio, frame.px_per_cell * ratio)
-    small = downscale(image, scaled, size)
-    living = {seen.id: seen.living for seen in shown.target}
-    for fruitlet in () if shown.result is None else shown.result.fruitlets:
-        if fruitlet.id in living and fruitlet.outline is not None:
-            draw_ellipse(
-                small, frame, fruitlet.outline, OUTLINE if living[fruitlet.id] else EXCLUDED
-            )
-            if fruitlet.id == chosen:
-                draw_ellipse(small, frame, fruitlet.outline, SELECTED)
-    return small
+    x0, y0 = floor(frame.x0), floor(frame.y0)
+    left, top = frame.x0 - x0, frame.y0 - y0
+    right, bottom = left + size[0] * frame.px_per_cell, top + size[1] * frame.px_per_cell
+    part = load_rectified_region(shown, Region(x0, y0, x0 + ceil(right), y0 + ceil(bottom)))
+    method = Image.Resampling.BOX if frame.px_per_cell > 2 else Image.Resampling.BICUBIC
+    return np.array(Image.fromarray(part).resize(size, method, (left, top, right, bottom)))
+
+
+def render_whole_photo(shown: DisplayedCapture, size: Size) -> ImageU8:
+    """Render a capture's whole raw left image, which is faster than `render_photo`."""
+    image = to_preview_rgb(load_stored_image(shown.left), shown.record.pixel_format)
+    return downscale(image, choose_crop((image.shape[1], image.shape[0]), size), size)
+
+
+def render_capture(
+    shown: DisplayedCapture, size: Size, chosen: int | None, frame: Crop | None
+) -> ImageU8:
+    """Render a crop of a capture with its outlines, or without `frame` the whole image.
+
+    The `chosen` fruitlet is highlighted. See `render_photo` for the errors.
+    """
+    if frame is None:
+        return render_whole_photo(shown, size)
+    image = render_photo(shown, frame, size)
+    for fruitlet in sorted(get_target_fruitlets(shown), key=lambda each: each.id == chosen):
+        color, outline = _get_color(shown, fruitlet, chosen), get_outline(fruitlet)
+        if color != OUTLINE or outline.minor_px >= MIN_OUTLINED * frame.px_per_cell:
+            draw_ellipse(image, frame, outline, color)
+    return image
+
+
+def _get_color(shown: DisplayedCapture, fruitlet: Fruitlet, chosen: int | None) -> RgbColor:
+    """Return a target fruitlet's color: selected, excluded or ordinary."""
+    if fruitlet.id == chosen:
+        return SELECTED
+    is_living = any(seen.id == fruitlet.id and seen.living for seen in shown.target)
+    return OUTLINE if is_living else EXCLUDED
+
+
+def get_outline(fruitlet: Fruitlet) -> Ellipse:
+    """Return a fruitlet's fitted outline, or a circle in its box if it has none."""
+    x0, y0, x1, y1 = fruitlet.box_px
+    side_px = max(x1 - x0, y1 - y0)
+    return fruitlet.outline or Ellipse(fruitlet.center_px, side_px, side_px, 0.0)
 
 
 def format_image_error(error: OSError | ImageReadError) -> str:
@@ -104,6 +139,14 @@ class Crop:
         x, y = px
         return (x + 0.5 - self.x0) / self.px_per_cell, (y + 0.5 - self.y0) / self.px_per_cell
 
+    def to_image(self, x: float, y: float) -> Point:
+        """Convert sketch coordinates to image coordinates."""
+        return self.x0 + x * self.px_per_cell - 0.5, self.y0 + y * self.px_per_cell - 0.5
+
+    def to_disk(self, ellipse: Ellipse) -> Disk:
+        """Return the disk that an ellipse in the image covers in the sketch."""
+        return *self.to_sketch(ellipse.center_px), ellipse.major_px / 2 / self.px_per_cell
+
 
 def to_preview_rgb(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     """Convert a raw image to (H, W, 3) RGB, which halves the resolution of a Bayer image."""
@@ -115,17 +158,8 @@ def to_preview_rgb(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     return np.stack([even[r::2, c::2] for r, c in (red, green, blue)], axis=2)
 
 
-def choose_crop(
-    result: AnalysisResult | None,
-    image_px: tuple[int, int],
-    size: tuple[int, int],
-    also: Sequence[Box] = (),
-) -> Crop:
-    """Return the crop around the target, its tag and the `also` boxes, or the whole image.
-
-    `size` is the sketch's width and height.
-    """
-    boxes = [*also] if result is None else [*also, *get_target_boxes(result)]
+def choose_crop(image_px: tuple[int, int], size: Size, boxes: Sequence[Box] = ()) -> Crop:
+    """Return the crop around some boxes, or without any the whole image."""
     if not boxes:
         return _fit_crop((0.0, 0.0), (float(image_px[0]), float(image_px[1])), 1.0, 0.0, size)
     return crop_around(boxes, size)
@@ -158,10 +192,10 @@ def _fit_crop(
 ) -> Crop:
     """Return a crop centered on the box from `low` to `high` that fits a sketch of `size`.
 
-    The box is enlarged by the factor `margin`, and the crop is at least `least` image pixels wide.
+    The box is enlarged by the factor `margin`, and to at least `least` image pixels.
     """
     (x0, y0), (x1, y1) = low, high
-    scale = max((x1 - x0) * margin / size[0], (y1 - y0) * margin / size[1], least / size[0])
+    scale = max((x1 - x0) * margin / size[0], (y1 - y0) * margin / size[1], least / min(size))
     center_x, center_y = (x0 + x1) / 2, (y0 + y1) / 2
     return Crop(float(center_x - scale * size[0] / 2), float(center_y - scale * size[1] / 2), scale)
 
@@ -191,7 +225,12 @@ def downscale(image: ImageU8, frame: Crop, size: tuple[int, int]) -> ImageU8:
 
 def draw_ellipse(small: ImageU8, frame: Crop, ellipse: Ellipse, color: RgbColor) -> None:
     """Draw an ellipse on an (h, w, 3) sketch."""
-    x, y = ellipse.points_px(160).T
+    # The line lies just outside the fruit, so that it does not hide the edge.
+    around_px = 1.5 * frame.px_per_cell
+    ring = replace(
+        ellipse, minor_px=ellipse.minor_px + around_px, major_px=ellipse.major_px + around_px
+    )
+    x, y = ring.points_px(16 + round(5 * ring.major_px / frame.px_per_cell)).T
     _set_pixels(small, *frame.to_sketch((x, y)), color)
 
 
@@ -220,12 +259,14 @@ def _set_pixels(small: ImageU8, x: Floats, y: Floats, color: RgbColor) -> None:
 
 @dataclass(frozen=True, slots=True)
 class Label:
-    """A letter or number centered at (x, y) in sketch pixels."""
+    """A short text centered at (x, y) in sketch pixels."""
 
     x: float
     y: float
     text: str
     background: RgbColor
+    ref: FruitletRef | None = None
+    """The fruitlet that a click on the label selects."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -244,12 +285,15 @@ class Sketch(Protocol):
         """A value that is equal for identical drawings, used to skip slow redraws."""
         ...
 
-    def paint(self, size: Size) -> Painted:
-        """Paint the sketch, raising OSError or ImageReadError if its image is unavailable."""
+    def paint(self, size: Size, label_size: float = 1.0) -> Painted:
+        """Paint the sketch, raising OSError or ImageReadError if its image is unavailable.
+
+        `label_size` is the width of one character of a label, in sketch pixels.
+        """
         ...
 
-    def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
-        """Return the fruitlet at a pixel of the drawing of this `size`, or None."""
+    def find_at(self, x: float, y: float, size: Size) -> FruitletRef | Point | None:
+        """Return the fruitlet at a pixel of the drawing, or else the image point there."""
         ...
 
 
@@ -264,70 +308,202 @@ class Unseen:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class CaptureSketch:
-    """A sketch of one capture with its lettered target fruitlets, one of them highlighted."""
+    """A capture's cluster with numbered fruitlets, and beside it a close-up of the chosen one."""
 
     shown: DisplayedCapture
     chosen: int | None = None
     missing: tuple[Unseen, ...] = ()
     title: str = ""
     """The text in the upper left corner, in capital letters, digits and spaces."""
+    shows_tag: bool = False
+    """Whether the crop includes the tag, which helps to find the same point of view again."""
 
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
-        return (
-            self.shown.left,
-            self.shown.record.result,
-            self.chosen,
-            self.missing,
-            self.title,
-        )
+        return self.shown.left, self.shown.record.result, self.chosen, self.missing, self.title
 
-    def paint(self, size: Size) -> Painted:
+    def paint(self, size: Size, label_size: float = 1.0) -> Painted:
         """Paint the capture with its outlines and labels."""
-        frame = self._get_crop(size) if self.missing else None
-        image = render_capture(self.shown, size, self.chosen, frame)
+        part, frame = self._lay_out(size)
+        image = np.zeros((size[1], size[0], 3), np.uint8)
+        image[:, : part[0]] = render_capture(self.shown, part, self.chosen, frame)
+        if frame is None:
+            return Painted(image)
         for each in self.missing:
-            draw_ellipse(image, self._get_crop(size), each.outline, QUESTIONED)
-        return Painted(image, tuple(self._iter_labels(size)))
+            draw_ellipse(image[:, : part[0]], frame, each.outline, QUESTIONED)
+        labels = [
+            *label_fruitlets(
+                self.shown, frame, part, label_size, self.chosen, self.missing, self.title
+            )
+        ]
+        x0 = part[0] + ceil(label_size)
+        if (fruitlet := self._selected) is not None and x0 < size[0]:
+            x1, y1, x2, y2 = get_bounding_box(get_outline(fruitlet))
+            rest = size[0] - x0, size[1]
+            close = _fit_crop((x1, y1), (x2, y2), CLOSE_UP_MARGIN, 0.0, rest)
+            image[:, x0:] = render_photo(self.shown, close, rest)
+            if number := get_name(self.shown, fruitlet.id):
+                labels.append(Label(float(size[0]), 0.0, number, SELECTED))
+        return Painted(image, tuple(labels))
 
-    def find_at(self, x: float, y: float, size: Size) -> FruitletRef | None:
-        """Return the fruitlet at a pixel of the drawing of this `size`, or None."""
-        return (
-            find_nearest(self.shown, self._get_crop(size), x, y)
-            if get_target_fruitlets(self.shown)
-            else None
+    def find_at(self, x: float, y: float, size: Size) -> FruitletRef | Point | None:
+        """Return the fruitlet at a pixel of the drawing, or else the image point there."""
+        part, frame = self._lay_out(size)
+        if frame is None or x >= part[0]:
+            return None
+        return find_nearest(self.shown, frame, x, y) or frame.to_image(x, y)
+
+    @property
+    def _selected(self) -> Fruitlet | None:
+        found = (each for each in get_target_fruitlets(self.shown) if each.id == self.chosen)
+        return next(found, None)
+
+    def _lay_out(self, size: Size) -> tuple[Size, Crop | None]:
+        """Return the size of the cluster's part of the drawing, and its crop if it has one."""
+        if (result := self.shown.result) is None:
+            return size, None
+        if self._selected is not None:
+            size = max(1, round(size[0] * (1 - CLOSE_UP_FRACTION))), size[1]
+        boxes = [each.box_px for each in get_target_fruitlets(self.shown)]
+        if not boxes:
+            if result.tag is None or result.window is None:
+                return size, None
+            searched = result.window.region
+            corners = (searched.x0, searched.y0), (searched.x1, searched.y1)
+            return size, _fit_crop(*corners, 1.0, 0.0, size)
+        boxes += [get_bounding_box(each.outline) for each in self.missing]
+        boxes += [get_bounding_box(_make_ring(spot)) for spot in result.unsure_px]
+        return size, crop_around([*boxes, *get_target_boxes(result) * self.shows_tag], size)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ZoomSketch:
+    """A part of a capture, with a crosshair at its center."""
+
+    shown: DisplayedCapture
+    center_px: Point
+    height_px: float
+    """The height of the part that is shown, in image pixels."""
+    has_overlay: bool = True
+
+    @property
+    def key(self) -> object:
+        """A value that changes whenever the sketch must be redrawn."""
+        return self.shown.record.result, self.center_px, self.height_px, self.has_overlay
+
+    def paint(self, size: Size, label_size: float = 1.0) -> Painted:
+        """Paint the photo, and unless they are hidden, the outlines, labels and crosshair."""
+        frame = self._get_crop(size)
+        if not self.has_overlay:
+            return Painted(render_photo(self.shown, frame, size))
+        image = render_capture(self.shown, size, None, frame)
+        weak = [Unseen("?", _make_ring(spot)) for spot in list_weak_detections(self.shown)]
+        for each in weak:
+            draw_ellipse(image, frame, each.outline, QUESTIONED)
+        _draw_crosshair(image, round(label_size))
+        return Painted(
+            image, tuple(label_fruitlets(self.shown, frame, size, label_size, None, weak))
         )
+
+    def find_at(self, x: float, y: float, size: Size) -> Point:
+        """Return the point of the image at a pixel of the drawing."""
+        return self._get_crop(size).to_image(x, y)
 
     def _get_crop(self, size: Size) -> Crop:
-        """Return the crop around the target cluster, its tag and any missing fruitlets."""
-        also = [get_bounding_box(each.outline) for each in self.missing]
-        return choose_crop(self.shown.result, (1, 1), size, also)
-
-    def _iter_labels(self, size: Size) -> Iterator[Label]:
-        """Yield the labels. Those of visible fruitlets come last, so they win overlaps."""
-        if self.title:
-            yield Label(0.0, 0.0, self.title, QUESTIONED)
-        for each in self.missing:
-            yield Label(
-                *self._get_crop(size).to_sketch(each.outline.center_px), each.name, QUESTIONED
-            )
-        for fruitlet in get_target_fruitlets(self.shown):
-            yield self._make_label(fruitlet, size)
-
-    def _make_label(self, fruitlet: Fruitlet, size: Size) -> Label:
-        """Return a fruitlet's letter label, colored as selected, excluded or ordinary."""
-        x, y = self._get_crop(size).to_sketch(fruitlet.center_px)
-        living = {seen.id: seen.living for seen in self.shown.target}
-        background = OUTLINE if living[fruitlet.id] else EXCLUDED
-        background = SELECTED if fruitlet.id == self.chosen else background
-        return Label(x, y, get_letter(self.shown, fruitlet.id), background)
+        (x, y), scale = self.center_px, self.height_px / size[1]
+        return Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
 
 
-def get_letter(shown: DisplayedCapture, fruitlet: int) -> str:
-    """Return a fruitlet's letter in a capture, or an empty string if there is no result."""
-    result = shown.record.result
-    return "" if result is None else result.letter(fruitlet)
+def _draw_crosshair(image: ImageU8, unit: int) -> None:
+    """Draw a cross with an open center, and a dark edge if the sketch's pixels are small enough."""
+    rows, columns = (np.abs(np.arange(n) - n // 2) for n in image.shape[:2])
+    along, across = np.maximum.outer(rows, columns), np.minimum.outer(rows, columns)
+    is_arm = (along >= max(unit, 2)) & (along <= 4 * unit)
+    image[is_arm & (across <= unit // 4)] = 0
+    image[is_arm & (across <= unit // 8)] = SELECTED
+
+
+def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
+    """Return the centers of possible fruitlets outside the target cluster, nearest to it first."""
+    if (result := shown.result) is None:
+        return []
+    target = [get_outline(each) for each in get_target_fruitlets(shown)]
+    ids = {seen.id for seen in shown.target}
+    others = (each.center_px for each in result.fruitlets if each.id not in ids)
+    center = get_cluster_center(shown)
+    found: list[Point] = []
+    for spot in sorted((*others, *result.faint_px), key=lambda spot: dist(spot, center)):
+        known = (*target, *map(_make_ring, found))
+        if all(dist(spot, each.center_px) > each.minor_px / 2 for each in known):
+            found.append(spot)
+    return found
+
+
+def get_cluster_center(shown: DisplayedCapture) -> Point:
+    """Return the center of an analyzed capture's target cluster, or else of its tag or image."""
+    assert shown.result is not None
+    if centers := [each.center_px for each in get_target_fruitlets(shown)]:
+        x, y = np.mean(centers, axis=0)
+        return float(x), float(y)
+    width, height = shown.result.calibration.size_px
+    return (width / 2, height / 2) if shown.result.tag is None else shown.result.tag.center_px
+
+
+def _make_ring(center_px: Point) -> Ellipse:
+    return Ellipse(center_px, 2 * SPOT_RADIUS_PX, 2 * SPOT_RADIUS_PX, 0.0)
+
+
+def label_fruitlets(
+    shown: DisplayedCapture,
+    frame: Crop,
+    size: Size,
+    label_size: float,
+    chosen: int | None = None,
+    unseen: Sequence[Unseen] = (),
+    title: str = "",
+) -> Iterator[Label]:
+    """Yield a label beside each numbered target fruitlet and each `unseen` one in the crop.
+
+    The labels keep clear of a `title` in the upper left corner, which is yielded last.
+    """
+    summary = shown.record.result
+    wanted = [
+        (
+            frame.to_disk(get_outline(each)),
+            get_name(shown, each.id),
+            _get_color(shown, each, chosen),
+            None if summary is None else FruitletRef(summary.id, each.id),
+        )
+        for each in get_target_fruitlets(shown)
+    ]
+    wanted += [(frame.to_disk(each.outline), each.name, QUESTIONED, None) for each in unseen]
+    covered = [disk for disk, *_ in wanted]
+    covered += [((n + 0.5) * label_size, label_size, 2 * label_size) for n in range(len(title))]
+    for disk, text, color, ref in wanted:
+        if text and 0 <= disk[0] < size[0] and 0 <= disk[1] < size[1]:
+            covered.append(_place_beside(disk, label_size * (1 + len(text) / 4), covered, size))
+            yield Label(*covered[-1][:2], text, color, ref)
+    if title:
+        yield Label(0.0, 0.0, title, QUESTIONED)
+
+
+def _place_beside(fruit: Disk, radius: float, covered: Sequence[Disk], size: Size) -> Disk:
+    """Return the place next to a fruit where a label is inside the sketch and covers least."""
+    x, y, reach = fruit[0], fruit[1], fruit[2] + radius
+
+    def clearance(place: Disk) -> float:
+        gaps = (dist(place[:2], each[:2]) - each[2] for each in covered if each is not fruit)
+        border = min(place[0], place[1], size[0] - place[0], size[1] - place[1])
+        return min(min(gaps, default=2 * reach), 2 * reach) + 4 * min(border - radius / 2, 0)
+
+    angles = (step * pi / 6 - pi / 2 for step in range(12))
+    return max(((x + reach * cos(a), y + reach * sin(a), radius) for a in angles), key=clearance)
+
+
+def get_name(shown: DisplayedCapture, fruitlet: int) -> str:
+    """Return a fruitlet's number as text, or an empty string if it has none."""
+    return str(shown.record.get_number(fruitlet) or "")
 
 
 def get_target_fruitlets(shown: DisplayedCapture) -> tuple[Fruitlet, ...]:

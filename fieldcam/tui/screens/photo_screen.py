@@ -1,0 +1,162 @@
+"""The Photo screen, which zooms into a capture and measures a fruitlet that was missed."""
+
+from functools import partial
+from typing import ClassVar
+
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+
+from fieldcam._util.text import format_count
+from fieldcam.dataset.comparison import load_numbered_capture
+from fieldcam.tui.appearance import ImageStyle
+from fieldcam.tui.screens.base import Page, create_capture_view
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sketch import (
+    Point,
+    ZoomSketch,
+    get_cluster_center,
+    get_target_fruitlets,
+    list_weak_detections,
+)
+from fieldcam.types import cluster_name
+from fieldcam.types.commands import MeasureAt, UndoFruit, Walk
+from fieldcam.types.state import DisplayedCapture, WalkState
+
+HEIGHTS_PX = (720, 360, 200, 110, 60)
+"""The height of the visible part at each zoom level. A fruitlet is 20 to 80 pixels wide."""
+FIRST_LEVEL = 2
+STEPS_PER_HEIGHT = 16
+"""The number of key presses that move the crosshair across the visible height."""
+
+
+class PhotoScreen(Page):
+    """One capture at full size. The photo moves under a crosshair that stays in the center."""
+
+    CSS_PATH = "photo_screen.tcss"
+    TITLE = "Photo"
+    about = (
+        "Zoom in to check the sharpness. To add a missed fruitlet, click it, or put\nthe"
+        " crosshair on it and press Enter."
+    )
+    DATA_ACTIONS = frozenset({"measure", "undo"})
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("escape,z", "app.pop_screen", "Back", tooltip="Back"),
+        Binding("left", "move(-1, 0)", "Move", key_display="←↑↓→", tooltip="Move the crosshair"),
+        Binding("right", "move(1, 0)", "Right", show=False),
+        Binding("up", "move(0, -1)", "Up", show=False),
+        Binding("down", "move(0, 1)", "Down", show=False),
+        Binding("enter", "measure", "Measure", key_display="enter", tooltip="Measure this fruit"),
+        Binding("tab", "next_weak", "Next ?", tooltip="Go to the next possible fruitlet"),
+        Binding("plus,equals_sign", "zoom(1)", "Zoom", key_display="+-", tooltip="Zoom in or out"),
+        Binding("minus", "zoom(-1)", "Zoom out", show=False),
+        Binding("o", "toggle_overlay", "Outlines", tooltip="Hide or show the outlines"),
+        Binding("u", "undo", "Undo", tooltip="Undo the last added fruitlet"),
+        # These do not fit in the footer.
+        Binding("v", "app.cluster", "Cluster", show=False),
+        Binding("b", "app.block", "Block", show=False),
+        Binding("i", "app.device", "Device", show=False),
+    ]
+
+    def __init__(
+        self, walk: Walk, state: WalkState | None, shown: DisplayedCapture, center_px: Point
+    ) -> None:
+        """Create the screen for an analyzed capture, with the crosshair at `center_px`."""
+        super().__init__(walk, state)
+        self._shown, self._center_px = shown, center_px
+        self._level, self._has_overlay = FIRST_LEVEL, True
+
+    def body(self) -> ComposeResult:
+        """Yield the photo and the lines below it."""
+        yield create_capture_view(self.image_style)
+        yield PlainText(id="hint")
+        yield PlainText(id="message")
+
+    def show(self, state: WalkState) -> None:
+        """Display a new state and reload the capture, which may have gained a fruitlet."""
+        super().show(state)
+        self._redraw()
+        question = partial(load_numbered_capture, block=state.route.block, capture=self._shown.id)
+        self.query_store(state.folder, question, self._set_capture)
+
+    def action_move(self, dx: int, dy: int) -> None:
+        """Move the crosshair by one step, staying inside the image."""
+        assert self._shown.result is not None
+        step_px, (x, y) = HEIGHTS_PX[self._level] / STEPS_PER_HEIGHT, self._center_px
+        width, height = self._shown.result.calibration.size_px
+        self._center_px = (
+            min(max(x + dx * step_px, 0), width - 1),
+            min(max(y + dy * step_px, 0), height - 1),
+        )
+        self._redraw()
+
+    def action_zoom(self, by: int) -> None:
+        """Zoom in if `by` is 1, or out if it is -1."""
+        self._level = min(max(self._level + by, 0), len(HEIGHTS_PX) - 1)
+        self._redraw()
+
+    def action_toggle_overlay(self) -> None:
+        """Hide or show the outlines, labels and crosshair."""
+        self._has_overlay = not self._has_overlay
+        self._redraw()
+
+    def action_next_weak(self) -> None:
+        """Move the crosshair to the next weak detection."""
+        if not (spots := list_weak_detections(self._shown)):
+            self.show_notice(Notice("Nothing else in this photo looks like a fruitlet."))
+            return
+        index = (spots.index(self._center_px) + 1) % len(spots) if self._center_px in spots else 0
+        self._center_px, self._has_overlay = spots[index], True
+        self.show_notice(
+            Notice(f"Possible fruitlet {index + 1} of {len(spots)}. Press Enter to add it.")
+        )
+        self._redraw()
+
+    def action_measure(self) -> None:
+        """Measure the fruit under the crosshair."""
+        self._measure(self._center_px)
+
+    def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
+        """Measure the fruit that was clicked."""
+        self._measure(event.point_px)
+
+    def action_undo(self) -> None:
+        """Undo the last change to this cluster's fruitlets."""
+        if (tag_id := self._shown.record.tag_id) is not None:
+            self.walk.submit(UndoFruit(tag_id))
+
+    def _measure(self, point_px: Point) -> None:
+        self._has_overlay = True
+        self.show_notice(Notice("Measuring …"))
+        self.walk.submit(MeasureAt(self._shown.id, point_px))
+
+    def _set_capture(self, shown: DisplayedCapture | None) -> None:
+        if shown is not None and shown.result is not None:
+            self._shown = shown
+            self._redraw()
+
+    def _redraw(self) -> None:
+        sketch = ZoomSketch(
+            self._shown, self._center_px, HEIGHTS_PX[self._level], self._has_overlay
+        )
+        self.query_one(CaptureView).draw(sketch)
+        record = self._shown.record
+        self.query_one("#hint", PlainText).update(
+            f"{cluster_name(record.tag_id).capitalize()}, {record.day:%d %b}:"
+            f" {format_count(self._shown.living or 0, 'fruitlet')}."
+            " Click a missed one, or aim and press Enter."
+        )
+
+
+def open_photo(page: Page, shown: DisplayedCapture | None, chosen: int | None) -> None:
+    """Open the Photo screen over a page, centered on the `chosen` fruitlet, or say why not."""
+    if shown is None or shown.result is None:
+        page.show_notice(Notice("This cluster has no analyzed photo yet.", bad=True))
+    elif page.image_style is ImageStyle.NONE:
+        page.show_notice(Notice("Photos are turned off in this terminal.", bad=True))
+    else:
+        centers = (each.center_px for each in get_target_fruitlets(shown) if each.id == chosen)
+        screen = PhotoScreen(page.walk, page.state, shown, next(centers, get_cluster_center(shown)))
+        screen.image_style, screen.selected_tag = page.image_style, page.selected_tag
+        page.app.push_screen(screen)

@@ -1,0 +1,109 @@
+"""Regenerate the docs' screenshots and the tutorial's output (`make screenshots`).
+
+The real app runs on the demo data without a terminal. Its cells are drawn here, and so is its
+photo, as a terminal with sixel or kitty graphics would show it.
+"""
+
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import matplotlib
+from PIL import Image, ImageDraw, ImageFont
+from rich.style import Style
+from support.screens import AppDriver, drive
+from support.tutorial import TUTORIAL, load_state, regenerate_tutorial
+
+from fieldcam import cli
+from fieldcam.dataset.demo_season import write_season
+from fieldcam.dataset.images import load_rectified_left
+from fieldcam.report.overlay import draw_overlay
+from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.session.view import WalkView
+from fieldcam.store.queries.blocks import list_blocks, list_visits
+from fieldcam.store.store import open_store
+from fieldcam.tui.appearance import CONSOLE, Appearance, ImageStyle
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sketch import burn_in_labels
+from fieldcam.types import Answer
+from fieldcam.types.commands import UndoLast
+from fieldcam.types.state import WalkState
+from fieldcam.vision.model_registry import find_models
+
+CELL_WIDTH, CELL_HEIGHT = 9, 18
+FONTS = Path(matplotlib.get_data_path()) / "fonts" / "ttf"
+BLOCKS = {"█": (0, 1), "▀": (0, 0.5), "▄": (0.5, 1)}
+"""The top and bottom of each block character, which terminals draw without the font."""
+
+
+def draw_screen(driven: AppDriver, with_pixels: bool) -> Image.Image:
+    """Draw the app's screen, optionally with its photo in true pixels."""
+    screen = driven.app.screen
+    image = Image.new("RGB", (screen.size.width * CELL_WIDTH, screen.size.height * CELL_HEIGHT))
+    pen = ImageDraw.Draw(image)
+    fonts = [ImageFont.truetype(FONTS / f"DejaVuSansMono{end}.ttf", 15) for end in ("", "-Bold")]
+    for row, strip in enumerate(screen._compositor.render_strips()):
+        cells = ((letter, part.style or Style()) for part in strip for letter in part.text)
+        for column, (letter, style) in enumerate(cells):
+            x, y = column * CELL_WIDTH, row * CELL_HEIGHT
+            colors = [c.get_truecolor() if c else (0, 0, 0) for c in (style.color, style.bgcolor)]
+            ink, paper = reversed(colors) if style.reverse else colors
+            pen.rectangle((x, y, x + CELL_WIDTH - 1, y + CELL_HEIGHT - 1), paper)
+            if letter in BLOCKS:
+                top, bottom = (y + CELL_HEIGHT * edge for edge in BLOCKS[letter])
+                pen.rectangle((x, top, x + CELL_WIDTH - 1, bottom - 1), ink)
+            else:
+                pen.text((x, y), letter, ink, fonts[bool(style.bold)])
+    for view in screen.query(CaptureView) if with_pixels else ():
+        if view.sketch is not None:
+            x, y, width, height = view.content_region
+            painted = view.sketch.paint((width * CELL_WIDTH, height * CELL_HEIGHT), CELL_WIDTH)
+            photo = Image.fromarray(burn_in_labels(painted, 2))
+            image.paste(photo, (x * CELL_WIDTH, y * CELL_HEIGHT))
+    return image
+
+
+def save_screenshot(name: str, state: WalkState, *keys: str, on_console: bool = False) -> None:
+    """Press keys in the app and save its screen as `docs/NAME.png`."""
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.press(*keys)
+        image = draw_screen(driven, with_pixels=not on_console)
+        image.quantize(method=Image.Quantize.FASTOCTREE).save(TUTORIAL.with_name(f"{name}.png"))
+
+    look = Appearance(ImageStyle.CELLS, CONSOLE.name) if on_console else Appearance()
+    drive((100, 32), script, look)
+
+
+def save_walk_screenshots(folder: Path) -> None:
+    """Walk a rendered cluster twice, and save the screenshots of the second visit's verdict."""
+    cli.main(["--data", str(folder), "demo", "--headless", "--clusters", "1"])
+    with open_store(folder) as store:
+        visit = list_visits(store.database, list_blocks(store.database)[0].id)[1]
+        view = WalkView(store, visit.id)
+        while (state := view.build_state()).shown is None or state.shown.record.action:
+            apply_command(view, UndoLast())
+        shown, state = state.shown, replace(state, free_bytes=72 * 10**9)
+        assert shown.result is not None
+        left = load_rectified_left(store.database, shown.id, shown.result.calibration)
+    save_screenshot("walk", state)
+    save_screenshot("kiosk", state, on_console=True)
+    overlay = draw_overlay(left, shown.result, find_models().notice)
+    Image.fromarray(overlay).save(TUTORIAL.with_name("overlay.jpg"), quality=80)
+
+
+def main() -> None:
+    with TemporaryDirectory() as folder:
+        save_walk_screenshots(Path(folder) / "row")
+        season = Path(folder) / "season"
+        write_season(season)
+        state = load_state(season)
+        save_screenshot("calipers", state, "m", *"15.2")
+        save_screenshot("growth", load_state(season, Answer.FALLEN), "b", "g")
+        write_season(fresh := Path(folder) / "fresh")
+        TUTORIAL.write_text(regenerate_tutorial(fresh), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()

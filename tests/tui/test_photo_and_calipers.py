@@ -1,0 +1,132 @@
+"""The Photo and Calipers screens, and the numbers that all screens share."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.session.view import WalkView
+from fieldcam.tui.widgets.basic import KeyButton
+from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.widgets.sketch import ZoomSketch
+from fieldcam.types import Answer
+from fieldcam.types.commands import (
+    EnterCaliper,
+    FinishCalipers,
+    MeasureAt,
+    OpenCluster,
+    UndoFruit,
+)
+from fieldcam.types.state import WalkState
+
+
+@pytest.fixture
+def state(tmp_path: Path) -> Iterator[WalkState]:
+    """A second visit to tag 11, with an undecided photo."""
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        made.accept(made.visit(), 11)
+        visit = made.visit(4)
+        made.read(made.take(visit, 11).key, 11)
+        yield replace(WalkView(store, visit).build_state(), free_bytes=72 * 10**9)
+
+
+def get_zoom(driven: AppDriver) -> ZoomSketch:
+    sketch = driven.app.screen.query_one(CaptureView).sketch
+    assert isinstance(sketch, ZoomSketch)
+    return sketch
+
+
+def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.press("z", "right", "down", "enter", "tab", "enter")
+        view = driven.app.screen.query_one(CaptureView)
+        await driven.pilot.click(view, offset=(view.size.width // 2, view.size.height // 2))
+        await driven.press("u")
+
+    moved, weak, clicked, undo = drive(SMALL, script).walk.asked
+    assert state.shown is not None
+    assert moved == MeasureAt(state.shown.id, (232.5, 112.5))
+    assert weak == MeasureAt(state.shown.id, (300.0, 100.0))
+    assert isinstance(clicked, MeasureAt) and clicked.point_px == pytest.approx((300, 100), abs=4)
+    assert undo == UndoFruit(11)
+
+
+def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.press("z")
+        before = get_zoom(driven)
+        assert before.paint((78, 40)).labels
+        await driven.press("plus", "o")
+        assert get_zoom(driven).height_px < before.height_px
+        assert not get_zoom(driven).paint((78, 40)).labels
+        await driven.press(*["minus"] * 6, *["up"] * 5)
+        assert get_zoom(driven).center_px[1] == 0
+        await driven.press("z")
+        assert driven.text.startswith(" Walk")
+
+    assert drive(SMALL, script).walk.asked == []
+
+
+def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.pilot.click(CaptureView, offset=(1, 1))
+        await driven.settle()
+
+    assert [type(each) for each in drive(LARGE, script).walk.asked] == [MeasureAt]
+
+
+def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        for keys in ((), ("v",), ("t",), ("escape", "escape", "m")):
+            await driven.press(*keys)
+            found = re.findall(r"[ >] +(\d) +(\d+)\.00", driven.text)
+            assert found == list(zip("12345", ("13", "12", "11", "10", "9"), strict=True))
+
+    drive(LARGE, script)
+
+
+def test_only_the_suggested_button_is_colored(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        for shown, expected in ((state.shown, "do-accept"), (None, "do-shoot")):
+            await driven.tell(replace(state, shown=shown))
+            buttons = driven.app.screen.query(KeyButton)
+            colored = [b.id for b in buttons if b.classes & {"-good", "-bad", "-ask", "-busy"}]
+            assert colored == [expected]
+
+    drive(SMALL, script)
+
+
+def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.press("m", *"14.x7", "backspace", "2")
+        check_golden("calipers-80x24", driven.text)
+        await driven.press("enter", *"+013,25mm", "tab", "f", "h", *"1..2", "enter")
+        await driven.press("down", *"12", "enter", "enter")
+
+    asked = drive(SMALL, script).walk.asked
+    assert [each for each in asked if isinstance(each, EnterCaliper | FinishCalipers)] == [
+        EnterCaliper(14.2),
+        EnterCaliper(13.25),
+        EnterCaliper(Answer.FALLEN),
+        EnterCaliper(Answer.HIDDEN),
+        EnterCaliper(12.0, 2),
+        FinishCalipers(),
+    ]
+
+
+def test_number_is_a_tag_between_clusters(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(replace(state, tag_id=None, shown=None, learning=True))
+        await driven.press("m", *"9.5", "enter", *"17", "enter")
+
+    assert drive(SMALL, script).walk.asked[-1:] == [OpenCluster(17)]
