@@ -12,7 +12,8 @@ from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
 
-from fieldcam.dataset.decoder import demosaic_region
+from fieldcam.calibration.rectification import load_calibrated_camera
+from fieldcam.dataset.decoder import demosaic_region, load_rectified_region
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.tui import appearance
 from fieldcam.tui.runner import iter_variable_warnings
@@ -186,6 +187,19 @@ def test_any_region_of_a_bayer_image_keeps_its_colors(
 ) -> None:
     raw = to_bayer(np.full((6, 8, 3), (200, 90, 30), np.uint8), pixel_format)
     assert (demosaic_region(raw, pixel_format, region) == (200, 90, 30)).all()
+
+
+def test_photo_is_rectified_like_the_image_that_was_analyzed(tmp_path: Path) -> None:
+    calibration = Path(__file__).parents[1] / "samples" / "zed.conf"
+    rows, columns = np.mgrid[0:376, 0:672]
+    raw = np.stack([rows // 2, columns // 3, rows * 0], axis=2).astype(np.uint8)
+    shown = shown_with(tmp_path, pixel_format=PixelFormat.RGB8)
+    shown.left.write_bytes(encode_raw(raw))
+    region = Region(20, 20, 120, 100)
+    expected = load_calibrated_camera(calibration, (672, 376)).rectify_left(raw)[region.slices]
+    found = load_rectified_region(replace(shown, calibration=calibration), region)
+    assert np.abs(found.astype(int) - expected).max() <= 1
+    assert np.abs(found.astype(int) - raw[region.slices]).max() > 3
 
 
 def test_whole_image_is_shown_without_result() -> None:

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from fieldcam.errors import ModelError
+from fieldcam.errors import InputError, ModelError
 from fieldcam.simulator import BlockPlan, SimulatedCapture, TrueFruitlet, render_capture
 from fieldcam.types import AnalysisResult, Expectation, Flag, Matcher, Settings, Status
 from fieldcam.types.results import find_manual_fruitlet
-from fieldcam.types.serialization import dump_result, parse_result
+from fieldcam.types.serialization import dump_result, load_result, parse_result
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import AnalysisTask, Pipeline
 from fieldcam.vision.segmentation import PointPx
@@ -56,6 +56,20 @@ def test_missed_fruit_is_measured_and_counted(blind: Pipeline, capture: Simulate
         assert measured.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.05)
     assert result.verdict.status is not Status.RETAKE
     assert Flag.MANUAL in dump_result(result) and parse_result(dump_result(result))
+
+
+def test_point_in_an_analyzed_pair_is_measured_with_its_stored_depth(
+    blind: Pipeline, capture: SimulatedCapture
+) -> None:
+    result, left = load_result(dump_result(analyze(blind, capture, []))), capture.pair.left
+    for fruit in capture.truth.target:
+        measured = blind.measure_point(left, result, click_near(fruit))
+        assert measured is not None and measured.in_target and measured.flags == (Flag.MANUAL,)
+        assert measured.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.05)
+    assert blind.measure_point(left, result, (770, 570)) is None
+    for without_depth, point_px in ((result, (5, 5)), (replace(result, tag=None), (770, 570))):
+        with pytest.raises(InputError):
+            blind.measure_point(left, without_depth, point_px)
 
 
 def test_points_on_leaves_stalks_and_background_add_nothing(

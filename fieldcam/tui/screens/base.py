@@ -291,8 +291,8 @@ def create_capture_view(image_style: ImageStyle) -> CaptureView:
     """Create the capture view for an image style."""
     if image_style in PIXEL_STYLES:
         # This import queries the terminal.
-        from fieldcam.tui.widgets.pixel_view import PixelCaptureView
+        from fieldcam.tui.widgets.pixel_view import KittyCaptureView, SixelCaptureView
 
-        return PixelCaptureView(image_style)
+        return SixelCaptureView() if image_style is ImageStyle.SIXEL else KittyCaptureView()
     kinds = {ImageStyle.CELLS: CellCaptureView, ImageStyle.NONE: HiddenCaptureView}
     return kinds.get(image_style, BlockCaptureView)()

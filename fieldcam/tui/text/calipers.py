@@ -42,7 +42,7 @@ def format_sheet(sheet: CaliperSheet, selected: SheetRow, typed: str, height: in
         is_selected = row == selected
         today = f"{typed}_" if is_selected and (typed or not row.entered) else _format_today(row)
         line = f"{'>' if is_selected else ' '}{row.number:3}     {_format_last(row):22}{today}"
-        lines.append(Text(line.ljust(len(HEADING) + 4), "bold reverse" if is_selected else ""))
+        lines.append(Text(line.ljust(len(HEADING) + 4), "reverse" if is_selected else ""))
     return Text("\n").join(lines)
 
 

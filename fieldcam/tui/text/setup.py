@@ -18,7 +18,7 @@ from fieldcam.types import (
 LABEL_WIDTH = 28
 """The width of the label column."""
 UNKNOWN = "unknown"
-TREE_HEADING = f"{'Tree':20}{'Bloom clusters':18}Trunk girth"
+TREE_HEADING = f" {'Tree':20}{'Bloom clusters':18}Trunk girth"
 WITH_TAGS = "yes"
 WITHOUT_TAGS = "no (the forecast uses sizes alone)"
 

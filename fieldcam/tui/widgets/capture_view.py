@@ -226,9 +226,7 @@ def add_labels(
         row = min(max(0, int(label.y / cell_px[1])), len(cells) - 1)
         first = int(label.x / cell_px[0] - (len(label.text) - 1) / 2)
         first = min(max(0, first), len(cells[row]) - len(label.text))
-        style = Style.from_color(_make_color(0, 0, 0), _make_color(*label.background)) + Style(
-            bold=True
-        )
+        style = Style.from_color(_make_color(0, 0, 0), _make_color(*label.background))
         for column, letter in enumerate(label.text, first):
             cells[row][column] = Segment(letter, style)
     return [Strip(line, len(line)) for line in cells]
