@@ -22,7 +22,7 @@ ACCURACY_ARGS ?=
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-export test-browser test-runtime bench accuracy fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference screenshots docs clean
+.PHONY: demo test lint test-export test-browser test-runtime test-kernel bench accuracy cameras fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference screenshots docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
@@ -56,11 +56,18 @@ docs: $(VENV)/.docs-ready
 test-runtime: $(VENV)/.test-ready
 	$(BIN)/python -m pytest -m runtime $(PYTEST_ARGS)
 
+test-kernel: $(VENV)/.test-ready
+	$(BIN)/python -m pytest -m kernel $(PYTEST_ARGS)
+
 bench: $(VENV)/.export-ready
 	$(BIN)/python -m export benchmark $(BENCH_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.uvc_walk
 
 accuracy: $(VENV)/.demo-ready
 	$(BIN)/python -m export evaluate-accuracy --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
+
+cameras: $(VENV)/.demo-ready
+	$(BIN)/python -m export evaluate-cameras
 
 fuzz: $(VENV)/.test-ready
 	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)

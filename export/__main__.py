@@ -32,6 +32,7 @@ COMMANDS = {
     ),
     "quantize": ("convert.quantize", "quantize the networks to int8"),
     "evaluate-accuracy": ("evaluate.accuracy", "write the accuracy page, with real photos first"),
+    "evaluate-cameras": ("evaluate.cameras", "compare the supported cameras on rendered pairs"),
     "evaluate-sizes": ("evaluate.sizes", "measure sizing accuracy on held-out rendered pairs"),
     "evaluate-stages": ("evaluate.stages", "measure mask and disparity quality"),
     "evaluate-verdict": (

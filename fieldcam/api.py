@@ -41,6 +41,7 @@ from fieldcam.types import (
     StereoPair,
     Verdict,
 )
+from fieldcam.types.images import split_frame
 from fieldcam.types.results import find_manual_fruitlet
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
@@ -129,9 +130,10 @@ class SizeResult:
 
 def size(
     left: StrPath | ImageU8,
-    right: StrPath | ImageU8,
-    calibration: StrPath,
+    right: StrPath | ImageU8 | None = None,
+    calibration: StrPath | None = None,
     *,
+    side_by_side: bool = False,
     rectify: bool = False,
     tag: int | None = None,
     untagged: bool = False,
@@ -149,10 +151,12 @@ def size(
     The networks are loaded on the first call and reused by later calls.
 
     Args:
-        left: The left image: a PNG, JPEG, PGM or PPM file, or a uint8 array that is (H, W, 3) RGB
-            or (H, W) gray. OpenCV reads BGR, so reverse the channels of its arrays.
-        right: The right image, of the same size.
-        calibration: A ROS, OpenCV or Kalibr calibration file of the camera.
+        left: The left image: a PNG, JPEG, TIFF, PGM or PPM file, or a uint8 or uint16 array that is
+            (H, W, 3) RGB or (H, W) gray. OpenCV reads BGR, so reverse the channels of its arrays.
+        right: The right image, of the same size. Omit it with `side_by_side`.
+        calibration: A ROS, OpenCV, Kalibr, ZED or depthai calibration file. It is required.
+        side_by_side: Whether `left` holds both views. Such a frame is rectified if the calibration
+            describes both raw cameras.
         rectify: Whether the images are raw and must be rectified first.
         tag: The AprilTag ID that should be in the image. By default any tag is accepted.
         untagged: Measure the cluster at the center of the image instead of looking for a tag.
@@ -188,6 +192,7 @@ def size(
     from fieldcam.store.folder import find_data_path
 
     for name, flag in {
+        "side_by_side": side_by_side,
         "rectify": rectify,
         "untagged": untagged,
         "whole_image": whole_image,
@@ -207,6 +212,13 @@ def size(
         _check_positive("tag_size_mm", tag_size_mm),
     )
     points_px = _check_points(points)
+    if side_by_side != (right is None):
+        raise InputError(
+            "A side-by-side frame has no right image."
+            if side_by_side
+            else "The right image is missing.",
+            "Give two images, or one with --side-by-side (side_by_side=True in Python).",
+        )
     pair, camera = _load_pair(left, right, _check_path("calibration", calibration), rectify)
     networks = find_models(
         find_data_path(None if data is None else _check_path("data", data)),
@@ -580,14 +592,21 @@ def open(path: StrPath | None = None) -> DataFolder:
 
 
 def _load_pair(
-    left: StrPath | ImageU8, right: StrPath | ImageU8, calibration: Path, rectify: bool
+    left: StrPath | ImageU8, right: StrPath | ImageU8 | None, calibration: Path, rectify: bool
 ) -> tuple[StereoPair, Calibration]:
-    """Return the rectified pair and its camera."""
-    from fieldcam.calibration.formats.readers import load_rectified, load_stereo_rig
-    from fieldcam.calibration.rectification import Rectifier
+    """Return the rectified pair and its camera. Without `right`, `left` holds both views."""
+    from fieldcam.calibration.rectification import load_calibrated_camera
     from fieldcam.io.images import check_matches_calibration, find_incomplete_sides
 
-    sides = {"left": _load_image("left", left), "right": _load_image("right", right)}
+    sides = {"left": _load_image("left", left)}
+    if right is None:
+        path, frame = sides["left"]
+        sides = {
+            side: (path, half)
+            for side, half in zip(("left", "right"), split_frame(frame), strict=True)
+        }
+    else:
+        sides["right"] = _load_image("right", right)
     (_, left_image), (_, right_image) = sides.values()
     if left_image.shape != right_image.shape:
         sizes = [
@@ -597,28 +616,28 @@ def _load_pair(
             f"{' and '.join(sizes)} pixels.", "Pass the two images of one capture."
         )
     pair = StereoPair(left_image, right_image, find_incomplete_sides(sides))
-    if rectify:
-        rig = load_stereo_rig(calibration, pair.size_px)
-        return Rectifier(rig).rectify(pair), rig.rectified
-    camera = load_rectified(calibration, pair.size_px)
-    check_matches_calibration(camera, pair.left)
-    return pair, camera
+    is_raw = rectify or (None if right is None else False)
+    camera = load_calibrated_camera(calibration, pair.size_px, is_raw)
+    check_matches_calibration(camera.calibration, pair.left)
+    return camera.rectify(pair), camera.calibration
 
 
 def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
     """Return an image's path and RGB pixels. For an array, the path is `name`."""
-    from fieldcam.io.images import read_image
+    from fieldcam.io.images import read_image, to_8_bits
     from fieldcam.types.images import as_rgb
 
     if not isinstance(source, np.ndarray):
         path = _check_path(name, source, "a path or a NumPy array")
         return path, read_image(path)
     is_image = source.size > 0 and (source.ndim == 2 or source.shape[2:] == (3,))
-    if source.dtype != np.uint8 or not is_image:
+    if source.dtype not in (np.uint8, np.uint16) or not is_image:
         raise InputError(
             f"{name} has shape {source.shape} and dtype {source.dtype}.",
-            "Pass a uint8 array that is (H, W, 3) RGB or (H, W) gray.",
+            "Pass a uint8 or uint16 array that is (H, W, 3) RGB or (H, W) gray.",
         )
+    if source.dtype != np.uint8:
+        source = to_8_bits(source.astype(np.uint16))
     # A copy, because the caller may reuse the array for the next frame before drawing the overlay.
     return Path(name), as_rgb(source).copy()
 

@@ -51,7 +51,7 @@ class InputError(FieldcamError):
 
 
 class ImageReadError(InputError):
-    """An image is missing, empty, truncated, or not 8-bit."""
+    """An image is missing, empty, truncated, or in an unsupported format."""
 
 
 class ImageOffloadedError(ImageReadError):

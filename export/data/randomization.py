@@ -11,11 +11,11 @@ from dataclasses import replace
 import numpy as np
 
 from fieldcam.simulator import meshes as shapes
-from fieldcam.simulator.capture import RandomExposure
+from fieldcam.simulator.capture import sample_daylight
 from fieldcam.simulator.materials import jitter_color
 from fieldcam.simulator.meshes import F32, Mesh, MeshPart, normalize
 from fieldcam.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
-from fieldcam.simulator.render import SceneLight, Sun, paint_backdrop
+from fieldcam.simulator.render import SceneLight
 from fieldcam.simulator.scene import Scene, build_scene
 
 BULGE_SD = 0.05
@@ -75,44 +75,6 @@ def randomize_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
         return light
     daylight = sample_daylight(light, rng)
     return replace(daylight, lamp_strength=light.lamp_strength * float(rng.choice([0.0, 0.3, 0.8])))
-
-
-def sample_daylight(light: SceneLight, rng: np.random.Generator) -> SceneLight:
-    """Replace a flash with daylight: a bright sky and, more often than not, the sun."""
-    day = float(rng.uniform(0.15, 0.8))
-    sun = None
-    if rng.random() < 0.6:
-        aside, ahead = rng.uniform(-3500, 3500), rng.uniform(-2500, 1500)
-        position = np.array([aside, -rng.uniform(1500, 4500), ahead], np.float32)
-        sun = Sun(position, float(rng.uniform(0.3, 1.3)))
-    tint = np.exp(rng.normal(0, 0.1, 3)).astype(np.float32)
-    return replace(
-        light,
-        sky=np.full(3, day, np.float32) * tint,
-        ground=np.full(3, day * 0.4, np.float32) * tint,
-        backdrop=paint_backdrop(rng, day),
-        sun=sun,
-    )
-
-
-def switch_to_daylight(shot: RandomExposure, rng: np.random.Generator) -> RandomExposure:
-    """Take a shot without flash, with the sensor of a cheap USB camera.
-
-    Such a camera exposes automatically and for longer than a flash lasts, sharpens the image and
-    compresses it.
-    """
-    light = sample_daylight(shot.light, rng)
-    light = replace(light, lamps_mm=light.lamps_mm[:0], lamp_strength=0.0)  # no rays to cast
-    brightness = 0.7 * float(light.sky.mean()) + (0.5 * light.sun.strength if light.sun else 0.0)
-    sensor = replace(
-        shot.sensor,
-        exposure=float(rng.lognormal(-0.1, 0.25)) / brightness,
-        shake_px=float(rng.choice([0.0, rng.uniform(0.5, 3.0)])),
-        shot_noise=float(rng.uniform(0.005, 0.04)),
-        sharpening=float(rng.choice([0.0, rng.uniform(0.2, 1.2)], p=[0.3, 0.7])),
-        jpeg_quality=int(rng.integers(60, 96)),
-    )
-    return replace(shot, light=light, sensor=sensor)
 
 
 def _match_leaf_color(scene: Scene, rng: np.random.Generator) -> Scene:

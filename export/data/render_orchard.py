@@ -17,7 +17,6 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.data.randomization import switch_to_daylight
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.io.atomic import write_durably
 from fieldcam.simulator import (
@@ -28,7 +27,12 @@ from fieldcam.simulator import (
     TrueFruitlet,
     render_capture,
 )
-from fieldcam.simulator.capture import develop_capture, frame_cluster, render_both_sides
+from fieldcam.simulator.capture import (
+    develop_capture,
+    frame_cluster,
+    render_both_sides,
+    switch_to_daylight,
+)
 from fieldcam.simulator.render import Renderer
 from fieldcam.types import ImageU8
 

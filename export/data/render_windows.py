@@ -22,9 +22,14 @@ from export.data.randomization import (
     build_randomized_scene,
     randomize_light,
     sample_cluster_plan,
+)
+from fieldcam.simulator.capture import (
+    RandomExposure,
+    draw_shot,
+    expose,
+    get_calibration,
     switch_to_daylight,
 )
-from fieldcam.simulator.capture import RandomExposure, draw_shot, expose, get_calibration
 from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.plan import BlockPlan, Faults
 from fieldcam.simulator.render import CameraView, Renderer

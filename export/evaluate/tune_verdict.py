@@ -29,8 +29,6 @@ from fieldcam.calibration.drift import (
 from fieldcam.calibration.rectification import as_gray
 from fieldcam.io.images import read_image
 from fieldcam.types import (
-    FARTHEST_MM,
-    NEAREST_MM,
     BoolMask,
     Calibration,
     Expectation,
@@ -90,7 +88,7 @@ THRESHOLD_CHECKS: dict[str, Callable[[float], bool]] = {
     "spots_spread_px": lambda v: v > verdict.MISPAIRED_SPREAD_PX,
     "nearer_is_farther_off": lambda v: v > 0.5,
     "right_white_ratio": lambda v: v < verdict.MIN_RIGHT_WHITE_RATIO,
-    "tag_range_mm": lambda v: not NEAREST_MM <= v <= FARTHEST_MM,
+    "tag_out_of_range": lambda v: v > 0.5,
 }
 """For each metric, a predicate that tests whether a value is beyond its threshold."""
 
@@ -191,7 +189,7 @@ def compute_metrics(
     if tag is not None:
         region = get_tag_region(tag, calibration, *pair.size_px)
         metrics["tag_blur_px"] = measure_tag_blur_px(left, tag) or np.nan
-        metrics["tag_range_mm"] = tag.range_mm or np.nan
+        metrics["tag_out_of_range"] = (tag.range_mm or 0) not in calibration.working_range
         other = find_in_right(detect_tags, right, tag, calibration)
         metrics["right_tag_read"] = float(other is not None)
         if other is not None:

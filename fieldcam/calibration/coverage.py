@@ -3,8 +3,9 @@
 Lens distortion is known only where corners were seen. The focal length needs tilted boards, and the
 cameras' relative rotation needs several distances.
 
-During guidance the camera is not yet calibrated, so distances and tilts assume a typical lens. That
-is accurate enough to say closer or farther.
+During guidance the camera is not yet calibrated, so distances and tilts assume a typical lens. The
+working range scales with the focal length just as the board's estimated distance does, so "closer"
+and "farther" are right for any lens, although the distances in centimeters are unknown.
 """
 
 import math
@@ -20,10 +21,11 @@ import numpy.typing as npt
 from fieldcam.calibration.boards import BoardView, Pixels
 from fieldcam.calibration.formats.document import Array
 from fieldcam.calibration.rig import make_camera_matrix
-from fieldcam.types import FARTHEST_MM, NEAREST_MM
+from fieldcam.types import Calibration, WorkingRange
 
 TYPICAL_FOCAL_RATIO = 1.2
 """A typical focal length in image widths, used before calibration."""
+TYPICAL_BASELINE_MM = 60.0
 FLAT_DEG, TILTED_DEG = 10.0, 15.0
 COLUMN_EDGES, ROW_EDGES = (0.0, 0.2, 0.5, 0.8, 1.0), (0.0, 0.25, 0.75, 1.0)
 """The edges of the coverage cells, as fractions of the image size.
@@ -35,9 +37,6 @@ ROW_NAMES = ("upper ", "", "lower ")
 COLUMN_NAMES = ("left", "center left", "center right", "right")
 MIN_CORNERS = 4
 """The number of corners that a cell needs to count as covered."""
-THIRD_MM = (FARTHEST_MM - NEAREST_MM) / 3
-NEAR_MM, FAR_MM = NEAREST_MM + THIRD_MM, FARTHEST_MM - THIRD_MM
-"""The working range in thirds. Views are needed in both the nearest and the farthest third."""
 Counts = npt.NDArray[np.intp]
 ENOUGH_VIEWS = 20
 MIN_MOVE_FRACTION = 0.04
@@ -160,6 +159,10 @@ class Coverage:
     nearest_mm: float
     """Infinity if there are no views."""
     farthest_mm: float
+    working_range: WorkingRange
+    """Views are needed in both its nearest and its farthest third."""
+    is_calibrated: bool
+    """Whether the distances are true, instead of those that a typical lens would give."""
 
     @property
     def missing_cells(self) -> tuple[Cell, ...]:
@@ -181,10 +184,18 @@ class Coverage:
     @property
     def missing_distances(self) -> tuple[str, ...]:
         """Descriptions of the distances that no view has."""
-        near = f"closer ({NEAREST_MM / 10:.0f} to {NEAR_MM / 10:.0f} cm)"
-        far = f"farther away ({FAR_MM / 10:.0f} to {FARTHEST_MM / 10:.0f} cm)"
-        missing = (near, self.nearest_mm > NEAR_MM), (far, self.farthest_mm < FAR_MM)
-        return tuple(hints for hints, is_missing in missing if is_missing)
+        near_mm, second_mm, third_mm, far_mm = (
+            self.working_range.interpolate_mm(step / 3) for step in range(4)
+        )
+        parts = (
+            ("closer", WorkingRange(near_mm, second_mm), self.nearest_mm > second_mm),
+            ("farther away", WorkingRange(third_mm, far_mm), self.farthest_mm < third_mm),
+        )
+        return tuple(
+            f"{hint} ({part.label})" if self.is_calibrated else hint
+            for hint, part, is_missing in parts
+            if is_missing
+        )
 
     @property
     def missing_hints(self) -> tuple[str, ...]:
@@ -215,11 +226,15 @@ class PosedView:
     pose: BoardPose
 
 
-def compute_coverage(seen: Sequence[PosedView], size_px: tuple[int, int]) -> Coverage:
+def compute_coverage(
+    seen: Sequence[PosedView], size_px: tuple[int, int], camera: Calibration | None = None
+) -> Coverage:
     """Summarize the image regions, tilts and distances that the board views cover.
 
-    `size_px` is the images' (width, height).
+    `size_px` is the images' (width, height). Without `camera`, the poses must be those of
+    `estimate_rough_pose`.
     """
+    typical = Calibration(*size_px, TYPICAL_FOCAL_RATIO * size_px[0], 0, 0, TYPICAL_BASELINE_MM)
     ranges_mm = [each.pose.range_mm for each in seen]
     return Coverage(
         left=_count_corners((each.left_px for each in seen), size_px),
@@ -227,6 +242,8 @@ def compute_coverage(seen: Sequence[PosedView], size_px: tuple[int, int]) -> Cov
         tilts=frozenset(each.pose.tilt for each in seen if each.pose.tilt is not None),
         nearest_mm=min(ranges_mm, default=np.inf),
         farthest_mm=max(ranges_mm, default=0.0),
+        working_range=(camera or typical).working_range,
+        is_calibrated=camera is not None,
     )
 
 

@@ -7,7 +7,7 @@ convention, lengths in all of these files are in meters.
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from statistics import median
 
 import cv2
@@ -24,7 +24,13 @@ from fieldcam.calibration.boards import (
     match_corners,
 )
 from fieldcam.calibration.coverage import Coverage, PosedView, compute_coverage
-from fieldcam.calibration.formats.document import CALIBRATION_NAMES, MM_PER_UNIT, SERIALS, Array
+from fieldcam.calibration.formats.document import (
+    CALIBRATION_NAMES,
+    MM_PER_UNIT,
+    SERIALS,
+    SWAPPED,
+    Array,
+)
 from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.calibration.solver import (
     RawStereo,
@@ -174,18 +180,27 @@ def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
     )
 
 
-def calibrate(board: Board, detections: BoardDetections) -> CalibrationResult:
-    """Calibrate from the detections, raising CalibrationError if they are insufficient."""
+def calibrate(
+    board: Board, detections: BoardDetections, any_order: bool = False
+) -> CalibrationResult:
+    """Calibrate from the detections, raising CalibrationError if they are insufficient.
+
+    Swapped images are an error, unless `any_order` says that the user cannot change their order,
+    as with the two halves of one frame. The calibration then records it.
+    """
     if not detections.views:
         _raise_no_views(board, detections.unseen)
     solution = solve(detections.views, detections.size_px)
-    rig = compute_rectified_rig(solution.camera)
+    if is_swapped := any_order and bool(solution.camera.translation_mm[0] > 0):
+        swapped = [replace(v, left_px=v.right_px, right_px=v.left_px) for v in detections.views]
+        solution = solve(swapped, detections.size_px)
+    rig = replace(compute_rectified_rig(solution.camera), is_swapped=is_swapped)
     views = tuple(
         ViewReport(fit, float(np.sqrt((compute_row_errors_px(rig, fit.view) ** 2).mean())))
         for fit in solution.views
     )
     seen = [PosedView(each.view.left_px, each.view.right_px, each.pose) for each in solution.kept]
-    covered = compute_coverage(seen, detections.size_px)
+    covered = compute_coverage(seen, detections.size_px, rig.rectified)
     return CalibrationResult(board, solution.camera, rig, views, detections.unseen, covered)
 
 
@@ -214,25 +229,24 @@ def _format_board_hint(board: Board, unseen: tuple[FailedDetection, ...]) -> str
 
 
 def format_calibration_files(
-    camera: RawStereo, rig: StereoRig, serials: tuple[str, str] | None = None
+    rig: StereoRig, serials: tuple[str, str] | None = None
 ) -> dict[str, bytes]:
     """Return the contents of the calibration files, by file name.
 
     Args:
-        camera: The solved stereo camera.
-        rig: Its rectification.
+        rig: The cameras and their rectification.
         serials: The left and right serial numbers, if they are known.
     """
     baseline_m = rig.rectified.baseline_mm / _MM_PER_METER
     intrinsics = {
-        "M1": camera.left.camera_matrix,
-        "D1": camera.left.distortion[None],
-        "M2": camera.right.camera_matrix,
-        "D2": camera.right.distortion[None],
+        "M1": rig.left.camera_matrix,
+        "D1": _pad_distortion(rig.left)[None],
+        "M2": rig.right.camera_matrix,
+        "D2": _pad_distortion(rig.right)[None],
     }
     extrinsics = {
-        "R": camera.rotation,
-        "T": camera.translation_mm[:, None] / _MM_PER_METER,
+        "R": rig.right.rotation.T @ rig.left.rotation,
+        "T": -baseline_m * rig.right.rotation[:1].T,
         "R1": rig.left.rotation,
         "R2": rig.right.rotation,
         "P1": _projection(rig, 0.0),
@@ -245,8 +259,14 @@ def format_calibration_files(
         "extrinsics.yml": _format_opencv_yaml(rig.size_px, extrinsics),
         CALIBRATION_NAMES[0]: _format_opencv_yaml(
             rig.size_px, {**intrinsics, **extrinsics}, serials
-        ),
+        )
+        + (f"{SWAPPED}: 1\n".encode() if rig.is_swapped else b""),
     }
+
+
+def _pad_distortion(lens: RigLens) -> Array:
+    """Return at least five coefficients, because four could be mistaken for a fisheye model."""
+    return np.pad(lens.distortion, (0, max(0, 5 - lens.distortion.size)))
 
 
 def _projection(rig: StereoRig, baseline_m: float) -> Array:
@@ -261,8 +281,8 @@ def _format_camera_info(rig: StereoRig, lens: RigLens, baseline_m: float) -> byt
     entries = {
         "height": height,
         "width": width,
-        "distortion_model": "plumb_bob",
-        "D": lens.distortion.tolist(),
+        "distortion_model": "plumb_bob" if lens.distortion.size <= 5 else "rational_polynomial",
+        "D": _pad_distortion(lens).tolist(),
         "K": lens.camera_matrix.ravel().tolist(),
         "R": lens.rotation.ravel().tolist(),
         "P": _projection(rig, baseline_m).ravel().tolist(),
@@ -280,6 +300,7 @@ def _format_opencv_yaml(
     storage = cv2.FileStorage(".yml", cv2.FILE_STORAGE_WRITE | cv2.FILE_STORAGE_MEMORY)
     storage.write("image_width", size_px[0])
     storage.write("image_height", size_px[1])
+    storage.write("units", "m")
     for name, matrix in matrices.items():
         storage.write(name, np.ascontiguousarray(matrix))
     # OpenCV escapes apostrophes in a way that is invalid YAML.

@@ -7,13 +7,14 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.types import Calibration, FloatMap, ImageU8, PixelFormat, RawPair, StereoPair
-from fieldcam.types.images import check_size
+from fieldcam.types.images import as_rgb, check_size
 
 DEMOSAIC = {
+    PixelFormat.YUYV_SIDE_BY_SIDE: cv2.COLOR_YUV2RGB_YUYV,
     PixelFormat.MONO8: cv2.COLOR_GRAY2RGB,
     PixelFormat.BAYER_RG8: cv2.COLOR_BayerRGGB2RGB_EA,
     PixelFormat.BAYER_GB8: cv2.COLOR_BayerGBRG2RGB_EA,
@@ -25,8 +26,8 @@ Maps = tuple[FloatMap, FloatMap]
 
 def demosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     """Convert a raw image to (H, W, 3) RGB."""
-    if pixel_format is PixelFormat.RGB8:
-        return image
+    if pixel_format in (PixelFormat.RGB8, PixelFormat.RGB8_SIDE_BY_SIDE):
+        return as_rgb(image)
     return np.asarray(cv2.cvtColor(image, DEMOSAIC[pixel_format]), np.uint8)
 
 
@@ -47,8 +48,9 @@ class Rectifier:
         """Rectify a pair. Pixels outside the raw images are black."""
         for image in (pair.left, pair.right):
             check_size((image.shape[1], image.shape[0]), self.rig.size_px)
+        left, right = (pair.right, pair.left) if self.rig.is_swapped else (pair.left, pair.right)
         return replace(
-            pair, left=_remap(pair.left, self.left_maps), right=_remap(pair.right, self.right_maps)
+            pair, left=_remap(left, self.left_maps), right=_remap(right, self.right_maps)
         )
 
 
@@ -93,18 +95,26 @@ class CalibratedCamera:
         """Rectify a pair, unless it is already rectified."""
         return pair if self.rectifier is None else self.rectifier.rectify(pair)
 
-    def rectify_left(self, image: ImageU8) -> ImageU8:
-        """Rectify a left image, unless it is already rectified."""
-        return image if self.rectifier is None else _remap(image, self.rectifier.left_maps)
+    def rectify_left(self, pair: StereoPair) -> ImageU8:
+        """Return the left image of `rectify`, in half the time."""
+        if self.rectifier is None:
+            return pair.left
+        image = pair.right if self.rectifier.rig.is_swapped else pair.left
+        return _remap(image, self.rectifier.left_maps)
 
 
 def load_calibrated_camera(
-    source: Calibration | Path, size_px: tuple[int, int] | None = None
+    source: Calibration | Path, size_px: tuple[int, int] | None = None, is_raw: bool | None = None
 ) -> CalibratedCamera:
-    """Load a calibrated camera, using `size_px` if the file lacks the image size."""
+    """Load a calibrated camera, using `size_px` if the file lacks the image size.
+
+    `is_raw` says whether the images need rectification. By default they do if the file describes
+    both raw cameras.
+    """
     if isinstance(source, Calibration):
         return CalibratedCamera(source)
-    found, serials = load_camera(source, size_px), read_serials(source)
+    load = load_camera if is_raw is None else load_stereo_rig if is_raw else load_rectified
+    found, serials = load(source, size_px), read_serials(source)
     if isinstance(found, Calibration):
         return CalibratedCamera(found, serials=serials)
     return CalibratedCamera(found.rectified, Rectifier(found), serials)

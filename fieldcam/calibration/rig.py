@@ -38,6 +38,8 @@ class StereoRig:
     left: RigLens
     right: RigLens
     rectified: Calibration
+    is_swapped: bool = False
+    """Whether the camera delivers the right image first, as some side-by-side modules do."""
 
     @property
     def size_px(self) -> tuple[int, int]:

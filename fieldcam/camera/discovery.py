@@ -1,26 +1,43 @@
-"""Discovery and opening of the stereo camera connected to this machine."""
+"""Discovery and opening of the stereo camera connected to this machine.
 
+A USB3 Vision rig takes precedence over a UVC camera, unless camera.toml names the latter.
+"""
+
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from fieldcam.camera.interface import FlashStereoDevice
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.sources import read_serials
+from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import UsbStereoRig
 from fieldcam.camera.rig.opening import OpenRig, Usb, choose_cameras, open_rig
 from fieldcam.camera.rig.settings import RigSettings, load_settings
 from fieldcam.camera.usb3vision.devices import get_cache_folder
+from fieldcam.camera.uvc.camera import UvcCamera
+from fieldcam.camera.uvc.devices import USB3_HINT, UvcDevice, choose_device, list_devices
+from fieldcam.camera.uvc.v4l2 import Mode
+from fieldcam.errors import (
+    CalibrationError,
+    CameraRefusedError,
+    CameraUnpluggedError,
+    UsbLibraryError,
+)
+from fieldcam.store.calibrations import find_current_calibration
 
 SYSTEM_USB = Usb()
 
 
-class RigFinder:
+class CameraFinder:
     """An opener for a data folder's stereo camera that reopens the same one after unplugging."""
 
     def __init__(self, data: Path | None, usb: Usb = SYSTEM_USB) -> None:
         self._data, self._usb = data, usb
         self._serials: tuple[str, str] | None = None
+        self._uvc: UvcDevice | None = None
 
-    def open(self) -> UsbStereoRig:
+    def open(self) -> StereoCamera:
         """Open the camera with the settings in `camera.toml`, which is read on every call.
 
         Raises:
@@ -28,6 +45,17 @@ class RigFinder:
             CameraSettingsError: If the settings are invalid.
             DeviceError: If the camera cannot be used for another reason.
         """
+        settings = load_settings(self._data)
+        device = None if self._serials else _find_uvc(settings, self._usb, self._uvc)
+        if device is None:
+            return self.open_rig()
+        self._uvc = device
+        return UvcCamera(
+            device, choose_calibrated_mode(device, self._data), settings.max_exposure_us
+        )
+
+    def open_rig(self) -> UsbStereoRig:
+        """Open a USB3 Vision rig, ignoring UVC cameras. See `open` for the errors."""
         return UsbStereoRig(partial(self._open_cameras, load_settings(self._data)))
 
     def _open_cameras(self, settings: RigSettings) -> OpenRig:
@@ -45,10 +73,67 @@ class RigFinder:
 
 
 def check_camera_present(data: Path | None) -> None:
-    """Raise as `RigFinder.open` would if a camera is missing, without opening anything."""
-    choose_cameras(load_settings(data), SYSTEM_USB.cameras())
+    """Raise as `CameraFinder.open` would if a camera is missing, without opening anything."""
+    settings = load_settings(data)
+    if _find_uvc(settings, SYSTEM_USB) is None:
+        choose_cameras(settings, SYSTEM_USB.cameras())
 
 
-def open_camera(data: Path | None = None) -> FlashStereoDevice:
-    """Open the connected stereo camera, raising the same errors as `RigFinder.open`."""
-    return RigFinder(data).open()
+def find_full_resolution(data: Path | None) -> tuple[int, int] | None:
+    """Return the width and height of each view of the attached UVC camera, or None if none.
+
+    Raises:
+        CameraRefusedError: If a USB 2 connection limits the camera to a coarse mode.
+    """
+    if (device := choose_device(list_devices(), load_settings(data).left)) is None:
+        return None
+    mode = device.choose_mode()
+    if device.is_usb2 and (warning := device.format_warning(mode)):
+        raise CameraRefusedError(warning)
+    return mode.view_px
+
+
+def choose_calibrated_mode(device: UvcDevice, data: Path | None) -> Mode:
+    """Return the mode that the data folder's calibration is for, or else the largest.
+
+    Raises:
+        DeviceError: If the camera has no usable mode, or if it lacks the calibrated one because
+            it fell back to USB 2. Its photos could then never be analyzed.
+    """
+    size_px = serials = None
+    with suppress(CalibrationError):  # The walk reports an unusable calibration.
+        if data is not None and (path := find_current_calibration(data)) is not None:
+            size_px, serials = load_camera(path).size_px, read_serials(path)
+    if serials not in (None, (device.serial, device.serial)):
+        size_px = None
+    mode = device.choose_mode(size_px)
+    is_coarse = bool(device.format_warning(mode))
+    if size_px is not None and mode.view_px < size_px and device.is_usb2 and is_coarse:
+        raise CameraRefusedError(
+            f"{device.name} is on USB 2, where it cannot send the calibrated images of"
+            f" {size_px[0]} x {size_px[1]} pixels.",
+            USB3_HINT,
+        )
+    return mode
+
+
+def _find_uvc(settings: RigSettings, usb: Usb, last: UvcDevice | None = None) -> UvcDevice | None:
+    """Return the UVC camera to use, or None to use a rig. `last` is the one that was in use."""
+    devices = list_devices()
+    device = choose_device(devices, settings.left, last)
+    if last is not None and device is None:
+        raise CameraUnpluggedError("The camera was unplugged.", "Check its cable at both ends.")
+    if settings.left is None and last is None and devices:
+        with suppress(UsbLibraryError):
+            if usb.cameras():
+                return None
+        # A camera that cannot be queried may be the stereo camera.
+        device = device or next((each for each in devices if each.error is not None), None)
+    if device is not None and device.error is not None:
+        raise device.error
+    return device
+
+
+def open_camera(data: Path | None = None) -> StereoCamera:
+    """Open the connected stereo camera, raising the same errors as `CameraFinder.open`."""
+    return CameraFinder(data).open()

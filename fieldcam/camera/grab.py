@@ -9,7 +9,7 @@ from time import perf_counter
 
 import numpy as np
 
-from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, FlashStereoDevice
+from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import StorageError
 from fieldcam.io.atomic import write_durably
 from fieldcam.io.capture_folders import VIEW_FILE, CaptureFile, recording_day
@@ -44,7 +44,7 @@ class GrabbedPair:
 
 
 def grab_pairs(
-    camera: FlashStereoDevice, folder: Path, tag_id: int, count: int
+    camera: StereoCamera, folder: Path, tag_id: int, count: int
 ) -> Iterator[GrabbedPair]:
     """Capture pairs one at a time, writing each before taking the next.
 
@@ -56,21 +56,22 @@ def grab_pairs(
         StorageError: If a pair cannot be written.
     """
     from fieldcam.calibration.rectification import demosaic_pair
+    from fieldcam.io.images import decode_capture
 
     for _ in range(count):
         started_s = perf_counter()
-        raw = camera.capture(CAPTURE_TIMEOUT_S)
+        raw = decode_capture(camera.capture(CAPTURE_TIMEOUT_S))
         taken_s = perf_counter()
         pair = demosaic_pair(raw)
         file = _write_pair(pair, raw.taken_at, folder, tag_id)
-        saved_s = perf_counter()
+        saved_s, is_encoded = perf_counter(), raw.pixel_format.is_side_by_side
         yield GrabbedPair(
             raw,
             file,
             (taken_s - started_s) * 1000,
             (saved_s - taken_s) * 1000,
-            _measure_brightness(raw.left),
-            _measure_brightness(raw.right),
+            _measure_brightness(pair.left if is_encoded else raw.left),
+            _measure_brightness(pair.right if is_encoded else raw.right),
             _check_pairing(pair),
         )
 

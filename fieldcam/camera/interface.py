@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol, Self
 
-from fieldcam.types import Calibration, ImageU8, RawPair
+from fieldcam.types import Calibration, ImageU8, RawPair, SideBySideFrame
 
 CAPTURE_TIMEOUT_S = 5.0
 """The timeout for a triggered pair."""
@@ -18,11 +18,12 @@ class Preview:
     """(h, w) grayscale or (h, w, 3) RGB."""
     downsample: int
     """The downsampling factor. Pixel 0 of the preview is pixel 0 of the full image."""
-    flash_ready: bool
+    flash_ready: bool | None
+    """None if the camera has no flash."""
 
 
-class FlashStereoDevice(Protocol):
-    """An open stereo camera with a flash.
+class StereoCamera(Protocol):
+    """An open stereo camera.
 
     Only one thread may use it at a time. After `close` it takes no more captures, and closing twice
     is harmless.
@@ -43,7 +44,7 @@ class FlashStereoDevice(Protocol):
         """Warnings about problems that do not prevent captures."""
         ...
 
-    def capture(self, deadline_s: float) -> RawPair:
+    def capture(self, deadline_s: float) -> RawPair | SideBySideFrame:
         """Trigger once and return the pair. A corrupted or unlit pair is never returned.
 
         Raises:

@@ -40,10 +40,10 @@ class RecordedDay:
 
 
 def read_recorded(capture: CaptureFile) -> RawPair:
-    """Load a pair from two image files. This imports OpenCV, so the UI must not call it."""
-    from fieldcam.io.images import read_pair
+    """Load a pair from its image files. This imports OpenCV, so the UI must not call it."""
+    from fieldcam.io.images import read_views
 
-    left, right = read_pair(capture.left, capture.right)
+    left, right = read_views(capture)
     return RawPair(
         left=left,
         right=right,

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from concurrent.futures import TimeoutError as FutureTimeout
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
@@ -20,6 +20,7 @@ from fieldcam.camera.interface import Preview
 from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, MissingExtraError
 from fieldcam.types import Calibration, RawPair
+from fieldcam.types.cameras import CameraPreset
 
 if TYPE_CHECKING:
     from fieldcam.simulator import BlockPlan, SimulatedCapture
@@ -118,11 +119,13 @@ class SimulatedCamera:
             self._rendering = self._renderer.submit(_render, self._block, visit)
 
 
-def plan_block(seed: int, clusters: int) -> BlockPlan:
+def plan_block(
+    seed: int, clusters: int, camera: CameraPreset = CameraPreset.FLASH_RIG
+) -> BlockPlan:
     """Plan a simulated block, raising MissingExtraError if the simulator is not installed."""
     with _require_simulator():
         from fieldcam.simulator import BlockPlan
-    return BlockPlan.plan(seed=seed, clusters=clusters)
+    return replace(BlockPlan.plan(seed=seed, clusters=clusters), camera=camera)
 
 
 def plan_season() -> BlockPlan:

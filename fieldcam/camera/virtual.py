@@ -183,8 +183,9 @@ class VirtualCamera:
             return None
         if request != self._approached:
             self._approached, self._approached_s = request, monotonic()
-        left = simulate_approach(pending.result().left, monotonic() - self._approached_s)
-        return Preview(left, PREVIEW_DOWNSAMPLE, monotonic() - self._flashed_s > FLASH_S)
+        raw, is_charged = pending.result(), monotonic() - self._flashed_s > FLASH_S
+        left = simulate_approach(raw.left, monotonic() - self._approached_s)
+        return Preview(left, PREVIEW_DOWNSAMPLE, is_charged if raw.has_flash else None)
 
     def capture(self, deadline_s: float) -> RawPair:
         """Return the next stereo pair of the current cluster, waiting up to `deadline_s`.

@@ -21,13 +21,13 @@ from fieldcam.cli.arguments import (
 )
 from fieldcam.cli.console import emit_either, format_table, narrate, show_progress
 from fieldcam.cli.print_tags import PRINT_HINT
-from fieldcam.errors import CaptureTimeoutError, InputError
+from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, InputError
 from fieldcam.types.plausibility import BOARD_SQUARE_MM
 
 if TYPE_CHECKING:
     from fieldcam.calibration.boards import Board
     from fieldcam.calibration.procedure import BoardPair, CalibrationResult
-    from fieldcam.camera.interface import FlashStereoDevice
+    from fieldcam.camera.interface import StereoCamera
     from fieldcam.io.capture_folders import PairFolder
 
 CAPTURE_TIMEOUT_S = 5.0
@@ -77,7 +77,7 @@ def _create_folder(folder: Path) -> None:
         raise to_storage_error(folder, error) from error
 
 
-def _capture_until_done(camera: FlashStereoDevice, folder: Path, board: Board, enough: int) -> None:
+def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
     """Capture and save calibration board images until the coverage guide has enough."""
     from fieldcam.calibration.coverage import Guide
     from fieldcam.calibration.procedure import FailedDetection, detect_board
@@ -86,7 +86,7 @@ def _capture_until_done(camera: FlashStereoDevice, folder: Path, board: Board, e
     while guide is None or not guide.done:
         try:
             pair = _capture_pair(camera, f"{1 if guide is None else guide.kept + 1:03d}")
-        except CaptureTimeoutError as error:
+        except (CaptureTimeoutError, IncompleteFrameError) as error:
             narrate(error.message)
             continue
         guide = guide or Guide(pair.size_px, enough)
@@ -100,12 +100,13 @@ def _capture_until_done(camera: FlashStereoDevice, folder: Path, board: Board, e
         narrate(advice.text)
 
 
-def _capture_pair(camera: FlashStereoDevice, name: str) -> BoardPair:
+def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
     """Capture one stereo pair of the calibration board and demosaic it."""
     from fieldcam.calibration.procedure import BoardPair
     from fieldcam.calibration.rectification import demosaic_pair
+    from fieldcam.io.images import decode_capture
 
-    pair = demosaic_pair(camera.capture(CAPTURE_TIMEOUT_S))
+    pair = demosaic_pair(decode_capture(camera.capture(CAPTURE_TIMEOUT_S)))
     return BoardPair(name, pair.left, pair.right)
 
 
@@ -130,11 +131,14 @@ def register(commands: Subparsers[Parser]) -> None:
         "folder",
         type=Path,
         nargs="?",
-        metavar="DIR",
+        metavar="PATH",
         help=(
             "a folder of <n>_left.png and <n>_right.png pairs, or one with left and right"
-            " subfolders"
+            " subfolders; or a calibration file to install, such as a ZED's SN*.conf"
         ),
+    )
+    parser.add_argument(
+        "--side-by-side", action="store_true", help="each image in the folder holds both views"
     )
     parser.add_argument(
         "--board",
@@ -165,7 +169,7 @@ def register(commands: Subparsers[Parser]) -> None:
     parser.add_argument(
         "--camera",
         action="store_true",
-        help=("capture the pairs into DIR with the camera before calibrating"),
+        help=("capture the pairs into PATH with the camera before calibrating"),
     )
     parser.add_argument(
         "--views",
@@ -204,6 +208,8 @@ def _run_calibrate(arguments: argparse.Namespace) -> None:
         raise InputError(
             "No folder of image pairs was specified.", "See `fieldcam calibrate --help`."
         )
+    elif arguments.folder.is_file() and not arguments.camera:
+        _install_file(arguments)
     else:
         _calibrate_folder(arguments, board)
 
@@ -223,6 +229,40 @@ def _print_board(arguments: argparse.Namespace, board: Board) -> None:
     emit_either(arguments.json, {**file, "board": board_report(board)}, lines)
 
 
+def _install_file(arguments: argparse.Namespace) -> None:
+    """Convert an existing calibration for the attached camera's resolution, and install it."""
+    from fieldcam.calibration.formats.document import CALIBRATION_NAMES
+    from fieldcam.calibration.formats.readers import load_camera
+    from fieldcam.calibration.formats.sources import read_serials
+    from fieldcam.calibration.procedure import format_calibration_files
+    from fieldcam.calibration.rig import StereoRig, format_rectified_calibration
+    from fieldcam.camera.discovery import find_full_resolution
+    from fieldcam.io.atomic import write_folder_durably
+    from fieldcam.store.folder import find_data_path
+
+    if arguments.out is not None:
+        _check_new(arguments.out)
+    attached = None if arguments.out else find_full_resolution(find_data_path(arguments.data))
+    found = load_camera(arguments.folder, attached)
+    if isinstance(found, StereoRig):
+        camera = found.rectified
+        files = format_calibration_files(found, read_serials(arguments.folder))
+    else:
+        camera, files = found, {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
+    out = arguments.out or _get_default_output(arguments)
+    write_folder_durably(out, files)
+    if arguments.out is None:
+        narrate("The app will use this calibration from now on.")
+    lines = (
+        f"Baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px, images of"
+        f" {camera.width_px} x {camera.height_px} px.",
+        f"Working range: {camera.working_range.label}.",
+        f"Wrote {out}. Test it with `fieldcam check-accuracy`.",
+    )
+    document = {"out": str(out), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
+    emit_either(arguments.json, {**document, "rectified": {"focal_px": camera.focal_px}}, lines)
+
+
 def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
     """Calibrate the camera from a folder of board images and write the result.
 
@@ -239,12 +279,16 @@ def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
         capture_board_pairs(
             arguments.folder, board, arguments.views, resolve_data_path(arguments.data)
         )
-    found, serials = read_pair_folder(arguments.folder), read_rig_serials(arguments.folder)
+    found = read_pair_folder(
+        arguments.folder, side_by_side=arguments.side_by_side and not arguments.camera
+    )
+    serials = read_rig_serials(arguments.folder)
     for problem in found.problems:
         narrate(problem.text)
     out = arguments.out or _get_default_output(arguments)
     pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
-    result = calibrate(board, detect_boards(board, pairs))
+    is_one_device = arguments.side_by_side or (serials is not None and serials[0] == serials[1])
+    result = calibrate(board, detect_boards(board, pairs), any_order=is_one_device)
     _write_calibration(out, result, serials)
     if arguments.out is None:
         narrate("The app will use this calibration from now on.")
@@ -273,10 +317,10 @@ def _get_default_output(arguments: argparse.Namespace) -> Path:
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
     """Load and yield each stereo pair of calibration board images in a scanned folder."""
     from fieldcam.calibration.procedure import BoardPair
-    from fieldcam.io.images import read_pair
+    from fieldcam.io.images import read_views
 
     for paths in found.pairs:
-        yield BoardPair(paths.name, *read_pair(paths.left, paths.right))
+        yield BoardPair(paths.name, *read_views(paths))
 
 
 def _write_calibration(
@@ -291,7 +335,7 @@ def _write_calibration(
 
     report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
     files = {
-        **format_calibration_files(result.camera, result.rig, serials),
+        **format_calibration_files(result.rig, serials),
         REPORT_NAME: report.encode("ascii") + b"\n",
         COVERAGE_NAME: encode_png(draw_coverage(result)),
     }
@@ -340,4 +384,7 @@ def _format_summary(result: CalibrationResult) -> Iterator[str]:
         f" px (left {left.camera_matrix[0, 0]:.1f}, right {right.camera_matrix[0, 0]:.1f})."
     )
     yield f"Vertical error after rectification: {result.rows_px:.2f} px."
+    yield f"Working range: {camera.working_range.label}."
+    if result.rig.is_swapped:
+        yield "This camera delivers its right image first. fieldcam will exchange the two."
     yield from (f"Warning: {warning}" for warning in result.warnings)

@@ -29,6 +29,7 @@ from fieldcam.cli.console import emit, emit_either, format_table, is_terminal, n
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import InputError
 from fieldcam.types import Status
+from fieldcam.types.cameras import CameraPreset
 
 if TYPE_CHECKING:
     from fieldcam.report.scoring import Scored, ScoredCapture
@@ -66,6 +67,13 @@ def register(commands: Subparsers[Parser]) -> None:
         "--seed", type=parse_count, default=1, metavar="N", help="the orchard's random seed"
     )
     demo.add_argument(
+        "--camera",
+        type=CameraPreset,
+        choices=list(CameraPreset),
+        default=CameraPreset.FLASH_RIG,
+        help="the camera to simulate; all but the first work in daylight (default: %(default)s)",
+    )
+    demo.add_argument(
         "--replay", type=Path, metavar="DIR", help="replay a folder of captures in the app instead"
     )
     demo.add_argument(
@@ -85,6 +93,8 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _run_demo(arguments: argparse.Namespace) -> None:
     """Run `fieldcam demo` as a replay, a whole season or a walk along a simulated row."""
+    if arguments.camera is not CameraPreset.FLASH_RIG and (arguments.replay or arguments.season):
+        raise InputError("--camera cannot be combined with --replay or --season.")
     if arguments.replay is not None:
         _run_replay(arguments)
     elif arguments.season:
@@ -105,7 +115,7 @@ def _run_in_app(arguments: argparse.Namespace) -> None:
     from fieldcam.tui.demo import run_simulated_row
 
     load_verified_models(arguments.data)
-    chosen = (arguments.data, arguments.seed, arguments.clusters, arguments.days)
+    chosen = (arguments.data, arguments.seed, arguments.clusters, arguments.days, arguments.camera)
     launch(partial(run_simulated_row, *chosen))
 
 
@@ -115,7 +125,7 @@ def _run_headless(arguments: argparse.Namespace) -> None:
     from fieldcam.report.scoring import summarize_scores
 
     models = load_verified_models(arguments.data)
-    block = plan_block(arguments.seed, arguments.clusters)
+    block = plan_block(arguments.seed, arguments.clusters, arguments.camera)
     if sys.stdout.isatty() and not (arguments.headless or arguments.json):
         emit(NO_SCREEN_NOTICE)
     narrate(SIMULATED_NOTICE)

@@ -8,6 +8,7 @@ import platform
 import shutil
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -23,10 +24,12 @@ from fieldcam.errors import FieldcamError, UsbLibraryError
 from fieldcam.io.atomic import write_durably
 from fieldcam.store.folder import resolve_data_path
 from fieldcam.types import Calibration
+from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
+    from fieldcam.camera.uvc.devices import UvcDevice
 
 MIN_FREE_GB = 2.0
 """A day's walk of 70 clusters with retakes takes 0.3 GB of raw images."""
@@ -82,9 +85,11 @@ def run_checks(data: Path) -> Iterator[Check]:
     if models is not None:
         yield Check("networks", Health.GOOD, f"intact. {models.notice}")
         yield _run_self_test(models)
-    yield check_calibration(data)
+    yield (calibration := check_calibration(data))
+    if calibration.health is Health.GOOD:
+        yield check_accuracy(data)
     yield _check_simulator()
-    yield from check_cameras()
+    yield from check_cameras(data)
     yield from check_gps()
 
 
@@ -179,7 +184,29 @@ def check_calibration(data: Path) -> Check:
         else (found.rectified, "")
     )
     numbers = f"baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px"
+    numbers += f", working range {camera.working_range.label}"
     return Check("calibration", Health.GOOD, f"{path.parent.name}: {numbers}{remark}")
+
+
+def check_accuracy(data: Path) -> Check:
+    """Report the result of `fieldcam check-accuracy` for the current calibration."""
+    from fieldcam.store.calibrations import find_current_calibration
+    from fieldcam.store.folder import CALIBRATION_SUFFIX, find_database
+    from fieldcam.store.queries.captures import find_accuracy_check
+    from fieldcam.store.read_only import open_read_only
+
+    found = None
+    try:
+        if (path := find_current_calibration(data)) is not None and find_database(data).exists():
+            with closing(open_read_only(data)) as store:
+                name = store.objects.compute_name(path.read_bytes(), CALIBRATION_SUFFIX)
+                found = find_accuracy_check(store.database, name)
+    except (FieldcamError, OSError) as error:
+        return Check("accuracy", Health.WARNING, str(error))
+    if found is None:
+        return Check("accuracy", Health.WARNING, "not checked yet; run `fieldcam check-accuracy`")
+    health = {AccuracyOutcome.PASS: Health.GOOD, AccuracyOutcome.FAIL: Health.BAD}
+    return Check("accuracy", health.get(found.outcome, Health.WARNING), found.label)
 
 
 def _check_simulator() -> Check:
@@ -193,19 +220,38 @@ def _check_simulator() -> Check:
     return Check("simulator", Health.GOOD, "installed")
 
 
-def check_cameras() -> Iterator[Check]:
+def check_cameras(data: Path | None = None) -> Iterator[Check]:
     """Check each attached camera, or report that there is none."""
     from fieldcam.camera.usb3vision.devices import list_cameras
+    from fieldcam.camera.uvc.devices import list_devices
 
+    uvc = [each for each in list_devices() if each.is_stereo or each.error is not None]
+    yield from (_check_uvc(device, data) for device in uvc)
     try:
         cameras = list_cameras()
     except UsbLibraryError as error:
         yield Check("camera", Health.WARNING, str(error))
         return
-    if not cameras:
+    if not cameras and not uvc:
         text = "none attached; libusb works (see `fieldcam camera probe` for details)"
         yield Check("camera", Health.WARNING, text)
     yield from map(_check_camera, cameras)
+
+
+def _check_uvc(device: UvcDevice, data: Path | None) -> Check:
+    """Rate a UVC camera as bad if a walk could not use it, and warn if it is coarse or busy."""
+    from fieldcam.camera.discovery import choose_calibrated_mode
+
+    if device.error is not None:
+        return Check("camera", Health.BAD, str(device.error))
+    try:
+        mode = choose_calibrated_mode(device, data)
+    except FieldcamError as error:
+        return Check("camera", Health.BAD, str(error))
+    busy = f"Another program is using {device.name}." * device.is_busy
+    if warning := device.format_warning(mode) or busy:
+        return Check("camera", Health.WARNING, warning)
+    return Check("camera", Health.GOOD, f"{device.name} {device.serial}: {mode.label}")
 
 
 def _check_camera(camera: AttachedCamera) -> Check:

@@ -13,6 +13,7 @@ from fieldcam._util.crash_log import log_internal_error
 from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.cli import (
     calibrate,
+    check_accuracy,
     completion,
     demo,
     doctor,
@@ -55,6 +56,7 @@ COMMANDS = (
     print_tags.register,
     cameras.register,
     calibrate.register,
+    check_accuracy.register,
     models.register,
     doctor.register,
     completion.register,
@@ -65,7 +67,7 @@ COMMAND_GROUPS = {
     "field": ("demo", "route", "tags-print", "monitor", "serve"),
     "analysis": ("growth", "size", "evaluate", "reprocess"),
     "data": ("import", "export", "sync", "backup", "office"),
-    "setup": ("camera", "calibrate", "models", "systemd", "completion"),
+    "setup": ("camera", "calibrate", "check-accuracy", "models", "systemd", "completion"),
     "diagnostics": ("doctor", "verify", "recover", "tags", "segment", "disparity"),
 }
 """The subcommands by the heading under which `--help` lists them."""
@@ -84,7 +86,7 @@ class GroupedHelpFormatter(argparse.RawDescriptionHelpFormatter):
             return super()._format_action(action)
         groups = (
             f"  {heading}:\n"
-            + "".join(f"    {name:<12}{action.choices[name].description}\n" for name in names)
+            + "".join(f"    {name:<16}{action.choices[name].description}\n" for name in names)
             for heading, names in COMMAND_GROUPS.items()
         )
         return "\n".join(groups)

@@ -56,8 +56,13 @@ PIXEL_DIGITS = 2
 def register_size(commands: Subparsers[Parser]) -> None:
     """Register the `size` command."""
     size = add_command(commands, "size", "measure the fruitlets in one stereo pair", _run_size)
-    size.add_argument("left", type=Path, help="the left image")
-    size.add_argument("right", type=Path, help="the right image")
+    size.add_argument("left", type=Path, help="the left image, or a side-by-side frame")
+    size.add_argument("right", type=Path, nargs="?", help="the right image")
+    size.add_argument(
+        "--side-by-side",
+        action="store_true",
+        help="the one image holds both views, as the camera sent it",
+    )
     size.add_argument(
         "--calibration",
         type=Path,
@@ -119,6 +124,7 @@ def _run_size(arguments: argparse.Namespace) -> None:
         arguments.left,
         arguments.right,
         arguments.calibration,
+        side_by_side=arguments.side_by_side,
         rectify=arguments.rectify,
         tag=arguments.tag,
         untagged=arguments.without_tag,
@@ -177,7 +183,7 @@ def _format_fruitlet(fruitlet: Fruitlet) -> list[str]:
 def register_stages(commands: Subparsers[Parser]) -> None:
     """Register the `tags`, `segment` and `disparity` commands."""
     tags = add_command(commands, "tags", "detect the AprilTags in an image", _run_tags)
-    tags.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
+    tags.add_argument("image", type=Path, help="a PNG, JPEG, TIFF, PGM or PPM file")
     tags.add_argument(
         "--calibration", type=Path, metavar="FILE", help="a calibration, to compute their range"
     )
@@ -186,7 +192,7 @@ def register_stages(commands: Subparsers[Parser]) -> None:
     add_json(tags)
 
     segment = add_command(commands, "segment", "segment the fruitlets in an image", _run_segment)
-    segment.add_argument("image", type=Path, help="8-bit PNG, JPEG, PGM or PPM")
+    segment.add_argument("image", type=Path, help="a PNG, JPEG, TIFF, PGM or PPM file")
     add_json(segment)
 
     disparity = add_command(

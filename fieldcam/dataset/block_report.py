@@ -22,6 +22,7 @@ from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
 from fieldcam.store.queries.blocks import is_untagged_block
+from fieldcam.store.queries.captures import list_accuracy_checks
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
 from fieldcam.types import DataKind, EntryId
 
@@ -60,7 +61,13 @@ def forecast_stored_block(
 
     database, simulated = store.database, store.folder.kind is DataKind.SIMULATED
     today = None if simulated else date.today()
-    notes = ("The captures are simulated.",) if simulated else ()
+    notes = (
+        *(["The captures are simulated."] if simulated else []),
+        *(
+            f"Camera accuracy check: {each.label}."
+            for each in list_accuracy_checks(database, block)
+        ),
+    )
     if is_untagged_block(database, block):
         if method is not None or size_rule is not None:
             raise InputError(

@@ -5,26 +5,34 @@ The UI process must not load OpenCV.
 
 import os
 from functools import lru_cache
+from io import BytesIO
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
-from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw
+from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
 from fieldcam.store.folder import check_not_offloaded
 from fieldcam.types import ImageU8, PixelFormat, Region
-from fieldcam.types.images import BAYER_CELLS, as_rgb
+from fieldcam.types.images import BAYER_CELLS, as_rgb, split_frame
 from fieldcam.types.state import DisplayedCapture
-
-SourcePixels = tuple[npt.NDArray[np.int16], npt.NDArray[np.int16]]
-"""The (H, W) columns and rows in a raw image."""
 
 TIMEOUT_S = 20.0
 """Decoding takes half a second on an idle machine."""
 NICENESS = 5
 """The screen and the next verdict have priority."""
+
+
+class SourcePixels(NamedTuple):
+    """The (H, W) column and row in a raw image of each pixel of the rectified left image."""
+
+    x: npt.NDArray[np.int16]
+    y: npt.NDArray[np.int16]
+    is_swapped: bool
+    """Whether that raw image is the capture's second one."""
 
 
 def load_stored_image(path: Path) -> ImageU8:
@@ -39,7 +47,14 @@ def load_stored_image(path: Path) -> ImageU8:
     if path.suffix in RAW_SUFFIXES:
         return decode_raw(path.read_bytes(), path.name)
     path.stat()
-    return _decode_in_subprocess(path)
+    return _decode_jpeg(path) if path.suffix == ".jpg" else _decode_in_subprocess(path)
+
+
+def load_raw_view(shown: DisplayedCapture, is_second: bool = False) -> ImageU8:
+    """Load a capture's first or second image as in `RawPair`, raising as `load_stored_image`."""
+    image = load_stored_image(shown.right if is_second else shown.left)
+    pixel_format = shown.record.pixel_format
+    return split_frame(image, pixel_format)[is_second] if pixel_format.is_side_by_side else image
 
 
 def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
@@ -48,7 +63,7 @@ def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
     The result is (h, w, 3) RGB at full resolution, and black outside the image. See
     `load_stored_image` for the errors.
     """
-    raw, pixel_format = load_stored_image(shown.left), shown.record.pixel_format
+    raw, pixel_format = load_raw_view(shown), shown.record.pixel_format
     whole = Region.whole(raw.shape[1], raw.shape[0])
     found, inside = np.zeros((region.height, region.width, 3), np.uint8), region.intersect(whole)
     if not (inside.width and inside.height):
@@ -58,7 +73,9 @@ def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
     if sources is None:
         found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)
         return found
-    x, y = (each[inside.slices] for each in sources)
+    if sources.is_swapped:
+        raw = load_raw_view(shown, is_second=True)
+    x, y = sources.x[inside.slices], sources.y[inside.slices]
     needed = Region(int(x.min()), int(y.min()), int(x.max()) + 1, int(y.max()) + 1)
     found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, needed)[
         y - needed.y0, x - needed.x0
@@ -68,6 +85,8 @@ def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
 
 def demosaic_region(raw: ImageU8, pixel_format: PixelFormat, region: Region) -> ImageU8:
     """Convert a region of a raw image to (h, w, 3) RGB, interpolating a Bayer image bilinearly."""
+    if pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE:
+        return _convert_yuyv(raw, region)
     if raw.ndim == 3 or pixel_format not in BAYER_CELLS:
         return as_rgb(raw[region.slices])
     # Mirroring at the border keeps the color pattern.
@@ -82,6 +101,15 @@ def demosaic_region(raw: ImageU8, pixel_format: PixelFormat, region: Region) -> 
         plane = plane[:-2] + 2 * plane[1:-1] + plane[2:]
         channels.append((plane[:, :-2] + 2 * plane[:, 1:-1] + plane[:, 2:]) // (4 * len(cells)))
     return np.stack(channels, axis=2).astype(np.uint8)
+
+
+def _convert_yuyv(raw: ImageU8, region: Region) -> ImageU8:
+    """Convert a region of an (H, W, 2) YUYV image to RGB, by ITU-R BT.601."""
+    rows, even = raw[region.y0 : region.y1], np.arange(region.x0, region.x1) // 2 * 2
+    luma = (raw[region.slices][..., 0] - np.float32(16)) * np.float32(1.164)
+    u, v = (rows[:, columns, 1] - np.float32(128) for columns in (even, even + 1))
+    channels = luma + 1.596 * v, luma - 0.391 * u - 0.813 * v, luma + 2.018 * u
+    return np.asarray(np.stack(channels, axis=2).round().clip(0, 255), np.uint8)
 
 
 @lru_cache(maxsize=2)
@@ -105,7 +133,20 @@ def _compute_source_pixels(calibration: Path, width: int, height: int) -> Source
     if rectifier is None or rectifier.rig.size_px != (width, height):
         return None
     x, y = (np.rint(each) for each in rectifier.left_maps)
-    return x.clip(0, width - 1).astype(np.int16), y.clip(0, height - 1).astype(np.int16)
+    columns, rows = x.clip(0, width - 1).astype(np.int16), y.clip(0, height - 1).astype(np.int16)
+    return SourcePixels(columns, rows, rectifier.rig.is_swapped)
+
+
+@lru_cache(maxsize=2)
+def _decode_jpeg(path: Path) -> ImageU8:
+    """Decode a JPEG with Pillow, because a subprocess per photo would delay a camera's verdicts."""
+    from PIL import Image
+
+    content = read_image_file(path).content
+    try:
+        return np.asarray(Image.open(BytesIO(content), formats=["JPEG"]).convert("RGB"))
+    except OSError as error:
+        raise ImageReadError(f"Cannot decode {path.name}.") from error
 
 
 @lru_cache(maxsize=2)

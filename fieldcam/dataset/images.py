@@ -13,6 +13,7 @@ from fieldcam.dataset.forecast import CachedCluster
 from fieldcam.errors import CalibrationError, ImageReadError, StorageError
 from fieldcam.growth.numbering import get_numbers
 from fieldcam.growth.tracks import TrackedCluster
+from fieldcam.io.images import decode_stored
 from fieldcam.report.overlay import render_thumbnail
 from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.captures import fetch_result, load_raw
@@ -30,7 +31,6 @@ from fieldcam.types import (
 )
 from fieldcam.types.images import ColorRatio, compute_red_green_ratio
 from fieldcam.types.serialization import ResultSchema
-from fieldcam.worker.analyzer import decode_stored
 
 
 def load_rectified_left(database: Database, capture: EntryId, calibration: Calibration) -> ImageU8:

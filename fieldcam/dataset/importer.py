@@ -72,7 +72,7 @@ class PairWriter:
             (objects.compute_name(image.content, image.suffix), image)
             for image in (pair.left, pair.right)
         ]
-        repaired = sum(objects.is_corrupt(name) for name, _ in images)
+        repaired = sum(objects.is_corrupt(name) for name in dict(images))
         left, right = (objects.save(image.content, image.suffix).name for _, image in images)
         return replace(self._add_rows(file, pair, left, right), repaired=repaired)
 

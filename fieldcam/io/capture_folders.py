@@ -1,7 +1,8 @@
 """Discovery of stereo pairs in folders of captures or calibration board images.
 
 fieldcam's layout is `DIR/<YYYY-MM-DD>/<tag>_<n>_left.png` and `..._right.png`, where n is the view
-number. `calibration.yml` is in the day's folder or in DIR.
+number. A side-by-side frame is named `<tag>_<n>.png`, and is both the left and the right file of
+its pair. `calibration.yml` is in the day's folder or in DIR.
 
 The authors' layout is `DIR/<tag>_<YYYY-MM-DD-HH-MM-SS>/COLOR/*LEFT*.png`, with RIGHT in place of
 LEFT for the other image. Calibrations are named `<YYYY_MM_DD>.yml`, in DIR or in DIR/camera_info.
@@ -31,10 +32,10 @@ from fieldcam.types import HIGHEST_TAG_ID
 
 _Shared = TypeVar("_Shared")
 DAY_FOLDER = re.compile(r"[12]\d{3}-\d{2}-\d{2}", re.ASCII)
-VIEW_FILE = re.compile(r"(\d{1,6})_0*([1-9]\d{0,5})_(left|right)", re.ASCII | re.IGNORECASE)
+VIEW_FILE = re.compile(r"(\d{1,6})_0*([1-9]\d{0,5})(?:_(left|right))?", re.ASCII | re.IGNORECASE)
 RECORDING_FOLDER = re.compile(r"(\d{1,6})_([12]\d{3}(?:-\d{2}){5})", re.ASCII)
 DATED_CALIBRATION = re.compile(r"\d{4}_\d{2}_\d{2}", re.ASCII)
-IMAGE_SUFFIXES = frozenset({".png", ".jpg", ".jpeg", ".pgm", ".ppm"})
+IMAGE_SUFFIXES = frozenset({".png", ".jpg", ".jpeg", ".tif", ".tiff", ".pgm", ".ppm"})
 CALIBRATION_FOLDER = "camera_info"
 NO_CHECKSUMS = Checksums()
 DAY_STARTS_AT_HOUR = 4
@@ -43,7 +44,7 @@ SIDES = ("left", "right")
 _SEPARATORS = "_-. *"
 PAIR_LAYOUT_HINT = (
     "Expected <n>_left.png and <n>_right.png, or the same file names in folders named"
-    " left and right."
+    " left and right. If each image holds both views, add --side-by-side."
 )
 IMAGE_SUBFOLDER = "data"
 """The subfolder of each camera's folder in robotics data sets."""
@@ -215,7 +216,8 @@ def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
     for path in list_visible(folder):
         match = VIEW_FILE.fullmatch(path.stem)
         if match and is_image(path):
-            images.append(((int(match[1]), int(match[2])), match[3].lower(), path))
+            sides = SIDES if match[3] is None else (match[3].lower(),)
+            images += [((int(match[1]), int(match[2])), side, path) for side in sides]
         elif not _is_sidecar(path):
             yield FolderProblem(
                 path, f"{path.name} is not named <tag>_<n>_left or <tag>_<n>_right."
@@ -341,14 +343,22 @@ class PairFolder:
     problems: tuple[FolderProblem, ...]
 
 
-def read_pair_folder(folder: Path, namings: Sequence[Naming] = NAMINGS) -> PairFolder:
-    """Find all untagged pairs in a folder. Unexpected files are reported, not rejected."""
+def read_pair_folder(
+    folder: Path, namings: Sequence[Naming] = NAMINGS, side_by_side: bool = False
+) -> PairFolder:
+    """Find all untagged pairs in a folder. Unexpected files are reported, not rejected.
+
+    With `side_by_side`, every image is a pair.
+    """
     if not folder.is_dir():
         raise InputError(
             f"The folder {folder} does not exist.", "Specify the folder that contains the pairs."
         )
     try:
-        named = [list(_find_images(folder, naming)) for naming in namings]
+        if side_by_side:
+            named = [[(path.name, side, path) for path in _list_images(folder) for side in SIDES]]
+        else:
+            named = [list(_find_images(folder, naming)) for naming in namings]
     except OSError as error:
         raise InputError(f"Cannot read {folder}: {error.strerror}.") from error
     images = max(named, key=_score_naming)

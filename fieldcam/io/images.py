@@ -14,6 +14,7 @@ import numpy.typing as npt
 
 from fieldcam.errors import ImageReadError
 from fieldcam.io.atomic import check_target, write_target
+from fieldcam.io.capture_folders import CaptureFile, PairPaths
 from fieldcam.io.images_raw import (
     RAW_SUFFIXES,
     ImageFile,
@@ -22,12 +23,13 @@ from fieldcam.io.images_raw import (
     read_image_file,
     validate_image,
 )
-from fieldcam.types import BoolMask, Calibration, ImageU8
-from fieldcam.types.images import as_rgb, check_size
+from fieldcam.types import BoolMask, Calibration, ImageU8, RawPair, SideBySideFrame
+from fieldcam.types.images import as_rgb, check_size, split_frame
 
 Values = npt.NDArray[np.uint8]
 Run = tuple[int, int]
 """A half-open range of byte offsets."""
+MAX_12_BITS = 0xFFF
 MIN_GAP_BYTES = 2048
 """Four disk sectors. A smaller gap cannot hide a fruitlet."""
 PERIOD = 48
@@ -52,7 +54,7 @@ MIN_INFORMATIVE = 32
 
 
 def read_image(path: Path) -> ImageU8:
-    """Read an 8-bit PNG, JPEG, PGM or PPM file as (H, W, 3) RGB.
+    """Read a PNG, JPEG, TIFF, PGM or PPM file as (H, W, 3) uint8 RGB.
 
     Grayscale becomes three equal channels, and transparency is dropped. EXIF orientation is ignored
     because the calibration refers to the sensor.
@@ -70,6 +72,26 @@ def read_pair(left_path: Path, right_path: Path) -> tuple[ImageU8, ImageU8]:
     left, right = read_image_file(left_path), read_image_file(right_path)
     check_same_size(left, right)
     return _decode_pixels(left), _decode_pixels(right)
+
+
+def read_views(files: CaptureFile | PairPaths) -> tuple[ImageU8, ImageU8]:
+    """Read the (H, W, 3) left and right images of a pair of files or a side-by-side frame."""
+    if files.left == files.right:
+        return split_frame(read_image(files.left))
+    return read_pair(files.left, files.right)
+
+
+def decode_capture(captured: RawPair | SideBySideFrame) -> RawPair:
+    """Return a camera's output as two arrays, decoding it if it is a side-by-side frame."""
+    if isinstance(captured, RawPair):
+        return captured
+    return captured.to_pair(decode_stored(captured.content, f"frame{captured.suffix}"))
+
+
+def decode_stored(content: bytes, name: str) -> ImageU8:
+    """Decode a stored raw or imported image to (H, W) or (H, W, 3)."""
+    decode = decode_raw if name.endswith(RAW_SUFFIXES) else decode_image
+    return decode(content, name)
 
 
 def check_matches_calibration(calibration: Calibration, image: ImageU8) -> None:
@@ -98,14 +120,34 @@ def _decode_pixels(file: ImageFile) -> ImageU8:
     """Decode a validated file to (H, W, 3) RGB."""
     if file.header.pixel_offset:
         return as_rgb(decode_raw(file.content, file.name)).copy()
-    flags = cv2.IMREAD_COLOR_RGB | cv2.IMREAD_IGNORE_ORIENTATION
+    flags = cv2.IMREAD_IGNORE_ORIENTATION
+    # OpenCV ignores a request for RGB order when it decodes a 16-bit TIFF.
+    flags |= (
+        cv2.IMREAD_ANYDEPTH | cv2.IMREAD_COLOR_BGR
+        if file.header.bits == 16
+        else cv2.IMREAD_COLOR_RGB
+    )
     try:
         decoded = cv2.imdecode(np.frombuffer(file.content, np.uint8), flags)
     except cv2.error:
         decoded = None
     if decoded is None or decoded.shape != (file.header.height_px, file.header.width_px, 3):
         raise ImageReadError(f"{file.name} is corrupted.", "Copy it again.")
+    if file.header.bits == 16:
+        return to_8_bits(np.ascontiguousarray(decoded[..., ::-1], np.uint16))
     return np.asarray(decoded, np.uint8)
+
+
+def to_8_bits(image: npt.NDArray[np.uint16]) -> ImageU8:
+    """Scale a 16-bit image of any shape to 8 bits.
+
+    Machine vision software often saves 12-bit values without scaling them, and no header says so.
+    Such an image is recognized by its range. A dark image that was scaled up has gaps between its
+    levels instead, and stays dark.
+    """
+    is_unscaled = image.max() <= MAX_12_BITS and np.gcd.reduce(image, axis=None) == 1
+    scale = np.float32(255 / (MAX_12_BITS if is_unscaled else 0xFFFF))
+    return np.asarray(np.rint(image * scale), np.uint8)
 
 
 def find_incomplete_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:

@@ -7,8 +7,10 @@ does not need OpenCV.
 
 import re
 import struct
+import warnings
 import zlib
 from dataclasses import dataclass
+from io import BytesIO
 from pathlib import Path
 
 import numpy as np
@@ -26,6 +28,7 @@ from fieldcam.types import ImageU8
 
 PNG_SIGNATURE = b"\x89PNG\r\n\x1a\n"
 JPEG_SIGNATURE = b"\xff\xd8"
+TIFF_SIGNATURES = (b"II*\0", b"MM\0*")
 RAW_SUFFIXES = (".pgm", ".ppm")
 """The suffixes of files that hold unprocessed sensor pixels."""
 PNM_CHANNELS = {b"P5": 1, b"P6": 3}
@@ -60,11 +63,13 @@ class MalformedImageError(Exception):
 
 
 def parse_image_header(data: bytes) -> ImageHeader | None:
-    """Return the header of a complete PNG, JPEG, PGM or PPM file, or None for other formats."""
+    """Return the header of a complete image file, or None if its format is unsupported."""
     if data.startswith(PNG_SIGNATURE):
         return _parse_png_header(data)
     if data.startswith(JPEG_SIGNATURE):
         return _parse_jpeg_header(data)
+    if data.startswith(TIFF_SIGNATURES):
+        return _parse_tiff_header(data)
     if data[:2] in PNM_CHANNELS:
         return _parse_pnm_header(data)
     return None
@@ -124,6 +129,30 @@ def _parse_jpeg_header(data: bytes) -> ImageHeader:
             header = ImageHeader(width, height, bits)
         position += length
     raise MalformedImageError(TOO_MANY_PARTS)
+
+
+def _parse_tiff_header(data: bytes) -> ImageHeader:
+    """Read the first image's tags with Pillow, and verify that all its strips or tiles exist."""
+    from PIL import TiffImagePlugin as Tiff
+
+    tags, stream = Tiff.ImageFileDirectory_v2(data[:8].ljust(8, b"\0")), BytesIO(data)
+    try:
+        with warnings.catch_warnings(action="error"):  # Pillow only warns about a cut-off file.
+            stream.seek(tags.next)
+            tags.load(stream)
+            width, height = int(tags[Tiff.IMAGEWIDTH]), int(tags[Tiff.IMAGELENGTH])
+            bits = int(max(tags.get(Tiff.BITSPERSAMPLE, (1,))))
+            offsets = tags.get(Tiff.STRIPOFFSETS) or tags[Tiff.TILEOFFSETS]
+            lengths = tags.get(Tiff.STRIPBYTECOUNTS) or tags[Tiff.TILEBYTECOUNTS]
+            end = int(max(map(sum, zip(offsets, lengths, strict=True))))
+            is_unsigned = set(tags.get(Tiff.SAMPLEFORMAT, (1,))) == {1}
+    except (Warning, KeyError, TypeError, ValueError, OverflowError, struct.error) as error:
+        raise MalformedImageError("is truncated or corrupted") from error
+    if end > len(data):
+        raise MalformedImageError(TRUNCATED)
+    if not is_unsigned:
+        raise MalformedImageError("has signed or floating-point pixels")
+    return ImageHeader(width, height, bits)
 
 
 def _parse_pnm_header(data: bytes) -> ImageHeader:
@@ -188,16 +217,18 @@ class ImageFile:
             return ".png"
         if self.content.startswith(JPEG_SIGNATURE):
             return ".jpg"
+        if self.content.startswith(TIFF_SIGNATURES):
+            return ".tif"
         return ".pgm" if self.header.channels == 1 else ".ppm"
 
 
 def read_image_file(path: Path) -> ImageFile:
-    """Read and validate a PNG, JPEG, PGM or PPM file."""
+    """Read and validate a PNG, JPEG, TIFF, PGM or PPM file."""
     return validate_image(read_untrusted(path, IMAGE), str(path))
 
 
 def validate_image(content: bytes, name: str) -> ImageFile:
-    """Return a PNG, JPEG, PGM or PPM file's content with its header, without decoding it.
+    """Return a PNG, JPEG, TIFF, PGM or PPM file's content with its header, without decoding it.
 
     Raise ImageReadError, using `name` in the message, if it is malformed or unsupported.
     """
@@ -208,7 +239,7 @@ def validate_image(content: bytes, name: str) -> ImageFile:
     except MalformedImageError as error:
         raise ImageReadError(f"{name} {error}.", "Copy it again.") from error
     if header is None:
-        raise ImageReadError(f"{name} is not a PNG, JPEG, PGM or PPM image.")
+        raise ImageReadError(f"{name} is not a PNG, JPEG, TIFF, PGM or PPM image.")
     _check_header(name, header)
     return ImageFile(name, content, header)
 
@@ -225,8 +256,11 @@ def check_same_size(left: ImageFile, right: ImageFile) -> None:
 
 def _check_header(name: str, header: ImageHeader) -> None:
     """Raise ImageReadError if an image's bit depth or dimensions are unsupported."""
-    if header.bits > 8:
-        raise ImageReadError(f"{name} has {header.bits} bits per channel.", "Convert it to 8 bits.")
+    if header.bits > 8 and (header.bits != 16 or header.pixel_offset):
+        raise ImageReadError(
+            f"{name} has {header.bits} bits per channel.",
+            "Convert it to 8 bits, or to a 16-bit PNG or TIFF.",
+        )
     pixels = header.width_px * header.height_px
     if pixels > MAX_PIXELS:
         raise ImageReadError(

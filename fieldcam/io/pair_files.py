@@ -21,6 +21,8 @@ class PairFiles:
     left: ImageFile
     right: ImageFile
     calibration: bytes
+    is_side_by_side: bool = False
+    """Whether `left` and `right` are the same file, which holds both views."""
 
     def contents(self, file: CaptureFile) -> Iterator[tuple[Path, bytes]]:
         """Yield the path and content of each of the capture's files."""
@@ -32,6 +34,8 @@ class PairFiles:
     @property
     def pixel_format(self) -> PixelFormat:
         """The pixel format. A PGM counts as grayscale, since it records no Bayer pattern."""
+        if self.is_side_by_side:
+            return PixelFormat.RGB8_SIDE_BY_SIDE
         return PixelFormat.MONO8 if self.left.suffix == ".pgm" else PixelFormat.RGB8
 
 
@@ -39,7 +43,17 @@ def read_pair_files(file: CaptureFile) -> PairFiles:
     """Load a pair's files, raising InputError if the pair could not be analyzed."""
     if file.calibration is None or file.obstacle:
         raise InputError(file.obstacle)
-    left, right = read_image_file(file.left), read_image_file(file.right)
+    left = read_image_file(file.left)
+    if file.right == file.left:
+        width, height = left.size_px
+        if width % 2 or width < height:
+            raise PairMismatchError(
+                f"{left.name} is not a side-by-side frame.",
+                "Name single views <tag>_<n>_left and <tag>_<n>_right.",
+            )
+        calibration = _read_valid_calibration(file.calibration, (width // 2, height))
+        return PairFiles(left, left, calibration, is_side_by_side=True)
+    right = read_image_file(file.right)
     check_same_size(left, right)
     if (left.suffix == ".pgm") != (right.suffix == ".pgm"):
         raise PairMismatchError(f"Only one of {left.name} and {right.name} is in color.")

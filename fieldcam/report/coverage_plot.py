@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from fieldcam.calibration.coverage import COLUMN_EDGES, FAR_MM, NEAR_MM, ROW_EDGES
+from fieldcam.calibration.coverage import COLUMN_EDGES, ROW_EDGES
 from fieldcam.calibration.procedure import CalibrationResult, ViewReport
 from fieldcam.report.drawing import Canvas, Color, Rect, Typeface, circle
-from fieldcam.types import FARTHEST_MM, NEAREST_MM, ImageU8
+from fieldcam.types import ImageU8, WorkingRange
 
 WIDTH_PX = 1200
 MARGIN_PX, TITLE_PX, LOWER_PX = 30, 40, 250
@@ -24,7 +24,6 @@ KEPT: Color = (0, 114, 178)
 DROPPED: Color = (213, 94, 0)
 TEXT, SMALL = Typeface(17), Typeface(14)
 STEEPEST_DEG = 60.0
-SHOWN_MM = (NEAREST_MM - 100.0, FARTHEST_MM + 200.0)
 BAR_PX = 9
 TALLEST_BAR = 2.0
 """Relative to the worst used view, so that one bad view does not flatten the others."""
@@ -47,7 +46,7 @@ def draw_coverage(result: CalibrationResult) -> ImageU8:
     top = TITLE_PX + tall_px + 2 * MARGIN_PX
     box = [Rect(x0, top, x1, rows - 30) for x0, x1 in ((30, 250), (310, 610), (670, 1170))]
     _draw_tilts(canvas, box[0], result.views)
-    _draw_distances(canvas, box[1], result.views)
+    _draw_distances(canvas, box[1], result.views, result.coverage.working_range)
     _draw_residuals(canvas, box[2], result.views)
     return canvas.image
 
@@ -88,16 +87,18 @@ def _draw_tilts(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
         canvas.dot((x + r * direction[0], y + r * direction[1]), 4.0, _view_color(view), 0.9)
 
 
-def _draw_distances(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
+def _draw_distances(
+    canvas: Canvas, box: Rect, views: Sequence[ViewReport], working: WorkingRange
+) -> None:
     """Plot the distance of each board view from the camera along a scale in mm."""
     canvas.text((box.x0, box.y0 - 12), "distances, mm", TEXT, INK)
-    y = box.center[1]
+    y, first_mm, last_mm = box.center[1], working.interpolate_mm(-0.3), working.interpolate_mm(1.6)
 
     def at(range_mm: float) -> float:
-        fraction = (range_mm - SHOWN_MM[0]) / (SHOWN_MM[1] - SHOWN_MM[0])
+        fraction = (range_mm - first_mm) / (last_mm - first_mm)
         return box.x0 + (box.x1 - box.x0) * min(max(fraction, 0.0), 1.0)
 
-    for mark in (NEAREST_MM, NEAR_MM, FAR_MM, FARTHEST_MM):
+    for mark in (working.interpolate_mm(step / 3) for step in range(4)):
         canvas.polyline([(at(mark), y - 60), (at(mark), y + 60)], FAINT, 1.0)
         canvas.text((at(mark) - 12, y + 80), f"{mark:.0f}", SMALL, INK)
     for i, view in enumerate(views):

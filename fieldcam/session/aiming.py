@@ -4,8 +4,8 @@ The worker looks for tags in each preview unless it is busy.
 
 For other processes, `preview.pnm` holds the image as binary PGM or PPM, and `preview.json` holds
 `at` (UTC), `due`, `read`, `place_mm`, `range_mm`, `zone`, `moved_mm`, `still`, `flash_ready`,
-`ready` and `problem`. Each is replaced atomically, the image first. Both are removed when aiming
-stops, and `at` reveals leftovers from a crash.
+`working_range_mm`, `ready` and `problem`. Each is replaced atomically, the image first. Both are
+removed when aiming stops, and `at` reveals leftovers from a crash.
 """
 
 import hashlib
@@ -14,7 +14,7 @@ import os
 import threading
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass, field
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -24,9 +24,9 @@ from fieldcam.camera.interface import Preview
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import decode_raw, encode_raw
 from fieldcam.session.calibration import CameraCalibration
-from fieldcam.types import ClusterState, ImageU8, TagPose
+from fieldcam.types import ClusterState, ImageU8, WorkingRange
 from fieldcam.types.events import Listener, Previewed
-from fieldcam.types.state import CameraState, Cue, WalkState, compute_cue
+from fieldcam.types.state import CameraState, Cue, PreviewTags, WalkState, compute_cue
 
 IMAGE_NAME, CUE_NAME = "preview.pnm", "preview.json"
 RUNTIME_DIR_VARIABLE = "XDG_RUNTIME_DIR"
@@ -67,6 +67,7 @@ class PreviewFile:
             "read": cue.visible_tags,
             "place_mm": cue.position_mm,
             "range_mm": None if cue.range_mm is None else round(cue.range_mm, 1),
+            "working_range_mm": cue.working_range and astuple(cue.working_range),
             "zone": cue.zone,
             "moved_mm": None if cue.moved_mm is None else round(cue.moved_mm, 1),
             "still": cue.still,
@@ -106,7 +107,7 @@ class PreviewFile:
 
 def _parse_cue(document: dict[str, Any]) -> Cue:
     """Parse the JSON aiming feedback that `PreviewFile.write_cue` wrote."""
-    position_mm = document["place_mm"]
+    position_mm, limits_mm = document["place_mm"], document["working_range_mm"]
     return Cue(
         expected_tag=document["due"],
         visible_tags=tuple(document["read"]),
@@ -114,15 +115,14 @@ def _parse_cue(document: dict[str, Any]) -> Cue:
         moved_mm=document["moved_mm"],
         flash_ready=document["flash_ready"],
         problem=document["problem"],
+        working_range=None if limits_mm is None else WorkingRange(*limits_mm),
     )
 
 
 class PreviewDetector(Protocol):
     """A service that detects tags in previews."""
 
-    def find_tags(
-        self, image: Path, shrunk: int, calibration: Path | None
-    ) -> Future[tuple[TagPose, ...]]:
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Future[PreviewTags]:
         """Start detecting the tags in a preview image that was downsampled by `shrunk`."""
 
 
@@ -140,7 +140,7 @@ class Aiming:
         self._file, self._detector, self._notify = file, detector, notify
         self._calibration = calibration
         self._lock, self._live = threading.Lock(), False
-        self._pending: Future[tuple[TagPose, ...]] | None = None
+        self._pending: Future[PreviewTags] | None = None
         self._last: Cue | None = None
         self.expected_tag: int | None = None
         """The expected tag, which the walk sets."""
@@ -171,7 +171,7 @@ class Aiming:
             self._live, self._last = False, None
             self._file.remove()
 
-    def _handle_detection(self, preview: Preview, done: Future[tuple[TagPose, ...]]) -> None:
+    def _handle_detection(self, preview: Preview, done: Future[PreviewTags]) -> None:
         """Compute the aiming feedback from a finished tag detection and publish the preview."""
         try:
             cue = compute_cue(self.expected_tag, done.result(), self._last, preview.flash_ready)

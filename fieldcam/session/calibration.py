@@ -68,8 +68,8 @@ class LatestCalibration:
         if calibrated == serials[::-1]:
             return "The left and right cameras were swapped after calibration. Calibrate again."
         return (
-            f"The calibration is for another camera ({' and '.join(calibrated)}). Sizes will be"
-            " wrong until you run `fieldcam calibrate` with this one."
+            f"The calibration is for another camera ({' and '.join(dict.fromkeys(calibrated))})."
+            " Sizes will be wrong until you run `fieldcam calibrate` with this one."
         )
 
     def attach_to(self, saved: SavedCapture) -> SavedCapture | None:

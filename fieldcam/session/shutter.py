@@ -12,7 +12,7 @@ from queue import Empty, SimpleQueue
 from time import perf_counter
 
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam.camera.interface import FlashStereoDevice
+from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
 from fieldcam.session.aiming import Aiming
 from fieldcam.session.calibration import CameraCalibration
@@ -20,7 +20,15 @@ from fieldcam.session.view import Location
 from fieldcam.store.rows.base import Moment, now
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Expectation, Position, RawPair, SavedCapture, cluster_name
+from fieldcam.types import (
+    EntryId,
+    Expectation,
+    Position,
+    RawPair,
+    SavedCapture,
+    SideBySideFrame,
+    cluster_name,
+)
 from fieldcam.types.events import (
     CameraFailed,
     CameraReady,
@@ -67,7 +75,7 @@ class Shutter:
         self,
         store: Store,
         visit: EntryId,
-        open_camera: Callable[[], FlashStereoDevice],
+        open_camera: Callable[[], StereoCamera],
         notify: Callable[[Shot | None, ShutterEvent], None],
         pressed: Callable[[], None],
         aiming: Aiming,
@@ -85,7 +93,7 @@ class Shutter:
         self._open_camera, self._notify, self._deadline_s = open_camera, notify, deadline_s
         self._pressed, self._aiming, self._calibration = pressed, aiming, calibration
         self._position = position
-        self._camera: FlashStereoDevice | None = None
+        self._camera: StereoCamera | None = None
         self._previewing, self._last_error, self._missed = False, "", ""
         self._lock = threading.Lock()
         self._waiting: Shot | None = None
@@ -169,7 +177,7 @@ class Shutter:
             return self._take_preview, PREVIEW_EVERY_S
         return self._poll, POLL_EVERY_S
 
-    def _open(self) -> FlashStereoDevice:
+    def _open(self) -> StereoCamera:
         """Open the camera, listen for its shutter button and report that it is ready."""
         camera = self._open_camera()
         try:
@@ -185,7 +193,7 @@ class Shutter:
         self._missed = ""
         return camera
 
-    def _check_calibration(self, camera: FlashStereoDevice) -> tuple[str, ...]:
+    def _check_calibration(self, camera: StereoCamera) -> tuple[str, ...]:
         """Return a warning if the calibration is unusable or for another camera, else ()."""
         if self._calibration is None:
             return ()
@@ -281,7 +289,7 @@ class Shutter:
         return wanted
 
     def _save(
-        self, shot: Shot, raw: RawPair, shutter: Moment, position: Position | None
+        self, shot: Shot, raw: RawPair | SideBySideFrame, shutter: Moment, position: Position | None
     ) -> SavedCapture:
         """Save a capture under the cluster for which it was requested."""
         return self._store.save(

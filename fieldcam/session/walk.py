@@ -17,7 +17,7 @@ from sqlite_utils import Database
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Source
-from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, FlashStereoDevice
+from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import CorruptResultError, FieldcamError
 from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.actions.navigation import plan_second_view, plan_shot
@@ -61,7 +61,7 @@ class LiveWalk:
         self,
         store: Store,
         visit: EntryId,
-        open_camera: Callable[[], FlashStereoDevice],
+        open_camera: Callable[[], StereoCamera],
         start_analysis: Callable[[Callable[[AnalysisStatus], None]], AnalysisWorker],
         listener: events.Listener,
         deadline_s: float = CAPTURE_TIMEOUT_S,
@@ -339,7 +339,7 @@ def start_analysis(
 class WalkConfig:
     """The camera and worker configuration for a walk."""
 
-    open_camera: Callable[[], FlashStereoDevice]
+    open_camera: Callable[[], StereoCamera]
     """Opens the camera or raises CameraUnpluggedError. It is called again after a loss."""
     config: WorkerConfig
     limits: WorkerLimits = DEFAULT_LIMITS

@@ -14,12 +14,15 @@ from fieldcam.simulator.render import (
     CameraView,
     Renderer,
     SceneLight,
+    Sun,
     find_tag_occluders,
+    paint_backdrop,
 )
 from fieldcam.simulator.scene import Scene, build_scene, occlude_tag
 from fieldcam.simulator.sensor import Sensor
 from fieldcam.simulator.truth import Truth, compute_truth
 from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
+from fieldcam.types.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
 
 FIRST_DAY = datetime(2026, 5, 21, 9, 0, tzinfo=UTC)
 SERIALS = ("SIM-LEFT", "SIM-RIGHT")
@@ -63,7 +66,7 @@ class RandomExposure:
 
 def get_calibration(block: BlockPlan) -> Calibration:
     """Return the calibration of the camera used for a block."""
-    return CALIBRATIONS[block.seed % len(CALIBRATIONS)]
+    return DAYLIGHT_CALIBRATIONS.get(block.camera, CALIBRATIONS[block.seed % len(CALIBRATIONS)])
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -126,6 +129,11 @@ def frame_cluster(
     scene = build_scene(plan, day)
     framing = faults if faults.kind in FRAMING else Faults()
     shot = draw_shot(plan, scene, day, view, calibration, framing)
+    if block.camera is not CameraPreset.FLASH_RIG:
+        shot = switch_to_daylight(shot, _make_shot_rng(plan, day, view).spawn(1)[0])
+        sensor = replace(shot.sensor, focus_mm=_adapt_range_mm(shot.sensor.focus_mm, calibration))
+        is_compressed = block.camera is CameraPreset.USB_MODULE  # A ZED sends YUYV.
+        shot = replace(shot, sensor=sensor if is_compressed else replace(sensor, jpeg_quality=None))
     scene = clear_tag_occluders(scene, shot, calibration)
     if faults.kind is FaultKind.TAG_HIDDEN:
         scene = occlude_tag(scene, faults.severity / max(SEVERITIES))
@@ -142,6 +150,8 @@ def develop_capture(views: StereoViews, faults: Faults) -> SimulatedCapture:
     if faults.kind is FaultKind.SWAPPED_CAMERAS:
         images = images[::-1]
     raw = make_raw_pair(images, framed.day, framed.cluster_index, framed.view)
+    if calibration in DAYLIGHT_CALIBRATIONS.values():  # Only a flash rig has two serial numbers.
+        raw = replace(raw, right_serial=raw.left_serial)
     return SimulatedCapture(raw, calibration, views.truth)
 
 
@@ -165,6 +175,44 @@ def draw_shot(
     sensor = Sensor.draw(rng)
     tilt_px = float(rng.normal(0, 0.15))
     return _apply_fault(RandomExposure(pose, light, sensor, tilt_px), faults)
+
+
+def sample_daylight(light: SceneLight, rng: np.random.Generator) -> SceneLight:
+    """Replace a flash with daylight: a bright sky and, more often than not, the sun."""
+    day = float(rng.uniform(0.15, 0.8))
+    sun = None
+    if rng.random() < 0.6:
+        aside, ahead = rng.uniform(-3500, 3500), rng.uniform(-2500, 1500)
+        position = np.array([aside, -rng.uniform(1500, 4500), ahead], np.float32)
+        sun = Sun(position, float(rng.uniform(0.3, 1.3)))
+    tint = np.exp(rng.normal(0, 0.1, 3)).astype(np.float32)
+    return replace(
+        light,
+        sky=np.full(3, day, np.float32) * tint,
+        ground=np.full(3, day * 0.4, np.float32) * tint,
+        backdrop=paint_backdrop(rng, day),
+        sun=sun,
+    )
+
+
+def switch_to_daylight(shot: RandomExposure, rng: np.random.Generator) -> RandomExposure:
+    """Take a shot without flash, with the sensor of a cheap USB camera.
+
+    Such a camera exposes automatically and for longer than a flash lasts, sharpens the image and
+    compresses it.
+    """
+    light = sample_daylight(shot.light, rng)
+    light = replace(light, lamps_mm=light.lamps_mm[:0], lamp_strength=0.0)  # no rays to cast
+    brightness = 0.7 * float(light.sky.mean()) + (0.5 * light.sun.strength if light.sun else 0.0)
+    sensor = replace(
+        shot.sensor,
+        exposure=float(rng.lognormal(-0.1, 0.25)) / brightness,
+        shake_px=float(rng.choice([0.0, rng.uniform(0.5, 3.0)])),
+        shot_noise=float(rng.uniform(0.005, 0.04)),
+        sharpening=float(rng.choice([0.0, rng.uniform(0.2, 1.2)], p=[0.3, 0.7])),
+        jpeg_quality=int(rng.integers(60, 96)),
+    )
+    return replace(shot, light=light, sensor=sensor)
 
 
 def compute_camera_pose(
@@ -222,6 +270,7 @@ def _draw_pose(
         range_mm = 300 - 22 * faults.severity
     if faults.kind is FaultKind.TOO_FAR:
         range_mm = 640 + 70 * faults.severity
+    range_mm = _adapt_range_mm(range_mm, calibration)
     if faults.kind is FaultKind.CUT_BY_BORDER:
         half_mm = calibration.width_px / 2 / calibration.focal_px * range_mm
         aside = np.array([half_mm - 25 + 7 * faults.severity, 0]) * rng.choice([-1, 1])
@@ -238,6 +287,16 @@ def _draw_pose(
     )
     rotation = orientation.astype(np.float32)
     return CameraPose(rotation, (off_center - rotation @ target).astype(np.float32))
+
+
+def _adapt_range_mm(range_mm: float, calibration: Calibration) -> float:
+    """Move a distance for the flash rig to the same part of another preset's working range."""
+    if calibration not in DAYLIGHT_CALIBRATIONS.values():
+        return range_mm
+    rig = CALIBRATIONS[1].working_range
+    return calibration.working_range.interpolate_mm(
+        (range_mm - rig.near_mm) / (rig.far_mm - rig.near_mm)
+    )
 
 
 def _apply_fault(shot: RandomExposure, faults: Faults) -> RandomExposure:

@@ -12,6 +12,7 @@ from enum import StrEnum
 import numpy as np
 
 from fieldcam.types import GeoPoint, Position
+from fieldcam.types.cameras import CameraPreset
 
 EARLY_DAYS = 2.0
 """Growth rates are unimodal before this day and bimodal after it."""
@@ -74,6 +75,7 @@ class BlockPlan:
 
     seed: int
     clusters: tuple[ClusterPlan, ...]
+    camera: CameraPreset = CameraPreset.FLASH_RIG
 
     @classmethod
     def plan(cls, seed: int, clusters: int, variety: Variety | None = None) -> BlockPlan:

@@ -1,8 +1,8 @@
 """Storing and loading captures and their analysis results.
 
-A capture is two content-addressed images, a sidecar and a database row. The row is written last, so
-a capture that has one is complete. A result has a checksum. A corrupted result is revoked like any
-other row, and its capture is analyzed again.
+A capture is two content-addressed images (or one side-by-side frame), a sidecar and a database row.
+The row is written last, so a capture that has one is complete. A result has a checksum. A corrupted
+result is revoked like any other row, and its capture is analyzed again.
 """
 
 import json
@@ -37,11 +37,14 @@ from fieldcam.types import (
     DataKind,
     EntryId,
     ImageU8,
+    PixelFormat,
     Position,
     RawPair,
     SavedCapture,
+    SideBySideFrame,
     cluster_name,
 )
+from fieldcam.types.images import split_frame
 from fieldcam.types.serialization import (
     EncodedResult,
     FruitletSchema,
@@ -243,6 +246,10 @@ class CaptureContent:
         Raises:
             ImageReadError: If a file is corrupted.
         """
+        if (pixel_format := PixelFormat(self.row["pixel_format"])).is_side_by_side:
+            frame = _decode_image("stereo", self.row["left_file"], self.left, decode)
+            left, right = split_frame(frame, pixel_format)
+            return from_columns(RawPair, {**self.row, "left": left, "right": right})
         both = (("left", self.left), ("right", self.right))
         images = {
             side: _decode_image(side, self.row[f"{side}_file"], each, decode) for side, each in both
@@ -260,7 +267,9 @@ def read_capture(saved: SavedCapture) -> CaptureContent:
     row = read_capture_row(saved.record, saved.key)
     check_not_offloaded(saved.left, saved.right)
     try:
-        return CaptureContent(row, saved.left.read_bytes(), saved.right.read_bytes())
+        left = saved.left.read_bytes()
+        right = left if saved.right == saved.left else saved.right.read_bytes()
+        return CaptureContent(row, left, right)
     except OSError as error:
         raise StorageError(f"Cannot read capture {saved.key}: {error}.") from error
 
@@ -289,22 +298,35 @@ def check_data_kind(folder: DataFolder, simulated: bool) -> None:
         )
 
 
+def save_images(objects: Objects, raw: RawPair | SideBySideFrame) -> tuple[Path, Path]:
+    """Durably save a camera's output, and return the paths of the left and right images."""
+    if isinstance(raw, SideBySideFrame):
+        path = objects.save(raw.content, raw.suffix)
+        return path, path
+    return save_image(objects, raw.left), save_image(objects, raw.right)
+
+
 def save_image(objects: Objects, image: ImageU8) -> Path:
     """Durably save a raw (H, W) or (H, W, 3) image and return its path."""
     return objects.save(encode_raw(image), raw_suffix(image))
 
 
-def get_camera_metadata(raw: RawPair) -> dict[str, Any]:
+def get_camera_metadata(raw: RawPair | SideBySideFrame) -> dict[str, Any]:
     """Return the camera's metadata for a pair as capture columns."""
+    if isinstance(raw, SideBySideFrame):
+        stamps, serials = (raw.timestamp_ns,) * 2, (raw.serial,) * 2
+    else:
+        stamps = raw.left_timestamp_ns, raw.right_timestamp_ns
+        serials = raw.left_serial, raw.right_serial
     return {
         "pixel_format": raw.pixel_format.value,
         "taken_at": raw.taken_at.isoformat(),
-        "left_timestamp_ns": raw.left_timestamp_ns,
-        "right_timestamp_ns": raw.right_timestamp_ns,
-        "left_serial": raw.left_serial,
-        "right_serial": raw.right_serial,
+        "left_timestamp_ns": stamps[0],
+        "right_timestamp_ns": stamps[1],
+        "left_serial": serials[0],
+        "right_serial": serials[1],
         "trigger_ordinal": raw.trigger_ordinal,
-        "simulated": raw.simulated,
+        "simulated": isinstance(raw, RawPair) and raw.simulated,
     }
 
 

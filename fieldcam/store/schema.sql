@@ -351,6 +351,18 @@ CREATE TABLE caliper_absence (
 ) STRICT;
 CREATE INDEX caliper_absence_visit ON caliper_absence (visit, tag_id, fruit);
 
+-- The result of `fieldcam check-accuracy` for a calibration. Sizes are never corrected with it.
+CREATE TABLE accuracy_check (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    calibration TEXT NOT NULL,  -- a file under objects/, as in capture.calibration
+    outcome TEXT NOT NULL,  -- pass, fail or inconclusive
+    diameter_mm REAL NOT NULL,
+    measurements INTEGER NOT NULL,
+    bias_pct REAL NOT NULL,
+    sd_pct REAL
+) STRICT;
+CREATE INDEX accuracy_check_calibration ON accuracy_check (calibration);
+
 -- A cluster whose fruitlets were all measured with calipers on a visit.
 CREATE TABLE calipered_cluster (
     id TEXT PRIMARY KEY REFERENCES entry (id),

@@ -22,7 +22,7 @@ from fieldcam.store.captures import (
     check_data_kind,
     dump_sidecar,
     get_camera_metadata,
-    save_image,
+    save_images,
 )
 from fieldcam.store.connection import connect, fetch_rows, write_transaction
 from fieldcam.store.folder import (
@@ -55,7 +55,7 @@ from fieldcam.store.rows.walk import (
     Visit,
 )
 from fieldcam.store.schema import migrate
-from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture
+from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture, SideBySideFrame
 
 _Params = ParamSpec("_Params")
 _Result = TypeVar("_Result")
@@ -142,7 +142,7 @@ class Store:
 
     def save(
         self,
-        raw: RawPair,
+        raw: RawPair | SideBySideFrame,
         *,
         visit: EntryId | None = None,
         tag_expected: int | None = None,
@@ -159,9 +159,10 @@ class Store:
         `calibration` is a name from `save_calibration` if the pair has its own calibration.
         `followed_by` is called under the write lock and returns rows to append after the capture.
         """
-        check_data_kind(self.folder, raw.simulated)
+        metadata = get_camera_metadata(raw)
+        check_data_kind(self.folder, metadata["simulated"])
         self.space.check()
-        left, right = save_image(self.objects, raw.left), save_image(self.objects, raw.right)
+        left, right = save_images(self.objects, raw)
         capture = Capture(
             visit=visit,
             tag_expected=tag_expected,
@@ -172,7 +173,7 @@ class Store:
             left_bytes=left.stat().st_size,
             right_bytes=right.stat().st_size,
             calibration=calibration,
-            **get_camera_metadata(raw),
+            **metadata,
         )
         return self.add_capture(capture, shutter, tree, position, followed_by)
 

@@ -41,6 +41,7 @@ from fieldcam.store.store import Store, open_store
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.runner import print_notice, run_app
 from fieldcam.types import DataKind, EntryId
+from fieldcam.types.cameras import CameraPreset
 from fieldcam.types.events import Changed, Listener, LiveEvent
 from fieldcam.types.state import WalkState, WorkerConfig
 from fieldcam.vision.model_registry import find_models
@@ -52,7 +53,7 @@ FAULT_TEXTS = {
         ("Stays off until you plug it in"),
     ),
     CameraFault.SLOW: ("time out", "The next photo will time out.", "The next photo times out"),
-    CameraFault.DARK: ("no flash", "The next photo will be dark.", "The next photo is too dark"),
+    CameraFault.DARK: ("too dark", "The next photo will be dark.", "The next photo is too dark"),
     CameraFault.BLURRED: (
         "shake it",
         "The next photo will be blurred.",
@@ -159,12 +160,20 @@ class OrchardWalk:
     """An extra hint shown when no cluster is due."""
 
 
-def run_simulated_row(data: Path | None, seed: int, clusters: int, days: Sequence[int]) -> None:
+def run_simulated_row(
+    data: Path | None,
+    seed: int,
+    clusters: int,
+    days: Sequence[int],
+    camera: CameraPreset = CameraPreset.FLASH_RIG,
+) -> None:
     """Run the app on a simulated row until the operator quits. `data` is the `--data` option."""
     path = resolve_data_path(data, DataKind.SIMULATED)
     with ExitStack() as stack:
         store = stack.enter_context(open_store(path, DataKind.SIMULATED))
-        orchard = stack.enter_context(closing(OrchardProcess(partial(plan_block, seed, clusters))))
+        orchard = stack.enter_context(
+            closing(OrchardProcess(partial(plan_block, seed, clusters, camera)))
+        )
         block = ensure_tagged_block(store, seed, orchard.row, "by hand")
         day, visit = find_due_visit(store, block, orchard.row.first_day, days)
         last = _format_demo_end(path, days)

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from fieldcam.camera.discovery import RigFinder, check_camera_present
+from fieldcam.camera.discovery import CameraFinder, check_camera_present
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.rig.device import camera_log
 from fieldcam.errors import (
@@ -46,7 +46,7 @@ def run_field_app(path: Path, models: Models | None, problems: Sequence[str] = (
         found = run_startup_check(store).messages
         calibration = LatestCalibration(store)
         rig = WalkConfig(
-            RigFinder(path).open,
+            CameraFinder(path).open,
             WorkerConfig(None, data=path),
             calibration=calibration,
             find_gps=partial(find_receiver, os.environ),

@@ -54,7 +54,9 @@ from fieldcam.types.images import (
     RawPair,
     Region,
     SavedCapture,
+    SideBySideFrame,
     StereoPair,
+    WorkingRange,
 )
 from fieldcam.types.positions import GeoPoint, GpsStatus, Position, TreeLocation
 from fieldcam.types.records import (
@@ -70,11 +72,8 @@ from fieldcam.types.records import (
     ReviewedCapture,
 )
 from fieldcam.types.results import (
-    BEST_RANGE_MM,
-    FARTHEST_MM,
     FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
-    NEAREST_MM,
     RESULT_SCHEMA_VERSION,
     TAG_SIZE_MM,
     AnalysisResult,

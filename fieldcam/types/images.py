@@ -42,6 +42,15 @@ class PixelFormat(StrEnum):
     BAYER_GB8 = "bayer_gb8"
     BAYER_GR8 = "bayer_gr8"
     BAYER_BG8 = "bayer_bg8"
+    RGB8_SIDE_BY_SIDE = "rgb8_side_by_side"
+    """One image file holds both views, so a capture's left and right files are the same."""
+    YUYV_SIDE_BY_SIDE = "yuyv_side_by_side"
+    """Likewise, but the file is a PGM of the camera's YUYV bytes, which are two per pixel."""
+
+    @property
+    def is_side_by_side(self) -> bool:
+        """Whether both views are stored in one file."""
+        return self in (self.RGB8_SIDE_BY_SIDE, self.YUYV_SIDE_BY_SIDE)
 
 
 Cell = tuple[int, int]
@@ -66,7 +75,7 @@ class RawPair:
     """One synchronized exposure of both cameras, unprocessed."""
 
     left: ImageU8
-    """(H, W, 3) for RGB8, otherwise (H, W)."""
+    """(H, W, 3) for RGB, (H, W, 2) for YUYV, otherwise (H, W)."""
     right: ImageU8
     pixel_format: PixelFormat
     taken_at: datetime
@@ -86,6 +95,53 @@ class RawPair:
         serials = self.left_serial, self.right_serial
         return serials if all(serials) and serials != REPLAY_SERIALS else None
 
+    @property
+    def has_flash(self) -> bool:
+        """Whether the pair is known to come from a flash rig, which has two serial numbers."""
+        return self.serials is not None and self.left_serial != self.right_serial
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class SideBySideFrame:
+    """One frame that holds both views, as the camera encoded it."""
+
+    content: bytes
+    """A complete image file."""
+    suffix: str
+    pixel_format: PixelFormat
+    taken_at: datetime
+    """Host time of the exposure, timezone-aware."""
+    timestamp_ns: int
+    serial: str
+    trigger_ordinal: int
+    """The number of captures since the camera was opened."""
+
+    def to_pair(self, image: ImageU8) -> RawPair:
+        """Return the two views of `image`, the decoded `content`, with the frame's metadata."""
+        left, right = split_frame(image, self.pixel_format)
+        stamps, serials = (self.timestamp_ns,) * 2, (self.serial,) * 2
+        return RawPair(
+            left, right, self.pixel_format, self.taken_at, *stamps, *serials, self.trigger_ordinal
+        )
+
+
+def split_frame(
+    image: ImageU8, pixel_format: PixelFormat = PixelFormat.RGB8_SIDE_BY_SIDE
+) -> tuple[ImageU8, ImageU8]:
+    """Return the left and right halves of a side-by-side image, without copying them.
+
+    Raises:
+        PairMismatchError: If the image cannot be halved.
+    """
+    is_yuyv = pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
+    if image.shape[1] % (8 if is_yuyv else 2):  # Four YUYV bytes hold two pixels.
+        raise PairMismatchError(
+            f"An image that is {image.shape[1]} pixels wide has no two equal halves.",
+            "Use the whole frame of a side-by-side camera.",
+        )
+    left, right = np.hsplit(image.reshape(len(image), -1, 2) if is_yuyv else image, 2)
+    return left, right
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class StereoPair:
@@ -97,11 +153,48 @@ class StereoPair:
     """The sides, `left` or `right`, whose stored image is incomplete."""
     other_camera: bool = False
     """Whether the cameras' serial numbers differ from those in the calibration file."""
+    has_flash: bool = False
+    """Whether the camera is known to have a flash, which advice may then mention."""
 
     @property
     def size_px(self) -> tuple[int, int]:
         """The image width and height."""
         return self.left.shape[1], self.left.shape[0]
+
+
+MIN_PX_PER_MM = 2.7
+"""The coarsest usable resolution. At 1.8, rendered sizes are 1 mm off and 20% are missing."""
+CLUSTER_FIELD_MM = 180.0
+"""The side of a square around a tag that holds its cluster."""
+MIN_RANGE_BASELINES = 2.5
+"""Closer than this many baselines, the two cameras see different sides of a fruitlet."""
+MAX_NEAR_FRACTION = 0.75
+"""The near limit's largest fraction of the far limit, which leaves the operator room to aim."""
+
+
+@dataclass(frozen=True, slots=True)
+class WorkingRange:
+    """The distances from a camera at which it can measure a cluster."""
+
+    near_mm: float
+    far_mm: float
+
+    def __contains__(self, range_mm: float) -> bool:
+        return self.near_mm <= range_mm <= self.far_mm
+
+    def interpolate_mm(self, fraction: float) -> float:
+        """Return the distance at a fraction of the way from the near to the far limit."""
+        return self.near_mm + fraction * (self.far_mm - self.near_mm)
+
+    @property
+    def best(self) -> WorkingRange:
+        """The part to aim for. For the paper's camera, it is the authors' 438 ± 78 mm."""
+        return WorkingRange(self.interpolate_mm(0.22), self.interpolate_mm(0.66))
+
+    @property
+    def label(self) -> str:
+        """The range in whole centimeters, rounded inward, such as `29–63 cm`."""
+        return f"{math.ceil(self.near_mm / 10)}–{math.floor(self.far_mm / 10)} cm"
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +215,20 @@ class Calibration:
     def size_px(self) -> tuple[int, int]:
         """The image width and height."""
         return self.width_px, self.height_px
+
+    @property
+    def working_range(self) -> WorkingRange:
+        """The range in which both images hold a whole cluster at a sufficient resolution.
+
+        A calibration does not tell how close the lenses can focus. The blur check covers that.
+        """
+        far_mm = self.focal_px / MIN_PX_PER_MM
+        near_mm = max(
+            (CLUSTER_FIELD_MM + self.baseline_mm) * self.focal_px / self.width_px,
+            CLUSTER_FIELD_MM * self.focal_px / self.height_px,
+            MIN_RANGE_BASELINES * self.baseline_mm,
+        )
+        return WorkingRange(min(near_mm, MAX_NEAR_FRACTION * far_mm), far_mm)
 
     def range_mm(self, disparity_px: _Lengths) -> _Lengths:
         """Convert a disparity, or an array of them, to depth z."""

@@ -40,6 +40,9 @@ class PlausibleRange:
 
 
 FRUITLET_DIAMETER_MM = PlausibleRange("Fruitlet diameter", 3, 35, "mm")
+BALL_DIAMETER_MM = PlausibleRange(
+    "Ball diameter", 6, 45, "mm", "Measure it with calipers, in mm.", possible=(1, 200)
+)
 BOARD_SQUARE_MM = PlausibleRange("Square size", 5, 100, "mm", "Measure one square, in mm.")
 SETTING_RANGES = {
     Setting.TAG_SIZE_MM: PlausibleRange(

@@ -44,6 +44,7 @@ class ReasonCode(StrEnum):
     TOO_NEAR = "too_near"
     TOO_FAR = "too_far"
     TOO_COARSE = "too_coarse"
+    """Occurs only in results of version 0.1.0. Such a capture is now TOO_FAR."""
     NO_DEPTH = "no_depth"
     SWAPPED_CAMERAS = "swapped_eyes"
     MISPAIRED = "mispaired"
@@ -85,13 +86,6 @@ def cluster_name(tag_id: int | None) -> str:
     if tag_id is None:
         return "a new tag"
     return f"{'cluster' if is_untagged(tag_id) else 'tag'} {cluster_number(tag_id)}"
-
-
-NEAREST_MM, FARTHEST_MM = 300.0, 600.0
-"""The working range for the tag's distance, as shown to the operator."""
-
-BEST_RANGE_MM = (360.0, 516.0)
-"""The authors' camera distance of 438 ± 78 mm."""
 
 
 @dataclass(frozen=True, slots=True)

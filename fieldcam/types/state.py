@@ -1,6 +1,5 @@
 """Snapshots of a walk, the aiming preview and the analysis worker, as screens show them."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
@@ -9,8 +8,6 @@ from pathlib import Path
 from typing import Self
 
 from fieldcam.types import (
-    FARTHEST_MM,
-    NEAREST_MM,
     AnalysisResult,
     Calibration,
     CaptureRecord,
@@ -24,6 +21,7 @@ from fieldcam.types import (
     Status,
     TagPose,
     WalkRoute,
+    WorkingRange,
 )
 
 MAX_MOVED_MM = 8.0
@@ -292,9 +290,12 @@ class Cue:
     """The expected tag's center in the camera frame. None unless it is visible exactly once."""
     moved_mm: float | None = None
     """The movement since the previous preview. None if either lacks the tag or its range."""
-    flash_ready: bool = False
+    flash_ready: bool | None = None
+    """None if the camera has no flash."""
     problem: str = ""
     """The reason why tags could not be detected, or empty."""
+    working_range: WorkingRange | None = None
+    """None if the camera is not calibrated."""
 
     @property
     def range_mm(self) -> float | None:
@@ -313,11 +314,11 @@ class Cue:
     @property
     def zone(self) -> Zone | None:
         """The expected tag's distance zone, or None if its range is unknown."""
-        if self.range_mm is None:
+        if self.range_mm is None or self.working_range is None:
             return None
-        if self.range_mm < NEAREST_MM:
+        if self.range_mm < self.working_range.near_mm:
             return Zone.NEAR
-        return Zone.FAR if self.range_mm > FARTHEST_MM else Zone.GOOD
+        return Zone.FAR if self.range_mm > self.working_range.far_mm else Zone.GOOD
 
     @property
     def still(self) -> bool | None:
@@ -326,20 +327,31 @@ class Cue:
 
     @property
     def ready(self) -> bool:
-        """Whether the tag is in range, the camera is steady and the flash is ready."""
-        return self.zone is Zone.GOOD and self.still is True and self.flash_ready
+        """Whether the tag is in range, the camera is steady and any flash is ready."""
+        return self.zone is Zone.GOOD and self.still is True and self.flash_ready is not False
+
+
+@dataclass(frozen=True, slots=True)
+class PreviewTags:
+    """The tags in a preview, and the distances at which its camera can measure."""
+
+    tags: tuple[TagPose, ...]
+    """In the preview's own pixels."""
+    working_range: WorkingRange | None
+    """None if the camera is not calibrated."""
 
 
 def compute_cue(
-    due: int | None, tags: Sequence[TagPose], before: Cue | None, flash_ready: bool
+    due: int | None, seen: PreviewTags, before: Cue | None, flash_ready: bool | None
 ) -> Cue:
     """Compute the live aiming feedback from the tags that a preview frame shows.
 
     `due` is the expected tag ID, or None for any tag. `before` is the previous frame's cue, which
     is used to measure camera movement.
     """
-    poses = [tag for tag in tags if due in (None, tag.id)]
+    poses = [tag for tag in seen.tags if due in (None, tag.id)]
     position_mm = poses[0].translation_mm if len(poses) == 1 else None
     last_mm = before.position_mm if before is not None and before.expected_tag == due else None
     moved_mm = None if last_mm is None or position_mm is None else dist(last_mm, position_mm)
-    return Cue(due, tuple(sorted(tag.id for tag in tags)), position_mm, moved_mm, flash_ready)
+    ids = tuple(sorted(tag.id for tag in seen.tags))
+    return Cue(due, ids, position_mm, moved_mm, flash_ready, working_range=seen.working_range)

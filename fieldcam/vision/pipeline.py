@@ -19,7 +19,6 @@ from fieldcam import __version__
 from fieldcam._util.cpu import detect_cpu_class
 from fieldcam.errors import CalibrationError, InputError
 from fieldcam.types import (
-    BEST_RANGE_MM,
     AnalysisResult,
     Calibration,
     DisparityWindow,
@@ -38,7 +37,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.images import check_size
+from fieldcam.types.images import CLUSTER_FIELD_MM, check_size
 from fieldcam.vision.clustering import (
     PAPER_CLOUDS,
     PAPER_CLUSTERS,
@@ -68,7 +67,7 @@ from fieldcam.vision.stereo import (
     RaftMatcher,
     SgbmMatcher,
     StereoMatcher,
-    default_max_disparity,
+    compute_max_disparity,
     match_coarse,
     match_region,
     match_whole,
@@ -85,8 +84,6 @@ from fieldcam.vision.verdict import find_uncertain_spots, judge
 if TYPE_CHECKING:
     from fieldcam.vision.model_registry import Models
 
-REGION_MM = 180.0
-"""The side of the search square. A cluster usually hangs within 90 mm of its tag."""
 MULTIPLE_PX = 32
 MIN_SIDE_PX = 256
 SEARCH_FRACTION = 1 / 11
@@ -116,7 +113,9 @@ def get_tag_region(tag: TagPose, calibration: Calibration, width_px: int, height
 def get_center_region(calibration: Calibration, width_px: int, height_px: int) -> Region:
     """Return the central square for an untagged capture, sized for the best working range."""
     whole = Region.whole(width_px, height_px)
-    return _make_square((width_px / 2, height_px / 2), BEST_RANGE_MM[0], calibration, whole)
+    return _make_square(
+        (width_px / 2, height_px / 2), calibration.working_range.best.near_mm, calibration, whole
+    )
 
 
 def compute_search_radius_px(range_mm: float, calibration: Calibration) -> float:
@@ -135,7 +134,7 @@ def _make_square(
 
 def _side_px(range_mm: float, calibration: Calibration) -> int:
     """Return the search square's side in pixels at a depth, rounded up for the networks."""
-    side = REGION_MM * calibration.px_per_mm(range_mm)
+    side = CLUSTER_FIELD_MM * calibration.px_per_mm(range_mm)
     return max(math.ceil(side / MULTIPLE_PX) * MULTIPLE_PX, MIN_SIDE_PX)
 
 
@@ -199,7 +198,7 @@ class AnalysisTask:
         self, matcher: StereoMatcher, tag: TagPose | None, instances: Sequence[Instance]
     ) -> DisparityWindow:
         """Compute the region's disparity, or a coarse map if the cluster's range is unknown."""
-        bound = default_max_disparity(self.pair.size_px[0])
+        bound = compute_max_disparity(self.calibration)
         range_mm = None if tag is None else tag.range_mm
         likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
         if self.searches_whole_image:
@@ -231,7 +230,7 @@ class AnalysisTask:
             if np.isfinite(seen).any():
                 offset_px = round(float(np.nanmedian(seen)))
                 search = compute_search_radius_px(
-                    BEST_RANGE_MM[0], self.calibration
+                    self.calibration.working_range.best.near_mm, self.calibration
                 )  # As for the region.
                 near = matcher.with_search_range(search)
                 return match_region(self.pair, self.select_region(None), offset_px, near)
@@ -439,6 +438,7 @@ class Pipeline:
                 tag, right_tag, tags, task.expectation, fruitlets, segmented.faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 "" if tags or untagged else detect_other_family(pair.left), pair.other_camera,
+                pair.has_flash,
             )  # fmt: skip
             unsure_px = find_uncertain_spots(evidence)
             verdict = judge(evidence, unsure_px)

@@ -256,6 +256,7 @@ class Evidence:
     """The family of an unsupported tag that was seen instead of a tag36h11, or empty."""
     other_camera: bool = False
     """Whether the calibration file names different cameras than those that took the pair."""
+    has_flash: bool = False
 
     @property
     def tag_size_error(self) -> float | None:

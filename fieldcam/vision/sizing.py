@@ -321,8 +321,11 @@ class SizingParameters:
     max_residual_fraction: float = 0.03
     min_axis_ratio: float = 0.65
     max_depth_spread_mm: float = 6.0
+    max_depth_spread_fraction: float = 0.25
+    """A spread within this fraction of the diameter is acceptable on large fruit."""
     min_diameter_mm: float = 2.0
-    max_diameter_mm: float = 45.0
+    max_diameter_mm: float = 120.0
+    """Larger than any apple, so that no real object is refused for its size."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -555,5 +558,6 @@ def _value_flags(
     if sd_mm > min(limit_mm, parameters.max_sd_fraction * diameter_mm):
         yield Flag.HIDDEN
     plausible = parameters.min_diameter_mm <= diameter_mm <= parameters.max_diameter_mm
-    if spread_mm > parameters.max_depth_spread_mm or not plausible:
+    relative_limit_mm = parameters.max_depth_spread_fraction * diameter_mm
+    if spread_mm > max(parameters.max_depth_spread_mm, relative_limit_mm) or not plausible:
         yield Flag.OUTLIER

@@ -15,7 +15,15 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam.calibration.rectification import as_gray
-from fieldcam.types import BoolMask, DisparityWindow, FloatMap, ImageU8, Region, StereoPair
+from fieldcam.types import (
+    BoolMask,
+    Calibration,
+    DisparityWindow,
+    FloatMap,
+    ImageU8,
+    Region,
+    StereoPair,
+)
 from fieldcam.vision.model_registry import StereoModel
 from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
 
@@ -66,6 +74,13 @@ class StereoMatcher(Protocol):
 def default_max_disparity(width_px: int) -> int:
     """Return a quarter of the image width, which corresponds to 0.29 m for the default rig."""
     return max(64, width_px // 4)
+
+
+def compute_max_disparity(calibration: Calibration) -> int:
+    """Return a search limit in pixels that reaches the near end of the camera's working range."""
+    nearest_px = round(calibration.disparity_px(calibration.working_range.near_mm))
+    width_px = calibration.width_px
+    return max(default_max_disparity(width_px), min(nearest_px, width_px // 2))
 
 
 def match_region(

@@ -27,8 +27,6 @@ from fieldcam.calibration.drift import (
     tag_disparity_px,
 )
 from fieldcam.types import (
-    FARTHEST_MM,
-    NEAREST_MM,
     Calibration,
     Flag,
     Fruitlet,
@@ -44,11 +42,6 @@ from fieldcam.vision.quality import Evidence, PatchMatches, Quality
 from fieldcam.vision.segmentation import PointPx
 
 Finding = tuple[Status, Reason]
-MIN_PX_PER_MM = 2.7
-"""The paper's camera resolves 2.9 px/mm at the far end of its range.
-
-At 1.8, rendered pairs have size errors of 1 mm and lose 20% of the fruitlets.
-"""
 REACH_MM = 45.0
 """The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
 DEPTH_REACH_MM = 35.0
@@ -112,18 +105,11 @@ NO_DEPTH = retake(
 
 def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
     """Check that an object, named by `subject`, is at a range where sizing works."""
-    if range_mm < NEAREST_MM:
-        yield retake(
-            ReasonCode.TOO_NEAR, f"The {subject} is {range_mm / 10:.0f} cm away. Step back."
-        )
-    if range_mm > FARTHEST_MM:
-        yield retake(
-            ReasonCode.TOO_FAR, f"The {subject} is {range_mm / 10:.0f} cm away. Move closer."
-        )
-    elif calibration.focal_px < MIN_PX_PER_MM * range_mm:
-        resolution = calibration.px_per_mm(range_mm)
-        text = f"The resolution is {resolution:.1f} px/mm, below {MIN_PX_PER_MM}."
-        yield retake(ReasonCode.TOO_COARSE, f"{text} Move closer or turn binning off.")
+    working, distance = calibration.working_range, f"The {subject} is {range_mm / 10:.0f} cm away."
+    if range_mm < working.near_mm:
+        yield retake(ReasonCode.TOO_NEAR, f"{distance} Step back to {working.label}.")
+    elif range_mm > working.far_mm:
+        yield retake(ReasonCode.TOO_FAR, f"{distance} Move closer, to {working.label}.")
 
 
 def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iterator[Finding]:
@@ -221,7 +207,7 @@ def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> floa
 
 SWAPPED = retake(
     ReasonCode.SWAPPED_CAMERAS,
-    "The left and right cameras are swapped. Check the cables and the file names or camera.toml.",
+    "The left and right cameras are swapped. Check the file names or camera.toml, or recalibrate.",
 )
 MISPAIRED = retake(
     ReasonCode.MISPAIRED, "The left and right images are out of sync. Retake the photo."
@@ -237,17 +223,12 @@ def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
         match = (evidence.tag, evidence.right_tag)
         if tag_disparity_px(match) < 0:
             yield SWAPPED
-        elif _is_in_range(evidence.tag):
+        elif (evidence.tag.range_mm or 0.0) in evidence.calibration.working_range:
             # Light bleed and blur alone can shift the tag's corners.
             found = _judge_stereo_by_tag(evidence, match)
             yield from (f for f in found if f[1].code is ReasonCode.MISPAIRED or not degraded)
     elif not degraded:
         yield from _judge_stereo_by_patches(evidence)
-
-
-def _is_in_range(tag: TagPose) -> bool:
-    """Return whether the tag is in the range where its corners are accurate enough."""
-    return tag.range_mm is not None and NEAREST_MM <= tag.range_mm <= FARTHEST_MM
 
 
 def _judge_stereo_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
@@ -364,14 +345,14 @@ def _judge_image_quality(evidence: Evidence) -> Iterator[Finding]:
     quality = evidence.quality
     if _is_too_dark(quality):
         what = "photo" if quality.white_level < MIN_WHITE_LEVEL else "fruit"
-        yield retake(
-            ReasonCode.TOO_DARK,
-            f"The {what} is too dark. Move closer or check the flash.",
-        )
+        remedy = "Move closer or check the flash" if evidence.has_flash else "It needs more light"
+        yield retake(ReasonCode.TOO_DARK, f"The {what} is too dark. {remedy}.")
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
-        yield retake(ReasonCode.TOO_DARK, "The right image is too dark. Check its lens and flash.")
+        parts = "lens and flash" if evidence.has_flash else "lens"
+        yield retake(ReasonCode.TOO_DARK, f"The right image is too dark. Check its {parts}.")
     if quality.clipped_fraction > _get_clipping_limit(quality):
-        yield retake(ReasonCode.OVEREXPOSED, "The photo is overexposed. Lower the exposure.")
+        remedy = "Lower the exposure" if evidence.has_flash else "Shade the cluster"
+        yield retake(ReasonCode.OVEREXPOSED, f"The photo is overexposed. {remedy}.")
     if _is_blurred(evidence):
         yield retake(ReasonCode.BLURRED, "The photo is blurred. Hold still and wipe the lens.")
 

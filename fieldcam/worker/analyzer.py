@@ -15,8 +15,8 @@ from fieldcam.calibration.rectification import (
     load_calibrated_camera,
 )
 from fieldcam.errors import CalibrationError, ImageReadError
-from fieldcam.io.images import decode_image, find_incomplete_sides
-from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw
+from fieldcam.io.images import decode_stored, find_incomplete_sides
+from fieldcam.io.images_raw import decode_raw
 from fieldcam.store.captures import CaptureContent, read_capture
 from fieldcam.store.queries.captures import read_tag_size_mm
 from fieldcam.types import (
@@ -25,12 +25,12 @@ from fieldcam.types import (
     Expectation,
     Fruitlet,
     ImageU8,
+    PixelFormat,
     SavedCapture,
     Settings,
     StereoPair,
-    TagPose,
 )
-from fieldcam.types.state import WorkerConfig
+from fieldcam.types.state import PreviewTags, WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.tags import detect_tags
@@ -66,7 +66,7 @@ class VisionBackend:
 
     def find_tags(
         self, image: Path, downsample: int, calibration: Path | None = None
-    ) -> tuple[TagPose, ...]:
+    ) -> PreviewTags:
         """Detect the tags in a preview, without correcting lens distortion."""
         try:
             content = image.read_bytes()
@@ -76,7 +76,8 @@ class VisionBackend:
         size_px = pixels.shape[1] * downsample, pixels.shape[0] * downsample
         camera = _resolve_calibration(calibration or self._setup.camera, size_px)
         scaled = None if camera is None else _downsample_calibration(camera, downsample)
-        return detect_tags(pixels, scaled, self._setup.settings.tag_size_mm)
+        tags = detect_tags(pixels, scaled, self._setup.settings.tag_size_mm)
+        return PreviewTags(tags, None if camera is None else camera.working_range)
 
     @functools.cached_property
     def _pipeline(self) -> Pipeline:
@@ -149,9 +150,11 @@ class CaptureAnalyzer:
             "left": (Path(metadata["left_file"]), raw.left),
             "right": (Path(metadata["right_file"]), raw.right),
         }
-        pair = replace(demosaic_pair(raw), torn=find_incomplete_sides(files))
+        # The driver counted the bytes of a YUYV frame, and a saturated sky would look like a gap.
+        is_whole = raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
+        pair = replace(demosaic_pair(raw), torn=() if is_whole else find_incomplete_sides(files))
         camera = self._get_camera(calibration, pair.size_px)
-        pair = replace(pair, other_camera=camera.differs_from(raw.serials))
+        pair = replace(pair, other_camera=camera.differs_from(raw.serials), has_flash=raw.has_flash)
         settings = self._get_settings(tag_size_mm)
         return self._pipeline.analyze(
             camera.rectify(pair), camera.calibration, expectation, settings
@@ -160,7 +163,7 @@ class CaptureAnalyzer:
     def load_left(self, saved: SavedCapture) -> ImageU8:
         """Load the rectified left image of a saved pair."""
         pair = demosaic_pair(read_capture(saved).decode_pair(decode_stored))
-        return self._get_camera(saved.calibration, pair.size_px).rectify_left(pair.left)
+        return self._get_camera(saved.calibration, pair.size_px).rectify_left(pair)
 
     def _get_settings(self, tag_size_mm: float | None) -> Settings:
         """Return the analysis settings, with the tag size replaced unless it is None."""
@@ -181,9 +184,3 @@ class CaptureAnalyzer:
                 "Calibrate the camera with `fieldcam calibrate`.",
             )
         return self._camera
-
-
-def decode_stored(content: bytes, name: str) -> ImageU8:
-    """Decode a stored raw or imported image to (H, W) or (H, W, 3)."""
-    decode = decode_raw if name.endswith(RAW_SUFFIXES) else decode_image
-    return decode(content, name)

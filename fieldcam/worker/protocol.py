@@ -16,7 +16,13 @@ import msgspec
 from fieldcam import errors
 from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
-from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture, TagPose
+from fieldcam.types import (
+    AnalysisResult,
+    Expectation,
+    Fruitlet,
+    SavedCapture,
+    WorkingRange,
+)
 from fieldcam.types.serialization import (
     EncodedResult,
     TagSchema,
@@ -24,7 +30,7 @@ from fieldcam.types.serialization import (
     dump_result,
     parse_result,
 )
-from fieldcam.types.state import WorkerConfig
+from fieldcam.types.state import PreviewTags, WorkerConfig
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,11 +79,9 @@ class Ping:
 
 
 Request = WarmUp | Analyze | MeasurePoint | FindTags | Ping
-Tags = tuple[TagPose, ...]
-"""The tags of a preview, in its own pixels."""
-Answer = AnalysisResult | Tags | FieldcamError | None
+Answer = AnalysisResult | PreviewTags | FieldcamError | None
 """The outcomes of `Analyze`, of `FindTags`, of a failed request, and of `WarmUp` or `Ping`."""
-Reply = EncodedResult | Tags | FieldcamError | None
+Reply = EncodedResult | PreviewTags | FieldcamError | None
 """An answer as the app receives it."""
 
 
@@ -95,6 +99,7 @@ class _ResultReply(_Reply, tag="result", frozen=True):
 
 class _TagsReply(_Reply, tag="tags", frozen=True):
     tags: tuple[TagSchema, ...]
+    working_range: WorkingRange | None
 
 
 class _ErrorReply(_Reply, tag="error", frozen=True):
@@ -119,7 +124,9 @@ def encode_reply(answer: Answer) -> bytes:
                 type(answer).__name__, _to_valid_utf8(message), _to_valid_utf8(hint)
             )
         case _:
-            reply = _TagsReply(tuple(TagSchema.from_value(tag) for tag in answer))
+            reply = _TagsReply(
+                tuple(TagSchema.from_value(tag) for tag in answer.tags), answer.working_range
+            )
     return dump_json(reply).encode("ascii")
 
 
@@ -129,8 +136,8 @@ def decode_reply(document: bytes) -> Reply:
         match _decode(document):
             case _ResultReply(result):
                 return parse_result(bytes(result).decode())
-            case _TagsReply(tags):
-                return tuple(tag.to_value() for tag in tags)
+            case _TagsReply(tags, working_range):
+                return PreviewTags(tuple(tag.to_value() for tag in tags), working_range)
             case _ErrorReply(name, message, hint):
                 return _error_class(name)(message, hint)
             case _:
@@ -166,7 +173,7 @@ class Backend(Protocol):
     ) -> Fruitlet | None:
         """Measure the fruit at a point of an analyzed capture, or return None if there is none."""
 
-    def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> Tags:
+    def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> PreviewTags:
         """Detect the tags in a preview image."""
 
 

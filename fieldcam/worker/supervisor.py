@@ -25,7 +25,13 @@ from fieldcam._util.subprocesses import (
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
+from fieldcam.types.state import (
+    AnalysisState,
+    AnalysisStatus,
+    PreviewTags,
+    WorkerConfig,
+    WorkerLimits,
+)
 from fieldcam.worker.protocol import (
     Analyze,
     FindTags,
@@ -33,14 +39,13 @@ from fieldcam.worker.protocol import (
     Ping,
     Reply,
     Request,
-    Tags,
     WarmUp,
     decode_reply,
 )
 
 Listener = Callable[[AnalysisStatus], None]
 Asked = TypeVar("Asked", Analyze | MeasurePoint, FindTags)
-Outcome = TypeVar("Outcome", EncodedResult, Tags)
+Outcome = TypeVar("Outcome", EncodedResult, PreviewTags)
 WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
 PHOTO_SAVED_HINT = "The photo is saved."
@@ -73,7 +78,7 @@ class Job(Generic[Asked, Outcome]):
 
 
 PairJob = Job[Analyze | MeasurePoint, EncodedResult]
-PreviewJob = Job[FindTags, Tags]
+PreviewJob = Job[FindTags, PreviewTags]
 
 
 class WorkQueue:
@@ -347,7 +352,7 @@ class Supervisor:
 
     def find_tags(
         self, image: Path, downsample: int, calibration: Path | None = None
-    ) -> Future[Tags]:
+    ) -> Future[PreviewTags]:
         """Return a future for a preview's tags in its own pixels. A newer preview cancels it."""
         preview = PreviewJob(FindTags(image, downsample, calibration))
         self._queue.submit_preview(preview)

@@ -7,8 +7,8 @@ from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
+from fieldcam.types.state import PreviewTags
 from fieldcam.worker.main import serve
-from fieldcam.worker.protocol import Tags
 
 QUICK = (*PYTHON, "-m", "benchmarks.quick")
 
@@ -25,8 +25,8 @@ class Quick:
     def measure_point(self, *_: object) -> None:
         return None
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Tags:
-        return ()
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:
+        return PreviewTags((), None)
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ def camera_of(head: Rig) -> RawStereo:
 def write(folder: Path, seed: int) -> StereoRig:
     camera = camera_of(random_rig(np.random.default_rng(seed)))
     rig = compute_rectified_rig(camera)
-    for name, content in format_calibration_files(camera, rig).items():
+    for name, content in format_calibration_files(rig).items():
         (folder / name).write_bytes(content)
     return rig
 
@@ -67,7 +67,7 @@ def test_serial_numbers_round_trip(
 ) -> None:
     camera = camera_of(random_rig(np.random.default_rng(1)))
     path = tmp_path_factory.mktemp("calibration") / "calibration.yml"
-    files = format_calibration_files(camera, compute_rectified_rig(camera), (left, right))
+    files = format_calibration_files(compute_rectified_rig(camera), (left, right))
     path.write_bytes(files["calibration.yml"])
     assert open_documents(path)[WHOLE].serials() == (left, right)
     assert isinstance(load_camera(path), StereoRig)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.camera.discovery import RigFinder
+from fieldcam.camera.discovery import CameraFinder
 
 RATE_HZ = 30
 DEADLINE_S = 2.0
@@ -19,7 +19,7 @@ DEADLINE_S = 2.0
 def main(data: Path, seconds: float) -> None:
     """Capture individually triggered pairs at RATE_HZ."""
     took_ms = []
-    with RigFinder(data).open() as head:
+    with CameraFinder(data).open_rig() as head:
         exposure_ms = 0.3
         head.capture(DEADLINE_S)
         started_s = time.monotonic()

@@ -126,7 +126,7 @@ def test_corrupt_pair_is_reported_and_the_next_is_intact(
             assert_pair(head.capture(DEADLINE_S))
     if gone:
         bench.emulated.plug()
-        with bench.finder.open() as head:
+        with bench.finder.open_rig() as head:
             assert_pair(head.capture(DEADLINE_S))
     assert bench.backend.open_handles == 0
 
@@ -250,11 +250,11 @@ def test_replugged_rig_is_found_by_serial_and_reconfigured(bench: Bench) -> None
         with pytest.raises(CameraUnpluggedError):
             head.capture(DEADLINE_S)
     with pytest.raises(CameraUnpluggedError, match="No camera is plugged in"):
-        bench.finder.open()
+        bench.finder.open_rig()
     # Use the reverse order, so that the ports change.
     for camera in reversed(bench.cameras):
         bench.bus.plug(camera)
-    with bench.finder.open() as head:
+    with bench.finder.open_rig() as head:
         assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
         assert head.notes == ()
         assert_pair(head.capture(DEADLINE_S))
@@ -266,7 +266,7 @@ def test_missing_camera_is_named(bench: Bench) -> None:
         pass
     bench.bus.unplug(bench.cameras[1])
     with pytest.raises(CameraUnpluggedError, match=f"right camera {RIGHT_SERIAL}"):
-        bench.finder.open()
+        bench.finder.open_rig()
 
 
 def test_unresponsive_camera_is_released_quickly_and_recovers(
@@ -286,15 +286,15 @@ def test_unresponsive_camera_is_released_quickly_and_recovers(
     assert 0 < max(each.commands for each in bench.cameras) <= ATTEMPTS + 1
     for camera in bench.cameras:
         camera.faults.disarm(Fault.NO_ACK)
-    with finder.open() as head:
+    with finder.open_rig() as head:
         assert_pair(head.capture(DEADLINE_S))
 
 
 def test_stream_left_running_by_a_crash_is_stopped(bench: Bench) -> None:
-    crashed = bench.finder.open()
+    crashed = bench.finder.open_rig()
     crashed.capture(DEADLINE_S)
     # Simulate a process that exited and lost its handles without stopping anything.
-    with bench.finder.open() as head:
+    with bench.finder.open_rig() as head:
         assert_pair(head.capture(DEADLINE_S))
     crashed.close()
 
@@ -308,8 +308,8 @@ def test_camera_in_use_is_reported(
     bench.arm(fault)
     if leaf is not None:
         with pytest.raises(leaf):
-            bench.finder.open()
-    with bench.finder.open() as head:
+            bench.finder.open_rig()
+    with bench.finder.open_rig() as head:
         assert_pair(head.capture(DEADLINE_S))
     assert bench.backend.open_handles == 0
 
@@ -319,7 +319,7 @@ def test_permission_error_shows_the_udev_rule(bench: Bench) -> None:
     for camera in bench.cameras:
         bench.bus.plug(camera, permitted=False)
     with pytest.raises(CameraPermissionError) as caught:
-        bench.finder.open()
+        bench.finder.open_rig()
     assert "ef0500" in caught.value.hint
 
 
@@ -342,7 +342,7 @@ def test_missing_features_are_reported_and_capture_works(bench: Bench) -> None:
 def test_unsupported_trigger_is_an_error(bench: Bench) -> None:
     bench.write(QUICK + 'trigger = "Line9"\n')
     with pytest.raises(DeviceError, match="TriggerSource"):
-        bench.finder.open()
+        bench.finder.open_rig()
     assert bench.backend.open_handles == 0
 
 
@@ -365,7 +365,7 @@ def test_two_device_layout_on_a_single_device_is_reported(tmp_path: Path) -> Non
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
     bench.write('layout = "two-devices"\n')
     with pytest.raises(CameraUnpluggedError, match="Only one of the rig's two cameras") as caught:
-        bench.finder.open()
+        bench.finder.open_rig()
     assert "side-by-side" in caught.value.hint and "`layout`" in caught.value.hint
 
 
@@ -381,7 +381,7 @@ def test_timeout_from_a_wrong_layout_names_the_setting(tmp_path: Path) -> None:
 def test_single_camera_is_not_a_rig(bench: Bench) -> None:
     bench.bus.unplug(bench.cameras[1])
     with pytest.raises(UnsupportedCameraError, match="Only one camera"):
-        bench.finder.open()
+        bench.finder.open_rig()
     assert bench.backend.open_handles == 0
 
 
@@ -472,13 +472,13 @@ def test_flash_is_off_during_preview(bench: Bench) -> None:
 def test_invalid_settings_are_rejected_before_opening(bench: Bench) -> None:
     bench.write("exposure = 3\n")
     with pytest.raises(CameraSettingsError, match="exposure_us"):
-        bench.finder.open()
+        bench.finder.open_rig()
 
 
 def test_leader_with_an_invalid_image_is_rejected(bench: Bench) -> None:
     bench.write('leader = "EMU-OTHER"\n')
     with pytest.raises(CameraSettingsError, match="not one of this rig's cameras"):
-        bench.finder.open()
+        bench.finder.open_rig()
     assert bench.backend.open_handles == 0
 
 

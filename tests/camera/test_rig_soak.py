@@ -48,7 +48,7 @@ def one_cycle(bench: Bench, rng: random.Random) -> int:
     pulled.start()
     ends_s = time.monotonic() + PATIENCE_S
     try:
-        with bench.finder.open() as head:
+        with bench.finder.open_rig() as head:
             head.watch_shutter(lambda: None)
             while True:
                 head.capture(2.0)

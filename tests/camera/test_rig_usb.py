@@ -24,14 +24,14 @@ SCRIPT = f"""
 import sys, time
 from pathlib import Path
 import numpy as np
-from fieldcam.camera.discovery import RigFinder
+from fieldcam.camera.discovery import CameraFinder
 from fieldcam.errors import DeviceError
 
-finder = RigFinder(Path(sys.argv[1]))
+finder = CameraFinder(Path(sys.argv[1]))
 head = None
 for _ in sys.stdin:
     try:
-        head = head or finder.open()
+        head = head or finder.open_rig()
         pair = head.capture(2.0)
         paired = np.array_equal(pair.left[:, {DISPARITY}:], pair.right[:, :-{DISPARITY}])
         print("pair", paired, head.preview(2.0) is not None)

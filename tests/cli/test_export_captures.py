@@ -34,19 +34,19 @@ def read_rows(path: Path, **wanted: str) -> list[dict[str, str]]:
 def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> None:
     out = tmp_path / "all.csv"
     assert run(capsys, "export", "csv", out, "--data", field)[0] == ExitCode.OK
-    first = {row["fruitlet"]: row for row in read_rows(out, cluster="11", view="1")}
-    assert [first["A"][name] for name in ("fruit", "diameter_mm", "calipers_mm", "marks")] == [
+    first = {row["detection"]: row for row in read_rows(out, cluster="11", view="1")}
+    assert [first["0"][name] for name in ("fruit", "diameter_mm", "calipers_mm", "marks")] == [
         "fl3", "9.0", "9.2", "king",
     ]  # fmt: skip
-    assert first["B"]["marks"] == "not_a_fruitlet"
-    assert (first["C"]["diameter_mm"], first["C"]["measured_by"]) == ("", "")
+    assert first["1"]["marks"] == "not_a_fruitlet"
+    assert (first["2"]["diameter_mm"], first["2"]["measured_by"]) == ("", "")
     assert first[""]["marks"] == "added_by_hand" and first[""]["measured_by"] == "calipers"
     assert {row["notes"] for row in first.values()} == {"'=windy"}
     hidden = read_rows(out, cluster="11", marks="hidden")
     assert len(hidden) == 2 and {row["capture"] for row in hidden} == {""}
     assert {row["tree"] for row in hidden} == {"tree 1"}
     moved = read_rows(out, cluster="12", in_target="True")
-    assert [(row["fruitlet"], row["corrected"]) for row in moved] == [("A", "target")]
+    assert [(row["detection"], row["corrected"]) for row in moved] == [("3", "target")]
     (unread,) = read_rows(out, cluster="21")
     assert (unread["verdict"], unread["decision"], unread["fruitlet"]) == ("", "", "")
 
@@ -64,7 +64,7 @@ def test_pycocotools_reads_export(capsys: Capture, field: Path, tmp_path: Path) 
     assert image[7, 40, ::-1].tolist()[:2] == [WINDOW.x0 + 40, WINDOW.y0 + 7]
     kept = data.loadAnns(data.getAnnIds(first["id"]))
     # Fruitlet 1 was marked as a false positive.
-    assert [each["attributes"]["fruitlet"] for each in kept] == ["A", "C", "D"]
+    assert [each["attributes"]["fruitlet"] for each in kept] == [3, None, None]
     assert kept[0]["attributes"]["fruit"] == "fl3" and first["attributes"]["without_mask"] == 1
     disc = disc_mask(TARGET[0][0] - WINDOW.x0, TARGET[0][1] - WINDOW.y0, 18)
     shown = np.asarray(data.annToMask(kept[0]), np.bool_)
@@ -80,7 +80,7 @@ def test_point_clouds_label_fruitlets_and_target(
     assert run(capsys, "export", "ply", out, "--data", field)[0] == ExitCode.OK
     first, second = sorted(out.iterdir(), key=lambda path: path.name.split("_")[1])
     heading, _, points = first.read_bytes().partition(b"end_header\n")
-    assert b"comment fruitlet 0 is A ('fl3'): 9.00 mm, target" in heading
+    assert b"comment fruitlet 0 is number 3 ('fl3'): 9.00 mm, target" in heading
     vertices = np.frombuffer(points, VERTEX)
     assert f"element vertex {len(vertices)}\n".encode() in heading
     assert len(vertices) == pytest.approx((WINDOW.height - 10) * WINDOW.width, rel=0.05)

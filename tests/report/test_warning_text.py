@@ -61,6 +61,7 @@ EXAMPLES: list[tuple[warnings.ForecastWarning, str]] = [
         "--blank unmeasured the predicted fruit set is 58% instead of 31%",
     ),
     (warnings.SuspectedTypo(TYPO, "gala.csv, line 3"), "gala.csv, line 3: 2.8 mm looks like"),
+    (warnings.MixedInstruments(3), "3 clusters"),
     (warnings.SuspectTree("4"), "of tree 4 grew"),
     (warnings.OddTrunk(1280, 140), "128.0 cm, but the median is 14.0 cm"),
     (warnings.OddBloom(700, 80), "700 flower clusters, but the median is 80"),

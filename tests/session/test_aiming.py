@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from support.factories.cues import tag
+from support.factories.cues import seen, tag
 from support.walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import Preview
@@ -189,6 +189,7 @@ def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: P
         "place_mm": [0.0, 50.0, 440.0],
         "read": [11],
         "range_mm": 440.0,
+        "working_range_mm": [300.0, 600.0],
         "zone": "good",
         "moved_mm": 0.0,
         "still": True,
@@ -232,7 +233,7 @@ def test_busy_worker_does_not_block_preview(aimed: AimingSession) -> None:
     for _ in range(3):
         aimed.aiming.show(PREVIEW)
     assert [told.cue.problem for told in aimed.told] == ["The analysis is busy."] * 2
-    aimed.analysis.glances[0].set_result((tag(11),))
+    aimed.analysis.glances[0].set_result(seen(tag(11)))
     assert aimed.told[-1].cue.visible_tags == (11,)
     assert len(aimed.analysis.looked) == 1
 
@@ -263,6 +264,6 @@ def test_unwritable_folder_keeps_preview(tmp_path: Path) -> None:
 def test_late_preview_leaves_no_files(aimed: AimingSession, tmp_path: Path) -> None:
     aimed.aiming.show(PREVIEW)
     aimed.aiming.stop()
-    aimed.analysis.glances[0].set_result((tag(11),))
+    aimed.analysis.glances[0].set_result(seen(tag(11)))
     assert not list((tmp_path / "run").iterdir())
     assert not aimed.told

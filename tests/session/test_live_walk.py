@@ -8,7 +8,7 @@ import pytest
 from support.factories.results import encoded
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
-from fieldcam.camera.interface import FlashStereoDevice
+from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -652,7 +652,7 @@ def test_camera_lost_while_opening_is_closed(
 ) -> None:
     opened = walk.camera.open
 
-    def open_and_lose() -> FlashStereoDevice:
+    def open_and_lose() -> StereoCamera:
         camera = opened()
         walk.camera.plugged = False
         return camera

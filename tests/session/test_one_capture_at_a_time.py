@@ -10,7 +10,7 @@ import pytest
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
-from fieldcam.camera.interface import FlashStereoDevice
+from fieldcam.camera.interface import StereoCamera
 from fieldcam.store.queries.blocks import get_tree_by_tag
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.rows.orchard import Block
@@ -65,7 +65,7 @@ class SlowOpeningCamera(ScriptedCamera):
         super().__init__()
         self.asked, self.go_on = threading.Event(), threading.Event()
 
-    def open(self) -> FlashStereoDevice:
+    def open(self) -> StereoCamera:
         self.asked.set()
         assert self.go_on.wait(60)
         return super().open()

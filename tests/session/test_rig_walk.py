@@ -36,7 +36,7 @@ class RigWalk:
         self.live = LiveWalk(
             store,
             made.visit(),
-            bench.finder.open,
+            bench.finder.open_rig,
             lambda changed: self.analysis,
             self.heard,
             calibration=self.calibration,

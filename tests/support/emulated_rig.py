@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from fieldcam.camera.discovery import RigFinder
+from fieldcam.camera.discovery import CameraFinder
 from fieldcam.camera.rig.device import UsbStereoRig
 from fieldcam.camera.rig.opening import Usb
 from fieldcam.camera.usb3vision.devices import list_cameras, open_attached
@@ -42,7 +42,7 @@ class Bench:
         self.backend = EmulatedBackend(self.bus)
         backend = self.backend
         self.usb = Usb(partial(list_cameras, backend), partial(open_attached, backend=backend))
-        self.finder = RigFinder(folder, self.usb)
+        self.finder = CameraFinder(folder, self.usb)
         self.write(QUICK)
 
     @property
@@ -60,5 +60,5 @@ class Bench:
     @contextmanager
     def opened(self, settings: str = QUICK) -> Iterator[UsbStereoRig]:
         self.write(settings)
-        with self.finder.open() as head:
+        with self.finder.open_rig() as head:
             yield head

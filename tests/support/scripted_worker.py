@@ -12,9 +12,9 @@ from threading import Event, Timer
 import numpy as np
 
 from fieldcam.errors import ImageReadError, ModelError
-from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture, TagPose
+from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture
 from fieldcam.types.serialization import dump_result
-from fieldcam.types.state import WorkerConfig
+from fieldcam.types.state import PreviewTags, WorkerConfig
 from fieldcam.worker.main import serve
 from support.factories.results import TAG, made_fruitlet, make_analysis_result
 
@@ -116,10 +116,10 @@ class Scripted:
         DEEDS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, point_px)
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> tuple[TagPose, ...]:
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:
         """Does what the file's first word says and then sees one tag, whose id is `shrunk`."""
         DEEDS[image.stem.partition(" ")[0]]()
-        return (replace(TAG, id=shrunk),)
+        return PreviewTags((replace(TAG, id=shrunk),), None)
 
 
 def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from support.factories.cues import good_cue, tag
+from support.factories.cues import RANGE, good_cue, tag
 from support.factories.states import AIM, ROUTE, shown_with, verdict
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 
@@ -24,7 +24,7 @@ from fieldcam.tui.text.aim import (
 )
 from fieldcam.tui.text.glyphs import render_large, render_shape
 from fieldcam.tui.widgets.indicators import GAP
-from fieldcam.types import FARTHEST_MM, NEAREST_MM, ClusterState, ImageU8, SavedCapture, Status
+from fieldcam.types import ClusterState, ImageU8, SavedCapture, Status
 from fieldcam.types.commands import Shoot, SkipCluster, Step, UndoLast
 from fieldcam.types.events import CameraFailed, CameraReady, Previewed, Saved, StorageFailed
 from fieldcam.types.state import CameraState, Cue, WalkState
@@ -129,15 +129,16 @@ def test_camera_and_walk_states_take_priority(sentence: str) -> None:
 
 @pytest.mark.parametrize("width", [20, 44, 70])
 def test_bar_shows_working_range_and_optimum(width: int) -> None:
-    mark, bar = format_range_bar(438.0, width)
+    mark, bar = format_range_bar(good_cue(DUE, 438.0), width)
     assert len(bar) == width
     assert bar[mark.index("▼")] == BEST
     places = {
-        range_mm: format_range_bar(range_mm, width)[0].index("▼") for range_mm in (100, 330, 900)
+        range_mm: format_range_bar(good_cue(DUE, range_mm), width)[0].index("▼")
+        for range_mm in (100, 330, 900)
     }
     assert [bar[place] for place in places.values()] == [OUTSIDE, WORKING, OUTSIDE]
-    assert format_range_bar(None, width) == ("", bar)
-    assert NEAREST_MM < 330 < FARTHEST_MM
+    assert format_range_bar(Cue(DUE, working_range=RANGE), width) == ("", bar)
+    assert 330 in RANGE
 
 
 def test_previews_run_only_while_screen_is_on_top() -> None:

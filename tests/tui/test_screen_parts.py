@@ -31,7 +31,16 @@ from fieldcam.tui.widgets.sketch import (
     render_capture,
     to_preview_rgb,
 )
-from fieldcam.types import FruitletRef, PixelFormat, Reason, ReasonCode, Region, Status, Verdict
+from fieldcam.types import (
+    FruitletRef,
+    PixelFormat,
+    Reason,
+    ReasonCode,
+    Region,
+    Status,
+    StereoPair,
+    Verdict,
+)
 from fieldcam.types.images import BAYER_CELLS, to_bayer
 
 MIN_CONTRAST = 7.0
@@ -190,13 +199,15 @@ def test_any_region_of_a_bayer_image_keeps_its_colors(
 
 
 def test_photo_is_rectified_like_the_image_that_was_analyzed(tmp_path: Path) -> None:
-    calibration = Path(__file__).parents[1] / "samples" / "zed.conf"
+    calibration = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"
     rows, columns = np.mgrid[0:376, 0:672]
     raw = np.stack([rows // 2, columns // 3, rows * 0], axis=2).astype(np.uint8)
     shown = shown_with(tmp_path, pixel_format=PixelFormat.RGB8)
     shown.left.write_bytes(encode_raw(raw))
     region = Region(20, 20, 120, 100)
-    expected = load_calibrated_camera(calibration, (672, 376)).rectify_left(raw)[region.slices]
+    expected = load_calibrated_camera(calibration, (672, 376)).rectify_left(StereoPair(raw, raw))[
+        region.slices
+    ]
     found = load_rectified_region(replace(shown, calibration=calibration), region)
     assert np.abs(found.astype(int) - expected).max() <= 1
     assert np.abs(found.astype(int) - raw[region.slices]).max() > 3

@@ -13,7 +13,7 @@ from fieldcam._util.subprocesses import FrameDecoder, ProtocolError, Wakeup, enc
 from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.types import Calibration, Expectation
-from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig
+from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewTags, WorkerConfig
 from fieldcam.vision.tags import detect_tags
 from fieldcam.worker.analyzer import VisionBackend
 from fieldcam.worker.protocol import FindTags, decode_reply, encode_reply
@@ -31,7 +31,7 @@ def test_preview_is_analyzed_before_queued_captures(watch: Watch, gate: Path) ->
     glance.add_done_callback(lambda _: order.append("preview"))
     gate.write_bytes(b"go")
     future.result(LONG_S)
-    assert [tag.id for tag in glance.result(LONG_S)] == [7]
+    assert [tag.id for tag in glance.result(LONG_S).tags] == [7]
     assert order == ["preview", "pair"]
 
 
@@ -93,7 +93,7 @@ def preview(tmp_path: Path) -> Path:
 
 
 def test_downscaled_preview_gives_the_true_range(preview: Path) -> None:
-    (tag,) = VisionBackend(WorkerConfig(CAMERA)).find_tags(preview, 3)
+    (tag,) = VisionBackend(WorkerConfig(CAMERA)).find_tags(preview, 3).tags
     assert tag.id == 17
     assert tag.range_mm == pytest.approx(RANGE_MM, rel=0.02)
     assert tag.translation_mm is not None
@@ -107,7 +107,7 @@ def test_calibration_can_come_from_a_file(preview: Path, tmp_path: Path) -> None
         "P: [760.0, 0, 320.0, -45.6, 0, 760.0, 240.0, 0, 0, 0, 1, 0]\n"
     )
     work = VisionBackend(WorkerConfig(path))
-    (tag,) = work.find_tags(preview, 3)
+    (tag,) = work.find_tags(preview, 3).tags
     assert tag.range_mm == pytest.approx(RANGE_MM, rel=0.02)
 
 
@@ -119,12 +119,12 @@ def test_preview_calibration_takes_precedence(preview: Path, tmp_path: Path) -> 
         "P: [1520.0, 0, 320.0, -91.2, 0, 1520.0, 240.0, 0, 0, 0, 1, 0]\n"
     )
     for camera in (None, CAMERA):
-        (tag,) = VisionBackend(WorkerConfig(camera)).find_tags(preview, 3, path)
+        (tag,) = VisionBackend(WorkerConfig(camera)).find_tags(preview, 3, path).tags
         assert tag.range_mm == pytest.approx(2 * RANGE_MM, rel=0.02)
 
 
 def test_tag_is_detected_without_calibration(preview: Path) -> None:
-    (tag,) = VisionBackend(WorkerConfig(None)).find_tags(preview, 3)
+    (tag,) = VisionBackend(WorkerConfig(None)).find_tags(preview, 3).tags
     assert (tag.id, tag.range_mm) == (17, None)
 
 
@@ -136,9 +136,10 @@ def test_missing_preview_is_reported(tmp_path: Path) -> None:
 @pytest.mark.parametrize("camera", [CAMERA, None])
 def test_tags_round_trip(camera: Calibration | None) -> None:
     corners = IMAGE_CORNERS * 20 + 60
-    tags = detect_tags(draw_tag(corners, (120, 120)), camera)
+    found = detect_tags(draw_tag(corners, (120, 120)), camera)
+    tags = PreviewTags(found, None if camera is None else camera.working_range)
     (document,) = FrameDecoder().feed(encode_frame(encode_reply(tags)))
-    assert tags and decode_reply(document) == tags
+    assert found and decode_reply(document) == tags
 
 
 @pytest.mark.parametrize("tags", [None, 1, [1], [{}], [{"id": 1, "center_px": [1]}]])

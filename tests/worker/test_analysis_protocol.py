@@ -25,7 +25,7 @@ from fieldcam._util.subprocesses import (
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
 from fieldcam.types.serialization import EncodedResult, dump_result
-from fieldcam.types.state import WorkerConfig
+from fieldcam.types.state import PreviewTags, WorkerConfig
 from fieldcam.worker.protocol import (
     Analyze,
     FindTags,
@@ -126,7 +126,7 @@ def test_nan_is_rejected() -> None:
     nan = float("nan")
     for answer in (
         make_analysis_result([made_fruitlet(0, (100.0, 100.0), nan)]),
-        (replace(TAG, decision_margin=nan),),
+        PreviewTags((replace(TAG, decision_margin=nan),), None),
     ):
         with pytest.raises(ValueError):
             encode_reply(answer)

@@ -32,6 +32,11 @@ MM_PER_UNIT = {
     "millimeters": 1.0,
 }
 
+SUPPORTED_FORMATS = (
+    "fieldcam reads ROS CameraInfo, OpenCV YAML, Kalibr camchains, ZED SN*.conf and depthai JSON."
+)
+SWAPPED = "swapped"
+"""The optional key of a camera that delivers its right view first."""
 SERIALS = ("left_serial", "right_serial")
 """The optional keys that identify the calibrated cameras."""
 

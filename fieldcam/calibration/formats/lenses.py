@@ -129,8 +129,8 @@ def convert_kalibr(document: CalibrationDocument) -> CalibrationDocument:
     entries: dict[str, object] = {
         "units": "m",
         "image_size": left.entry("resolution"),
-        "R": _to_strings(pose[:3, :3]),
-        "T": _to_strings(pose[:3, 3]),
+        "R": to_strings(pose[:3, :3]),
+        "T": to_strings(pose[:3, 3]),
     }
     for number, camera in zip("12", (left, right), strict=True):
         check_lens(camera, camera.numbers("distortion_coeffs"))
@@ -141,6 +141,6 @@ def convert_kalibr(document: CalibrationDocument) -> CalibrationDocument:
     return CalibrationDocument(document.path, entries)
 
 
-def _to_strings(values: Array) -> list[str]:
+def to_strings(values: Array) -> list[str]:
     """Flatten an array to number strings, the form in which parsed YAML holds numbers."""
     return [repr(float(value)) for value in values.ravel()]

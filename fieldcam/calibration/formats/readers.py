@@ -5,13 +5,18 @@ the region of interest (`roi`).
 """
 
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
 
-from fieldcam.calibration.formats.document import Array, CalibrationDocument
-from fieldcam.calibration.formats.lenses import read_lens
+from fieldcam.calibration.formats.document import (
+    SUPPORTED_FORMATS,
+    SWAPPED,
+    Array,
+    CalibrationDocument,
+)
+from fieldcam.calibration.formats.lenses import NOT_SET, read_lens
 from fieldcam.calibration.formats.sources import (
     EXTRINSICS,
     INTRINSICS,
@@ -151,7 +156,7 @@ def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibr
             f"{path} is a folder, not a calibration file.",
             "Use the right camera's file, or add --rectify if the images are not rectified.",
         )
-    documents = open_documents(path)
+    documents = open_documents(path, size_px)
     document = _select_right_document(path, documents)
     if not document.has(*PROJECTION):
         raise _make_no_projection_error(document)
@@ -177,7 +182,7 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
 
     `size_px` is the (width, height) to use if the file lacks it, as OpenCV's files do.
     """
-    documents = open_documents(path)
+    documents = open_documents(path, size_px)
     if INTRINSICS in documents and EXTRINSICS in documents:
         lenses, pose = documents[INTRINSICS], documents[EXTRINSICS]
         return _opencv_rig(
@@ -198,7 +203,7 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
 
 def load_camera(path: Path, size_px: tuple[int, int] | None = None) -> Calibration | StereoRig:
     """Load either a rectified calibration or a stereo rig, whichever the path describes."""
-    documents = open_documents(path)
+    documents = open_documents(path, size_px)
     is_single = len(documents) == 1 and not any(map(_is_opencv_rig, documents.values()))
     load = load_rectified if is_single and not path.is_dir() else load_stereo_rig
     return load(path, size_px)
@@ -255,9 +260,10 @@ def _make_no_projection_error(document: CalibrationDocument) -> CalibrationError
     if _is_single_lens(document):
         return document.make_error(
             "describes a single lens, without the position of the other camera.",
-            "Calibrate both cameras together with `fieldcam calibrate` and photos of a board.",
+            "Calibrate both cameras together with `fieldcam calibrate` and photos of a board."
+            f" {SUPPORTED_FORMATS}",
         )
-    return document.make_error("has no entry P or projection_matrix.")
+    return document.make_error("has no entry P or projection_matrix.", SUPPORTED_FORMATS)
 
 
 def _reject_unknown_keys(document: CalibrationDocument) -> None:
@@ -343,7 +349,8 @@ def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) 
         _reject_unknown_keys(document)
         raise document.make_error(
             "does not describe both unrectified cameras.",
-            "Use a file with M1, D1, M2, D2, R and T, or a folder with both cameras' files.",
+            f"Use a file with M1, D1, M2, D2, R and T, or a folder with both cameras' files."
+            f" {SUPPORTED_FORMATS}",
         )
     size = _require_size(document, size_px)
     left, right = (_opencv_lens(document, side) for side in "12")
@@ -355,7 +362,8 @@ def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) 
     else:
         rotations, projections = _compute_rectification(document, left, right, translation, size)
     rig_lenses = RigLens(*left, rotations[0]), RigLens(*right, rotations[1])
-    return assemble_rig(document, *rig_lenses, projections, size)
+    rig = assemble_rig(document, *rig_lenses, projections, size)
+    return replace(rig, is_swapped=document.text(SWAPPED).lower() not in NOT_SET)
 
 
 def _opencv_lens(document: CalibrationDocument, side: str) -> tuple[Array, Array]:

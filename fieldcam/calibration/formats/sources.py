@@ -1,7 +1,8 @@
 """Parsing of calibration files into documents, keyed by the camera they describe.
 
 The format is detected from the content: CameraInfo as printed or saved by ROS 1 and ROS 2, OpenCV's
-YAML or JSON, `ost.txt`, a Kalibr camchain, or a camera_calibration tarball.
+YAML or JSON, `ost.txt`, a Kalibr camchain, a camera_calibration tarball, or the factory
+calibration of a ZED or OAK camera.
 
 YAML is assembled from parser events into plain strings, lists and mappings. Size and depth are
 checked along the way, so an alias bomb is rejected before it is built and a file cannot run code.
@@ -23,7 +24,8 @@ from fieldcam._util.limits import (
     make_size_error,
     open_untrusted,
 )
-from fieldcam.calibration.formats.document import CalibrationDocument
+from fieldcam.calibration.formats.document import SUPPORTED_FORMATS, CalibrationDocument
+from fieldcam.calibration.formats.factory import ZED_SECTION, convert_factory, parse_zed
 from fieldcam.calibration.formats.lenses import convert_kalibr, is_kalibr
 from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES, read_tarball
 from fieldcam.errors import CalibrationError
@@ -62,7 +64,6 @@ UNSUPPORTED_FORMATS: tuple[tuple[bytes | tuple[bytes, ...], str, str], ...] = (
     (b"\x93NUMPY", "a NumPy array", AS_OPENCV),
     ((b"\x80\x02", b"\x80\x03", b"\x80\x04"), "a Python pickle", AS_OPENCV),
     ((b"\x89PNG", b"\xff\xd8"), "an image", "Use the calibration of the camera that took it."),
-    (b"[LEFT_CAM", "a ZED camera settings file", AS_OPENCV),
 )
 """The magic bytes of unsupported formats, each with a description and a hint."""
 Documents = Mapping[str, CalibrationDocument]
@@ -255,14 +256,17 @@ PAIRS = ({INTRINSICS, EXTRINSICS}, {LEFT, RIGHT})
 """The sets of documents that together describe a stereo camera."""
 
 
-def open_documents(path: Path) -> Documents:
-    """Parse a calibration file, tarball or folder, or raise CalibrationError."""
+def open_documents(path: Path, size_px: tuple[int, int] | None = None) -> Documents:
+    """Parse a calibration file, tarball or folder, or raise CalibrationError.
+
+    A factory calibration is read for images of `size_px`, by default its full resolution.
+    """
     if path.is_dir():
         return _parse_files(path, _read_folder(path))
     content = _read_prefix(path)
     if content.startswith(TAR_STARTS) or content[TAR_MAGIC_AT:].startswith(b"ustar"):
         return _parse_files(path, read_tarball(path).items())
-    return _parse_file(path, content)
+    return _parse_file(path, content, size_px)
 
 
 def read_serials(path: Path) -> tuple[str, str] | None:
@@ -313,14 +317,19 @@ def _parse_files(path: Path, texts: Iterable[tuple[str, bytes]]) -> Documents:
     return found
 
 
-def _parse_file(path: Path, content: bytes) -> Documents:
+def _parse_file(path: Path, content: bytes, size_px: tuple[int, int] | None = None) -> Documents:
     """Parse one calibration file's bytes into documents keyed by side or `WHOLE`."""
     if len(content) > CALIBRATION.max_bytes:
         raise make_size_error(str(path), CALIBRATION)
     for start, what, hint in UNSUPPORTED_FORMATS:
         if content.lstrip().startswith(start):
-            raise CalibrationError(f"{path} is {what}, not a supported calibration file.", hint)
+            raise CalibrationError(
+                f"{path} is {what}, not a supported calibration file.",
+                f"{SUPPORTED_FORMATS} {hint}",
+            )
     text = _decode_text(content)
+    if ZED_SECTION.search(text):
+        return {WHOLE: convert_factory(parse_zed(path, text), size_px)}
     if is_ost(text):
         return _key_by_side(path, parse_ost(text))
     if text.startswith("%YAML"):  # OpenCV's `%YAML:1.0` is not valid YAML.
@@ -328,10 +337,11 @@ def _parse_file(path: Path, content: bytes) -> Documents:
     try:
         mappings = parse_yaml_mappings(text)
     except YamlError as error:
-        raise CalibrationError(f"{path} {error}.") from error
+        raise CalibrationError(f"{path} {error}.", SUPPORTED_FORMATS) from error
     document = CalibrationDocument(path, deduplicate_printouts(path, mappings))
     if is_kalibr(document):
         return {WHOLE: convert_kalibr(document)}
+    document = convert_factory(document, size_px)
     return {WHOLE: CalibrationDocument(path, unwrap_mapping(document.entries))}
 
 

@@ -191,7 +191,7 @@ class _PreviewState:
 
 
 class UsbStereoRig:
-    """A `FlashStereoDevice` that releases its cameras when idle and reopens them on demand."""
+    """A `StereoCamera` that releases its cameras when idle and reopens them on demand."""
 
     def __init__(self, open_cameras: Callable[[], OpenRig]) -> None:
         """Open the cameras, raising the same errors as `open_rig`."""
@@ -218,7 +218,7 @@ class UsbStereoRig:
         return None
 
     def capture(self, deadline_s: float) -> RawPair:
-        """Fire the flash and return the pair, as described in `FlashStereoDevice`.
+        """Fire the flash and return the pair, as described in `StereoCamera`.
 
         This can also raise IncompleteFrameError, FlashError and CameraPowerError.
         """

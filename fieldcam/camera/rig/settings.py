@@ -31,7 +31,7 @@ class RigSettings:
     """The rig's settings, with defaults that suit an unconfigured rig."""
 
     left: str | None = None
-    """The serial number of the left or only camera. None selects one automatically."""
+    """The serial number of the left or only camera, or a UVC camera's path; None is automatic."""
     right: str | None = None
     layout: StereoLayout | None = None
     """None infers the layout from the number of cameras and their image size."""
@@ -68,6 +68,8 @@ class RigSettings:
     throughput_bytes_per_s: int | None = None
     """A bandwidth limit per camera, for a cable or port that cannot carry more."""
     rest_after_s: float = 300.0
+    max_exposure_us: float = 8000.0
+    """The longest exposure of a UVC camera, which limits motion blur without a flash."""
     feature_file: Path | None = None
     """A plain or zipped GenICam XML file for cameras whose own is unreadable."""
 
@@ -191,6 +193,7 @@ _KEYS: Mapping[str, _Key] = {
     "flash_pause_s": _number(0, 60, " s"),
     "preview_us": _number(1, 1e6, " µs"),
     "throughput_bytes_per_s": _integer(5_000_000, 10_000_000_000),
+    "max_exposure_us": _number(100, 1e6, " µs"),
     "rest_after_s": _number(1, 1e6, " s"),
     "feature_file": _text("the path of a GenICam XML file"),
 }

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Iterator
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 from fieldcam.cli.console import sanitize
-from fieldcam.errors import CameraUnpluggedError, InputError
+from fieldcam.errors import CameraUnpluggedError, InputError, UnsupportedCameraError
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
+    from fieldcam.camera.uvc.devices import UvcDevice
 
 CHECK_CABLE = "Check both ends of its cable. `fieldcam camera list` shows the attached cameras."
 SPEED_LABELS = (
@@ -71,6 +73,7 @@ def camera_to_dict(camera: AttachedCamera) -> dict[str, Any]:
 
     names, error = camera.names, camera.error
     return {
+        "driver": "usb3vision",
         "vendor": names.vendor,
         "model": names.model,
         "serial": names.serial,
@@ -106,3 +109,41 @@ def format_camera(camera: AttachedCamera) -> Iterator[str]:
         yield f"  slow    {SLOW_LINK_HINT}"
     if camera.error is not None:
         yield f"  error   {camera.error}"
+
+
+def uvc_to_dict(device: UvcDevice) -> dict[str, Any]:
+    """Describe a UVC camera as a JSON object."""
+    error = device.error
+    return {
+        "driver": "uvc",
+        "model": device.name,
+        "serial": device.serial,
+        "usb_id": device.usb_id,
+        "path": device.path,
+        "speed_mbps": device.speed_mbps,
+        "stereo": None if error else device.is_stereo,
+        "in_use": device.is_busy,
+        "modes": [asdict(mode) for mode in device.modes],
+        "error": None if error is None else {"text": error.message, "hint": error.hint},
+    }
+
+
+def format_uvc(device: UvcDevice, all_modes: bool = False) -> Iterator[str]:
+    """Describe a UVC camera as text, with the mode that it would use or with `all_modes`."""
+    yield f"{device.name} {device.serial}"
+    kind = "side-by-side stereo" if device.is_stereo else "not a stereo camera"
+    details = [("type", "UVC" if device.error else f"UVC, {kind}"), ("path", device.path)]
+    if device.speed_mbps is not None:
+        details.append(("speed", f"{device.speed_mbps:g} Mbit/s"))
+    details += [
+        ("in use", "by another program" * device.is_busy),
+        ("error", str(device.error or "")),
+    ]
+    if device.is_stereo:
+        try:
+            mode = device.choose_mode()
+            details += [("best", mode.label), ("warning", device.format_warning(mode))]
+        except UnsupportedCameraError as error:
+            details.append(("error", str(error)))
+    details += [("mode", mode.label) for mode in device.modes if all_modes]
+    yield from (f"  {name:<8}{sanitize(text)}" for name, text in details if text)

@@ -23,13 +23,14 @@ from fieldcam.types import ReasonCode
 
 if TYPE_CHECKING:
     from fieldcam.camera.grab import Brightness, GrabbedPair
-    from fieldcam.camera.interface import FlashStereoDevice
+    from fieldcam.camera.interface import StereoCamera
 
 Entry = dict[str, Any]
 STEREO_WARNINGS = {
     ReasonCode.SWAPPED_CAMERAS: "Objects appear farther right in the right image, so the"
     " cameras are swapped. Exchange `left` and `right` in camera.toml"
-    " (see docs/how-to/connect-a-camera.md).",
+    " (see docs/how-to/connect-a-camera.md). For a side-by-side camera, `fieldcam calibrate`"
+    " records the order.",
     ReasonCode.MISPAIRED: "The left and right images show different scenes. Check `layout` in"
     " camera.toml, and whether something is blocking one lens.",
 }
@@ -119,7 +120,7 @@ def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
         yield from grab_pairs(camera, arguments.out, arguments.tag, arguments.count)
 
 
-def _check_serial(camera: FlashStereoDevice, serial: str | None) -> None:
+def _check_serial(camera: StereoCamera, serial: str | None) -> None:
     """Raise CameraUnpluggedError if `serial` is given and neither sensor has it."""
     if serial is not None and serial not in camera.serials:
         sides = " and ".join(camera.serials)
@@ -171,7 +172,8 @@ def _format_pairs(taken: Sequence[GrabbedPair]) -> Iterator[str]:
     """Yield a camera description and a table of each pair's timing and brightness."""
     first = taken[0].raw
     height_px, width_px = first.left.shape[:2]
-    sides = f"left {first.left_serial}, right {first.right_serial}"
+    left, right = first.left_serial, first.right_serial
+    sides = left if left == right else f"left {left}, right {right}"
     yield f"{sides}: {width_px} x {height_px} pixels each, {first.pixel_format}"
     rows = [["left file", "took ms", "saved ms", "mean L", "R", "clipped L", "R"]]
     rows += [_format_row(grabbed) for grabbed in taken]

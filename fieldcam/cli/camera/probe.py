@@ -44,9 +44,11 @@ def _probe_all(serial: str | None) -> Findings:
     """Query the cameras with this serial number, or all for None, and survey the USB bus."""
     from fieldcam.camera.usb3vision.devices import get_cache_folder
     from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera, survey_bus
+    from fieldcam.camera.uvc.devices import list_devices
 
+    uvc = tuple(each for each in list_devices() if serial is None or each.is_named(serial))
     reports: list[CameraReport] = []
-    for camera in choose_cameras(serial):
+    for camera in () if serial and uvc else choose_cameras(serial):
         narrate(f"Querying the camera on USB port {camera.port}.")
         reports.append(probe_camera(camera, get_cache_folder()))
-    return Findings(survey_bus(), tuple(reports))
+    return Findings(survey_bus(), tuple(reports), uvc)

@@ -12,19 +12,20 @@ from typing import TYPE_CHECKING, Any
 
 from fieldcam import __version__
 from fieldcam._util.text import format_count
-from fieldcam.cli.camera.devices import camera_to_dict, format_camera
+from fieldcam.cli.camera.devices import camera_to_dict, format_camera, format_uvc, uvc_to_dict
 from fieldcam.cli.camera.features import format_features
 from fieldcam.cli.console import format_table, get_screen_width, sanitize
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.bootstrap import ManifestEntry
     from fieldcam.camera.usb3vision.probe import CameraReport, Survey, UsbDevice
+    from fieldcam.camera.uvc.devices import UvcDevice
 
 README = """\
 Contents of this bundle
 -----------------------
 versions.txt        versions of fieldcam, Python, the kernel and libusb
-probe.json          everything below, as one JSON document
+probe.json          everything below and the modes of UVC cameras, as one JSON document
 usb/PORT.bin        a device's raw descriptors: device, configurations and, if present,
                     the binary object store
 usb/PORT.txt        the same descriptors, decoded
@@ -74,6 +75,7 @@ class Findings:
 
     survey: Survey
     reports: tuple[CameraReport, ...]
+    uvc: tuple[UvcDevice, ...] = ()
 
 
 def get_versions() -> dict[str, str]:
@@ -95,6 +97,7 @@ def findings_to_dict(findings: Findings) -> dict[str, Any]:
         "devices": [_device_to_dict(device) for device in findings.survey.candidates],
         "left_out": findings.survey.skipped,
         "cameras": [_report_to_dict(report) for report in findings.reports],
+        "uvc": [uvc_to_dict(device) for device in findings.uvc],
     }
 
 
@@ -108,6 +111,8 @@ def format_findings(findings: Findings) -> Iterator[str]:
         yield ""
         yield from format_camera(report.camera)
         yield from format_report(report)
+    for camera in findings.uvc:
+        yield from ("", *format_uvc(camera, all_modes=True))
 
 
 def format_device(device: UsbDevice) -> Iterator[str]:

@@ -15,7 +15,7 @@ from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, fetch_as, fetch_rows
 from fieldcam.store.rows.base import MIN_LOGICAL_TIME, EntryReason, Row
 from fieldcam.store.rows.registry import RESULT_COLUMNS
-from fieldcam.store.rows.walk import ObjectRole
+from fieldcam.store.rows.walk import AccuracyCheck, ObjectRole
 from fieldcam.types import EntryId, LastCamera, Setting, Settings, cluster_name
 
 RECENT_CAPTURES = 20
@@ -315,7 +315,8 @@ def has_same_failure(database: Database, capture: EntryId, cause: str, message: 
 def estimate_bytes_per_capture(database: Database) -> float | None:
     """Return the mean disk usage of recent captures with results, or None if there are none."""
     sql = (
-        "SELECT avg(bytes) AS mean FROM (SELECT left_bytes + right_bytes"
+        "SELECT avg(bytes) AS mean FROM (SELECT left_bytes"
+        " + iif(right_file = left_file, 0, right_bytes)"
         " + coalesce((SELECT max(length(document)) FROM result WHERE capture = capture.id), 0)"
         " AS bytes FROM capture JOIN entry USING (id) ORDER BY logical_time DESC LIMIT ?)"
     )
@@ -345,3 +346,19 @@ def list_recent_results(database: Database, count: int) -> tuple[EntryId, ...]:
         " ORDER BY logical_time DESC LIMIT ?"
     )
     return tuple(row["id"] for row in fetch_rows(database, sql, count))
+
+
+def find_accuracy_check(database: Database, calibration: str) -> AccuracyCheck | None:
+    """Return the latest accuracy check of the calibration with this object name, if any."""
+    sql = "SELECT * FROM current_accuracy_check WHERE calibration = ?"
+    return next(iter(fetch_as(database, AccuracyCheck, sql, calibration)), None)
+
+
+def list_accuracy_checks(database: Database, block: EntryId) -> tuple[AccuracyCheck, ...]:
+    """Return the latest accuracy check of each calibration that a block's captures use."""
+    sql = (
+        "SELECT * FROM current_accuracy_check WHERE calibration IN (SELECT calibration FROM capture"
+        " JOIN current_visit AS visit ON visit.id = capture.visit WHERE visit.block = ?)"
+        " ORDER BY logical_time"
+    )
+    return fetch_as(database, AccuracyCheck, sql, block)

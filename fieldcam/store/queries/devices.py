@@ -31,7 +31,7 @@ class StoredCapture:
     @property
     def bytes(self) -> int:
         """The total size of both images."""
-        return self.left_bytes + self.right_bytes
+        return self.left_bytes + (self.right_bytes if self.right_file != self.left_file else 0)
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,8 +7,10 @@ from enum import StrEnum
 from hashlib import sha256
 from typing import Any, ClassVar, Self
 
+from fieldcam._util.text import format_count
 from fieldcam.store.rows.base import BlockSubject, Row, match_columns, to_columns
 from fieldcam.types import EntryId, Position
+from fieldcam.types.accuracy import AccuracyOutcome, AccuracyResult
 
 
 class EventKind(StrEnum):
@@ -109,6 +111,34 @@ class ObjectFile(Row):
     file: str
     bytes: int
     role: ObjectRole
+
+
+@dataclass(frozen=True, slots=True)
+class AccuracyCheck(Row):
+    """The result of measuring balls of known diameter with a calibration. The latest row wins."""
+
+    table: ClassVar[str] = "accuracy_check"
+    key: ClassVar[str] = match_columns("calibration")
+    calibration: str
+    """The calibration's file under `objects/`."""
+    outcome: AccuracyOutcome
+    diameter_mm: float
+    measurements: int
+    bias_pct: float
+    sd_pct: float | None
+
+    @classmethod
+    def from_result(cls, calibration: str, result: AccuracyResult) -> Self:
+        """Build the row for a result that has at least one ball."""
+        assert result.bias_pct is not None
+        figures = len(result.balls), result.bias_pct.value, result.sd_pct
+        return cls(calibration, result.outcome, result.true_diameter_mm, *figures)
+
+    @property
+    def label(self) -> str:
+        """A summary such as `pass, bias +0.4% in 12 measurements of 10 mm balls`."""
+        balls = f"{format_count(self.measurements, 'measurement')} of {self.diameter_mm:g} mm balls"
+        return f"{self.outcome}, bias {self.bias_pct:+.1f}% in {balls}"
 
 
 @dataclass(frozen=True, slots=True)

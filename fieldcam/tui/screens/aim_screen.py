@@ -134,7 +134,7 @@ class AimScreen(CapturePage):
             self._cue if self._cue is not None and self._cue.expected_tag == state.tag_id else None
         )
         self.query_one(BannerView).show(build_aim_banner(state, cue, self._automatic), "")
-        self.query_one(RangeView).show(None if cue is None else cue.range_mm)
+        self.query_one(RangeView).show(cue)
         self.query_one(CuesView).show(cue)
         automatic = self.query_one("#automatic", PlainText)
         automatic.update(format_automatic(state, self._automatic))

@@ -157,7 +157,7 @@ class MonitorAimScreen(MonitorScreen):
         )
         self.query_one(BannerView).show(headline, "")
         self.query_one(PreviewView).show(None if live is None else live.image)
-        self.query_one(RangeView).show(None if cue is None else cue.range_mm)
+        self.query_one(RangeView).show(cue)
         self.query_one(CuesView).show(cue)
 
 

@@ -4,11 +4,11 @@ from dataclasses import dataclass
 
 from fieldcam.session.aiming import AutoCapture
 from fieldcam.tui.text.walk import Banner, Tone, build_done_banner, format_untagged_hint
-from fieldcam.types import BEST_RANGE_MM, FARTHEST_MM, NEAREST_MM, cluster_name
+from fieldcam.types import WorkingRange, cluster_name
 from fieldcam.types.state import CameraState, Cue, WalkState, Zone
 
-BAR_RANGE_MM = (200.0, 700.0)
-"""The distances at the two ends of the range bar."""
+BAR_MARGIN = 0.3
+"""How far the range bar extends beyond each end of the working range, as a fraction of it."""
 OUTSIDE, WORKING, BEST = ".", "=", "█"
 ENDS = ("near ", " far")
 
@@ -48,29 +48,32 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
 
 
 def build_cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
-    """Return the aiming feedback lines for tag, range, stillness and flash.
+    """Return the aiming feedback lines for tag, range, stillness and any flash.
 
     They have no values if `cue` is None.
     """
     if cue is None:
-        return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "flash"))
+        return tuple(CueLine(name, "", None) for name in ("tag", "range", "still"))
+    flash = CueLine("flash", "ready" if cue.flash_ready else "charging", cue.flash_ready)
     return (
         _build_tag_line(cue),
         CueLine("range", _format_range(cue), None if cue.zone is None else cue.zone is Zone.GOOD),
         CueLine("still", _format_motion(cue), cue.still),
-        CueLine("flash", "ready" if cue.flash_ready else "charging", cue.flash_ready),
+        *(() if cue.flash_ready is None else (flash,)),
     )
 
 
-def format_range_bar(range_mm: float | None, width: int) -> tuple[str, str]:
+def format_range_bar(cue: Cue | None, width: int) -> tuple[str, str]:
     """Return a marker line for the tag's range, and a bar of the working and best ranges."""
     length = max(1, width - sum(map(len, ENDS)))
-    lowest, highest = BAR_RANGE_MM
+    if cue is None or (working := cue.working_range) is None:
+        return "", ENDS[0] + OUTSIDE * length + ENDS[1]
+    lowest, highest = map(working.interpolate_mm, (-BAR_MARGIN, 1 + BAR_MARGIN))
     centers = [lowest + (n + 0.5) * (highest - lowest) / length for n in range(length)]
-    bar = "".join(_get_bar_glyph(center_mm) for center_mm in centers)
-    if range_mm is None:
+    bar = "".join(_get_bar_glyph(center_mm, working) for center_mm in centers)
+    if cue.range_mm is None:
         return "", ENDS[0] + bar + ENDS[1]
-    fraction = (range_mm - lowest) / (highest - lowest)
+    fraction = (cue.range_mm - lowest) / (highest - lowest)
     column = len(ENDS[0]) + min(length - 1, max(0, int(fraction * length)))
     return " " * column + "▼", ENDS[0] + bar + ENDS[1]
 
@@ -129,7 +132,7 @@ def _check_position(cue: Cue) -> Banner | None:
         return Banner("FAR", "cross", Tone.ASK, f"{_format_range(cue)}: move closer.")
     if not cue.still:
         return Banner("HOLD", "query", Tone.ASK, "Hold still.")
-    if not cue.flash_ready:
+    if cue.flash_ready is False:
         return Banner("FLASH", "dots", Tone.BUSY, "The flash is charging.")
     return None
 
@@ -162,8 +165,8 @@ def _format_motion(cue: Cue) -> str:
     return "" if cue.moved_mm is None else f"moved {cue.moved_mm:.0f} mm"
 
 
-def _get_bar_glyph(center_mm: float) -> str:
+def _get_bar_glyph(center_mm: float, working: WorkingRange) -> str:
     """Return the range bar character for a distance: outside, working or best range."""
-    if not NEAREST_MM <= center_mm <= FARTHEST_MM:
+    if center_mm not in working:
         return OUTSIDE
-    return BEST if BEST_RANGE_MM[0] <= center_mm <= BEST_RANGE_MM[1] else WORKING
+    return BEST if center_mm in working.best else WORKING

@@ -123,13 +123,13 @@ class CuesView(PlainText):
 class RangeView(PlainText):
     """A range bar, with a marker if the range is known."""
 
-    _range_mm: float | None = None
+    _cue: Cue | None = None
 
-    def show(self, range_mm: float | None) -> None:
+    def show(self, cue: Cue | None) -> None:
         """Display the distance to the tag as a marker on the range bar."""
-        self._range_mm = range_mm
-        self.update("\n".join(format_range_bar(range_mm, self.content_size.width)))
+        self._cue = cue
+        self.update("\n".join(format_range_bar(cue, self.content_size.width)))
 
     def on_resize(self) -> None:
         """Redraw the range bar for the new width."""
-        self.show(self._range_mm)
+        self.show(self._cue)

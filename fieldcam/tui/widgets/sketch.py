@@ -13,7 +13,7 @@ from typing import Protocol, TypeVar
 import numpy as np
 from PIL import Image
 
-from fieldcam.dataset.decoder import load_rectified_region, load_stored_image
+from fieldcam.dataset.decoder import demosaic_region, load_raw_view, load_rectified_region
 from fieldcam.errors import ImageOffloadedError, ImageReadError
 from fieldcam.tui.text.glyphs import BLOCK, render_large
 from fieldcam.types import (
@@ -78,7 +78,7 @@ def render_photo(shown: DisplayedCapture, frame: Crop, size: Size) -> ImageU8:
 
 def render_whole_photo(shown: DisplayedCapture, size: Size) -> ImageU8:
     """Render a capture's whole raw left image, which is faster than `render_photo`."""
-    image = to_preview_rgb(load_stored_image(shown.left), shown.record.pixel_format)
+    image = to_preview_rgb(load_raw_view(shown), shown.record.pixel_format)
     return downscale(image, choose_crop((image.shape[1], image.shape[0]), size), size)
 
 
@@ -150,6 +150,8 @@ class Crop:
 
 def to_preview_rgb(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     """Convert a raw image to (H, W, 3) RGB, which halves the resolution of a Bayer image."""
+    if pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE:
+        return demosaic_region(image, pixel_format, Region.whole(image.shape[1], len(image)))
     if image.ndim == 3 or pixel_format not in BAYER_CELLS:
         return as_rgb(image)
     rows, columns = image.shape[0] // 2 * 2, image.shape[1] // 2 * 2

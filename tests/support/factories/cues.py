@@ -2,9 +2,15 @@
 
 from dataclasses import replace
 
-from fieldcam.types import TagPose
-from fieldcam.types.state import Cue
+from fieldcam.types import TagPose, WorkingRange
+from fieldcam.types.state import Cue, PreviewTags
 from support.factories.results import TAG
+
+RANGE = WorkingRange(300.0, 600.0)
+
+
+def seen(*tags: TagPose) -> PreviewTags:
+    return PreviewTags(tags, RANGE)
 
 
 def tag(tag_id: int, range_mm: float = 440.0) -> TagPose:
@@ -12,4 +18,11 @@ def tag(tag_id: int, range_mm: float = 440.0) -> TagPose:
 
 
 def good_cue(due: int, range_mm: float = 440.0) -> Cue:
-    return Cue(due, (due,), tag(due, range_mm).translation_mm, moved_mm=2.0, flash_ready=True)
+    return Cue(
+        due,
+        (due,),
+        tag(due, range_mm).translation_mm,
+        moved_mm=2.0,
+        flash_ready=True,
+        working_range=RANGE,
+    )

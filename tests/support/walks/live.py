@@ -12,7 +12,7 @@ from typing import Self, TypeVar
 import numpy as np
 
 from fieldcam.camera.gps import Source
-from fieldcam.camera.interface import FlashStereoDevice, Preview
+from fieldcam.camera.interface import Preview, StereoCamera
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.walk import LiveWalk
@@ -32,7 +32,8 @@ from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.commands import Command, Shoot
 from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.state import AnalysisState, AnalysisStatus, WalkState
+from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewTags, WalkState
+from support.factories.cues import seen
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
@@ -53,7 +54,7 @@ class ScriptedCamera:
         self.opened = self.closed = self.taken = self.looks = 0
         self.sight: Preview | None = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
 
-    def open(self) -> FlashStereoDevice:
+    def open(self) -> StereoCamera:
         if not self.plugged:
             raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         self.opened += 1
@@ -111,7 +112,7 @@ class ScriptedAnalysis:
         self.looked: list[Path] = []
         self.looked_with: list[Path | None] = []
         """The calibration used for each preview."""
-        self.glances: list[Future[tuple[TagPose, ...]]] = []
+        self.glances: list[Future[PreviewTags]] = []
         self.closed = False
 
     def submit(
@@ -137,10 +138,8 @@ class ScriptedAnalysis:
     ) -> Future[EncodedResult]:
         return self.submit(saved, result.expectation)
 
-    def find_tags(
-        self, image: Path, shrunk: int, calibration: Path | None
-    ) -> Future[tuple[TagPose, ...]]:
-        future: Future[tuple[TagPose, ...]] = Future()
+    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Future[PreviewTags]:
+        future: Future[PreviewTags] = Future()
         self.looked.append(image)
         self.looked_with.append(calibration)
         self.glances.append(future)
@@ -149,7 +148,7 @@ class ScriptedAnalysis:
             if isinstance(sight, Exception):
                 future.set_exception(sight)
             else:
-                future.set_result(sight)
+                future.set_result(seen(*sight))
         return future
 
     is_responsive = True

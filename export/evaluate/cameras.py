@@ -1,0 +1,62 @@
+"""Measure the sizing error of each supported camera geometry on the same rendered clusters.
+
+This prints the table of docs/how-to/choose-a-camera.md. It takes about 15 minutes.
+"""
+
+import argparse
+from dataclasses import replace
+
+from export.common import run_command
+from export.evaluate.accuracy import format_markdown_table
+from fieldcam.cli.arguments import Parser, parse_positive_count
+from fieldcam.report.scoring import score_capture, summarize_scores
+from fieldcam.simulator import BlockPlan, get_calibration, render_capture
+from fieldcam.types import Expectation, ReasonCode, Status
+from fieldcam.types.cameras import CameraPreset
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.pipeline import Pipeline
+
+SEED = 7_200_001
+"""Not used for training or tuning."""
+DAY = 2
+HEADER = ("camera", "range", "sizes", "measured", "MAE", "bias", "RETAKE", "for distance")
+
+
+def evaluate_camera(pipeline: Pipeline, preset: CameraPreset, clusters: int) -> list[object]:
+    """Render and analyze one photo of each cluster, and return the camera's table row."""
+    block, scored = replace(BlockPlan.plan(SEED, clusters), camera=preset), []
+    for index, cluster in enumerate(block.clusters):
+        capture = render_capture(block, index, DAY)
+        result = pipeline.analyze(capture.pair, capture.calibration, Expectation(cluster.tag_id))
+        scored.append(score_capture(result, capture.truth))
+    figures, verdicts = summarize_scores(scored), [each.result.verdict for each in scored]
+    codes = [reason.code for verdict in verdicts for reason in verdict.reasons]
+    return [
+        f"`{preset}`",
+        get_calibration(block).working_range.label,
+        figures["sizes"],
+        f"{figures['sized_fraction_well_visible']:.0%}",
+        f"{figures['mae_mm']:.2f} mm",
+        f"{figures['bias_mm']:+.2f} mm",
+        f"{sum(each.status is Status.RETAKE for each in verdicts)} of {clusters}",
+        codes.count(ReasonCode.TOO_NEAR) + codes.count(ReasonCode.TOO_FAR),
+    ]
+
+
+def main(argv: list[str] | None = None) -> int:
+    """Print the table."""
+    parser = Parser(
+        prog="python -m export evaluate-cameras",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument(
+        "--clusters", type=parse_positive_count, default=12, help="default: %(default)s"
+    )
+
+    def run() -> None:
+        clusters, pipeline = parser.parse_args(argv).clusters, Pipeline.from_models(find_models())
+        rows = [evaluate_camera(pipeline, preset, clusters) for preset in CameraPreset]
+        print(format_markdown_table(HEADER, *rows), end="")
+
+    return run_command(run)

@@ -1,0 +1,190 @@
+"""Discovery of UVC cameras, and the choice of a stereo camera and its mode.
+
+UVC has no notion of stereo. A side-by-side camera is recognized by its shape: its largest frame is
+at least as wide as two 5:4 images, which no laptop webcam's is.
+"""
+
+import errno
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from fieldcam.camera.uvc.v4l2 import Mode, open_node
+from fieldcam.errors import (
+    CameraBusyError,
+    CameraPermissionError,
+    CameraUnpluggedError,
+    CameraUnresponsiveError,
+    DeviceError,
+    UnsupportedCameraError,
+)
+
+SYSFS = Path("/sys/class/video4linux")
+STABLE_FOLDERS = (Path("/dev/v4l/by-id"), Path("/dev/v4l/by-path"))
+"""udev's links to the video devices, whose own numbers change when they are plugged in again."""
+FORMATS = ("YUYV", "MJPG")
+"""The supported pixel formats. The first is preferred, because it is not compressed."""
+MIN_STEREO_ASPECT = 2.5
+MIN_FPS = 5.0
+"""A slower mode would delay the verdict by most of a second."""
+USB3_MBPS = 5000
+MIN_VIEW_WIDTH_PX = 1280
+"""A narrower image shows less than half a meter at the coarsest usable resolution."""
+USB3_HINT = "Use a USB 3 port and cable, without a hub."
+RULE_HINT = (
+    "Run `fieldcam camera rule | sudo tee /etc/udev/rules.d/60-fieldcam-camera.rules`, and plug the"
+    " camera in again."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class UvcDevice:
+    """The video capture node of one attached USB camera."""
+
+    node: str
+    """The device file, such as /dev/video2."""
+    path: str
+    """A link to `node` that stays the same after unplugging, or `node` if there is none."""
+    name: str
+    usb_id: str
+    serial: str
+    """The USB serial number, or `usb_id` if the camera has none."""
+    speed_mbps: float | None
+    modes: tuple[Mode, ...] = ()
+    is_busy: bool = False
+    error: DeviceError | None = None
+    """The reason why the modes are unknown."""
+
+    @property
+    def is_stereo(self) -> bool:
+        """Whether the camera's frames have the shape of two images side by side."""
+        largest = max(self.modes, key=_count_pixels, default=None)
+        return largest is not None and _is_wide(largest)
+
+    @property
+    def is_usb2(self) -> bool:
+        """Whether the camera is known to be connected at less than USB 3 speed."""
+        return self.speed_mbps is not None and self.speed_mbps < USB3_MBPS
+
+    def is_named(self, name: str) -> bool:
+        """Return whether `name` is the camera's serial number or a path of its device file."""
+        return name in (self.serial, self.path) or str(Path(name).resolve()) == self.node
+
+    def choose_mode(self, view_px: tuple[int, int] | None = None) -> Mode:
+        """Return the mode whose halves have the size `view_px`, or else the largest mode.
+
+        Raises:
+            UnsupportedCameraError: If the camera has no mode in a supported format.
+        """
+        # A camera that camera.toml names may have any shape.
+        shaped = [each for each in self.modes if _is_wide(each) or not self.is_stereo]
+        usable = [each for each in shaped if each.fourcc in FORMATS and each.width_px % 4 == 0]
+        if not usable:
+            offered = ", ".join(sorted({each.fourcc for each in shaped})) or "no format"
+            raise UnsupportedCameraError(
+                f"{self.name} offers {offered}, but fieldcam needs {' or '.join(FORMATS)}.",
+                "Run `fieldcam camera probe` to see its modes.",
+            )
+
+        def rank(mode: Mode) -> tuple[bool, bool, int, float, int]:
+            is_fast = mode.fps is None or mode.fps >= MIN_FPS
+            order = -FORMATS.index(mode.fourcc)
+            return mode.view_px == view_px, is_fast, _count_pixels(mode), mode.fps or 0, order
+
+        return max(usable, key=rank)
+
+    def format_warning(self, mode: Mode) -> str:
+        """Return a warning if a mode is too coarse for fieldwork, or else an empty string."""
+        width, height = mode.view_px
+        if width >= MIN_VIEW_WIDTH_PX:
+            return ""
+        coarse = f"sends images of only {width} x {height} pixels, which is too coarse."
+        return (
+            f"{self.name} is on USB 2 and {coarse} {USB3_HINT}"
+            if self.is_usb2
+            else f"{self.name} {coarse}"
+        )
+
+
+def list_devices() -> tuple[UvcDevice, ...]:
+    """List the attached USB cameras, including webcams, without starting them."""
+    found = (_inspect(entry) for entry in _list_folder(SYSFS) if entry.name.startswith("video"))
+    return tuple(sorted(filter(None, found), key=lambda device: device.path))
+
+
+def choose_device(
+    devices: Sequence[UvcDevice], name: str | None = None, last: UvcDevice | None = None
+) -> UvcDevice | None:
+    """Return the stereo camera to use, or None if there is none.
+
+    Args:
+        devices: The attached cameras.
+        name: The serial number or path in camera.toml. That camera is used whatever its shape.
+        last: The camera that was in use before, which is preferred.
+    """
+    wanted = [each for each in devices if (each.is_stereo if name is None else each.is_named(name))]
+    if last is not None:  # Serial numbers can repeat, and a port can change.
+        wanted = [each for each in wanted if each.serial == last.serial]
+        wanted.sort(key=lambda each: each.path != last.path)
+    return next(iter(wanted), None)
+
+
+def to_device_error(name: str, error: OSError) -> DeviceError:
+    """Explain why the camera called `name` could not be opened or queried."""
+    if isinstance(error, PermissionError):
+        return CameraPermissionError(f"You do not have permission to use {name}.", RULE_HINT)
+    if error.errno == errno.EBUSY:
+        return CameraBusyError(f"Another program is using {name}.", "Close that program.")
+    if error.errno in (errno.ENOENT, errno.ENODEV, errno.ENXIO):
+        return CameraUnpluggedError("The camera was unplugged.", "Check its cable at both ends.")
+    return CameraUnresponsiveError(f"{name} failed: {error.strerror}.", "Plug it in again.")
+
+
+def _inspect(entry: Path) -> UvcDevice | None:
+    """Describe the node of a sysfs entry, or return None if it captures no USB video."""
+    usb, node = (entry / "device").resolve().parent, f"/dev/{entry.name}"
+    if not (vendor := _read_attribute(usb / "idVendor")):
+        return None
+    usb_id, speed = f"{vendor}:{_read_attribute(usb / 'idProduct')}", _read_attribute(usb / "speed")
+    links = (link for folder in STABLE_FOLDERS for link in _list_folder(folder))
+    device = UvcDevice(
+        node,
+        path=next((str(link) for link in links if link.resolve().name == entry.name), node),
+        name=_read_attribute(usb / "product") or f"Camera {usb_id}",
+        usb_id=usb_id,
+        serial=_read_attribute(usb / "serial") or usb_id,
+        speed_mbps=float(speed) if speed.replace(".", "", 1).isdecimal() else None,
+    )
+    try:
+        with open_node(node) as opened:
+            if not opened.is_video_capture():
+                return None
+            return replace(device, modes=tuple(opened.iter_modes()), is_busy=opened.is_busy())
+    except OSError as error:
+        failure = to_device_error(device.name, error)
+        is_metadata = _read_attribute(entry / "index") not in ("", "0")
+        if is_metadata or isinstance(failure, CameraUnpluggedError):
+            return None
+        return replace(device, error=failure)
+
+
+def _list_folder(folder: Path) -> Iterable[Path]:
+    with suppress(OSError):
+        return sorted(folder.iterdir())
+    return ()
+
+
+def _read_attribute(path: Path) -> str:
+    """Return the printable text of a sysfs file, or an empty string if there is none."""
+    with suppress(OSError):
+        return "".join(filter(str.isprintable, path.read_text(errors="replace"))).strip()
+    return ""
+
+
+def _count_pixels(mode: Mode) -> int:
+    return mode.width_px * mode.height_px
+
+
+def _is_wide(mode: Mode) -> bool:
+    return mode.width_px >= MIN_STEREO_ASPECT * mode.height_px

@@ -1,0 +1,182 @@
+"""`fieldcam check-accuracy`: measuring balls of known diameter to test the camera."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Iterator
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from fieldcam._util.text import format_count
+from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json, make_plausible_parser
+from fieldcam.cli.common import load_verified_models
+from fieldcam.cli.console import emit_either, narrate
+from fieldcam.errors import CalibrationError, ImageReadError, IncompleteFrameError
+from fieldcam.store.folder import find_data_path, resolve_data_path
+from fieldcam.types import DataKind, StereoPair
+from fieldcam.types.accuracy import MIN_MEASUREMENTS, AccuracyResult, BallSize
+from fieldcam.types.plausibility import BALL_DIAMETER_MM
+
+if TYPE_CHECKING:
+    from fieldcam.io.capture_folders import PairPaths
+
+FOLDER_NAME = "accuracy"
+"""The subfolder of the data folder for the photos and plots of the checks."""
+INSTRUCTIONS = (
+    "Lay a few matte balls of the same diameter, not touching, on a dark patterned surface.\n"
+    f"Photograph them at several distances, for {MIN_MEASUREMENTS} or more measurements in all."
+)
+PROMPT = "Press Enter to take a photo, or type q and Enter to finish."
+
+
+def register(commands: Subparsers[Parser]) -> None:
+    """Register the `check-accuracy` command."""
+    summary = "test the camera on balls of known diameter"
+    parser = add_command(commands, "check-accuracy", summary, _run_check)
+    parser.add_argument(
+        "folder",
+        type=Path,
+        nargs="?",
+        metavar="FOLDER",
+        help="a folder of *_left and *_right images (default: take photos with the camera)",
+    )
+    parser.add_argument(
+        "--diameter-mm",
+        type=make_plausible_parser(BALL_DIAMETER_MM),
+        required=True,
+        metavar="D",
+        help="the balls' diameter, measured with calipers",
+    )
+    parser.add_argument(
+        "--calibration",
+        type=Path,
+        metavar="FILE",
+        help="the camera's calibration, as for `size` (default: the one that the app uses)",
+    )
+    parser.add_argument("--rectify", action="store_true", help="rectify the images first")
+    parser.add_argument(
+        "--side-by-side", action="store_true", help="each image in the folder holds both views"
+    )
+    parser.add_argument("--plot", type=Path, metavar="PNG", help="where to write the plot")
+    add_json(parser)
+
+
+def _run_check(arguments: argparse.Namespace) -> None:
+    """Measure the balls, and print, plot and store the result."""
+    from fieldcam.io.capture_folders import read_pair_folder
+    from fieldcam.io.images import check_png_target, write_png
+    from fieldcam.report.accuracy import accuracy_document, draw_accuracy, format_accuracy
+    from fieldcam.store.calibrations import find_current_calibration
+    from fieldcam.vision.accuracy import compute_accuracy
+
+    if arguments.plot is not None:
+        check_png_target(arguments.plot)
+    data, name = find_data_path(arguments.data), f"{datetime.now():%Y-%m-%d-%H%M%S}"
+    current = None if data is None else find_current_calibration(data)
+    if (calibration := arguments.calibration or current) is None:
+        raise CalibrationError(
+            "The camera is not calibrated yet.", "Run `fieldcam calibrate`, or give --calibration."
+        )
+    if arguments.folder is None:
+        photos = _take_photos(resolve_data_path(arguments.data), name)
+    else:
+        found = read_pair_folder(arguments.folder, side_by_side=arguments.side_by_side)
+        for problem in found.problems:
+            narrate(problem.text)
+        photos = iter(found.pairs)
+    result = compute_accuracy(
+        _measure_photos(photos, calibration, arguments), arguments.diameter_mm
+    )
+    plot = arguments.plot if result.balls else None
+    if data is not None and current is not None and _is_same_file(calibration, current):
+        if result.balls:
+            _store_result(data, current, result)
+            (data / FOLDER_NAME).mkdir(exist_ok=True)
+            plot = plot or data / FOLDER_NAME / f"{name}.png"
+    else:
+        narrate("The result is not stored, because the app does not use this calibration.")
+    if plot is not None:
+        write_png(plot, draw_accuracy(result))
+        narrate(f"Wrote the plot to {plot}.")
+    elif result.balls:
+        narrate("Add --plot FILE.png for a plot of the errors.")
+    document = {**accuracy_document(result), "plot": plot and str(plot)}
+    emit_either(arguments.json, document, format_accuracy(result))
+
+
+def _take_photos(data: Path, name: str) -> Iterator[PairPaths]:
+    """Take a photo for each line of input, and yield its files once they are saved."""
+    from fieldcam.camera.discovery import open_camera
+    from fieldcam.camera.grab import grab_pairs
+    from fieldcam.io.capture_folders import PairPaths
+
+    with open_camera(data) as camera:
+        for line in (*camera.notes, INSTRUCTIONS, PROMPT):
+            narrate(line)
+        for line in sys.stdin or ():
+            if line.strip().lower().startswith("q"):
+                return
+            try:
+                (grabbed,) = grab_pairs(camera, data / FOLDER_NAME / name, tag_id=0, count=1)
+            except IncompleteFrameError as error:
+                narrate(str(error))
+                continue
+            file = grabbed.file
+            if file.view == 1:
+                narrate(f"The photos are saved in {file.left.parent}.")
+            yield PairPaths(str(file.view), file.left, file.right)
+
+
+def _measure_photos(
+    photos: Iterator[PairPaths], calibration: Path, arguments: argparse.Namespace
+) -> list[BallSize]:
+    """Measure the round objects in each photo, reporting the progress on stderr."""
+    from fieldcam.calibration.rectification import load_calibrated_camera
+    from fieldcam.io.images import find_incomplete_sides, read_views
+    from fieldcam.vision.accuracy import measure_balls
+    from fieldcam.vision.pipeline import Pipeline
+
+    # As in `size`, only two files with a named calibration are taken to be rectified already.
+    may_be_raw = arguments.side_by_side or None in (arguments.folder, arguments.calibration)
+    is_raw = arguments.rectify or (None if may_be_raw else False)
+    pipeline, camera = Pipeline.from_models(load_verified_models(arguments.data)), None
+    sizes: list[BallSize] = []
+    for photo in photos:
+        try:
+            left, right = read_views(photo)
+        except ImageReadError as error:
+            narrate(f"Photo {photo.name} is skipped: {error}")
+            continue
+        torn = find_incomplete_sides({"left": (photo.left, left), "right": (photo.right, right)})
+        pair = StereoPair(left, right, torn)
+        camera = camera or load_calibrated_camera(calibration, pair.size_px, is_raw)
+        found, problems = measure_balls(
+            pipeline, photo.name, camera.rectify(pair), camera.calibration
+        )
+        sizes += found
+        distance = f" at {found[0].range_mm / 10:.0f} cm" if found else ""
+        counts = f"{format_count(len(found), 'ball')}{distance}, {len(sizes)} in all."
+        narrate(" ".join((f"Photo {photo.name}: {counts}", *(each.text for each in problems))))
+    return sizes
+
+
+def _is_same_file(path: Path, current: Path) -> bool:
+    """Return whether `path` is the current calibration, its folder or a copy of it."""
+    from filecmp import cmp
+
+    return path.resolve() == current.parent.resolve() or (
+        path.is_file() and cmp(path, current, shallow=False)
+    )
+
+
+def _store_result(data: Path, calibration: Path, result: AccuracyResult) -> None:
+    """Record the result in the database, so that it reaches the office with the captures."""
+    from fieldcam._util.limits import CALIBRATION, read_untrusted
+    from fieldcam.store.rows.walk import AccuracyCheck
+    from fieldcam.store.store import open_store
+
+    with open_store(data, DataKind.FIELD) as store:
+        name = store.save_calibration(read_untrusted(calibration, CALIBRATION))
+        store.append(AccuracyCheck.from_result(name, result))

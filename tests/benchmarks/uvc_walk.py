@@ -1,0 +1,109 @@
+"""Time a walk from key press to verdict on an emulated ZED Mini, and measure its memory.
+
+    PYTHONPATH=tests python -m benchmarks.uvc_walk [CAPTURES]
+
+The emulator sends 15 frames per second, as the camera does. It copies each frame with the CPU,
+which a real camera's USB controller would not.
+"""
+
+import subprocess
+import sys
+from contextlib import closing
+from dataclasses import replace
+from datetime import date
+from pathlib import Path
+from queue import SimpleQueue
+from statistics import median
+from tempfile import TemporaryDirectory
+from time import perf_counter, sleep
+
+from fieldcam.camera.discovery import CameraFinder
+from fieldcam.session.calibration import LatestCalibration
+from fieldcam.session.walk import WalkConfig
+from fieldcam.store.rows.orchard import Block, Cluster
+from fieldcam.store.store import open_store
+from fieldcam.types import DataKind
+from fieldcam.types.commands import GoTo, Shoot
+from fieldcam.types.events import AnalysisFailed, CameraFailed, LiveEvent, Saved, VerdictReady
+from fieldcam.types.state import WorkerConfig, WorkerLimits
+
+TAG_ID = 8
+PATIENCE_S = 300.0
+
+
+def walk(data: Path, captures: int) -> None:
+    """Photograph one cluster repeatedly, as the app does, and print a line for each capture."""
+    events: SimpleQueue[LiveEvent] = SimpleQueue()
+    with open_store(data, DataKind.FIELD) as store:
+        store.sign_in("benchmark")
+        block = store.ensure_block(Block("Bench"))
+        store.append(Cluster(block, TAG_ID))
+        worker, limits = WorkerConfig(None, data=data), WorkerLimits(pair_s=PATIENCE_S)
+        config = WalkConfig(
+            CameraFinder(data).open, worker, limits, PATIENCE_S, LatestCalibration(store)
+        )
+        visit = store.ensure_visit(block, date.today())
+        with closing(config.start_walk(store, visit, events.put)) as live:
+            live.submit(GoTo(TAG_ID))
+            for number in range(captures):
+                sleep(0.5 if number else 0)
+                pressed_s = saved_s = perf_counter()
+                live.submit(Shoot())
+                while not isinstance(event := events.get(timeout=PATIENCE_S), VerdictReady):
+                    if isinstance(event, CameraFailed | AnalysisFailed):
+                        raise event.error
+                    saved_s = perf_counter() if isinstance(event, Saved) else saved_s
+                times_s = saved_s - pressed_s, perf_counter() - pressed_s
+                figures = event.verdict.status, *times_s, measure_memory_mb(Path("/proc/self"))
+                sys.stdout.write(" ".join(map(str, figures)) + "\n")
+
+
+def measure_memory_mb(process: Path) -> float:
+    """Return the sum of the peak resident memory of a process and its descendants."""
+    (line,) = (each for each in (process / "status").read_text().splitlines() if "VmHWM" in each)
+    children = (pid for task in process.glob("task/*/children") for pid in task.read_text().split())
+    return int(line.split()[1]) / 1024 + sum(measure_memory_mb(Path("/proc", p)) for p in children)
+
+
+def main(captures: int) -> None:
+    import numpy as np
+    from support.emulated_camera.plugged_bus import find_unsupported_reason
+    from support.emulated_uvc import ZED, Camera, VideoBus
+
+    from fieldcam.calibration.procedure import format_calibration_files
+    from fieldcam.calibration.rig import RigLens, StereoRig, make_camera_matrix
+    from fieldcam.io.atomic import write_folder_durably
+    from fieldcam.simulator import BlockPlan, render_capture
+    from fieldcam.store.calibrations import get_next_calibration_path
+    from fieldcam.types.cameras import CameraPreset
+
+    if reason := find_unsupported_reason():
+        sys.exit(f"The camera benchmark is skipped: {reason}.")
+    capture = render_capture(replace(BlockPlan.plan(5, 1), camera=CameraPreset.ZED_MINI), 0, 0)
+    ideal, camera = capture.calibration, Camera(ZED, "ZED-M", speed_mbps=5000, has_controls=False)
+    camera.show(np.hstack([capture.raw.left, capture.raw.right]))
+    # With a rig instead of a rectified calibration, the time includes rectification.
+    matrix = make_camera_matrix(ideal.focal_px, ideal.cx_px, ideal.cy_px)
+    lens = RigLens(matrix, np.array([1e-4, 0, 0, 0, 0]), np.eye(3))
+    with VideoBus() as bus, TemporaryDirectory() as folder:
+        bus.plug(camera)
+        open_store(Path(folder), DataKind.FIELD).close()
+        files = format_calibration_files(StereoRig(lens, lens, ideal))
+        write_folder_durably(get_next_calibration_path(Path(folder), date.today()), files)
+        command = [sys.executable, "-m", "benchmarks.uvc_walk", str(captures + 1), folder]
+        printed = subprocess.check_output(command, env=bus.environment, text=True)
+    statuses, saved_s, total_s, memory_mb = zip(
+        *map(str.split, printed.splitlines()[1:]), strict=True
+    )
+    sys.stdout.write(
+        f"ZED Mini, {captures} captures ({', '.join(set(statuses))}): key press to saved"
+        f" {median(map(float, saved_s)):.2f} s, to verdict {median(map(float, total_s)):.2f} s"
+        f" (medians); peak memory of all processes {float(memory_mb[-1]):.0f} MB.\n"
+    )
+
+
+if __name__ == "__main__":
+    if len(sys.argv) > 2:
+        walk(Path(sys.argv[2]), int(sys.argv[1]))
+    else:
+        main(int(sys.argv[1]) if len(sys.argv) > 1 else 20)

@@ -1,0 +1,231 @@
+"""The UVC driver with real OpenCV, against cameras that are emulated under umockdev."""
+
+import json
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from itertools import cycle
+from pathlib import Path
+from time import sleep
+
+import cv2
+import numpy as np
+import pytest
+from support.emulated_camera.plugged_bus import find_unsupported_reason
+from support.emulated_uvc import (
+    AUTOMATIC,
+    EXPOSURE,
+    EXPOSURE_MODE,
+    GAIN,
+    MANUAL,
+    MODULE,
+    WEBCAM,
+    ZED,
+    Camera,
+    Format,
+    VideoBus,
+)
+from support.prerequisites import skip_unless_required
+from support.uvc_app import App
+
+from fieldcam._util.subprocesses import FunctionProcess
+from fieldcam.calibration.rectification import demosaic_pair
+from fieldcam.camera.discovery import check_camera_present
+from fieldcam.cli import main
+from fieldcam.errors import (
+    CameraBusyError,
+    CameraPermissionError,
+    CameraRefusedError,
+    CameraUnpluggedError,
+    ExitCode,
+    IncompleteFrameError,
+)
+from fieldcam.io.images import decode_capture, decode_stored
+from fieldcam.store.captures import load_raw
+from fieldcam.store.store import open_store
+from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
+
+JPEG, YUYV = (Format(b"MJPG", 640, 240, 60),), (Format(b"YUYV", 640, 240, 60),)
+ZED_FILE = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"
+BOTH_FORMATS = pytest.mark.parametrize("formats", [JPEG, YUYV], ids=["jpeg", "yuyv"])
+
+
+@pytest.fixture
+def bus() -> Iterator[VideoBus]:
+    if reason := find_unsupported_reason():
+        skip_unless_required(reason)
+    with VideoBus() as found:
+        yield found
+
+
+@pytest.fixture
+def app(bus: VideoBus, monkeypatch: pytest.MonkeyPatch) -> Iterator[FunctionProcess]:
+    with monkeypatch.context() as patch:
+        for name in ("LD_PRELOAD", "UMOCKDEV_DIR"):
+            patch.setenv(name, bus.environment[name])
+        patch.setenv("PYTHONPATH", str(Path(__file__).parents[1]), prepend=":")
+        process = FunctionProcess()
+    with process:
+        yield process
+
+
+def texture(level: int = 110, blur_px: float = 1.0) -> ImageU8:
+    noise = np.random.default_rng(0).normal(level, 60, (240, 640, 1)).astype(np.float32)
+    soft = cv2.GaussianBlur(noise, (0, 0), blur_px)[..., None] + np.array([20, 0, -20])
+    return np.asarray(soft.clip(0, 255), np.uint8)
+
+
+def decode(frame: SideBySideFrame) -> StereoPair:
+    return demosaic_pair(decode_capture(frame))
+
+
+def run(bus: VideoBus, *argv: object) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "fieldcam", *map(str, argv)]
+    return subprocess.run(command, env=bus.environment, capture_output=True, text=True)
+
+
+@BOTH_FORMATS
+def test_the_cameras_own_bytes_are_stored_once(
+    bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...], tmp_path: Path
+) -> None:
+    camera, scene = bus.plug(Camera(formats)), texture()
+    camera.show(scene)
+    app.call(App.open)
+    frame = app.call(App.capture)
+    with open_store(tmp_path, DataKind.FIELD) as store:
+        saved = store.save(frame)
+    assert saved.left == saved.right
+    assert saved.left.read_bytes().endswith(camera.encode(scene, formats[0]))
+    pair = demosaic_pair(load_raw(saved, decode_stored))
+    assert np.abs(np.hstack([pair.left, pair.right]).astype(int) - scene).mean() < 2
+    preview = app.call(App.preview)
+    assert preview is not None and preview.flash_ready is None
+    assert np.abs(preview.left.astype(int) - scene[::3, :320:3]).mean() < 2
+
+
+@pytest.mark.parametrize("has_timestamps", [True, False])
+def test_frames_from_before_the_key_press_are_never_used(
+    bus: VideoBus, app: FunctionProcess, has_timestamps: bool
+) -> None:
+    camera = bus.plug(Camera(JPEG, has_timestamps=has_timestamps))
+    camera.show(texture(95))  # Sharper than the next scene, so a burst would prefer it.
+    app.call(App.open)
+    app.call(App.capture)
+    sleep(0.2)
+    camera.show(texture(130, blur_px=2))
+    assert decode(app.call(App.capture)).left.mean() == pytest.approx(130, abs=3)
+
+
+@BOTH_FORMATS
+def test_the_sharpest_frame_of_a_burst_is_kept(
+    bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...]
+) -> None:
+    camera, sharp = bus.plug(Camera(formats, has_controls=False)), texture()
+    camera.show(texture(blur_px=3), sharp, texture(blur_px=2))
+    app.call(App.open)
+    for _ in range(3):
+        assert app.call(App.capture).content.endswith(camera.encode(sharp, formats[0]))
+
+
+@pytest.mark.parametrize(
+    ("formats", "cut"),
+    [
+        (JPEG, lambda content: content[: len(content) // 2]),
+        (JPEG, lambda content: content[: len(content) // 2] + content[-2:]),
+        (YUYV, lambda content: content[:-1280]),
+    ],
+    ids=["truncated", "lost packets", "short"],
+)
+def test_incomplete_frames_are_skipped_or_reported(
+    bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...], cut: Callable[[bytes], bytes]
+) -> None:
+    camera, scene = bus.plug(Camera(formats)), texture()
+    camera.show(scene)
+    camera.damage = lambda sequence, content: cut(content)
+    app.call(App.open)
+    with pytest.raises(IncompleteFrameError):
+        app.call(App.capture)
+    assert app.call(App.preview) is None
+    is_damaged = cycle([True, True, False])
+    camera.damage = lambda sequence, content: cut(content) if next(is_damaged) else content
+    assert app.call(App.capture).content.endswith(camera.encode(scene, formats[0]))
+
+
+@pytest.mark.parametrize("light", [3, 200])
+def test_exposure_adapts_within_its_limit_and_is_restored(
+    bus: VideoBus, app: FunctionProcess, light: float
+) -> None:
+    camera = bus.plug(Camera(JPEG, light=light))
+    camera.show(texture())
+    app.call(App.open)
+    assert 80 < decode(app.call(App.capture)).left.mean() < 150
+    assert camera.controls[EXPOSURE_MODE] == MANUAL and camera.controls[EXPOSURE] <= 80
+    assert (camera.controls[GAIN] > 0) == (light > 80)
+    app.call(App.close)
+    assert (camera.controls[EXPOSURE_MODE], camera.controls[GAIN]) == (AUTOMATIC, 0)
+
+
+def test_a_mode_that_was_not_really_set_is_an_error(bus: VideoBus, app: FunctionProcess) -> None:
+    camera = bus.plug(Camera(refused=MODULE[:1]))
+    with pytest.raises(CameraRefusedError, match=r"3200 x 1200 MJPG.*1600 x 1200"):
+        app.call(App.open)
+    camera.refused = ()
+    app.call(App.open)
+
+
+def test_a_busy_or_forbidden_camera_is_explained(bus: VideoBus, app: FunctionProcess) -> None:
+    camera = bus.plug(Camera(JPEG))
+    camera.owner = "another program"
+    with pytest.raises(CameraBusyError):
+        app.call(App.open)
+    bus.unplug(camera)
+    bus.plug(Camera(JPEG, is_permitted=False))
+    with pytest.raises(CameraPermissionError):
+        app.call(App.open)
+
+
+def test_webcams_and_metadata_nodes_are_not_stereo_cameras(
+    bus: VideoBus, app: FunctionProcess
+) -> None:
+    bus.plug(Camera(WEBCAM, "Integrated Camera"))
+    with pytest.raises(CameraUnpluggedError):
+        app.call(check_camera_present, None)
+    bus.plug(Camera())
+    (listed,) = json.loads(run(bus, "camera", "list", "--json").stdout)["cameras"]
+    assert listed["path"] == "/dev/v4l/by-id/usb-3D_USB_Camera_01.00.00-video-index0"
+    probed = json.loads(run(bus, "camera", "probe", "--json").stdout)["uvc"]
+    assert [(each["stereo"], len(each["modes"])) for each in probed] == [(True, 4), (False, 2)]
+
+
+def test_the_same_camera_is_reopened_after_unplugging(bus: VideoBus, app: FunctionProcess) -> None:
+    camera = bus.plug(Camera(JPEG, serial="B"))
+    app.call(App.open)
+    bus.unplug(camera)
+    bus.plug(Camera(JPEG, serial="A"))
+    for step in (App.check_connected, App.capture, App.reopen):
+        with pytest.raises(CameraUnpluggedError):
+            app.call(step)
+    bus.plug(camera)
+    assert app.call(App.reopen)[0] == ("B", "B")
+    assert app.call(App.capture).serial == "B"
+
+
+def test_usb_2_fallback_is_reported_before_any_photo_is_taken(
+    bus: VideoBus, app: FunctionProcess, tmp_path: Path
+) -> None:
+    bus.plug(Camera(ZED[1:], "ZED-M", speed_mbps=480))
+    (note,) = app.call(App.open, tmp_path)[1]
+    assert "USB 3" in note
+    app.call(App.close)
+    assert run(bus, "--data", tmp_path, "calibrate", ZED_FILE).returncode == ExitCode.DEVICE
+    assert main(["--data", str(tmp_path), "calibrate", str(ZED_FILE)]) == ExitCode.OK
+    with pytest.raises(CameraRefusedError, match="USB 2"):
+        app.call(App.open, tmp_path)
+
+
+def test_grab_warns_about_swapped_views(bus: VideoBus, tmp_path: Path) -> None:
+    scene = cv2.resize(texture(blur_px=1.5), (1400, 480))
+    bus.plug(Camera(MODULE[2:3])).show(np.hstack([scene[:, 60:700], scene[:, :640]]))
+    done = run(bus, "camera", "grab", tmp_path, "--json")
+    (pair,) = json.loads(done.stdout)["pairs"]
+    assert pair["pairing_problem"] == "swapped_eyes" and Path(pair["left"]).exists()
