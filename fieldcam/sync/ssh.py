@@ -7,6 +7,7 @@ laptop would wait forever.
 import re
 import subprocess
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryFile
@@ -14,11 +15,16 @@ from tempfile import TemporaryFile
 from fieldcam.errors import MissingExtraError, RemoteError, RemoteUnreachableError, TargetFullError
 from fieldcam.sync.layout import is_intact
 
-SSH = "ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=15"
+SSH = "ssh -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=15 -o LogLevel=ERROR"
+"""The log level hides the host's login banner."""
 IDLE_TIMEOUT_S = 60
 """A transfer that is idle for this long has been interrupted."""
-_RSYNC_OPTIONS = ("--times", "--fsync", "--ignore-missing-args")
+_RSYNC_OPTIONS = ("--times", "--compress", "--ignore-missing-args")
 """Partial files are not kept: a write-once key cannot resume them, and files are small."""
+_NO_FSYNC = re.compile(r"--fsync.*(unknown option|not allowed)|(invalid|rrsync error).*--fsync")
+"""rsync has had --fsync since version 3.2.4, and both sides need it."""
+_DIAGNOSIS = re.compile(r"(ssh|rsync|\S*rrsync)\b.*:|.*(denied|not found|Connection \w+ by)")
+"""A line from ssh or rsync, as opposed to a greeting that the host prints."""
 _SOME_MISSING = 23
 """The exit status of rsync when a file or folder does not exist."""
 _UNREACHABLE = (10, 12, 30, 35, 255)
@@ -26,6 +32,10 @@ _UNREACHABLE = (10, 12, 30, 35, 255)
 _AUTH_FAILED = re.compile(r"Permission denied \([a-z]")
 _REFUSED = re.compile(r"Permission denied|rrsync error|rsync: (command )?not found")
 """Messages from a host that was reached, for which retrying does not help."""
+
+
+class _NoFsyncError(Exception):
+    """The local or the remote rsync is too old for --fsync."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,12 +80,14 @@ def _copy_files(paths: Sequence[str], source: str, target: str) -> Iterator[str]
     remaining = dict.fromkeys(paths)
     if not remaining:
         return
-    for line in _run_rsync(
-        *_RSYNC_OPTIONS, "--out-format=%n", "--files-from=-", source, target, given=remaining
-    ):
-        if line in remaining:
-            del remaining[line]
-            yield line
+    arguments = *_RSYNC_OPTIONS, "--out-format=%n", "--files-from=-", source, target
+    for options in (["--fsync"], []):
+        with suppress(_NoFsyncError):
+            for line in _run_rsync(*options, *arguments, given=remaining):
+                if line in remaining:
+                    del remaining[line]
+                    yield line
+            break
     yield from remaining
 
 
@@ -88,12 +100,12 @@ def _run_rsync(
     an error.
     """
     command = ["rsync", f"--rsh={SSH}", f"--timeout={IDLE_TIMEOUT_S}", *arguments]
-    with TemporaryFile("w+") as names, TemporaryFile("w+") as stderr:
+    with TemporaryFile("w+") as names, TemporaryFile("w+", errors="replace") as stderr:
         names.writelines(f"{name}\n" for name in given)
         names.seek(0)
         try:
             process = subprocess.Popen(
-                command, stdin=names, stdout=subprocess.PIPE, stderr=stderr, text=True
+                command, stdin=names, stdout=subprocess.PIPE, stderr=stderr, errors="replace"
             )
         except FileNotFoundError as error:
             raise MissingExtraError(
@@ -108,12 +120,15 @@ def _run_rsync(
                 raise
         stderr.seek(0)
         if process.returncode and not (missing_ok and process.returncode == _SOME_MISSING):
-            raise _make_error(process.returncode, stderr.read())
+            printed = stderr.read()
+            if "--fsync" in arguments and _NO_FSYNC.search(printed):
+                raise _NoFsyncError
+            raise _make_error(process.returncode, printed)
 
 
 def _make_error(status: int, stderr: str) -> RemoteError | TargetFullError:
-    """Convert an rsync failure to an error. The first line of stderr gives the cause."""
-    lines = [line for line in stderr.splitlines() if line.strip()]
+    """Convert an rsync failure to an error. The first diagnosis on stderr gives the cause."""
+    lines = [line for line in stderr.splitlines() if _DIAGNOSIS.match(line)]
     reason = (
         lines[0].removeprefix("rsync: ").rstrip(".!")
         if lines
@@ -139,6 +154,6 @@ def _make_error(status: int, stderr: str) -> RemoteError | TargetFullError:
         )
     if "No space left" in stderr:
         return TargetFullError("The remote is full.", "Free some space there.")
-    if status in _UNREACHABLE and not _REFUSED.search(stderr):
+    if status in _UNREACHABLE and not _REFUSED.search("\n".join(lines)):
         return RemoteUnreachableError(f"Cannot reach the remote: {reason}.", "Sync again later.")
     return RemoteError(f"The remote refused the request: {reason}.", "Contact its administrator.")
