@@ -12,6 +12,7 @@ from fieldcam import __version__
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.cli import (
+    blocks,
     calibrate,
     check_accuracy,
     completion,
@@ -45,6 +46,7 @@ COMMANDS = (
     evaluate.register,
     export.register,
     imports.register_route,
+    blocks.register,
     demo.register,
     sync.register,
     maintenance.register_backup,
@@ -66,7 +68,7 @@ COMMANDS = (
 COMMAND_GROUPS = {
     "field": ("demo", "route", "tags-print", "monitor", "serve"),
     "analysis": ("growth", "size", "evaluate", "reprocess"),
-    "data": ("import", "export", "sync", "backup", "office"),
+    "data": ("block", "import", "export", "sync", "backup", "office"),
     "setup": ("camera", "calibrate", "check-accuracy", "models", "systemd", "completion"),
     "diagnostics": ("doctor", "verify", "recover", "tags", "segment", "disparity"),
 }

@@ -21,6 +21,7 @@ from fieldcam.cli.console import (
     show_updates,
 )
 from fieldcam.errors import RECOVERY_EXPLANATION, CorruptDatabaseError, InputError, StorageError
+from fieldcam.store.folder import check_not_remote, is_remote
 
 if TYPE_CHECKING:
     from fieldcam.dataset.backlog import BacklogOutcome
@@ -33,6 +34,7 @@ REPAIR_HINT = (
     "Restore the files from a copy of this data folder. Run `fieldcam recover` to repair"
     " the database."
 )
+BACKUP_HINT = "Run `fieldcam backup` to this folder again, on the machine that has the data."
 MAX_SHOWN = 10
 """The number of problem lines shown before asking for confirmation."""
 BACKUP_SUMMARY = "copy all photos and records to a folder, and verify every file"
@@ -40,7 +42,15 @@ BACKUP_SUMMARY = "copy all photos and records to a folder, and verify every file
 
 def register_verify(commands: Subparsers[Parser]) -> None:
     """Register the `verify` command."""
-    add_json(add_command(commands, "verify", VERIFY_SUMMARY, _run_verify))
+    parser = add_command(commands, "verify", VERIFY_SUMMARY, _run_verify)
+    parser.add_argument(
+        "folder",
+        type=Path,
+        nargs="?",
+        metavar="FOLDER",
+        help="a data folder or a backup (default: the data folder)",
+    )
+    add_json(parser)
 
 
 def _run_verify(arguments: argparse.Namespace) -> None:
@@ -48,12 +58,13 @@ def _run_verify(arguments: argparse.Namespace) -> None:
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.sync.pull import record_suspects
 
-    path = resolve_data_path(arguments.data)
+    path = resolve_data_path(arguments.folder or arguments.data)
     found = _verify_with_progress(path)
     record_suspects(path, found.problems)
     emit_either(arguments.json, _verification_to_dict(found), _format_verification(found))
     if not found.is_ok:
-        raise CorruptDatabaseError(f"Verification of {path} failed.", REPAIR_HINT)
+        hint = BACKUP_HINT if is_remote(path) else REPAIR_HINT
+        raise CorruptDatabaseError(f"Verification of {path} failed.", hint)
 
 
 def describe_problems(path: Path) -> Iterator[str]:
@@ -67,8 +78,10 @@ def describe_problems(path: Path) -> Iterator[str]:
 def _verify_with_progress(path: Path) -> VerifyReport:
     """Check the data folder's files and records while showing progress on stderr."""
     from fieldcam.store.recovery.verify import verify_folder
+    from fieldcam.sync.backup import verify_backup
 
-    return verify_folder(path, lambda files: show_progress(files, len(files), "file"))
+    verify = verify_backup if is_remote(path) else verify_folder
+    return verify(path, lambda files: show_progress(files, len(files), "file"))
 
 
 def _format_verification(found: VerifyReport) -> Iterator[str]:
@@ -115,6 +128,7 @@ def _run_recover(arguments: argparse.Namespace) -> None:
     from fieldcam.store.recovery.repair import recover
 
     path = resolve_data_path(arguments.data)
+    check_not_remote(path)
     if not arguments.yes and not _confirm_recovery(path):
         return
     narrate(f"Checking all files and records in {path}.")
@@ -208,6 +222,7 @@ def register_backup(commands: Subparsers[Parser]) -> None:
 def _run_backup(arguments: argparse.Namespace) -> None:
     """Run `fieldcam backup`: copy the data folder's records and images to a folder."""
     from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
     from fieldcam.sync.backup import back_up, find_missing_from_backup
     from fieldcam.sync.remotes import is_on_same_disk, normalize_address, open_remote
@@ -221,10 +236,11 @@ def _run_backup(arguments: argparse.Namespace) -> None:
     with open_store(data) as store:
         files = show_updates(back_up(store.folder, store.database, Path(target)), "file")
         gone = find_missing_from_backup(store.folder, store.database, Path(target))
+    narrate(f"A restore will ask for the fingerprint {format_fingerprint(store.identity.device)}.")
     what = "all records and the local photos" if gone else "all photos and records"
     emit(f"{target} holds {what}: {format_count(files, 'file')}, all verified.")
     if is_on_same_disk(data, target):
-        emit(f"It is on the same disk as {data}, so a disk failure would lose both.")
+        emit(f"It may be on the same disk as {data} or in memory, so it is not a safe copy.")
     if gone:
         emit("\n".join(_format_missing(gone)))
     hint = f"To add them, run `fieldcam --data OFFICE sync {target}` on the office's machine."

@@ -10,27 +10,35 @@ from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
-from fieldcam.cli.console import emit, emit_json, narrate
-from fieldcam.cli.sync import format_pull_result
+from fieldcam.cli.console import emit, emit_either, emit_json, narrate
+from fieldcam.cli.sync import add_accept_unsigned, format_pull_result, reconcile
 from fieldcam.errors import MissingExtraError
 
 if TYPE_CHECKING:
+    from sqlite_utils import Database
+
+    from fieldcam.store.merging import Conflict
     from fieldcam.sync.office import DeviceStatus
 
 
 def _register_ingest(actions: Subparsers[Parser]) -> None:
-    """Register the `office ingest`, `name` and `status` commands."""
+    """Register the `office ingest`, `name`, `status` and `resolve` commands."""
     parser = add_command(
         actions, "ingest", "import the data that the laptops have synced", _run_ingest
     )
     parser.add_argument("inbox", metavar="INBOX", help="the folder that the laptops sync to")
+    add_accept_unsigned(parser)
     parser = add_command(actions, "name", "name a device and accept its data", _run_name)
-    parser.add_argument("device", metavar="DEVICE", help="the first characters of its ID")
+    parser.add_argument(
+        "device", metavar="FINGERPRINT", help="as `fieldcam sync --status` shows it on the laptop"
+    )
     parser.add_argument("name", type=parse_name, metavar="NAME", help="such as Crew 2")
     parser = add_command(
-        actions, "status", "show what arrived from each device and what is missing", _run_status
+        actions, "status", "show what arrived, what is missing and what conflicts", _run_status
     )
     add_json(parser)
+    parser = add_command(actions, "resolve", "keep one side of a conflict", _run_resolve)
+    parser.add_argument("record", metavar="ID", help="the ID that `office status` shows for it")
 
 
 def resolve_office_database(arguments: argparse.Namespace) -> Path:
@@ -55,65 +63,99 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
                 f"This inbox has receipts from another office, so {database} will act as a second"
                 " office."
             )
-        found = ingest_inbox(store, inbox)
-    for line in format_pull_result(found):
-        narrate(line)
+        found = ingest_inbox(store, inbox, arguments.accept_unsigned)
+        for line in (*format_pull_result(found), *reconcile(store)):
+            narrate(line)
     if found.receipt_error:
         narrate(
             "Could not write the receipts, so the laptops will get them later:"
             f" {found.receipt_error}"
         )
-    emit("\n".join(_format_statuses(_load_statuses(database))))
+    _print_status(database, as_json=False)
 
 
 def _run_name(arguments: argparse.Namespace) -> None:
     """Run `fieldcam office name`: name a device so that its data is ingested."""
+    from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
     from fieldcam.sync.office import name_device
 
     with open_store(resolve_office_database(arguments).parent) as store:
         device = name_device(store, arguments.device, arguments.name)
     emit(
-        f"{device} is now {arguments.name}. The next `fieldcam office ingest` will include its"
-        " data."
+        f"{format_fingerprint(device)} is now {arguments.name}. The next `fieldcam office ingest`"
+        " will include its data.\nOn that laptop, run once:\n"
+        f"  fieldcam sync --trust-office {format_fingerprint(store.identity.device)}"
     )
 
 
 def _run_status(arguments: argparse.Namespace) -> None:
     """Run `fieldcam office status`: print what each laptop has synced, as text or JSON."""
-    found = _load_statuses(resolve_office_database(arguments))
-    if arguments.json:
-        emit_json({"devices": [_status_to_dict(each) for each in found]})
-    else:
-        emit("\n".join(_format_statuses(found)))
+    _print_status(resolve_office_database(arguments), as_json=arguments.json)
 
 
-def _load_statuses(database: Path) -> tuple[DeviceStatus, ...]:
-    """Open the office database read-only and return each laptop's sync status."""
+def _print_status(path: Path, *, as_json: bool) -> None:
+    """Print the office's fingerprint, each device's status and the conflicts."""
+    from fieldcam.store.merging import find_conflicts
+    from fieldcam.store.queries.devices import get_local_device
     from fieldcam.store.read_only import open_database_read_only
+    from fieldcam.store.signing import format_fingerprint
     from fieldcam.sync.office import list_device_statuses
 
-    with open_database_read_only(database) as opened:
-        return list_device_statuses(opened, database.parent)
+    with open_database_read_only(path) as database:
+        devices, conflicts = list_device_statuses(database, path.parent), find_conflicts(database)
+        own = format_fingerprint(get_local_device(database))
+        lines = [f"This office's fingerprint is {own}.", *_format_statuses(devices)]
+        lines += _format_conflicts(database, conflicts)
+    document = {
+        "fingerprint": own,
+        "devices": [_status_to_dict(each) for each in devices],
+        "conflicts": [asdict(each) for each in conflicts],
+    }
+    emit_either(as_json, document, lines)
+
+
+def _format_conflicts(database: Database, conflicts: tuple[Conflict, ...]) -> Iterator[str]:
+    """Yield each conflict with the ID, the device and the value of each side."""
+    from fieldcam.store.queries.blocks import list_blocks
+    from fieldcam.store.queries.devices import get_device_names, get_own_devices
+
+    names = dict.fromkeys(get_own_devices(database), "this machine") | get_device_names(database)
+    blocks = {block.id: f' in "{block.name}"' for block in list_blocks(database)}
+    for conflict in conflicts:
+        yield f"Conflict{blocks.get(conflict.block or '', '')} about {conflict.subject}:"
+        for claim in conflict.claims:
+            yield f"  {claim.id[:8]}  {names.get(claim.device, claim.device[:8])}: {claim.value}"
+    if conflicts:
+        yield "Run `fieldcam office resolve ID` with the ID of the side that is right."
+
+
+def _run_resolve(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam office resolve`: keep one side of a conflict and revoke the others."""
+    from fieldcam.dataset.teamwork import resolve_conflict
+    from fieldcam.store.store import open_store
+
+    with open_store(resolve_office_database(arguments).parent) as store:
+        emit(f"Resolved the conflict about {resolve_conflict(store, arguments.record).subject}.")
 
 
 def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
     """Yield lines describing each laptop's synced data, or how to admit an unnamed one."""
+    from fieldcam.store.signing import format_fingerprint, has_key
+
     if not found:
         yield "No device has synced yet."
     for each in found:
-        if not each.name:
-            key = each.device[:8]
-            yield (
-                f"{key} is an unknown device. Run `fieldcam office name {key} NAME` to accept its"
-                " data."
-            )
+        if not each.name and has_key(each.device):
+            yield "An unknown device has synced. If `fieldcam sync --status` on one of your laptops"
+            yield "shows this fingerprint, run:"
+            yield f"  fieldcam office name {format_fingerprint(each.device)} NAME"
             continue
         seen = "nothing yet"
         if each.rows.last_at is not None:
-            seen = f"{format_count(each.rows.captures, 'photo')}, last record on"
+            seen = f"{format_count(each.rows.captures, 'photo')}, last seen"
             seen += f" {each.rows.last_at.astimezone():%d %b %Y %H:%M}"
-        yield f"{each.name} ({each.device[:8]}): {seen}"
+        yield f"{each.name or 'A laptop of version 0.1.0'} ({each.device[:8]}): {seen}"
         yield from (f"  missing: records {first} to {last}" for first, last in each.gaps)
         if each.missing:
             yield f"  missing: {format_count(each.missing, 'image file')}"
@@ -122,7 +164,10 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
 
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
     """Convert one laptop's sync status to a JSON object."""
+    from fieldcam.store.signing import format_fingerprint
+
     document, at = asdict(status), status.rows.last_at
+    document["fingerprint"] = format_fingerprint(status.device)
     document["rows"]["last_at"] = None if at is None else at.isoformat()
     return document
 
@@ -149,9 +194,11 @@ def _register_authorize(actions: Subparsers[Parser]) -> None:
 
 def _run_authorize(arguments: argparse.Namespace) -> None:
     """Print the SSH authorized_keys line that lets a laptop sync to the inbox folder."""
-    from fieldcam.sync.office import build_authorized_line
+    from fieldcam.sync.office import NO_OVERWRITE, build_authorized_line
 
-    emit(build_authorized_line(arguments.key, arguments.inbox))
+    emit(line := build_authorized_line(arguments.key, arguments.inbox))
+    if NO_OVERWRITE not in line:
+        narrate("With rsync older than 3.3, the key can overwrite files. Ingest would detect that.")
     narrate("Append this line to ~/.ssh/authorized_keys in the account that the laptops use.")
 
 

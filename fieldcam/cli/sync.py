@@ -5,18 +5,21 @@ from __future__ import annotations
 import argparse
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict
+from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
-from fieldcam.cli.console import emit, emit_json, narrate, show_updates
-from fieldcam.errors import FieldcamError, InputError, RemoteUnreachableError
+from fieldcam.cli.console import confirm, emit, emit_json, is_interactive, narrate, show_updates
+from fieldcam.errors import FieldcamError, InputError, RemoteError, RemoteUnreachableError
 
 if TYPE_CHECKING:
+    from fieldcam.store.store import Store
     from fieldcam.sync.layout import LogName
     from fieldcam.sync.pull import PullResult
     from fieldcam.sync.status import RemoteStatus, SyncStatus
+    from fieldcam.types import EntryId
 
 
 def register(commands: Subparsers[Parser]) -> None:
@@ -41,17 +44,50 @@ def register(commands: Subparsers[Parser]) -> None:
     parser.add_argument(
         "--forget", action="store_true", help="stop syncing to TARGET; its files are kept"
     )
+    parser.add_argument(
+        "--trust-office",
+        metavar="FINGERPRINT",
+        help="accept this office's receipts from now on; `office status` shows its fingerprint",
+    )
+    parser.add_argument(
+        "--trust",
+        action="append",
+        default=[],
+        metavar="FINGERPRINT",
+        help="with --pull, accept this device's data without asking; can be repeated",
+    )
+    add_accept_unsigned(parser)
+
+
+def add_accept_unsigned(parser: Parser) -> None:
+    """Add `--accept-unsigned`."""
+    parser.add_argument(
+        "--accept-unsigned",
+        action="store_true",
+        help="this once, accept the logs of version 0.1.0, which anyone could have written",
+    )
 
 
 def _run_sync(arguments: argparse.Namespace) -> None:
     """Run `fieldcam sync`: push to or pull from a remote, forget one, or print the status."""
-    from fieldcam.store.folder import read_data_kind, resolve_data_path
+    from fieldcam.store.folder import open_existing_folder, read_data_kind, resolve_data_path
+    from fieldcam.store.signing import parse_fingerprint
     from fieldcam.sync.remotes import normalize_address, normalize_existing_address
+    from fieldcam.sync.state import trust_office
 
     data = resolve_data_path(arguments.data)
-    exchange, named = (
-        (_pull, normalize_existing_address) if arguments.pull else (_push, normalize_address)
-    )
+    exchange: Callable[[Path, str], None] = _push
+    named = normalize_address
+    if arguments.pull:
+        confirmed = frozenset(map(parse_fingerprint, arguments.trust))
+        exchange = partial(_pull, confirmed=confirmed, accept_unsigned=arguments.accept_unsigned)
+        named = normalize_existing_address
+    elif arguments.trust or arguments.accept_unsigned:
+        raise InputError(
+            "--trust and --accept-unsigned need --pull.", "To trust an office, use --trust-office."
+        )
+    if arguments.trust_office is not None:
+        trust_office(open_existing_folder(data).path, parse_fingerprint(arguments.trust_office))
     if arguments.forget:
         _forget(data, arguments.target)
     elif arguments.target is not None and not arguments.status:
@@ -116,8 +152,13 @@ def _push(data: Path, target: str) -> None:
     transport = open_remote(target)
     with open_store(data) as store:
         sent = show_updates(push_folder(store.folder, store.database, transport, target), "photo")
-    lacks = load_remote_state(data, target, transport).lacking
-    which = "all intact photos from this machine" if lacks else "all photos"
+    state = load_remote_state(data, target, transport)
+    which = "all intact photos from this machine" if state.lacking else "all photos"
+    if state.sent != state.log_bytes.keys():
+        raise RemoteError(
+            f"{target} keeps an incomplete log and does not allow replacing it.",
+            "Sync again after the office's next ingest, which removes it within a day.",
+        )
     label = target.removesuffix(":")
     narrate(f"{label} has {which} (checked by name and size); {sent:,} new.")
     if Path(target).is_dir():
@@ -125,11 +166,13 @@ def _push(data: Path, target: str) -> None:
         narrate(f"Run `fieldcam backup {target}` to verify all files there.")
 
 
-def _pull(data: Path, target: str) -> None:
-    """Fetch records and photos from the remote `target` into the data folder."""
+def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: bool) -> None:
+    """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
     from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
+    from fieldcam.store.ingest import Trust
+    from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
-    from fieldcam.sync.pull import detect_data_kind, pull_remote
+    from fieldcam.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
     from fieldcam.sync.push import refresh_remote_state
     from fieldcam.sync.remotes import load_remote_state, open_remote
     from fieldcam.types import DataKind
@@ -143,10 +186,58 @@ def _pull(data: Path, target: str) -> None:
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
     with open_store(data, kind) as store:
-        found = pull_remote(store, transport, lambda device: True)
+        trust = Trust(_make_confirmation(store, confirmed), accept_unsigned)
+        found = pull_remote(store, transport, trust)
         refresh_remote_state(store.folder.path, store.database, transport, target)
-    for line in format_pull_result(found):
-        narrate(line)
+        for line in (*format_pull_result(found), *reconcile(store)):
+            narrate(line)
+    unknown = {
+        format_fingerprint(log.device) for log, why in found.refused.items() if why == NOT_ADMITTED
+    }
+    if unknown and not is_interactive():
+        options = " ".join(f"--trust {each}" for each in sorted(unknown))
+        raise InputError(
+            f"The data of {format_count(len(unknown), 'unknown device')} was not pulled.",
+            "Compare each fingerprint with `fieldcam sync --status` on that device, and add"
+            f" {options}.",
+        )
+
+
+def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[EntryId], bool]:
+    """Return a test whether a device is trusted, which asks once about each new one."""
+    from fieldcam.store.journal import get_last_seqs
+    from fieldcam.store.queries.devices import get_device_names
+    from fieldcam.store.signing import format_fingerprint
+    from fieldcam.sync.state import load_all_states, read_trusted_offices
+
+    data = store.folder.path
+    # After a recovery, only the sync state remembers this folder's earlier identity.
+    pushed = (path.split("/")[1] for state in load_all_states(data) for path in state.sent)
+    known = {*map(format_fingerprint, (*get_last_seqs(store.database), *pushed))}
+    known |= confirmed | read_trusted_offices(data)
+    known |= set(map(format_fingerprint, get_device_names(store.database)))
+
+    @cache
+    def is_trusted(device: EntryId) -> bool:
+        fingerprint = format_fingerprint(device)
+        question = f"Is {fingerprint} the fingerprint of one of your laptops or of your office?"
+        return fingerprint in known or (is_interactive() and confirm(question))
+
+    return is_trusted
+
+
+def reconcile(store: Store) -> Iterator[str]:
+    """Transfer late corrections after rows have arrived, and yield what needs attention."""
+    from fieldcam.cli.blocks import format_likely_duplicates
+    from fieldcam.dataset.reprocess import transfer_late_annotations
+
+    transferred, unmatched = transfer_late_annotations(store)
+    if transferred:
+        yield f"Transferred {format_count(transferred, 'correction')} to reprocessed results."
+    if unmatched:
+        corrections = format_count(unmatched, "correction")
+        yield f"Not transferred: {corrections} of fruitlets that the reprocessed results lack."
+    yield from format_likely_duplicates(store.database)
 
 
 def _load_status(data: Path) -> SyncStatus:
@@ -169,7 +260,9 @@ def format_status(status: SyncStatus) -> Iterator[str]:
     if status.absent:
         photos = format_count(status.absent, "photo")
         yield f"{photos} arrived without images, and no known remote has them."
-    yield f"This machine is device {status.device[:8]}."
+    yield f"This machine's fingerprint is {status.fingerprint}."
+    for earlier in status.earlier_fingerprints:
+        yield f"Before it was copied or restored, it was {earlier}."
     seen = set[str]()
     for each in status.targets:
         other = " (another drive)" if each.target in seen else ""
@@ -177,8 +270,12 @@ def format_status(status: SyncStatus) -> Iterator[str]:
         yield f"{each.target.removesuffix(':')}{other}: {_format_reached(each)}"
         yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
         if each.shares_disk:
-            yield "  on the same disk as the data folder, so it is not a backup"
+            yield "  on the same disk as the data folder or in memory, so it is not a backup"
         yield from (f"  rejected: {reason}" for reason in each.refused)
+        for office in each.unknown_offices:
+            yield "  ignored: receipts from an unknown office. If `fieldcam office status` at your"
+            yield "  office shows this fingerprint, run:"
+            yield f"    fieldcam sync --trust-office {office}"
         if each.lacking:
             files = format_count(each.lacking, "image file")
             yield (
@@ -214,8 +311,8 @@ def format_pull_result(found: PullResult) -> Iterator[str]:
         yield f"Skipped from device {device[:8]}: {rows}; {reason}."
     for log, which in found.partial.items():
         yield f"Skipped from device {log.device[:8]}: {which}."
-    if found.misnamed:
-        yield f"Ignored {format_count(len(found.misnamed), 'file')} from another program."
+    if found.incomplete:
+        yield f"{format_count(len(found.incomplete), 'image')} incomplete; the next run will retry."
 
 
 def _group_rejected(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:

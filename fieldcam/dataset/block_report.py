@@ -17,7 +17,7 @@ from fieldcam.dataset.forecast import (
 )
 from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
-from fieldcam.growth.warnings import CorruptResults
+from fieldcam.growth.warnings import CorruptRecords, CorruptResults
 from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
@@ -85,6 +85,8 @@ def forecast_stored_block(
     if store.corrupt:
         warning = CorruptResults(format_corrupt_results(store.corrupt))
         report = replace(report, warnings=(warning, *report.warnings))
+    if records := store.count_corrupt_rows():
+        report = replace(report, warnings=(CorruptRecords(records), *report.warnings))
     thumbnails = None
     if with_thumbnails:
         from fieldcam.dataset.images import render_thumbnails

@@ -45,7 +45,9 @@ from fieldcam.growth.tracks import (
     make_tracked_cluster,
 )
 from fieldcam.growth.untagged import SampledCluster, SizeSample, merge_consecutive_walks
+from fieldcam.growth.warnings import Conflicts
 from fieldcam.io.atomic import write_durably
+from fieldcam.store.merging import find_conflicts
 from fieldcam.store.queries.blocks import (
     get_block_name,
     get_settings,
@@ -170,7 +172,8 @@ def build_untagged_report(
     growth = compute_untagged_report(
         record.name, samples, between, plan, today, list_sprays(database, block)
     )
-    return replace(growth, warnings=(*capture_warnings(record), *growth.warnings))
+    conflicts = _warn_of_conflicts(database, block)
+    return replace(growth, warnings=(*conflicts, *capture_warnings(record), *growth.warnings))
 
 
 def build_block_report(
@@ -191,9 +194,16 @@ def build_block_report(
     record = load_block_record(database, block, known, method)
     plan, sprays = load_crop_plan(database, block), list_sprays(database, block)
     if record.source is SizeSource.CALIPERS:
-        return compute_table_report(record, {}, name_sizes(record), between, plan, sprays, today)
-    by_size_order = load_block_record(database, block, known, Association.SIZE_ORDER)
-    return compute_growth_report(record, by_size_order, between, plan, sprays, today)
+        report = compute_table_report(record, {}, name_sizes(record), between, plan, sprays, today)
+    else:
+        by_size_order = load_block_record(database, block, known, Association.SIZE_ORDER)
+        report = compute_growth_report(record, by_size_order, between, plan, sprays, today)
+    return replace(report, warnings=(*_warn_of_conflicts(database, block), *report.warnings))
+
+
+def _warn_of_conflicts(database: Database, block: EntryId) -> tuple[Conflicts, ...]:
+    subjects = tuple(each.subject for each in find_conflicts(database, block))
+    return (Conflicts(subjects),) if subjects else ()
 
 
 def load_block_record(

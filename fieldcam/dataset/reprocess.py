@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from sqlite_utils import Database
 
@@ -20,7 +21,9 @@ from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import store_inactive_result
 from fieldcam.session.view import WalkView, find_expectation
 from fieldcam.store.captures import fetch_result, fetch_verified_document
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import check_not_offloaded
+from fieldcam.store.merging import knew
 from fieldcam.store.queries.captures import (
     CaptureResults,
     get_referenced_results,
@@ -28,9 +31,10 @@ from fieldcam.store.queries.captures import (
     list_results,
 )
 from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.store.rows.annotations import FruitletMark, TargetCorrection, Undo
-from fieldcam.store.rows.base import Row, to_columns
+from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection, Undo
+from fieldcam.store.rows.base import Row, from_columns, to_columns
 from fieldcam.store.rows.fruit import ManualMatch
+from fieldcam.store.rows.registry import RESULT_COLUMNS
 from fieldcam.store.store import Store
 from fieldcam.types import AnalysisResult, DataKind, EntryId, SavedCapture
 from fieldcam.types.serialization import parse_result
@@ -43,6 +47,7 @@ STALL_TIMEOUT_S = 600.0
 MIN_IOU = 0.3
 """The mask overlap at which an annotation is transferred."""
 ACTIVATION_REASON = "another result was activated for this photo"
+LATE_REASON = "transferred to the result that had replaced this one"
 
 
 @dataclass(frozen=True, slots=True)
@@ -308,3 +313,79 @@ def _iter_undo_rows(database: Database, chosen: Mapping[EntryId, EntryId]) -> It
             passed.add(each.capture)
         if each.stands != wanted and each.capture in passed:
             yield Undo(each.id, undone=not wanted)
+
+
+def transfer_late_annotations(store: Store) -> tuple[int, int]:
+    """Apply the corrections that were made on results which another device had already replaced.
+
+    Call this after rows have arrived. Each correction, and each undo of one, is transferred once.
+
+    Returns:
+        The number of corrections that were transferred, and the number that cannot be, because the
+        new result lacks their fruitlet.
+    """
+    return store.transact(_transfer_late, store)
+
+
+def _transfer_late(store: Store) -> tuple[int, int]:
+    database, transferred, unmatched = store.database, 0, 0
+    for kind, columns in RESULT_COLUMNS.items():
+        for late in _iter_late_changes(database, kind, columns):
+            moves = {late[column]: late[f"current_{column}"] for column in columns}
+            moves = {old: new for old, new in moves.items() if old != new}
+            moved = _AnnotationMapper(database, moves).transfer(from_columns(kind, late))
+            if moved is None:
+                unmatched += late["is_active"]
+                continue
+            sql = f"SELECT * FROM current_{kind.table} WHERE {columns[0]} = ?"
+            rows = fetch_rows(database, sql, getattr(moved, columns[0]))
+            copies = [row["id"] for row in rows if from_columns(kind, row) == moved]
+            # A note records that the change was handled, even if nothing had to be written.
+            written: list[Row] = [Note(LATE_REASON, late["change"])]
+            if late["is_active"] and not copies:
+                written.append(moved)
+            elif not late["is_active"] and copies:
+                written.append(Undo(copies[-1]))
+            store.append(*written, why=LATE_REASON)
+            transferred += len(written) - 1
+    return transferred, unmatched
+
+
+def _iter_late_changes(
+    database: Database, kind: type[Row], columns: Sequence[str]
+) -> Iterator[dict[str, Any]]:
+    """Yield the annotations on replaced results whose last change the activation did not know.
+
+    `change` is the ID of the annotation or of its latest undo, and `current_<column>` the result
+    that replaced the one in a column.
+    """
+    current = ", ".join(
+        f"(SELECT capture.result FROM result JOIN current_capture AS capture"
+        f" ON capture.id = result.capture WHERE result.id = own.{name}) AS current_{name}"
+        for name in columns
+    )
+    sql = (
+        "SELECT own.*, entry.device, entry.seq,"
+        " EXISTS (SELECT 1 FROM active_entry WHERE id = own.id) AS is_active"
+        f" FROM (SELECT own.*, {current}, coalesce((SELECT undo.id FROM undo JOIN entry USING (id)"
+        " WHERE undo.target = own.id ORDER BY logical_time DESC), own.id) AS change"
+        f" FROM {kind.table} AS own) AS own JOIN entry ON entry.id = own.change"
+        f" WHERE ({' OR '.join(f'{name} <> current_{name}' for name in columns)})"
+        " AND NOT EXISTS (SELECT 1 FROM note WHERE subject = own.change AND text = ?)"
+        " ORDER BY entry.logical_time"
+    )
+    activation = (
+        "SELECT entry.* FROM result JOIN undo ON undo.target = result.id"
+        " JOIN entry ON entry.id = undo.id WHERE entry.reason = ?2"
+        " AND result.capture = (SELECT capture FROM result WHERE id = ?1)"
+        " UNION ALL SELECT * FROM entry WHERE id = ?1 ORDER BY logical_time DESC LIMIT 1"
+    )
+    for row in fetch_rows(database, sql, LATE_REASON):
+        results = [
+            row[f"current_{name}"] for name in columns if row[f"current_{name}"] != row[name]
+        ]
+        if all(results) and not all(
+            knew(fetch_rows(database, activation, each, ACTIVATION_REASON)[0], row)
+            for each in results
+        ):
+            yield row

@@ -195,8 +195,30 @@ class CorruptResults:
     """The store's own message, which names the results."""
 
 
+@dataclass(frozen=True, slots=True)
+class CorruptRecords:
+    """Stored decisions, corrections or settings do not match their checksums."""
+
+    code: ClassVar[str] = "corrupt_records"
+    records: int
+
+
+@dataclass(frozen=True, slots=True)
+class Conflicts:
+    """Two crews entered contradictory values, of which the forecast uses one."""
+
+    code: ClassVar[str] = "conflicts"
+    subjects: tuple[str, ...]
+
+
 CaptureWarning = (
-    UnanalyzedCaptures | UndecidedCaptures | AnalyzedDifferently | MixedInstruments | CorruptResults
+    CorruptRecords
+    | Conflicts
+    | UnanalyzedCaptures
+    | UndecidedCaptures
+    | AnalyzedDifferently
+    | MixedInstruments
+    | CorruptResults
 )
 
 

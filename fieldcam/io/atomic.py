@@ -7,6 +7,7 @@ import errno
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import partial
 from hashlib import file_digest
 from io import FileIO
 from pathlib import Path
@@ -15,7 +16,7 @@ from uuid import uuid4
 
 from fieldcam.errors import InputError, StorageError, StorageFullError
 
-TEMP_FILE_GLOB = ".*.part"
+TEMP_FILE_GLOB = f".{'[0-9a-f]' * 32}.part"
 """The glob pattern of temporary files left by a killed writer."""
 _DISK_FULL_ERRNOS = (errno.ENOSPC, errno.EDQUOT)
 _OBSTACLES = {
@@ -45,15 +46,16 @@ _BAD_PATH_ERRNOS = {
 """Errors that a different path would avoid. All others are disk errors."""
 
 
-def write_durably(path: Path, content: bytes) -> None:
+def write_durably(path: Path, content: bytes, mode: int = 0o666) -> None:
     """Write a file atomically and durably, creating its folder if necessary.
 
-    Writes a temporary file, syncs it, renames it and syncs the folder.
+    Writes a temporary file, syncs it, renames it and syncs the folder. `mode` holds the file's
+    permissions, before the umask.
     """
     with translate_disk_errors(path):
         make_folder(path.parent)
         with atomic_replace(path) as temporary:
-            _write_and_sync(temporary, content)
+            _write_and_sync(temporary, content, mode)
         fsync_folder(path.parent)
 
 
@@ -65,7 +67,6 @@ def atomic_replace(path: Path) -> Iterator[Path]:
         yield temporary
         temporary.replace(path)
     finally:
-        # If both names are hard links to the same file, the rename leaves both in place.
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
 
@@ -120,9 +121,9 @@ def translate_disk_errors(path: Path) -> Iterator[None]:
         raise to_storage_error(path, error) from error
 
 
-def _write_and_sync(path: Path, content: bytes) -> None:
+def _write_and_sync(path: Path, content: bytes, mode: int = 0o666) -> None:
     """Write a file and flush it to disk with fsync."""
-    with path.open("wb") as stream:
+    with open(path, "wb", opener=partial(os.open, mode=mode)) as stream:
         stream.write(content)
         stream.flush()
         os.fsync(stream.fileno())
@@ -207,15 +208,6 @@ def _translate_source_errors() -> Iterator[None]:
         yield
     except OSError as error:
         raise SourceReadError(*error.args) from error
-
-
-def link_or_copy(source: Path, target: Path) -> None:
-    """Hard-link a file if both paths are on the same file system, or else copy it."""
-    try:
-        with atomic_replace(target) as temporary:
-            os.link(source, temporary, follow_symlinks=False)
-    except OSError:
-        copy_durably(source, target)
 
 
 def hash_from_disk(path: Path) -> str:

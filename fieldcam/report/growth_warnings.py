@@ -66,6 +66,8 @@ _SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
         "Camera and caliper sizes are mixed.",
         "Use the same instrument on both visits.",
     ),
+    warnings.CorruptRecords: ("Some records are corrupted.", "Run `fieldcam verify`."),
+    warnings.Conflicts: ("Two crews disagree.", "Run `fieldcam office status`."),
     warnings.CorruptResults: ("Some results are corrupted.", "Run `fieldcam recover`."),
     warnings.OddReference: (
         "The growth rates are implausible.",
@@ -279,6 +281,16 @@ def _format_capture_warning(warning: warnings.CaptureWarning) -> str:
                 f"The growth of {format_count(clusters, 'cluster')} compares a camera size with a"
                 " caliper size. The two can differ by a few tenths of a millimeter, which counts"
                 " as growth. Use the same instrument on both visits."
+            )
+        case warnings.CorruptRecords(records):
+            return (
+                f"{format_count(records, 'record')} in the database changed after being written,"
+                " so this forecast may be wrong. Run `fieldcam verify`."
+            )
+        case warnings.Conflicts(subjects):
+            return (
+                f"Two crews disagree about {'; '.join(subjects)}. Run `fieldcam office status` to"
+                " see both values, and `fieldcam office resolve` to choose one."
             )
         case warnings.CorruptResults(summary):
             return f"{summary} Run `fieldcam recover` to analyze their captures again."

@@ -22,6 +22,7 @@ from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
 from fieldcam.store.journal import get_logical_time
 from fieldcam.store.queries.blocks import (
     find_block,
+    get_block_members,
     get_day_corrections,
     get_settings,
     get_tag_size_mm,
@@ -225,8 +226,11 @@ class WalkSetup:
 
     def correct_block(self, orchard: str, variety: str, season: int, reason: str = "") -> str:
         """Correct the block's orchard, variety and season, and return a status message."""
-        details = BlockDetails(self._require_block(), orchard, variety, season)
-        self._store.append(details, why=reason or None)
+        # Correcting only one part of a merged block would split it.
+        parts = get_block_members(self._store.database, self._require_block())
+        self._store.append(
+            *(BlockDetails(each, orchard, variety, season) for each in parts), why=reason or None
+        )
         return "Saved."
 
     def set_trees(self, count: int) -> str:

@@ -32,6 +32,7 @@ from fieldcam.store.rows.base import Moment, format_utc, from_columns, to_column
 from fieldcam.store.rows.fruit import ManualFruitlet
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, Capture, ResultRow, Visit, compute_checksum
+from fieldcam.store.signing import SigningKey
 from fieldcam.types import (
     AnalysisResult,
     DataKind,
@@ -87,11 +88,11 @@ def find_corrupt_results(database: Database) -> tuple[CorruptResult, ...]:
 
 
 def revoke_corrupt_results(
-    database: Database, device: EntryId, found: Sequence[CorruptResult]
+    database: Database, author: SigningKey | EntryId, found: Sequence[CorruptResult]
 ) -> None:
     """Revoke corrupted results, so that their captures count as not analyzed."""
     if found:
-        append(database, device, *(Undo(each.id) for each in found), why=CORRUPT_REASON)
+        append(database, author, *(Undo(each.id) for each in found), why=CORRUPT_REASON)
 
 
 def format_corrupt_results(found: Sequence[CorruptResult]) -> str:

@@ -248,8 +248,27 @@ def open_existing_folder(path: Path) -> DataFolder:
     return DataFolder(path, found)
 
 
+def is_remote(path: Path) -> bool:
+    """Return whether a folder is a backup or an inbox, which have logs instead of a database."""
+    return (
+        any(path.glob("log/*/*.jsonl"))
+        and read_data_kind(path) is None
+        and not any(path.glob("*.db"))
+    )
+
+
+def check_not_remote(path: Path) -> None:
+    """Raise StorageError for a backup or an inbox, which using it as a data folder would ruin."""
+    if is_remote(path):
+        raise StorageError(
+            f"{path} is a backup or a sync folder, not a data folder.",
+            f"To restore it, run `fieldcam --data NEW_FOLDER sync {path} --pull`.",
+        )
+
+
 def check_marker(path: Path) -> None:
     """Raise StorageError if a folder has images but no marker file."""
+    check_not_remote(path)
     if not (path / "objects").is_dir() or read_data_kind(path) is not None:
         return
     database = " and a database" if any(path.glob("*.db")) else ""

@@ -2,32 +2,30 @@
 
 Rows are identified by ID, so ingestion is idempotent and independent of order and route. The first
 version of a row wins: a later row with the same ID and different content is counted and skipped.
-
-Two laptops that walk the same block each create it. Blocks with the same name, orchard, variety and
-season are merged, and ingested rows then refer to the one that was known first.
+Rows are stored exactly as they were signed, so that they can be relayed.
 """
 
 import json
 import sqlite3
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 from uuid import UUID, uuid5
 
-from msgspec.structs import replace
 from sqlite_utils import Database
 
 from fieldcam._util.text import format_count
 from fieldcam.store.connection import fetch_rows, write_transaction
 from fieldcam.store.journal import insert
 from fieldcam.store.log_rows import LogRow, is_valid_row
-from fieldcam.store.queries.blocks import SAME_BLOCK
+from fieldcam.store.merging import refresh_derived_tables
 from fieldcam.store.rows.registry import KIND_BY_TABLE
+from fieldcam.store.signing import SigningKey, compute_row_checksum, find_signer, has_key, sign_row
 from fieldcam.types import EntryId
 
-MAX_COPIES = 20
-"""The number of machines that may share a device ID, such as after cloning a disk."""
+MAX_FORKS = 20
+"""The number of machines that may share one key, as after copying a whole disk with its system."""
 RowRef = tuple[str, EntryId]
 """The table and ID of a referenced row."""
 
@@ -53,6 +51,45 @@ class RowOutcome(Enum):
     """The row is invalid."""
     DEFERRED = auto()
     """The row references rows that are missing."""
+    FORGED = auto()
+    """The row is not what its device signed."""
+    UNTRUSTED = auto()
+    """The row is of version 0.1.0, and the device that signed it since is not trusted."""
+    UNSIGNED = auto()
+
+
+STORED = (RowOutcome.NEW, RowOutcome.KNOWN, RowOutcome.CONFLICT)
+SKIP_REASONS = {
+    RowOutcome.FORGED: "with an invalid signature, which means tampering or corruption",
+    RowOutcome.UNTRUSTED: "of version 0.1.0 signed by a device that is not admitted",
+    RowOutcome.UNSIGNED: "of version 0.1.0 without a signature; see --accept-unsigned",
+    RowOutcome.DEFERRED: "waiting for related rows that have not arrived",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Trust:
+    """Whose rows a data folder accepts."""
+
+    admits: Callable[[EntryId], bool]
+    """Tells whether the signatures of a device count."""
+    accepts_unsigned: bool = False
+    """Whether to accept the rows of version 0.1.0, which anyone could have written."""
+
+    def check(self, device: EntryId, row: LogRow) -> RowOutcome | None:
+        """Return why a row of a device's log is not accepted, or None if it is."""
+        # Recovery replaces a lost device row, which says nothing about the orchard.
+        needs_own_key = has_key(device) and row.kind != "device"
+        if row.signature is None:
+            unsigned = None if self.accepts_unsigned else RowOutcome.UNSIGNED
+            return RowOutcome.FORGED if has_key(device) else unsigned
+        checksum = compute_row_checksum(row.to_entry(device), row.row)
+        signer = find_signer(checksum.encode(), row.signature)
+        if signer is None or (needs_own_key and signer != device):
+            return RowOutcome.FORGED
+        if self.admits(signer):
+            return None
+        return RowOutcome.FORGED if has_key(device) and signer != device else RowOutcome.UNTRUSTED
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,15 +108,17 @@ class IngestResult:
             others = len(self.invalid) - 1
             more = f" and {format_count(others, 'other')}" if others else ""
             parts.append(f"row {self.invalid[0]}{more}: invalid")
-        if awaited := self.rows[RowOutcome.DEFERRED]:
-            parts.append(
-                f"{format_count(awaited, 'row')} waiting for related rows that have not arrived"
-            )
+        for outcome, reason in SKIP_REASONS.items():
+            if self.rows[outcome]:
+                parts.append(f"{format_count(self.rows[outcome], 'row')} {reason}")
         return "; ".join(parts)
 
 
-def ingest_rows(database: Database, log: RowBatch) -> IngestResult:
-    """Ingest the valid rows of a log file, and mark it ingested once all of them are stored."""
+def ingest_rows(database: Database, key: SigningKey, log: RowBatch, trust: Trust) -> IngestResult:
+    """Ingest the valid rows of a log file, and mark it ingested once all of them are stored.
+
+    `key` signs the accepted rows that no other device can have signed.
+    """
     found: Counter[RowOutcome] = Counter()
     invalid = []
     with write_transaction(database):
@@ -87,12 +126,19 @@ def ingest_rows(database: Database, log: RowBatch) -> IngestResult:
         named = [frozenset(_iter_references(log.device, row, parents)) for row in log.rows]
         existing = _find_existing(database, frozenset().union(*named))
         for row, references in zip(log.rows, named, strict=True):
-            outcome = _ingest_row(database, log.device, row, is_resolved=references <= existing)
+            if (outcome := trust.check(log.device, row)) is None:
+                outcome = _ingest_row(
+                    database, key, log.device, row, is_resolved=references <= existing
+                )
+            elif outcome is not RowOutcome.FORGED and _compare(database, row) is RowOutcome.KNOWN:
+                outcome = RowOutcome.KNOWN  # A signed copy arrived first.
             found[outcome] += 1
             if outcome is RowOutcome.INVALID:
                 invalid.append(row.seq)
-            elif outcome is not RowOutcome.DEFERRED:
+            elif outcome in STORED:
                 existing.add((row.kind, row.id))
+        if found[RowOutcome.NEW]:
+            refresh_derived_tables(database)
         result = IngestResult(found, tuple(invalid))
         if not result.skipped:
             sql = "INSERT INTO ingested_log (path) VALUES (?) ON CONFLICT DO NOTHING"
@@ -146,7 +192,7 @@ def _find_existing(database: Database, named: Iterable[RowRef]) -> set[RowRef]:
 
 
 def _ingest_row(
-    database: Database, device: EntryId, row: LogRow, *, is_resolved: bool
+    database: Database, key: SigningKey, device: EntryId, row: LogRow, *, is_resolved: bool
 ) -> RowOutcome:
     """Validate and insert one synced row, and return the outcome.
 
@@ -158,7 +204,7 @@ def _ingest_row(
         return RowOutcome.DEFERRED
     database.execute("SAVEPOINT arriving")
     try:
-        outcome = _insert_row(database, device, row)
+        outcome = _insert_row(database, key, device, row)
     except (sqlite3.IntegrityError, OverflowError):
         database.execute("ROLLBACK TO arriving")
         outcome = RowOutcome.INVALID
@@ -166,88 +212,61 @@ def _ingest_row(
     return outcome
 
 
-def _insert_row(database: Database, device: EntryId, row: LogRow) -> RowOutcome:
+def _insert_row(database: Database, key: SigningKey, device: EntryId, row: LogRow) -> RowOutcome:
     """Insert a synced row and its journal entry, or report it as known or conflicting."""
-    row = _remap_block(database, row)
-    if not _add_entry(database, device, row):
-        known = fetch_rows(database, f"SELECT * FROM {row.kind} WHERE id = ?", row.id)
-        if known or fetch_rows(database, "SELECT 1 FROM entry WHERE id = ?", row.id):
-            return RowOutcome.KNOWN if _matches(known, row) else RowOutcome.CONFLICT
-        if not _add_to_clone(database, device, row):
+    entry = row.to_entry(device)
+    signed = sign_row(entry, row.row, None if row.signature else key)
+    if not _add_entry(database, signed | {"signature": row.signature or signed["signature"]}):
+        if (outcome := _compare(database, row)) is not None:
+            return outcome
+        # The sequence number is taken. The row is kept under another device, for which we sign.
+        if not any(
+            _add_entry(database, sign_row(entry | {"device": fork}, row.row, key))
+            for fork in _iter_forks(database, key, device)
+        ):
             return RowOutcome.INVALID
     insert(database, row.kind, {"id": row.id, **row.row})
-    if row.kind == "block":
-        _link_duplicate_block(database, row)
     return RowOutcome.NEW
 
 
-def _remap_block(database: Database, row: LogRow) -> LogRow:
-    """Return the row with a reference to a duplicate block replaced by the canonical one."""
-    if "block" not in row.row:
-        return row
-    known = fetch_rows(
-        database, "SELECT canonical FROM block_alias WHERE block = ?", row.row["block"]
-    )
-    return replace(row, row={**row.row, "block": known[0]["canonical"]}) if known else row
+def _compare(database: Database, row: LogRow) -> RowOutcome | None:
+    """Compare a synced row with the stored one of the same ID, or return None if there is none."""
+    found = fetch_rows(database, "SELECT kind FROM entry WHERE id = ?", row.id)
+    if not found:
+        return None
+    if found[0]["kind"] != row.kind or row.kind not in KIND_BY_TABLE:
+        return RowOutcome.INVALID
+    stored = next(iter(fetch_rows(database, f"SELECT * FROM {row.kind} WHERE id = ?", row.id)), {})
+    # Version 0.1.0 replaced the block of a row when it merged blocks.
+    differing = {name for name, value in row.row.items() if stored.get(name) != value} - {"block"}
+    if differing & {"left_file", "right_file", "file"}:
+        return RowOutcome.INVALID  # A receipt would confirm images that were never fetched.
+    return RowOutcome.CONFLICT if differing else RowOutcome.KNOWN
 
 
-def _link_duplicate_block(database: Database, block: LogRow) -> None:
-    """Record a synced block as an alias of the oldest block with the same details, if any."""
-    facts = (block.row[name] for name in ("name", "orchard", "variety", "season"))
-    database.execute(
-        "INSERT INTO block_alias SELECT ?, id FROM block JOIN active_entry USING (id)"
-        f" WHERE id <> ? AND {SAME_BLOCK} ORDER BY logical_time, id LIMIT 1",
-        [block.id, block.id, *facts],
-    )
-
-
-def _matches(known: Sequence[dict[str, object]], row: LogRow) -> bool:
-    """Return whether one of the stored rows `known` has all the values of a synced row."""
-    return any(all(each[name] == value for name, value in row.row.items()) for each in known)
-
-
-def _add_entry(database: Database, device: EntryId, row: LogRow) -> bool:
+def _add_entry(database: Database, entry: dict[str, object]) -> bool:
     """Insert a journal entry. Return False if its ID or sequence number is taken."""
-    names = [name for name in LogRow.__struct_fields__ if name != "row"]
-    values = [device, *(getattr(row, name) for name in names)]
-    placeholders = ", ".join("?" for _ in values)
-    sql = (
-        f"INSERT INTO entry (device, {', '.join(names)}) VALUES ({placeholders}) ON CONFLICT DO"
-        " NOTHING"
-    )
-    return bool(database.execute(sql, values).rowcount)
+    placeholders = ", ".join(f":{name}" for name in entry)
+    sql = f"INSERT INTO entry ({', '.join(entry)}) VALUES ({placeholders}) ON CONFLICT DO NOTHING"
+    return bool(database.execute(sql, entry).rowcount)
 
 
-def _add_to_clone(database: Database, device: EntryId, row: LogRow) -> bool:
-    """Store a row whose sequence number is taken because the device's disk was cloned.
-
-    The row is assigned to a derived device that represents the clone. Returns False if there are
-    more than MAX_COPIES clones.
-    """
-    for number, copy in enumerate(derive_clone_ids(device), start=1):
-        _register_clone(database, device, copy, number)
-        if _add_entry(database, copy, row):
-            return True
-    return False
-
-
-def derive_clone_ids(device: EntryId) -> tuple[EntryId, ...]:
-    """Return the derived IDs that represent clones of a device, in order of use."""
-    return tuple(str(uuid5(UUID(device), str(n))) for n in range(1, MAX_COPIES + 1))
-
-
-def find_cloned_devices(database: Database) -> frozenset[EntryId]:
-    """Return the devices that are known to be cloned, together with their clones."""
-    known = {row["id"] for row in fetch_rows(database, "SELECT id FROM device")}
-    copied = frozenset(device for device in known if derive_clone_ids(device)[0] in known)
-    return copied.union(*map(derive_clone_ids, copied)) & known
-
-
-def _register_clone(database: Database, device: EntryId, copy: EntryId, number: int) -> None:
-    """Create the device row `copy` for clone `number` of a device, unless it exists."""
-    if fetch_rows(database, "SELECT 1 FROM device WHERE id = ?", copy):
-        return
+def _iter_forks(database: Database, key: SigningKey, device: EntryId) -> Iterator[EntryId]:
+    """Yield the devices that stand for other machines with a device's key, creating each."""
     (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", device)
-    (own,) = fetch_rows(database, "SELECT * FROM device WHERE id = ?", device)
-    insert(database, "entry", {**entry, "id": copy, "device": copy})
-    insert(database, "device", {**own, "id": copy, "name": f"{own['name']} (copy {number})"})
+    for number in range(1, MAX_FORKS + 1):
+        fork = _derive_fork(device, number)
+        row = {"id": fork, "machine": "", "name": f"copy {number} of {device[:8]}"}
+        if _add_entry(database, sign_row(entry | {"id": fork, "device": fork}, row, key)):
+            insert(database, "device", row)
+        yield fork
+
+
+def find_forked_devices(database: Database) -> frozenset[EntryId]:
+    """Return the devices whose key was used on several machines, so that their numbers repeat."""
+    known = {row["id"] for row in fetch_rows(database, "SELECT id FROM device")}
+    return frozenset(device for device in known if _derive_fork(device, 1) in known)
+
+
+def _derive_fork(device: EntryId, number: int) -> EntryId:
+    return str(uuid5(UUID(device), str(number)))

@@ -4,8 +4,9 @@ Sequence numbers and logical times are assigned under the write lock, so a devic
 numbered without gaps even with several writing processes.
 """
 
+import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +23,7 @@ from fieldcam.store.connection import (
     translate_sqlite_errors,
     write_transaction,
 )
+from fieldcam.store.merging import SOURCE_TABLES, refresh_derived_tables
 from fieldcam.store.rows.base import (
     Draft,
     Moment,
@@ -33,6 +35,8 @@ from fieldcam.store.rows.base import (
     to_columns,
 )
 from fieldcam.store.rows.orchard import Device
+from fieldcam.store.rows.registry import KIND_BY_TABLE
+from fieldcam.store.signing import ENTRY_COLUMNS, SigningKey, compute_row_checksum, sign_row
 from fieldcam.types import EntryId
 
 Clock = Callable[[], Moment]
@@ -44,7 +48,7 @@ STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
 
 def append(
     database: Database,
-    device: EntryId,
+    author: SigningKey | EntryId,
     *rows: Row | Draft,
     who: EntryId | None = None,
     why: str | None = None,
@@ -52,11 +56,14 @@ def append(
 ) -> tuple[EntryId, ...]:
     """Durably write rows with their journal entries in one transaction; return their IDs.
 
+    `author` is the device's key, or only its ID in a temporary copy, whose rows are never synced.
     `who` is the operator's ID, and `why` is an optional reason that is stored with each entry.
     """
     drafts = [row if isinstance(row, Draft) else Draft(row, new_id()) for row in rows]
+    key, device = (None, author) if isinstance(author, str) else (author, author.device)
     with write_transaction(database):
-        seq, logical_time = _next_numbers(database, device)
+        known, logical_time = get_last_seqs(database), get_logical_time(database) + 1
+        seq = known.pop(device, 0) + 1
         written_at = clock()
         for offset, draft in enumerate(drafts):
             entry = {
@@ -68,11 +75,15 @@ def append(
                 if draft.logical_time is None
                 else draft.logical_time,
                 "operator": who,
-                "reason": why,
+                "reason": to_storable(why),
+                "vector_clock": json.dumps(known, separators=(",", ":")) if known else None,
                 **_to_time_columns(draft.at or written_at),
             }
-            insert(database, "entry", entry)
-            insert(database, draft.row.table, {"id": draft.id, **to_columns(draft.row)})
+            row = {name: to_storable(value) for name, value in to_columns(draft.row).items()}
+            insert(database, "entry", sign_row(entry, row, key))
+            insert(database, draft.row.table, {"id": draft.id, **row})
+        if any(draft.row.table in SOURCE_TABLES for draft in drafts):
+            refresh_derived_tables(database)
     return tuple(draft.id for draft in drafts)
 
 
@@ -100,11 +111,73 @@ def insert(database: Database, table: str, values: dict[str, Any]) -> None:
     database.execute(sql, {name: to_storable(value) for name, value in values.items()})
 
 
-def _next_numbers(database: Database, device: EntryId) -> tuple[int, int]:
-    """Return the device's next sequence number and the database's next logical time."""
-    sql = "SELECT max(seq) FROM entry WHERE device = ?"
-    (seq,) = database.execute(sql, [device]).fetchone()
-    return (seq or 0) + 1, get_logical_time(database) + 1
+def get_last_seqs(database: Database) -> dict[EntryId, int]:
+    """Return the highest sequence number of each device."""
+    sql = "SELECT id, (SELECT max(seq) FROM entry WHERE device = device.id) AS last FROM device"
+    return {row["id"]: row["last"] for row in fetch_rows(database, sql)}
+
+
+def create_trigger(database: Database, table: str, action: str) -> None:
+    """Forbid an action, UPDATE or DELETE, on a table."""
+    database.execute(
+        f"CREATE TRIGGER IF NOT EXISTS no_{action.lower()}_of_{table} BEFORE {action} ON {table}"
+        f" BEGIN SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
+    )
+
+
+def iter_stored_rows(
+    database: Database, tables: Iterable[str], condition: str = "TRUE"
+) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
+    """Yield the entry and the columns, as far as a checksum needs them, of the tables' rows."""
+    names = (*ENTRY_COLUMNS, "checksum")
+    for table in tables:
+        # Reading a result's large document is avoided where its own checksum covers it.
+        parts = [("own.*", "TRUE")]
+        if table == "result":
+            parts = [("own.*", "own.sha256 IS NULL"), ("own.sha256", "own.sha256 IS NOT NULL")]
+        for columns, part in parts:
+            with translate_sqlite_errors(get_database_path(database)):
+                cursor = database.execute(
+                    f"SELECT {', '.join(f'entry.{name}' for name in names)}, {columns}"
+                    f" FROM {table} AS own JOIN entry USING (id) WHERE {part} AND {condition}"
+                )
+                own, found = (
+                    [each[0] for each in cursor.description[len(names) :]],
+                    cursor.fetchall(),
+                )
+            for values in found:
+                yield (
+                    dict(zip(names, values, strict=False)),
+                    dict(zip(own, values[len(names) :], strict=True)),
+                )
+
+
+def find_corrupt_rows(
+    database: Database, tables: Iterable[str] = KIND_BY_TABLE
+) -> list[dict[str, Any]]:
+    """Return the entries of the rows in these tables that do not match their checksums."""
+    rows = iter_stored_rows(database, tables)
+    return [entry for entry, row in rows if not is_row_intact(entry, row)]
+
+
+def is_row_intact(entry: dict[str, Any], row: dict[str, Any]) -> bool:
+    """Return whether a row matches its checksum. Version 0.1.0 wrote none."""
+    try:
+        return entry.get("checksum") in (None, compute_row_checksum(entry, row))
+    except TypeError:  # Corruption has turned a value into bytes.
+        return False
+
+
+def add_missing_checksums(database: Database, key: SigningKey | None) -> None:
+    """Give each intact, unsigned row a checksum and, with a key, this device's signature."""
+    if not fetch_rows(database, "SELECT 1 FROM entry WHERE signature IS NULL LIMIT 1"):
+        return
+    database.execute("DROP TRIGGER IF EXISTS no_update_of_entry")
+    sql = "UPDATE entry SET checksum = :checksum, signature = :signature WHERE id = :id"
+    for entry, row in iter_stored_rows(database, KIND_BY_TABLE, "signature IS NULL"):
+        if is_row_intact(entry, row):
+            database.execute(sql, sign_row(entry, row, key))
+    create_trigger(database, "entry", "UPDATE")
 
 
 def _to_time_columns(at: Moment) -> dict[str, Any]:
@@ -142,34 +215,49 @@ def _iter_pushed_logs(data: Path) -> Iterator[str]:
 class Identity:
     """The device that writes to this database on this machine."""
 
-    device: EntryId
-    copied: bool
-    """Whether the database came from another machine or a cloned disk."""
+    key: SigningKey
+    copied: bool = False
+    """Whether the identity was just created because the data folder is a copy or was restored."""
     lacks_rows: bool = False
     """Whether the database has fewer rows than were pushed, as after recovery or a restore."""
 
+    @property
+    def device(self) -> EntryId:
+        """The device's ID."""
+        return self.key.device
 
-def identify(database: Database, machine: str | None = None, clock: Clock = now) -> Identity:
-    """Return this machine's device identity, creating one if necessary.
 
-    A copied database, or one that lost its last rows, gets a new device ID. Otherwise different
-    rows would get the same sequence numbers, and new rows would count as already pushed.
+def identify(database: Database, key_file: Path, clock: Clock = now) -> Identity:
+    """Return this data folder's device identity, creating one if necessary.
+
+    A copied or restored folder, or one that lost its last rows, gets a new key and ID. Otherwise
+    different rows would get the same sequence numbers, and new rows would count as already pushed.
     """
-    machine = machine or get_machine_id()
     with write_transaction(database):
-        known = fetch_rows(
-            database,
-            "SELECT device.id, device.machine FROM local_device JOIN device ON device.id ="
-            " local_device.device ORDER BY local_device.rowid DESC",
+        last = fetch_rows(database, "SELECT * FROM local_device ORDER BY rowid DESC LIMIT 1")
+        key, has_origin = SigningKey.load(key_file), bool(last and last[0]["origin"])
+        lacks_rows = bool(last) and _lacks_rows(database, last[0]["device"])
+        if key is not None and last and not lacks_rows:
+            expected = {"device": key.device, "origin": _describe_origin(database, key_file)}
+            if last[0] == expected:
+                return Identity(key)
+        key = SigningKey.create(key_file)
+        add_missing_checksums(database, key)
+        append(
+            database, key, Draft(Device(get_machine_id(), gethostname()), key.device), clock=clock
         )
-        copied = bool(known) and known[-1]["machine"] != machine
-        local = next((row["id"] for row in known if row["machine"] == machine), None)
-        if local is not None and not _lacks_rows(database, local):
-            return Identity(local, copied)
-        device = new_id()
-        append(database, device, Draft(Device(machine, gethostname()), device), clock=clock)
-        database.execute("INSERT INTO local_device (device) VALUES (?)", [device])
-    return Identity(device, copied, lacks_rows=local is not None)
+        insert(
+            database,
+            "local_device",
+            {"device": key.device, "origin": _describe_origin(database, key_file)},
+        )
+    return Identity(key, copied=has_origin and not lacks_rows, lacks_rows=lacks_rows)
+
+
+def _describe_origin(database: Database, key_file: Path) -> str:
+    """Describe the machine and the files. No copy can keep the key file's change time."""
+    key, file = key_file.stat(), get_database_path(database).stat()
+    return f"{get_machine_id()} {file.st_ino} {key.st_ino} {key.st_ctime_ns}"
 
 
 def _lacks_rows(database: Database, device: EntryId) -> bool:

@@ -3,7 +3,8 @@
 from dataclasses import fields, replace
 from datetime import date, datetime
 from functools import cache
-from typing import Any
+from time import time_ns
+from typing import Annotated, Any
 from uuid import UUID
 
 import msgspec
@@ -12,14 +13,32 @@ from fieldcam._util.text import is_valid_name
 from fieldcam.errors import InvalidResultError
 from fieldcam.store.rows.base import Row, from_columns
 from fieldcam.store.rows.fruit import FIRST_MANUAL_ID, ManualFruitlet
-from fieldcam.store.rows.orchard import Block, BlockDetails, DeviceName, Operator
+from fieldcam.store.rows.orchard import Block, BlockDetails, BlockName, DeviceName, Operator, Route
 from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.rows.walk import Capture, ResultRow
-from fieldcam.types import EntryId
+from fieldcam.types import EntryId, PixelFormat
 from fieldcam.types.serialization import parse_fruitlet, parse_result
 
-MAX_LOGICAL_TIME = 10**15
-"""A logical time near SQLite's integer limit would leave no room for later rows."""
+MIN_TIME_LIMIT = 17 * 10**14
+"""Logical times are limited to the microseconds since 1970, or to this if the clock is wrong.
+
+With a fixed limit, a row just below it would push every later row of its receiver above it.
+"""
+MAX_NUMBER = 10**12
+LIMITS = {
+    "count": (1, 1000),
+    "target_count": (0, 10_000),
+    "view": (1, 10**6),
+    "season": (0, 9999),
+    "diameter_mm": (0, 10_000),
+    "sd_mm": (0, 10_000),
+    "value": (0, 10**9),
+    "bytes": (0, MAX_NUMBER),
+    "tag_id": (0, MAX_NUMBER),
+    "left_timestamp_ns": (-(2**63), 2**63 - 1),
+    "right_timestamp_ns": (-(2**63), 2**63 - 1),
+}
+"""The lowest and highest value of a numeric column, if these are not ±`MAX_NUMBER`."""
 MAX_TEXT_CHARS = 100_000
 """The length limit of text from users and cameras. Notes are the longest."""
 YEARS = range(1900, 3000)
@@ -29,8 +48,10 @@ _OBJECT_COLUMNS = {
     "capture": ("left_file", "right_file", "calibration"),
     "object_file": ("file",),
 }
-_NAMED_ROWS = (Block, BlockDetails, DeviceName, Operator)
+_NAMED_ROWS = (Block, BlockDetails, BlockName, DeviceName, Operator)
 Value = str | int | float | None
+_Count = Annotated[int, msgspec.Meta(ge=0, le=MAX_NUMBER)]
+_Length = Annotated[float, msgspec.Meta(ge=0, le=MAX_NUMBER)]
 
 
 class LogRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -48,6 +69,14 @@ class LogRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     boot_ns: int
     row: dict[str, Value]
     """The columns of the row's own table, except `id`."""
+    vector_clock: str | None = None
+    signature: str | None = None
+    """None in the logs of version 0.1.0."""
+
+    def to_entry(self, device: EntryId) -> dict[str, Any]:
+        """Return the columns of the row's journal entry, without its checksum."""
+        names = (name for name in self.__struct_fields__ if name != "row")
+        return {"device": device, **{name: getattr(self, name) for name in names}}
 
     @property
     def objects(self) -> tuple[str, ...]:
@@ -61,11 +90,12 @@ class LogRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class _Size(msgspec.Struct, frozen=True):
     """The fields of a result's `sizes` entry that views and reports use."""
 
-    id: int
+    id: _Count
     in_target: bool
-    cluster: int | None
-    diameter_mm: float | None
-    sd_mm: float | None
+    cluster: _Count | None = None
+    diameter_mm: _Length | None = None
+    sd_mm: _Length | None = None
+    area_px: _Count | None = None
 
 
 def is_valid_row(device: EntryId, row: LogRow) -> bool:
@@ -81,11 +111,19 @@ def is_valid_row(device: EntryId, row: LogRow) -> bool:
             _check_result(parsed, row.row["sha256"])
         if isinstance(parsed, ManualFruitlet):
             _check_manual_fruitlet(parsed)
-    except (ValueError, KeyError, TypeError, OverflowError, RecursionError, InvalidResultError):
+    except (
+        ValueError,
+        KeyError,
+        TypeError,
+        OverflowError,
+        RecursionError,
+        InvalidResultError,
+        msgspec.DecodeError,
+    ):
         return False
     # A device's first row describes the device itself.
     is_device = {row.id == device, row.seq == 1, row.kind == "device"}
-    return len(is_device) == 1 and 0 <= row.logical_time <= MAX_LOGICAL_TIME
+    return len(is_device) == 1 and 0 <= row.logical_time <= max(MIN_TIME_LIMIT, time_ns() // 1000)
 
 
 def _parse_row(row: LogRow) -> Row:
@@ -108,7 +146,7 @@ def _to_dict(row: Row) -> dict[str, Any]:
 
 
 def _check_values(row: LogRow, parsed: Row) -> None:
-    """Raise ValueError for out-of-range dates, overlong text and unprintable names."""
+    """Raise ValueError for out-of-range dates and numbers, overlong text and unprintable names."""
     written = datetime.fromisoformat(row.at_utc)
     if written.utcoffset() is None or abs(row.utc_offset_min) > DAY_MIN:
         raise ValueError(row.at_utc)
@@ -117,7 +155,22 @@ def _check_values(row: LogRow, parsed: Row) -> None:
     days = (value for value in values.values() if isinstance(value, date))
     if any(each.year not in YEARS for each in (written, *taken, *days)):
         raise ValueError(row.at_utc)
-    texts = (row.reason, row.boot, *(values[name] for name in values if name != "document"))
+    for name, value in values.items():
+        lowest, highest = LIMITS.get(name, (-MAX_NUMBER, MAX_NUMBER))
+        if isinstance(value, int | float) and not lowest <= value <= highest:
+            raise ValueError(name)
+    if row.vector_clock is not None:
+        msgspec.json.decode(row.vector_clock, type=dict[str, int])
+    if isinstance(parsed, Route):
+        msgspec.convert(parsed.tag_ids, tuple[_Count, ...])
+    if isinstance(parsed, Capture):
+        PixelFormat(parsed.pixel_format)
+    texts = (
+        row.reason,
+        row.boot,
+        row.vector_clock,
+        *(values[name] for name in values if name != "document"),
+    )
     if any(len(each) > MAX_TEXT_CHARS for each in texts if isinstance(each, str)):
         raise ValueError(row.kind)
     if isinstance(parsed, _NAMED_ROWS) and not _is_typable(values):

@@ -23,7 +23,9 @@ from fieldcam.store.folder import (
     find_database,
     open_existing_folder,
 )
+from fieldcam.store.journal import find_corrupt_rows
 from fieldcam.store.recovery.integrity import check_rows
+from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.schema import check_version, get_schema_version, is_schema_current
 from fieldcam.store.temp_copy import TempCopy, compute_fingerprint
 
@@ -44,6 +46,11 @@ class ReadOnlyStore:
     corrupt: tuple[CorruptResult, ...] = ()
     """The corrupted results, which queries treat as absent."""
     _copy: TempCopy | None = None
+
+    def count_corrupt_rows(self) -> int:
+        """Count the rows that a forecast may depend on and that do not match their checksums."""
+        tables = KIND_BY_TABLE.keys() - {"event", "position", "result"}
+        return len(find_corrupt_rows(self.database, tables))
 
     def get_data_version(self) -> int:
         """Return a number that changes whenever another connection commits."""

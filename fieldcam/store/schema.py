@@ -8,6 +8,7 @@ import re
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
+from dataclasses import fields
 from functools import cache
 from importlib.resources import files
 from pathlib import Path
@@ -24,15 +25,20 @@ from fieldcam.store.connection import (
     translate_sqlite_errors,
     write_transaction,
 )
-from fieldcam.store.rows.annotations import Decision, TagCorrection
+from fieldcam.store.journal import add_missing_checksums, create_trigger
+from fieldcam.store.merging import DERIVED_TABLES, refresh_derived_tables
+from fieldcam.store.rows.annotations import Decision, FruitletMark, TagCorrection
 from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.orchard import BlockDetails
+from fieldcam.store.rows.fruit import MissingFruitlet
+from fieldcam.store.rows.orchard import BlockDetails, Spray
 from fieldcam.store.rows.registry import KINDS
 from fieldcam.store.rows.walk import ResultRow
 
 _LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """Selects the highest logical time, then the later wall-clock time, then the ID."""
 SCHEMA_VERSION = 11
+_ADDED_COLUMNS = {"entry": ("vector_clock", "checksum", "signature"), "local_device": ("origin",)}
+"""The text columns that older versions of these tables lack."""
 
 
 def select_latest(kind: type[Row], condition: str) -> str:
@@ -44,18 +50,27 @@ def select_latest(kind: type[Row], condition: str) -> str:
 
 
 def _select_current(kind: type[Row]) -> str:
-    """Return the SELECT for a table's `current_` view, which omits undone rows.
+    """Return the SELECT for a table's `current_` view, which omits undone rows and duplicates.
 
     If the row kind has a key, only the latest row for each key is selected.
     """
-    if not kind.key:
-        return (
-            f"SELECT own.*, active_entry.logical_time FROM {kind.table} AS own"
-            " JOIN active_entry ON active_entry.id = own.id"
-        )
+    columns = {each.name: f"own.{each.name}" for each in fields(kind)}
+    source, condition = f"{kind.table} AS own", "TRUE"
+    if kind.follows_merges:
+        columns["block"] = "block_group.canonical AS block"
+        source += " JOIN block_group ON block_group.block = own.block"
+    if kind in (FruitletMark, MissingFruitlet, Spray):
+        repeated = "coalesce((SELECT count FROM duplicate WHERE duplicate.id = own.id), 0)"
+        condition = f"{columns.get('count', 1)} > {repeated}"
+        if "count" in columns:
+            columns["count"] = f"own.count - {repeated} AS count"
+    if kind.key:
+        key = kind.get_current_key().replace("= own.block)", "= block_group.canonical)")
+        condition = f"own.id = ({select_latest(kind, key)})"
     return (
-        f"SELECT own.*, entry.logical_time FROM {kind.table} AS own JOIN entry ON entry.id = own.id"
-        f" WHERE own.id = ({select_latest(kind, kind.key)})"
+        f"SELECT own.id, {', '.join(columns.values())}, entry.logical_time FROM {source}"
+        f" JOIN {'entry' if kind.key else 'active_entry'} AS entry ON entry.id = own.id"
+        f" WHERE {condition}"
     )
 
 
@@ -71,7 +86,10 @@ WHERE coalesce((
 _BLOCK = f"""
 SELECT
     block.id AS id,
-    block.name AS name,
+    coalesce(
+        (SELECT renamed.name FROM current_block_name AS renamed WHERE renamed.block = block.id),
+        block.name
+    ) AS name,
     coalesce(facts.orchard, block.orchard) AS orchard,
     coalesce(facts.variety, block.variety) AS variety,
     coalesce(facts.season, block.season) AS season
@@ -81,8 +99,10 @@ LEFT JOIN block_correction AS facts
 """
 
 _VISIT = """
-SELECT visit.id AS id, visit.block AS block, coalesce(own.day, visit.day) AS day
-FROM visit LEFT JOIN current_visit_correction AS own ON own.visit = visit.id
+SELECT visit.id AS id, block_group.canonical AS block, coalesce(own.day, visit.day) AS day
+FROM visit
+JOIN block_group ON block_group.block = visit.block
+LEFT JOIN current_visit_correction AS own ON own.visit = visit.id
 """
 
 _CAPTURE = f"""
@@ -369,13 +389,15 @@ def _build_schema(database: Database, version: int) -> None:
         upgrade.upgrade_tables(database)
     for statement in _split_statements(script):
         database.execute(re.sub(r"(?m)^CREATE \w+", r"\g<0> IF NOT EXISTS", statement))
-    for table in database.table_names():
+    for table, names in _ADDED_COLUMNS.items():
+        for name in (each for each in names if each not in database[table].columns_dict):
+            database.execute(f"ALTER TABLE {table} ADD COLUMN {name} TEXT")
+    add_missing_checksums(database, key=None)
+    for table in sorted(set(database.table_names()).difference(DERIVED_TABLES)):
         for action in ("UPDATE", "DELETE"):
-            database.execute(
-                f"CREATE TRIGGER IF NOT EXISTS no_{action.lower()}_of_{table}"
-                f" BEFORE {action} ON {table} BEGIN"
-                f" SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
-            )
+            create_trigger(database, table, action)
+    renew_views(database)
+    refresh_derived_tables(database)
     database.execute(f"PRAGMA application_id={APPLICATION_ID}")
     database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
 

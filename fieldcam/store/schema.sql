@@ -13,6 +13,9 @@ CREATE TABLE entry (
     utc_offset_min INTEGER NOT NULL,
     boot TEXT NOT NULL,  -- boot_ns is comparable only within one boot
     boot_ns INTEGER NOT NULL,
+    vector_clock TEXT,  -- JSON: the last seq of each other device that this one had
+    checksum TEXT,  -- SHA-256 of this entry and its row
+    signature TEXT,  -- the signer's public key and its Ed25519 signature of the checksum
     UNIQUE (device, seq)
 ) STRICT;
 CREATE INDEX entry_logical_time ON entry (logical_time);
@@ -20,12 +23,15 @@ CREATE INDEX entry_logical_time ON entry (logical_time);
 -- One installation of fieldcam.
 CREATE TABLE device (
     id TEXT PRIMARY KEY REFERENCES entry (id),
-    machine TEXT NOT NULL,  -- a hash of the machine ID, to detect a cloned disk
+    machine TEXT NOT NULL,  -- a hash of the machine ID
     name TEXT NOT NULL
 ) STRICT;
 
 -- The device that this file belongs to. It is never synced.
-CREATE TABLE local_device (device TEXT NOT NULL REFERENCES device (id)) STRICT;
+CREATE TABLE local_device (
+    device TEXT NOT NULL REFERENCES device (id),
+    origin TEXT  -- identifies the machine and the files, to detect a copy
+) STRICT;
 
 CREATE TABLE operator (
     id TEXT PRIMARY KEY REFERENCES entry (id),
@@ -309,11 +315,30 @@ CREATE TABLE device_name (
 -- The sync logs that were ingested completely. It is never synced.
 CREATE TABLE ingested_log (path TEXT PRIMARY KEY) STRICT;
 
--- Other devices' IDs for a block that this file already had. It is never synced.
+-- The blocks that version 0.1.0 merged. It is never synced, and no longer grows.
 CREATE TABLE block_alias (
     block TEXT PRIMARY KEY REFERENCES block (id),
     canonical TEXT NOT NULL REFERENCES block (id)
 ) STRICT;
+
+CREATE TABLE block_name (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    block TEXT NOT NULL REFERENCES block (id),
+    name TEXT NOT NULL
+) STRICT;
+
+CREATE TABLE block_merge (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    block TEXT NOT NULL REFERENCES block (id),
+    target TEXT REFERENCES block (id)  -- NULL keeps the block apart from all others
+) STRICT;
+
+-- The block that stands for each block, which is usually itself. It is derived and never synced.
+CREATE TABLE block_group (block TEXT PRIMARY KEY, canonical TEXT NOT NULL) STRICT;
+CREATE INDEX block_group_canonical ON block_group (canonical, block);
+
+-- How much of a row's count another crew reported too. It is derived and never synced.
+CREATE TABLE duplicate (id TEXT PRIMARY KEY, count INTEGER NOT NULL) STRICT;
 
 -- Where a capture was taken, according to GPS.
 CREATE TABLE position (

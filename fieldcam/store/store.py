@@ -43,7 +43,15 @@ from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.captures import has_calibration
 from fieldcam.store.recovery.integrity import check_rows
 from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.base import Draft, Moment, Row, new_id, now, to_columns
+from fieldcam.store.rows.base import (
+    Draft,
+    Moment,
+    Row,
+    new_id,
+    now,
+    select_block_members,
+    to_columns,
+)
 from fieldcam.store.rows.orchard import Block, Operator, Tree
 from fieldcam.store.rows.walk import (
     Capture,
@@ -55,6 +63,7 @@ from fieldcam.store.rows.walk import (
     Visit,
 )
 from fieldcam.store.schema import migrate
+from fieldcam.store.signing import KEY_NAME
 from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture, SideBySideFrame
 
 _Params = ParamSpec("_Params")
@@ -65,8 +74,15 @@ class Store:
     """A writable data folder, created by `open_store`."""
 
     def __init__(
-        self, folder: DataFolder, lock: FolderLock, space: DiskSpace, clock: Clock = now
+        self,
+        folder: DataFolder,
+        lock: FolderLock,
+        space: DiskSpace,
+        clock: Clock = now,
+        key_file: Path | None = None,
     ) -> None:
+        """Open the database. `key_file` is needed only if it will be moved to another folder."""
+        key_file = key_file or folder.path / KEY_NAME
         self.folder = folder
         self.lock = lock
         self.space = space
@@ -87,7 +103,9 @@ class Store:
             if not space.release():
                 raise
             migrate(self.database, self.database_path)
-        self.identity: Identity = self._with_reserve(lambda: identify(self.database, clock=clock))
+        self.identity: Identity = self._with_reserve(
+            lambda: identify(self.database, key_file, clock)
+        )
 
     @property
     def database(self) -> Database:
@@ -110,7 +128,7 @@ class Store:
         return self.transact(
             lambda: append(
                 self.database,
-                self.identity.device,
+                self.identity.key,
                 *entries,
                 who=self.operator,
                 why=why,
@@ -230,7 +248,10 @@ class Store:
 
     def ensure_tree(self, block: EntryId, label: str) -> EntryId:
         """Return the ID of the tree with this label, creating it if necessary."""
-        label, where = normalize_name(label), "block = ? AND normalize_name(label) = ?"
+        label, where = (
+            normalize_name(label),
+            f"block IN {select_block_members('?')} AND normalize_name(label) = ?",
+        )
         return self._get_or_create(Tree(block, label), where, block, label)
 
     def ensure_visit(self, block: EntryId, day: date) -> EntryId:

@@ -12,7 +12,7 @@ from sqlite_utils import Database
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.rows.annotations import FruitletMark, Undo
-from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.base import Row, select_block_members
 from fieldcam.store.rows.fruit import (
     CaliperAbsence,
     CaliperIdentity,
@@ -87,11 +87,11 @@ def undo_last_setup(store: Store, block: EntryId, since: int) -> Undone | None:
     )
     sql = (
         f"SELECT id FROM active_entry JOIN ({' UNION ALL '.join(candidates)}) AS item USING (id)"
-        " WHERE item.block = ? AND device = ? AND logical_time > ? ORDER BY logical_time DESC"
-        " LIMIT 1"
+        f" WHERE item.block IN {select_block_members('?')} AND device = ? AND logical_time > ?"
+        " ORDER BY logical_time DESC LIMIT 1"
     )
     found = fetch_rows(store.database, sql, block, store.identity.device, since)
-    return Undone(_revoke_command(store, found[0]["id"])) if found else None
+    return Undone(revoke_command(store, found[0]["id"])) if found else None
 
 
 def find_last_undoable(database: Database, device: EntryId, visit: EntryId) -> Undoable | None:
@@ -103,7 +103,7 @@ def _undo(store: Store, annotation: Undoable | None) -> Undone | None:
     """Revoke the command that wrote an annotation and describe it; None if there is none."""
     if annotation is None:
         return None
-    named = _revoke_command(store, annotation.id)
+    named = revoke_command(store, annotation.id)
     return Undone(named, _get_tag(store.database, annotation))
 
 
@@ -137,7 +137,7 @@ def _get_tag(database: Database, annotation: Undoable) -> int | None:
     return tag_id
 
 
-def _revoke_command(store: Store, entry: EntryId) -> str:
+def revoke_command(store: Store, entry: EntryId) -> str:
     """Undo all rows written by the same command as `entry`, and return the command's label.
 
     Rows that the command had itself revoked become active again.

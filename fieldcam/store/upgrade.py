@@ -86,6 +86,14 @@ def is_old_view(name: str) -> bool:
     return name.endswith("_now") or name in ("standing", "tag_candidate")
 
 
+def rename_view(name: str) -> str:
+    """Return this version's name of a view, which may be one that version 0.1.0 created."""
+    table = name.removesuffix("_now")
+    if table != name:
+        return f"current_{_TABLES.get(table, table)}"
+    return "active_entry" if name == "standing" else name
+
+
 def upgrade_row(row: Mapping[str, Any]) -> dict[str, Any]:
     """Return a table row or a line of a sync log with this version's names.
 

@@ -61,7 +61,7 @@ class ReceiptName:
     """The parsed name of a receipt. Each office has its own receipt per device."""
 
     office: str
-    """The ID of the office's data folder."""
+    """The office's device ID."""
     device: EntryId
 
     @property

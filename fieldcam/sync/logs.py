@@ -1,5 +1,7 @@
 """Log files: bounded batches of one device's rows as JSON Lines, after a header line.
 
+Each row carries its own signature (see `fieldcam.store.signing`).
+
 Logs are untrusted. Tables and columns are looked up in this version's registry and never taken from
 the file.
 """
@@ -21,8 +23,9 @@ from fieldcam.store.upgrade import upgrade_row
 from fieldcam.sync.layout import LogName, SeqRanges, is_object_name
 from fieldcam.types import DataKind, EntryId
 
-LOG_FORMAT = 1
+LOG_FORMAT = 2
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
+INCOMPLETE_LOG = "it is incomplete, and will be read again"
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 MAX_ROWS, MAX_RESULTS = 2000, 25
 """A result takes about 100 KB, and an interrupted transfer resumes after the last file."""
@@ -81,10 +84,15 @@ def parse_header(content: bytes) -> LogHeader:
     return header
 
 
+def _is_complete(name: LogName, content: bytes) -> bool:
+    """Return whether a log has all of its lines, unlike one that is still being copied."""
+    return content.count(b"\n") >= name.last - name.first + 2
+
+
 def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
     """Parse a log, raising InvalidLogError unless it matches its name and the data kind."""
     if sha256(content).hexdigest() != name.sha256:
-        raise InvalidLogError(CORRUPT_LOG)
+        raise InvalidLogError(CORRUPT_LOG if _is_complete(name, content) else INCOMPLETE_LOG)
     header = parse_header(content)
     if header.data is not data:
         raise InvalidLogError(

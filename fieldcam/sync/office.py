@@ -1,15 +1,16 @@
 """The office: a data folder that collects what several laptops push to its inbox.
 
-It ingests rows only from devices that have been named, and writes a receipt for each device.
+It ingests only rows that were signed by devices which it has admitted by naming them, and it writes
+a signed receipt for each device.
 """
 
 import re
 import shlex
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from socket import gethostname
 
@@ -20,22 +21,22 @@ from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, RemoteError, StorageError
 from fieldcam.io.atomic import write_durably
 from fieldcam.store.folder import find_database, open_data_folder, read_data_kind
-from fieldcam.store.ingest import derive_clone_ids
+from fieldcam.store.ingest import Trust
+from fieldcam.store.journal import get_last_seqs
 from fieldcam.store.queries.devices import (
     DeviceRows,
     get_device_names,
     get_ingested_logs,
-    get_last_seqs,
-    get_local_device,
+    get_own_devices,
     summarize_device,
 )
 from fieldcam.store.rows.orchard import DeviceName
+from fieldcam.store.signing import format_fingerprint, has_key, parse_fingerprint
 from fieldcam.store.store import Store, open_store
 from fieldcam.sync.layout import RECEIPT_FOLDER, LogName, ReceiptName, SeqRanges, get_object_path
-from fieldcam.sync.logs import CORRUPT_LOG
+from fieldcam.sync.logs import CORRUPT_LOG, INCOMPLETE_LOG
 from fieldcam.sync.pull import (
-    MISNAMED,
-    UNNAMED,
+    NOT_ADMITTED,
     PullResult,
     detect_data_kind,
     find_missing_objects,
@@ -56,8 +57,10 @@ ARRIVED_BEFORE_NAMING = (
 )
 RRSYNC = "/usr/bin/rrsync"
 """Ships with rsync on Debian and Ubuntu, and rejects any path outside its folder."""
-_RRSYNC_OPTIONS = ("-munge", "-no-del", "-no-overwrite", "-no-lock")
-"""Disable links, forbid deleting and overwriting, and allow concurrent laptops."""
+_RRSYNC_OPTIONS = ("-munge", "-no-del", "-no-lock")
+"""Disable links, forbid deleting, and allow concurrent laptops."""
+NO_OVERWRITE = "-no-overwrite"
+"""The option that forbids overwriting, which rrsync has had since version 3.3.0."""
 _KEY = re.compile(
     r"(?P<kind>(?:ssh|sk-ssh|ecdsa|sk-ecdsa)-[\w@.-]+) (?P<key>[A-Za-z0-9+/]{40,}={0,2})"
     r"(?: (?P<comment>[^\n]*))?\n?",
@@ -100,25 +103,33 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
         yield store
 
 
-def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
+def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> PullResult:
     """Ingest the new files in an inbox and write a receipt for each device.
 
-    A read-only inbox is not an error. Its receipts are written on a later run.
+    A read-only inbox is not an error. Its receipts are written on a later run. `accept_unsigned`
+    also ingests the logs of version 0.1.0 that are there now.
     """
     # A laptop that is also the office admits itself.
-    known = frozenset({*get_device_names(store.database), store.identity.device})
-    # Forwarded rows of a cloned disk carry the clone's derived ID.
-    admitted = known.union(*map(derive_clone_ids, known))
-    result = pull_remote(store, inbox, admitted.__contains__)
-    office = ensure_remote_id(FolderTransport(store.folder.path))
-    folder = get_office_path(inbox, store.folder.path)
-    receipts = {
-        ReceiptName(office, device).path: dump_receipt(replace(receipt, folder=folder))
-        for device, receipt in _build_receipts(store, result, admitted).items()
-    }
-    for path, content in receipts.items():
-        write_durably(store.folder.path / path, content)
+    admitted = get_own_devices(store.database).union(get_device_names(store.database))
+    result = pull_remote(store, inbox, Trust(admitted.__contains__, accept_unsigned))
+    data, key = store.folder.path, store.identity.key
+    earlier = (each.written_at for each in read_office_receipts(data).values() if each.written_at)
+    header = Receipt(
+        office=gethostname(),
+        folder=get_office_path(inbox, data),
+        place=ensure_remote_id(FolderTransport(data)),
+        written_at=max(
+            [datetime.now(UTC), *(each + timedelta(microseconds=1) for each in earlier)]
+        ),
+    )
+    receipts = {}
+    for device, receipt in _build_receipts(store, header, result, admitted).items():
+        name = ReceiptName(key.device, device)
+        receipts[name.path] = dump_receipt(name, receipt, key)
+        write_durably(data / name.path, receipts[name.path])
     damaged = [log.path for log, reason in result.refused.items() if reason == CORRUPT_LOG]
+    partial = [log.path for log, reason in result.refused.items() if reason == INCOMPLETE_LOG]
+    damaged += filter(inbox.is_settled, (*partial, *map(get_object_path, result.incomplete)))
     try:
         for path in (*damaged, *map(get_object_path, result.corrupt)):
             inbox.quarantine(path)
@@ -133,46 +144,34 @@ def is_other_office(store: Store, inbox: Inbox) -> bool:
     """Return whether only other offices have receipts in an inbox, which suggests a typo."""
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
     offices = {name.office for name in names if name}
-    return bool(offices) and read_remote_id(FolderTransport(store.folder.path)) not in offices
+    own = {*get_own_devices(store.database), read_remote_id(FolderTransport(store.folder.path))}
+    return bool(offices) and offices.isdisjoint(own)
 
 
-def name_device(store: Store, prefix: str, name: str) -> EntryId:
-    """Name and admit the device whose ID has this prefix, among those seen in an inbox."""
-    if not prefix.strip():
+def name_device(store: Store, typed: str, name: str) -> EntryId:
+    """Name and admit the device with this fingerprint, among those seen in an inbox."""
+    fingerprint, seen = parse_fingerprint(typed), read_office_receipts(store.folder.path)
+    device = next((each for each in seen if format_fingerprint(each) == fingerprint), None)
+    if device is None:
         raise InputError(
-            "No device ID was given.", "Run `fieldcam office status` to list the devices."
+            f"No device with the fingerprint {fingerprint} has synced to this office.",
+            "Check it on the laptop with `fieldcam sync --status`, and ingest its data first.",
         )
-    seen = [
-        device for device in read_office_receipts(store.folder.path) if device.startswith(prefix)
-    ]
-    if len(seen) != 1:
-        raise InputError(
-            f"{'No device' if not seen else 'More than one device'} at this office has an"
-            f" ID that starts with {prefix!r}.",
-            "Run `fieldcam office status` to list the devices.",
-        )
-    for device, known in get_device_names(store.database).items():
-        if known.casefold() == name.casefold() and device != seen[0]:
-            raise InputError(
-                f"Device {device[:8]} is already named {known}.", "Choose another name."
-            )
-    store.append(DeviceName(seen[0], name))
-    return seen[0]
+    store.append(DeviceName(device, name))
+    return device
 
 
 def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, ...]:
     """Return the status of every device that has pushed something or was named."""
-    names, receipts = get_device_names(database), read_office_receipts(data)
-    if (own := get_local_device(database)) in receipts:
-        names.setdefault(own, "this machine")
-    present = get_last_seqs(database).keys() | receipts.keys()
-    copies = {
-        copy: f"{name}, machine {number}"
-        for device, name in names.items()
-        for number, copy in enumerate(derive_clone_ids(device), 2)
-        if copy in present
+    receipts = read_office_receipts(data)
+    names = dict.fromkeys(get_own_devices(database) & receipts.keys(), "this machine")
+    # The rows of these were signed by a device that was admitted, or were accepted by hand.
+    names |= {
+        device: "version 0.1.0 or a cloned disk"
+        for device in get_last_seqs(database).keys() - get_own_devices(database)
+        if not has_key(device)
     }
-    names |= copies
+    names |= get_device_names(database)
     # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in receipts.values() for path in receipt.refused)
     numbers = SeqRanges.from_logs({*get_ingested_logs(database), *refused})
@@ -183,8 +182,7 @@ def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, 
             device=device,
             name=names.get(device, ""),
             rows=summarize_device(database, device),
-            # A clone continues the sequence numbers of its original.
-            gaps=() if device in copies else numbers.find_gaps(device),
+            gaps=numbers.find_gaps(device),
             missing=missed[device],
             refused=_list_reasons(receipts.get(device, Receipt()), named=device in names),
         )
@@ -201,39 +199,39 @@ def _list_reasons(receipt: Receipt, *, named: bool) -> tuple[str, ...]:
     reasons = receipt.refused.values()
     return tuple(
         sorted(
-            {ARRIVED_BEFORE_NAMING if named and reason == UNNAMED else reason for reason in reasons}
+            {
+                ARRIVED_BEFORE_NAMING if named and reason == NOT_ADMITTED else reason
+                for reason in reasons
+            }
         )
     )
 
 
 def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:
     """Return the office's latest receipt for each device. Other folders have none."""
-    return {
-        path.stem: read_receipt(path) for path in sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"))
-    }
+    paths = sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"), key=lambda path: path.stat().st_mtime)
+    names = filter(None, (ReceiptName.parse(str(path.relative_to(data))) for path in paths))
+    return {name.device: read_receipt(data, name) for name in names if has_key(name.office)}
 
 
 def _build_receipts(
-    store: Store, result: PullResult, admitted: frozenset[EntryId]
+    store: Store, header: Receipt, result: PullResult, admitted: frozenset[EntryId]
 ) -> dict[EntryId, Receipt]:
-    """Build the office's acknowledgment of ingested and rejected logs for each device."""
+    """Add the ingested and the rejected logs of each device to the fields of `header`."""
     refused: dict[EntryId, dict[str, str]] = {device: {} for device in result.devices}
     for log, reason in {**result.refused, **result.partial}.items():
         refused[log.device][log.path] = reason
-    for path in result.misnamed:
-        if (of_device := refused.get(path.split("/")[1])) is not None:
-            of_device[path] = MISNAMED
     # Do not confirm rows that a laptop pulled without admitting their device.
     logs = [log for log in map(LogName.parse, get_ingested_logs(store.database)) if log]
-    taken = [log for log in logs if log.device in admitted]
-    missing = find_missing_objects(store.database, store.folder.path)
-    names = frozenset(each.name for each in missing)
+    taken = [log for log in logs if log.device in admitted or not has_key(log.device)]
+    missing = frozenset(
+        each.name for each in find_missing_objects(store.database, store.folder.path)
+    )
     return {
-        device: Receipt(
-            office=gethostname(),
-            written_at=datetime.now(UTC),
+        device: replace(
+            header,
             taken=frozenset(log.path for log in taken if log.device == device),
-            missing=names,
+            missing=missing,
             refused=refused[device],
         )
         for device in result.devices
@@ -262,6 +260,9 @@ def build_authorized_line(key: Path, inbox: Path) -> str:
             f"The path {inbox} cannot be used in authorized_keys.",
             "Choose one without quotes, backslashes or control characters.",
         )
-    command = shlex.join([RRSYNC, *_RRSYNC_OPTIONS, folder])
+    options = list(_RRSYNC_OPTIONS)
+    with suppress(OSError):
+        options += [NO_OVERWRITE] * (NO_OVERWRITE.encode() in Path(RRSYNC).read_bytes())
+    command = shlex.join([RRSYNC, *options, folder])
     comment = "".join(c for c in found["comment"] or "" if c.isprintable())
     return f'restrict,command="{command}" {found["kind"]} {found["key"]} {comment}'.rstrip()

@@ -5,7 +5,7 @@ image without a row would look like an orphan from a crash. Until its files arri
 as missing.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,11 +24,12 @@ from fieldcam.io.atomic import (
     write_durably,
 )
 from fieldcam.store.folder import FolderLock, Objects, read_offloaded_images
-from fieldcam.store.ingest import IngestResult, RowBatch, RowOutcome, ingest_rows
+from fieldcam.store.ingest import IngestResult, RowBatch, RowOutcome, Trust, ingest_rows
 from fieldcam.store.journal import STAGING_FOLDER, SYNC_STATE_FOLDER
 from fieldcam.store.queries.devices import StoredObject, get_ingested_logs, list_stored_objects
 from fieldcam.store.recovery.integrity import FileFault, FileProblem
 from fieldcam.store.recovery.orphans import has_pulled_files
+from fieldcam.store.signing import has_key
 from fieldcam.store.store import Store
 from fieldcam.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
 from fieldcam.sync.logs import InvalidLogError, parse_header, parse_log
@@ -40,9 +41,10 @@ LOGS_PER_BATCH = 20
 """The number of logs fetched together, which takes up to 60 MB."""
 MAX_PROBED_LOGS = 5
 """The number of logs read to detect a remote's kind of data."""
-UNNAMED = "this device is not registered at the office"
+NOT_ADMITTED = "this device has not been admitted"
+ZERO_TAIL = bytes(4096)
+"""Some programs give a file its full size before they copy it, so it ends in zeros meanwhile."""
 NO_FILE = "it is a link or cannot be read"
-MISNAMED = "its file name is invalid"
 TOO_LARGE = "it is too large"
 
 
@@ -82,12 +84,12 @@ class PullResult:
     """The final outcome of each log that was read."""
     refused: dict[LogName, str] = field(default_factory=dict)
     """The reason for each rejected log."""
-    misnamed: frozenset[str] = frozenset()
-    """The paths of files with invalid names."""
     files: int = 0
     """The number of images downloaded."""
     corrupt: set[str] = field(default_factory=set)
     """The objects that are corrupted on the remote."""
+    incomplete: set[str] = field(default_factory=set)
+    """The objects that may still be arriving on the remote."""
     receipt_error: str = ""
     """The reason why an office could not write its receipts."""
 
@@ -102,18 +104,11 @@ class PullResult:
         return {log: each.skipped for log, each in self.ingested.items() if each.skipped}
 
 
-def pull_remote(
-    store: Store, transport: Transport, admits: Callable[[EntryId], bool]
-) -> PullResult:
-    """Fetch new rows and files from a remote into the store, and return the outcome.
-
-    `admits` takes a device ID and returns whether to accept that device's data.
-    """
+def pull_remote(store: Store, transport: Transport, trust: Trust) -> PullResult:
+    """Fetch a remote's new, trusted rows and their files into the store; return the outcome."""
     result = PullResult()
     with _open_staging(store) as folder:
-        _pull_rows(
-            store, transport, _list_new_logs(store, transport, result, admits), folder, result
-        )
+        _pull_rows(store, transport, trust, folder, result)
         _pull_objects(store, transport, folder, result)
     return result
 
@@ -168,52 +163,56 @@ def find_missing_objects(database: Database, data: Path) -> tuple[StoredObject, 
 
 
 def _list_new_logs(
-    store: Store, transport: Transport, result: PullResult, admits: Callable[[EntryId], bool]
+    store: Store, transport: Transport, result: PullResult, trust: Trust
 ) -> list[LogName]:
-    """Return the remote's logs to ingest, noting misnamed and refused ones in `result`."""
+    """Return the remote's logs to ingest, noting the refused ones in `result`."""
     sizes = transport.list(LOG_FOLDER)
-    paths = {path: LogName.parse(path) for path in sizes}
-    result.misnamed = frozenset(path for path, name in paths.items() if name is None)
-    names = sorted(filter(None, paths.values()))
+    names = sorted(filter(None, map(LogName.parse, sizes)))
     result.devices = frozenset(name.device for name in names)
     result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
-    result.refused |= {name: UNNAMED for name in names if not admits(name.device)}
+    result.refused |= {
+        name: NOT_ADMITTED
+        for name in names
+        if has_key(name.device) and not trust.admits(name.device)
+    }
     known = result.refused.keys() | set(map(LogName.parse, get_ingested_logs(store.database)))
     return [name for name in names if name not in known]
 
 
 def _pull_rows(
-    store: Store, transport: Transport, names: Sequence[LogName], folder: Path, result: PullResult
+    store: Store, transport: Transport, trust: Trust, folder: Path, result: PullResult
 ) -> None:
     """Ingest each log as it arrives, then retry the deferred ones while there is progress."""
-    waiting = []
+    names, waiting = _list_new_logs(store, transport, result, trust), []
     for first in range(0, len(names), LOGS_PER_BATCH):
         asked = names[first : first + LOGS_PER_BATCH]
         fetched = set(transport.get([name.path for name in asked], folder))
         result.refused |= {name: NO_FILE for name in asked if name.path not in fetched}
         waiting += _ingest_logs(
-            store, [name for name in asked if name.path in fetched], folder, result
+            store, trust, [name for name in asked if name.path in fetched], folder, result
         )
     before = -1
     while waiting and result.new > before:
         before = result.new
-        waiting = _ingest_logs(store, waiting, folder, result)
+        waiting = _ingest_logs(store, trust, waiting, folder, result)
 
 
 def _ingest_logs(
-    store: Store, names: Iterable[LogName], folder: Path, result: PullResult
+    store: Store, trust: Trust, names: Iterable[LogName], folder: Path, result: PullResult
 ) -> list[LogName]:
-    """Ingest logs, and return those that have rows with missing references."""
+    """Ingest logs, and return those whose skipped rows a later log may make acceptable."""
     waiting = []
     for name in names:
         try:
-            arrived = ingest_rows(store.database, _read_log(store, name, folder))
+            arrived = ingest_rows(
+                store.database, store.identity.key, _read_log(store, name, folder), trust
+            )
         except InvalidLogError as refused:
             result.refused[name] = str(refused)
             continue
         result.new += arrived.rows[RowOutcome.NEW]
         result.ingested[name] = arrived
-        if arrived.rows[RowOutcome.DEFERRED]:
+        if arrived.rows[RowOutcome.DEFERRED] or arrived.rows[RowOutcome.UNSIGNED]:
             waiting.append(name)
         else:
             (folder / name.path).unlink()
@@ -245,8 +244,9 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
                 (folder / path).replace(data / path)
                 result.files += 1
             else:
+                is_partial = (folder / path).read_bytes().endswith(ZERO_TAIL)
+                (result.incomplete if is_partial else result.corrupt).add(name)
                 (folder / path).unlink()
-                result.corrupt.add(name)
         for each in folders:
             fsync_folder(each)
     except OSError as error:
@@ -256,7 +256,7 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
 def _select_by_size(store: Store, transport: Transport, result: PullResult) -> list[str]:
     """Return the paths of the missing objects whose remote size matches their row.
 
-    The others are corrupted or could fill the disk.
+    The others are incomplete, corrupted or could fill the disk.
     """
     data, expected_sizes = store.folder.path, dict[str, set[int]]()
     offloaded = read_offloaded_images(data)
@@ -266,5 +266,7 @@ def _select_by_size(store: Store, transport: Transport, result: PullResult) -> l
     sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
     available = [path for path in expected_sizes if path in sizes]
     matching = [path for path in available if sizes[path] in expected_sizes[path]]
-    result.corrupt |= {path.rpartition("/")[2] for path in set(available).difference(matching)}
+    for path in set(available).difference(matching):
+        is_partial = sizes[path] < max(expected_sizes[path])
+        (result.incomplete if is_partial else result.corrupt).add(path.rpartition("/")[2])
     return matching

@@ -12,14 +12,17 @@ from sqlite_utils import Database
 from fieldcam.errors import TargetFullError
 from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.folder import DataFolder
-from fieldcam.store.ingest import find_cloned_devices
+from fieldcam.store.ingest import find_forked_devices
+from fieldcam.store.journal import get_last_seqs
 from fieldcam.store.queries.devices import (
     StoredCapture,
     get_ingested_logs,
-    get_last_seqs,
+    get_local_device,
+    get_own_devices,
     list_stored_captures,
     list_stored_objects,
 )
+from fieldcam.store.signing import format_fingerprint, has_key
 from fieldcam.sync.layout import (
     LOG_FOLDER,
     OBJECT_FOLDER,
@@ -34,10 +37,16 @@ from fieldcam.sync.remotes import (
     ensure_remote_id,
     is_on_same_disk,
     load_remote_state,
-    read_remote_id,
 )
-from fieldcam.sync.state import Receipt, RemoteState, is_known, read_receipt, save_state
-from fieldcam.sync.transport import FolderTransport, Prefetcher, Transport, get_regular_file_size
+from fieldcam.sync.state import (
+    Receipt,
+    RemoteState,
+    is_known,
+    read_receipt,
+    read_trusted_offices,
+    save_state,
+)
+from fieldcam.sync.transport import Prefetcher, Transport, get_regular_file_size
 from fieldcam.types import DataKind
 
 MAX_RECEIPTS = 1000
@@ -56,35 +65,55 @@ def refresh_remote_state(
     """
     state = load_remote_state(data, target, transport)
     listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
-    taken, copied = get_ingested_logs(database), find_cloned_devices(database)
-    # A clone's row may share its number with a local row that was never pushed.
-    of_copies = {path for path in taken - state.sent if path.split("/")[1] in copied}
-    sent = frozenset(path for path in state.sent | taken - of_copies if listing.get(path))
+    # If two machines share a key, a pulled log may have the numbers of rows that were never pushed.
+    own, ambiguous = (
+        get_own_devices(database),
+        find_forked_devices(database) | {get_local_device(database)},
+    )
+    pulled = (path for path in get_ingested_logs(database) if path.split("/")[1] not in ambiguous)
+    # A pulled log was verified a moment ago. The unsigned logs of version 0.1.0 are sent again.
+    expected = {
+        path: listing.get(path) for path in pulled if has_key(path.split("/")[1])
+    } | state.log_bytes
+    log_bytes = {
+        path: size for path, size in expected.items() if size and listing.get(path) == size
+    }
     # Receipts that this folder wrote as an office confirm nothing.
-    own, devices = read_remote_id(FolderTransport(data)), get_last_seqs(database)
-    receipts = [
-        name.path
-        for name in map(ReceiptName.parse, sorted(listing))
-        if name and name.office != own and name.device in devices
+    devices, trusted = get_last_seqs(database), read_trusted_offices(data)
+    names = [
+        name
+        for name in map(
+            ReceiptName.parse, sorted(each for each in listing if each.startswith(RECEIPT_FOLDER))
+        )
+        if name and name.office not in own and name.device in devices
     ]
+    wanted = [name for name in names if format_fingerprint(name.office) in trusted]
     state = replace(
         state,
         reached_at=datetime.now(UTC),
         shares_disk=is_on_same_disk(data, target),
-        sent=sent,
-        of_copies=frozenset(path for path in of_copies if listing.get(path)),
-        lacking=_find_lacking(database, listing, SeqRanges.from_logs(sent)),
-        receipts=_fetch_receipts(transport, receipts[:MAX_RECEIPTS]),
+        sent=frozenset(log_bytes),
+        log_bytes=log_bytes,
+        lacking=_find_lacking(database, listing, SeqRanges.from_logs(log_bytes)),
+        receipts=_fetch_receipts(transport, wanted[:MAX_RECEIPTS], state.receipts),
+        unknown_offices=frozenset(name.office for name in names) - {name.office for name in wanted},
     )
     save_if_used(data, state, arrived=False)
     return state
 
 
-def _fetch_receipts(transport: Transport, receipts: Sequence[str]) -> dict[str, Receipt]:
-    """Download and parse the offices' receipts at these remote paths, keyed by path."""
-    with TemporaryDirectory() as name:
-        folder = Path(name)
-        return {path: read_receipt(folder / path) for path in transport.get(receipts, folder)}
+def _fetch_receipts(
+    transport: Transport, names: Sequence[ReceiptName], saved: Mapping[str, Receipt]
+) -> dict[str, Receipt]:
+    """Download and verify receipts, keyed by path. An old one cannot replace a `saved` one."""
+    with TemporaryDirectory() as folder:
+        fetched = set(transport.get([name.path for name in names], Path(folder)))
+        found = {n.path: read_receipt(Path(folder), n) for n in names if n.path in fetched}
+    for path in found.keys() & saved.keys():
+        before, after = saved[path].written_at, found[path].written_at
+        if before and after and before > after:
+            found[path] = saved[path]
+    return found
 
 
 def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
@@ -92,7 +121,7 @@ def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
 
     `arrived` says whether anything reached the remote during this push.
     """
-    if arrived or state.sent or state.of_copies or is_known(data, state.target, state.place):
+    if arrived or state.sent or is_known(data, state.target, state.place):
         save_state(data, state)
 
 
@@ -140,7 +169,7 @@ def push_folder(
         state = refresh_remote_state(data, database, transport, target)
         captures = list_stored_captures(database)
         before, done, uploaded = _count_complete(captures, state), 0, set[str]()
-        total = len(captures) - before
+        total, has_logs = len(captures) - before, False
         try:
             remote_id = ensure_remote_id(transport)
             state = replace(state, place=remote_id, shares_disk=is_on_same_disk(data, target))
@@ -158,7 +187,9 @@ def push_folder(
                 if batch.log is not None:
                     check_still_connected(target, remote_id, transport)
                     _push_log(transport, batch.log, Path(name))
-                    state = replace(state, sent=state.sent | {batch.log.name.path})
+                    log_bytes = state.log_bytes | {batch.log.name.path: len(batch.log.content)}
+                    state = replace(state, sent=frozenset(log_bytes), log_bytes=log_bytes)
+                    has_logs = True
                 state = replace(
                     state, lacking=_filter_unsent(uploaded, state.lacking.union(batch.objects))
                 )
@@ -166,6 +197,12 @@ def push_folder(
             state = replace(
                 state, lacking=state.lacking | _find_size_mismatches(data, transport, uploaded)
             )
+            if has_logs:  # A remote that never overwrites may have kept a truncated log.
+                sizes = transport.list(LOG_FOLDER)
+                state = replace(
+                    state,
+                    sent=frozenset(p for p, n in state.log_bytes.items() if sizes.get(p) == n),
+                )
             arrived = _count_complete(captures, state) - before
             yield PushProgress(arrived, arrived)
         except TargetFullError as error:

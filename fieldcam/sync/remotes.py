@@ -16,7 +16,7 @@ from fieldcam._util.paths import expand_user
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError, RemoteUnreachableError
 from fieldcam.store.folder import read_data_kind
-from fieldcam.sync.layout import REMOTE_ID_NAME, ReceiptName
+from fieldcam.sync.layout import REMOTE_ID_NAME
 from fieldcam.sync.s3 import ObjectStoreTransport
 from fieldcam.sync.ssh import SshTransport
 from fieldcam.sync.state import Receipt, RemoteState, load_all_states, load_state
@@ -33,6 +33,11 @@ _ADDRESS_HINT = "Specify a folder, HOST:FOLDER for SSH, or s3://BUCKET/FOLDER."
 _MEDIA = tuple(map(Path, ("/media", "/run/media", "/mnt")))
 """The usual mount points of removable and network drives."""
 MOUNTS = Path("/proc/self/mounts")
+UNKNOWN_DISK = ""
+"""Stands for memory, and for a view of other folders, which may be on any disk."""
+_VIEW_OR_MEMORY = re.compile(
+    r"tmpfs|ramfs|devtmpfs|overlay|ecryptfs|fuse(\.(?!sshfs|s3fs|glusterfs).*)?"
+)
 
 
 def open_remote(name: str) -> Transport:
@@ -178,9 +183,9 @@ def check_not_data_folder(transport: Transport) -> None:
 
 
 def is_on_same_disk(data: Path, target: str) -> bool:
-    """Return whether a remote is a folder on the same disk as the data folder."""
+    """Return whether a remote is a folder that may not survive the data folder's disk."""
     folder = Path(target)
-    return folder.is_dir() and identify_disk(folder) == identify_disk(data)
+    return folder.is_dir() and identify_disk(folder) in (UNKNOWN_DISK, identify_disk(data))
 
 
 def get_office_path(inbox: Transport, data: Path) -> str:
@@ -190,14 +195,13 @@ def get_office_path(inbox: Transport, data: Path) -> str:
     return escape_surrogates(str(data))
 
 
-def identify_office_disk(target: str, path: str, receipt: Receipt) -> str | None:
-    """Identify the disk of the office whose receipt is at `path` on a remote.
+def identify_office_disk(target: str, receipt: Receipt) -> str | None:
+    """Identify the disk of the office that left a receipt on a remote.
 
     Returns the office's ID if it is on another machine, and None if it is on an unknown disk of
     this one.
     """
-    name, folder = ReceiptName.parse(path), (Path(target).resolve() / receipt.folder).resolve()
-    office = "" if name is None else name.office
+    office, folder = receipt.place, (Path(target).resolve() / receipt.folder).resolve()
     if office and read_remote_id(FolderTransport(folder)) == office:
         return identify_disk(folder)
     return None if receipt.office == gethostname() else office
@@ -205,22 +209,24 @@ def identify_office_disk(target: str, path: str, receipt: Receipt) -> str | None
 
 def identify_disk(folder: Path) -> str:
     """Identify the physical drive that holds a folder. All its partitions count as one."""
-    device = _find_block_device(folder)
+    source, file_system = _find_mount(folder)
+    if _VIEW_OR_MEMORY.fullmatch(file_system):
+        return UNKNOWN_DISK
+    number = folder.stat().st_dev
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
+    if not device.exists() and source.is_relative_to("/dev"):  # btrfs has virtual numbers.
+        device = Path("/sys/class/block") / source.resolve().name
+    device = device.resolve()
+    with suppress(OSError):  # A disk image lives on another disk.
+        return identify_disk(Path((device / "loop/backing_file").read_text().strip()).parent)
     while below := next((device / "slaves").glob("*"), None):  # An encrypted or logical volume.
         device = below.resolve()
     return str(device.parent if (device / "partition").exists() else device)
 
 
-def _find_block_device(folder: Path) -> Path:
-    """Return a folder's block device, using the mount table for btrfs's virtual numbers."""
-    number, top = folder.stat().st_dev, folder.resolve()
-    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
-    if not device.exists():
-        mounted = dict(
-            line.split()[1::-1] for line in MOUNTS.read_text(errors="surrogateescape").splitlines()
-        )
-        candidates = (str(each).replace(" ", r"\040") for each in (top, *top.parents))
-        source = Path(next((mounted[each] for each in candidates if each in mounted), ""))
-        if source.is_relative_to("/dev"):
-            device = Path("/sys/class/block") / source.resolve().name
-    return device.resolve()
+def _find_mount(folder: Path) -> tuple[Path, str]:
+    """Return the source and the type of the file system that holds a folder."""
+    lines = map(str.split, MOUNTS.read_text(errors="surrogateescape").splitlines())
+    mounted, top = {line[1]: (Path(line[0]), line[2]) for line in lines}, folder.resolve()
+    candidates = (str(each).replace(" ", r"\040") for each in (top, *top.parents))
+    return next((mounted[each] for each in candidates if each in mounted), (Path(), ""))

@@ -88,6 +88,10 @@ class ObjectStoreTransport:
         with _translate_errors():
             obstore.rename(self._store, path, f"{REFUSED_FOLDER}/{path}")
 
+    def is_settled(self, path: str) -> bool:
+        """Return True, because an object appears only once its upload has ended."""
+        return True
+
     def _create(self, root: Path, path: str) -> bool:
         """Upload a file unless it already exists in the bucket.
 

@@ -13,9 +13,11 @@ from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
 from fieldcam.io.atomic import write_durably
 from fieldcam.store.journal import SYNC_STATE_FOLDER
-from fieldcam.sync.layout import SeqRanges
+from fieldcam.store.signing import SigningKey, find_signer
+from fieldcam.sync.layout import ReceiptName, SeqRanges
 
-RECEIPT_FORMAT = 1
+RECEIPT_FORMAT = 2
+_OFFICES_FILE = f"{SYNC_STATE_FOLDER}/offices.txt"
 
 
 class Receipt(msgspec.Struct, frozen=True):
@@ -25,7 +27,10 @@ class Receipt(msgspec.Struct, frozen=True):
     """The office's host name."""
     folder: str = ""
     """The path of the office's data folder, relative to the inbox."""
+    place: str = ""
+    """The ID stored in that folder."""
     written_at: datetime | None = None
+    """Later than in the office's previous receipt, even if its clock was set back."""
     taken: frozenset[str] = frozenset()
     """The paths of the logs that the office has ingested."""
     missing: frozenset[str] = frozenset()
@@ -35,21 +40,48 @@ class Receipt(msgspec.Struct, frozen=True):
     form: int = RECEIPT_FORMAT
 
 
-def dump_receipt(receipt: Receipt) -> bytes:
-    """Serialize a receipt as JSON."""
-    return msgspec.json.encode(receipt, order="deterministic")
+class _SignedReceipt(msgspec.Struct, frozen=True):
+    receipt: msgspec.Raw
+    signature: str
+    """The office's signature of the file's path followed by `receipt`."""
 
 
-def read_receipt(path: Path) -> Receipt:
-    """Read a receipt. An unreadable one confirms nothing and holds the reason in `refused`."""
+def dump_receipt(name: ReceiptName, receipt: Receipt, key: SigningKey) -> bytes:
+    """Serialize and sign a receipt."""
+    content = msgspec.json.encode(receipt, order="deterministic")
+    signature = key.sign(name.path.encode() + content)
+    return msgspec.json.encode(_SignedReceipt(msgspec.Raw(content), signature))
+
+
+def read_receipt(folder: Path, name: ReceiptName) -> Receipt:
+    """Read and verify a receipt. An invalid one confirms nothing, and says why in `refused`."""
     try:
-        receipt = msgspec.json.decode(read_untrusted(path, RECEIPT), type=Receipt)
+        signed = msgspec.json.decode(
+            read_untrusted(folder / name.path, RECEIPT), type=_SignedReceipt
+        )
+        if find_signer(name.path.encode() + bytes(signed.receipt), signed.signature) != name.office:
+            return Receipt(refused={"": "the receipt is not what the office signed"})
+        receipt = msgspec.json.decode(signed.receipt, type=Receipt)
     except (InputError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return Receipt(refused={"": "the office's receipt cannot be read"})
+        return Receipt(refused={"": "the office's receipt is unsigned or cannot be read"})
     if receipt.form > RECEIPT_FORMAT:
         newer = "the office has a newer version of fieldcam; update fieldcam on this machine"
         return Receipt(refused={"": newer})
     return receipt
+
+
+def trust_office(data: Path, fingerprint: str) -> None:
+    """Accept the receipts of the office with this fingerprint from now on."""
+    lines = sorted({*read_trusted_offices(data), fingerprint})
+    write_durably(data / _OFFICES_FILE, "".join(f"{line}\n" for line in lines).encode())
+
+
+def read_trusted_offices(data: Path) -> frozenset[str]:
+    """Return the fingerprints of the offices whose receipts count."""
+    try:
+        return frozenset((data / _OFFICES_FILE).read_text("ascii", "replace").split())
+    except OSError:
+        return frozenset()
 
 
 class RemoteState(msgspec.Struct, frozen=True):
@@ -62,14 +94,16 @@ class RemoteState(msgspec.Struct, frozen=True):
     reached_at: datetime | None = None
     sent: frozenset[str] = frozenset()
     """The paths of the logs on the remote, whose objects were pushed before them."""
-    of_copies: frozenset[str] = frozenset()
-    """The logs on the remote that were ingested from cloned devices."""
+    log_bytes: dict[str, int] = {}
+    """The size of each of these logs, by which a truncated one is noticed."""
     lacking: frozenset[str] = frozenset()
     """The objects that are missing or differ in size there although their rows are present."""
     shares_disk: bool = False
     """Whether it was on the same disk as the data folder when last reached."""
     receipts: dict[str, Receipt] = {}
-    """The receipts of all offices on the remote, by path."""
+    """The receipts of the trusted offices on the remote, by path."""
+    unknown_offices: frozenset[str] = frozenset()
+    """The IDs of the other offices that have left receipts there."""
 
     @property
     def rows(self) -> SeqRanges:

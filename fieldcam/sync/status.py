@@ -1,7 +1,7 @@
 """The sync status of a data folder's captures."""
 
-from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
@@ -9,11 +9,16 @@ from typing import NamedTuple
 from sqlite_utils import Database
 
 from fieldcam.store.folder import Objects, read_offloaded_images
-from fieldcam.store.ingest import derive_clone_ids
-from fieldcam.store.queries.devices import StoredCapture, get_local_device, list_stored_captures
-from fieldcam.sync.layout import LogName, SeqRanges
-from fieldcam.sync.remotes import identify_disk, identify_office_disk
-from fieldcam.sync.state import RemoteState, load_all_states
+from fieldcam.store.queries.devices import (
+    StoredCapture,
+    get_local_device,
+    get_own_devices,
+    list_stored_captures,
+)
+from fieldcam.store.signing import format_fingerprint, has_key
+from fieldcam.sync.layout import SeqRanges
+from fieldcam.sync.remotes import UNKNOWN_DISK, identify_disk, identify_office_disk
+from fieldcam.sync.state import RemoteState, load_all_states, read_trusted_offices
 from fieldcam.types import EntryId
 
 
@@ -39,6 +44,8 @@ class RemoteStatus:
     """The number of image files that the remote lacks although it has their rows."""
     let_go: int
     """The number of such files that are offloaded, so that they cannot be pushed again."""
+    unknown_offices: tuple[str, ...] = ()
+    """The fingerprints of the offices whose receipts are ignored because they are not trusted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +63,9 @@ class SyncStatus:
     """The number of captures whose rows were pulled but whose images no remote has."""
     targets: tuple[RemoteStatus, ...]
     """The remotes, most recently reached first."""
+    fingerprint: str = ""
+    earlier_fingerprints: tuple[str, ...] = ()
+    """Those that signed this folder's rows before it was copied or restored."""
 
 
 class ConfirmingOffice(NamedTuple):
@@ -76,18 +86,19 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
     safe: set[EntryId] = set()
-    targets = []
+    targets, trusted = [], read_trusted_offices(data)
     for state in load_all_states(data):
-        logs = state.sent | _expand_clone_logs(state.of_copies, own)
-        on_remote = {each.id for each in filter_in_logs(captures, logs, state.lacking)}
-        offices = find_confirmations(state, captures, own)
+        on_remote = {each.id for each in filter_in_logs(captures, state.sent, state.lacking)}
+        offices = find_confirmations(state, captures)
         known = offices.keys()
         named |= on_remote | known
         confirmed |= known
         if not state.shares_disk:
             safe |= on_remote
         safe |= {
-            each for each, by in offices.items() if any(o.disk not in (None, disk) for o in by)
+            each
+            for each, by in offices.items()
+            if any(o.disk not in (None, UNKNOWN_DISK, disk) for o in by)
         }
         offloaded_count = len(state.lacking & offloaded)
         targets.append(
@@ -102,6 +113,12 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
                 refused=tuple(sorted(state.refused)),
                 lacking=len(state.lacking) - offloaded_count,
                 let_go=offloaded_count,
+                unknown_offices=tuple(
+                    sorted(
+                        set(map(format_fingerprint, filter(has_key, state.unknown_offices)))
+                        - trusted
+                    )
+                ),
             )
         )
     expected = {each.id for each in captures if offloaded.isdisjoint(each.files)}
@@ -112,40 +129,25 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
         waiting=len(local - safe),
         absent=len(expected - local - named),
         targets=tuple(targets),
+        fingerprint=format_fingerprint(own),
+        earlier_fingerprints=tuple(
+            format_fingerprint(each)
+            for each in sorted(get_own_devices(database) - {own})
+            if has_key(each)
+        ),
     )
 
 
 def find_confirmations(
-    state: RemoteState, captures: Iterable[StoredCapture], own: EntryId
+    state: RemoteState, captures: Sequence[StoredCapture]
 ) -> dict[EntryId, set[ConfirmingOffice]]:
-    """Return the offices that have confirmed each capture, according to their receipts.
-
-    For a cloned device, a sequence number is confirmed once the office has it from every clone.
-    """
-    taken: dict[str, set[str]] = {}
-    for path, receipt in state.receipts.items():
-        taken.setdefault(path.rpartition("/")[0], set()).update(receipt.taken)
+    """Return the offices that have confirmed each capture, according to their receipts."""
     found: dict[EntryId, set[ConfirmingOffice]] = {}
-    for path, receipt in state.receipts.items():
-        office = ConfirmingOffice(receipt.office, identify_office_disk(state.target, path, receipt))
-        of_copies = _expand_clone_logs(receipt.taken & state.of_copies, own)
-        unconfirmed = _expand_clone_logs(state.of_copies - taken[path.rpartition("/")[0]], own)
-        on_remote = filter_in_logs(
-            captures, receipt.taken & state.sent | of_copies, receipt.missing
-        )
-        for each in on_remote - filter_in_logs(captures, unconfirmed, frozenset()):
+    for receipt in state.receipts.values():
+        office = ConfirmingOffice(receipt.office, identify_office_disk(state.target, receipt))
+        for each in filter_in_logs(captures, receipt.taken & state.sent, receipt.missing):
             found.setdefault(each.id, set()).add(office)
     return found
-
-
-def _expand_clone_logs(paths: Iterable[str], own: EntryId) -> frozenset[str]:
-    """Expand the logs of cloned devices to all device IDs that their rows may have locally."""
-    return frozenset(
-        replace(log, device=device).path
-        for log in filter(None, map(LogName.parse, paths))
-        for device in (log.device, *derive_clone_ids(log.device))
-        if device != own
-    )
 
 
 def filter_in_logs(

@@ -18,7 +18,6 @@ from fieldcam.io.atomic import (
     SourceReadError,
     copy_durably,
     fsync_folder,
-    link_or_copy,
     make_folder,
     to_storage_error,
     write_durably,
@@ -30,7 +29,7 @@ Item = TypeVar("Item")
 MAX_FILES = 5_000_000
 """The limit per remote. A season of ten crews has about 300,000 files."""
 STALE_TEMP_FILE_S = 24 * 3600.0
-"""The age at which a temporary file is abandoned, allowing for a wrong clock."""
+"""The age at which a temporary or incomplete file is abandoned, allowing for a wrong clock."""
 
 
 class Transport(Protocol):
@@ -73,6 +72,10 @@ class Inbox(Transport, Protocol):
         """Move a corrupted file out of the way, so that it can be pushed again."""
         ...
 
+    def is_settled(self, path: str) -> bool:
+        """Return whether it is safe to assume that nobody is still writing a file."""
+        ...
+
 
 def transfer_in_parallel(transfer: Callable[[str], bool], paths: Sequence[str]) -> Iterator[str]:
     """Run `transfer` on paths in parallel, yielding those that succeed as they finish."""
@@ -108,7 +111,7 @@ class FolderTransport:
 
     def list(self, *folders: str) -> dict[str, int]:
         """Return the size of each file under these folders."""
-        found = chain.from_iterable(self._iter_files(self.folder / each) for each in folders)
+        found = chain.from_iterable(self._iter_files(each) for each in folders)
         return dict(islice(found, MAX_FILES))
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
@@ -130,19 +133,28 @@ class FolderTransport:
     def quarantine(self, path: str) -> None:
         """Move a corrupted file to the `refused` folder."""
         target = self.folder / REFUSED_FOLDER / path
-        _check_inside(self.folder, f"{REFUSED_FOLDER}/{path}")
+        for each in (path, f"{REFUSED_FOLDER}/{path}"):
+            _check_inside(self.folder, each)
         try:
             make_folder(target.parent)
             (self.folder / path).replace(target)
+        except FileNotFoundError:
+            return  # Another office has moved it.
         except OSError as error:
             raise to_storage_error(target, error) from error
+
+    def is_settled(self, path: str) -> bool:
+        """Return whether a file has been left alone for long enough to rule out a running copy."""
+        with suppress(OSError):
+            return time() - (self.folder / path).lstat().st_mtime > STALE_TEMP_FILE_S
+        return False
 
     def _clear_obstacles(self, paths: Sequence[str]) -> None:
         """Quarantine any folder where a file belongs, and any file where a folder belongs.
 
-        Disk corruption can leave these in the way of `paths`.
+        Disk corruption can leave these in the way of `paths`. A file at the top is the user's.
         """
-        above = {str(folder) for path in paths for folder in PurePath(path).parents[:-1]}
+        above = {str(folder) for path in paths for folder in PurePath(path).parents[:-2]}
         for folder in sorted(above):
             if (self.folder / folder).is_file():
                 self.quarantine(folder)
@@ -160,23 +172,30 @@ class FolderTransport:
                 f"{self.folder} is full.", "Free some space there and try again."
             ) from error
 
-    def _iter_files(self, top: Path) -> Iterator[tuple[str, int]]:
-        """Yield the relative path and size of each non-hidden file under `top`.
+    def _iter_files(self, top: str) -> Iterator[tuple[str, int]]:
+        """Yield the relative path and size of each entry at the depth where fieldcam keeps files.
 
         Symbolic links are not followed and have size 0.
         """
-        for folder, folders, names in os.walk(top, followlinks=False):
-            relative = Path(folder).relative_to(self.folder)
-            # Links to folders are listed like other links and not followed.
-            for name in (*names, *(each for each in folders if Path(folder, each).is_symlink())):
-                if not name.startswith("."):
-                    yield str(relative / name), get_regular_file_size(Path(folder, name))
+        for folder in _scan_folder(self.folder / top):
+            for file in _scan_folder(self.folder / top / folder.name):
+                if not file.name.startswith("."):
+                    yield f"{top}/{folder.name}/{file.name}", get_regular_file_size(file)
 
 
-def get_regular_file_size(path: Path) -> int:
+def _scan_folder(folder: Path) -> list[os.DirEntry[str]]:
+    """Return a folder's entries, or none if it is unreadable, a link or not a folder."""
+    with suppress(OSError):
+        if not folder.is_symlink():
+            with os.scandir(folder) as entries:
+                return list(entries)
+    return []
+
+
+def get_regular_file_size(path: Path | os.DirEntry[str]) -> int:
     """Return the size of a regular file, or 0 for anything else."""
     with suppress(OSError):
-        status = path.lstat()
+        status = os.lstat(path)
         if stat.S_ISREG(status.st_mode):
             return status.st_size
     return 0
@@ -209,7 +228,7 @@ def _copy_regular_file(source: Path, target: Path) -> bool:
     if source.is_symlink() or not source.is_file():
         return False
     try:
-        link_or_copy(source, target)
+        copy_durably(source, target)  # A hard link would let a write in the inbox change our copy.
     except SourceReadError:
         return False
     return True

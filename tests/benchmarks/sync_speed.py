@@ -68,7 +68,7 @@ def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
             left, right = names[2 * (number % pairs)], names[2 * (number % pairs) + 1]
             key = new_id()
             capture = Capture(
-                visit, 11, 1, None, left, right, size, size, "BayerRG8",
+                visit, 11, 1, None, left, right, size, size, "bayer_rg8",
                 "2026-05-21T09:00:00+02:00", 1, 1, "L1", "R1", number, False,
             )  # fmt: skip
             event = Event(EventKind.SHUTTER, visit, key, 11)

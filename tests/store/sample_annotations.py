@@ -25,9 +25,27 @@ from fieldcam.store.rows.fruit import (
     ManualMatch,
     MissingFruitlet,
 )
-from fieldcam.store.rows.orchard import BlockDetails, BlockSetting, DeviceName, Route, Spray
-from fieldcam.store.rows.walk import CapturePosition, VisitDay
-from fieldcam.types import Answer, EntryId, MarkKind, Reason, ReasonCode, Setting, Status, Verdict
+from fieldcam.store.rows.orchard import (
+    BlockDetails,
+    BlockMerge,
+    BlockName,
+    BlockSetting,
+    DeviceName,
+    Route,
+    Spray,
+)
+from fieldcam.store.rows.walk import AccuracyCheck, CapturePosition, VisitDay
+from fieldcam.types import (
+    Answer,
+    EntryId,
+    MarkKind,
+    Reason,
+    ReasonCode,
+    Setting,
+    Status,
+    Verdict,
+)
+from fieldcam.types.accuracy import AccuracyOutcome
 
 HOSTILE = "'; DROP TABLE entry; --\0\t\\N \N{GREEN APPLE}"
 
@@ -92,6 +110,9 @@ def add_every_annotation(walk: StoredWalk) -> None:
         ManualMatch(shown, 4, again),
         MissingFruitlet(later, 11, shown, 4, Answer.FALLEN),
         MissingFruitlet(later, 11, shown, 3, Answer.HIDDEN),
+        *(BlockName(walk.block, name) for name in ("Hill", "North")),
+        *(BlockMerge(walk.block, None) for _ in range(2)),
+        *(AccuracyCheck("a.yml", outcome, 20.0, 12, 0.4, 0.9) for outcome in AccuracyOutcome),
     ]
     written = [store.append(word)[0] for word in said]
     for undone in written[1::4]:

@@ -54,8 +54,8 @@ def test_query_columns_are_converted_to_field_types() -> None:
     at = datetime.fromisoformat("2026-05-21T09:00:40+00:00")
     assert found == Mixed(None, at, (MarkKind.KING,), True, (Action.ACCEPT,))
     assert found.known is True
-    for missing in ("day", "known"):
-        with pytest.raises(KeyError):
+    for missing in ("day", "at"):
+        with pytest.raises(TypeError):
             from_columns(Mixed, {name: value for name, value in row.items() if name != missing})
 
 

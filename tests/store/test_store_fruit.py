@@ -27,7 +27,6 @@ from fieldcam.store.queries.measurements import (
     pair_measurements,
 )
 from fieldcam.store.rows.annotations import Decision, FruitletMark, TargetCorrection
-from fieldcam.store.rows.base import get_machine_id
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
 from fieldcam.types import Action, EntryId, FruitletRef, MarkKind
 from fieldcam.types import MatchAnnotation as Match
@@ -193,7 +192,7 @@ def test_later_clock_wins_between_concurrent_devices(
     database = walk.store.database
     (known,) = walk.store.append(CaliperIdentity(reading, 0, "known to both"))
     (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", known)
-    other = identify(database, f"not {get_machine_id()}").device
+    other = identify(database, walk.store.folder.path / "other.key").device
     for device, hour, name in ((other, 12, "late"), (walk.store.identity.device, 10, "early")):
         new = {
             "id": name,

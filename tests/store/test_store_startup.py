@@ -22,7 +22,6 @@ from fieldcam.errors import (
 from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.journal import identify
 from fieldcam.store.queries.walks import find_saved_capture, list_pending_captures
 from fieldcam.store.recovery.integrity import FileFault, full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
@@ -103,7 +102,7 @@ def test_unpaired_files_are_unchanged(tmp_path: Path) -> None:
 def test_temporary_files_are_removed_unless_a_writer_is_active(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         store.save(raw_pair())
-        left_over = next((tmp_path / "objects").iterdir()) / ".x.pgm.123.part"
+        left_over = next((tmp_path / "objects").iterdir()) / f".{'0' * 32}.part"
         left_over.write_bytes(b"half")
         with small_store(tmp_path):
             report = run_startup_check(store)
@@ -240,14 +239,16 @@ def test_a_closed_store_keeps_no_file_open(tmp_path: Path) -> None:
         gc.enable()
 
 
-def test_cloned_disk_gets_new_device_id(tmp_path: Path) -> None:
+def test_cloned_disk_gets_new_device_id(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with small_store(tmp_path) as store:
         here = store.identity
-        there = identify(store.database, "another machine")
-        assert (here.copied, there.copied) == (False, True)
-        assert here.device != there.device
-        assert identify(store.database, "another machine") == there
-        assert identify(store.database).device == here.device
+    monkeypatch.setattr("fieldcam.store.journal.get_machine_id", lambda: "another machine")
+    with small_store(tmp_path) as store:
+        there = store.identity
+    assert (here.copied, there.copied) == (False, True)
+    assert here.device != there.device
+    with small_store(tmp_path) as store:
+        assert (store.identity.device, store.identity.copied) == (there.device, False)
 
 
 def test_clock_set_back_is_reported(tmp_path: Path) -> None:

@@ -118,7 +118,8 @@ def test_custom_view_does_not_block_upgrade(old: Path) -> None:
 @pytest.mark.parametrize("source", ["inbox", "backup"])
 def test_old_logs_give_the_same_rows_as_an_upgraded_database(old: Path, source: str) -> None:
     spare = Laptop(old / "spare")
-    spare.pull(old / source)
+    assert not spare.pull(old / source).new
+    spare.pull(old / source, accept_unsigned=True)
     pulled = content(spare.path)
     for name in ("laptop", "annotated") if source == "inbox" else ("laptop",):
         # Some other rows have control characters, which neither version accepts from a log.

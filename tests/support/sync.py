@@ -11,13 +11,16 @@ from pytest import MonkeyPatch
 
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import find_database
+from fieldcam.store.ingest import Trust
 from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.rows.walk import CapturePosition
+from fieldcam.store.signing import format_fingerprint
 from fieldcam.store.store import Store
 from fieldcam.sync.office import ingest_inbox
 from fieldcam.sync.pull import PullResult, pull_remote
 from fieldcam.sync.push import PushProgress, push_folder
 from fieldcam.sync.remotes import open_inbox, open_remote
+from fieldcam.sync.state import trust_office
 from fieldcam.sync.status import SyncStatus, compute_sync_status
 from support.walks.stored import SteppingClock, StoredWalk, small_store
 
@@ -60,9 +63,11 @@ class Laptop:
             steps = push_folder(store.folder, store.database, open_remote(str(target)), str(target))
             return list(steps)
 
-    def pull(self, target: Path | str) -> PullResult:
+    def pull(self, target: Path | str, accept_unsigned: bool = False) -> PullResult:
         with self.opened() as store:
-            return pull_remote(store, open_remote(str(target)), lambda device: True)
+            return pull_remote(
+                store, open_remote(str(target)), Trust(lambda device: True, accept_unsigned)
+            )
 
     def get_sync_status(self) -> SyncStatus:
         with self.opened() as store:
@@ -73,6 +78,10 @@ class Laptop:
         with self.opened() as store:
             return store.identity.device
 
+    @property
+    def fingerprint(self) -> str:
+        return format_fingerprint(self.device)
+
 
 class Office(Laptop):
     """An office server that accepts the devices registered with it."""
@@ -80,6 +89,8 @@ class Office(Laptop):
     def admit(self, *laptops: Laptop) -> None:
         with self.opened() as store:
             store.append(*(DeviceName(each.device, each.path.name) for each in laptops))
+        for each in laptops:
+            trust_office(each.path, self.fingerprint)
 
     def ingest(self, inbox: Path | str) -> PullResult:
         with self.opened() as store:
@@ -93,8 +104,7 @@ def content(folder: Path) -> dict[str, dict[str, Any]]:
             row["id"]: row["kind"] for row in fetch_rows(database, "SELECT id, kind FROM entry")
         }
         return {
-            # A block keeps the first ID that a folder saw for it, which differs between folders.
-            row["id"]: {name: value for name, value in row.items() if name != "block"}
+            row["id"]: row
             for kind in set(kinds.values())
             for row in fetch_rows(database, f"SELECT * FROM {kind}")
         }

@@ -10,12 +10,18 @@ from fieldcam.sync.office import build_authorized_line
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ0Yx1vTzSjPcoS0m5pWv1c0Y1d9m8rX2bQm3mC6cVtQ"
 
 
-def test_a_key_may_only_use_the_inbox(tmp_path: Path) -> None:
+@pytest.mark.parametrize("option", [" -no-overwrite", ""], ids=["rsync 3.3", "rsync 3.2"])
+def test_a_key_may_only_use_the_inbox(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, option: str
+) -> None:
+    rrsync = tmp_path / "rrsync"
+    rrsync.write_text(f"usage: rrsync -munge -no-del -no-lock{option} DIR")
+    monkeypatch.setattr("fieldcam.sync.office.RRSYNC", str(rrsync))
     key = tmp_path / "id.pub"
     key.write_text(f"{KEY} crew@toughbook\n")
     line = build_authorized_line(key, Path("/srv/the inbox"))
     assert line == (
-        'restrict,command="/usr/bin/rrsync -munge -no-del -no-overwrite -no-lock'
+        f'restrict,command="{rrsync} -munge -no-del -no-lock{option}'
         " '/srv/the inbox'\""
         f" {KEY} crew@toughbook"
     )

@@ -8,6 +8,8 @@ from support.sync import Laptop, content, images
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
+from fieldcam.store.connection import write_transaction
+from fieldcam.store.rows.annotations import Note
 
 Capture = pytest.CaptureFixture[str]
 
@@ -84,3 +86,53 @@ def test_unreachable_remotes_do_not_block_others(
     assert "does not exist. Plug in" in capsys.readouterr().err
     assert not (stick / "fieldcam").exists()
     assert images(tmp_path / "copy") == images(laptop.path)
+
+
+def test_truncated_log_is_sent_again(tmp_path: Path, laptop: Laptop) -> None:
+    laptop.send(stick := tmp_path / "stick")
+    (log,) = stick.glob("log/*/*")
+    whole = log.read_bytes()
+    log.write_bytes(whole[:-100])
+    laptop.send(stick)
+    assert log.read_bytes() == whole
+
+
+@pytest.mark.parametrize("which", ["objects/*/*", "log/*/*"])
+def test_backup_can_be_verified_and_is_never_recovered(
+    tmp_path: Path, laptop: Laptop, which: str, capsys: Capture
+) -> None:
+    back_up(laptop, copy := tmp_path / "copy")
+    assert main(["--data", str(copy), "verify"]) == main(["verify", str(copy)]) == ExitCode.OK
+    file = min(copy.glob(which))
+    file.write_bytes(file.read_bytes().replace(b"5", b"6", 1))
+    before = set(copy.rglob("*"))
+    capsys.readouterr()
+    assert main(["verify", str(copy)]) == ExitCode.STORAGE
+    assert "fieldcam recover" not in "".join(capsys.readouterr())
+    assert main(["--data", str(copy), "recover"]) != ExitCode.OK
+    assert set(copy.rglob("*")) == before
+
+
+def test_backup_does_not_follow_a_link_out_of_its_folder(tmp_path: Path, laptop: Laptop) -> None:
+    copy, elsewhere = tmp_path / "copy", tmp_path / "elsewhere"
+    back_up(laptop, copy)
+    (copy / "log").rename(elsewhere)
+    (copy / "log").symlink_to(elsewhere)
+    next(elsewhere.glob("*/*")).write_text("mine")
+    before = set(elsewhere.rglob("*"))
+    back_up(laptop, copy)
+    assert set(elsewhere.rglob("*")) == before
+    assert next(elsewhere.glob("*/*")).read_text() == "mine"
+
+
+def test_backup_fails_if_a_restore_would_reject_a_row(tmp_path: Path, laptop: Laptop) -> None:
+    with laptop.opened() as store:
+        store.append(Note("x" * 1_000_000))
+    assert back_up(laptop, tmp_path / "copy") == ExitCode.STORAGE
+
+
+def test_changed_decision_fails_verification(laptop: Laptop) -> None:
+    with laptop.opened() as store, write_transaction(store.database):
+        store.database.execute("DROP TRIGGER no_update_of_decision")
+        store.database.execute("UPDATE decision SET action = 'discard' WHERE rowid = 1")
+    assert main(["--data", str(laptop.path), "verify"]) == ExitCode.STORAGE

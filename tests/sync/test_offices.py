@@ -1,20 +1,25 @@
 """An office's receipts cannot be changed by another office, a copy or a USB drive."""
 
+import json
 import shutil
+from base64 import b64encode
 from pathlib import Path
 from uuid import UUID
 
 import pytest
 from support.read_only_folders import read_only
-from support.sync import Laptop, Office, images
+from support.sync import Laptop, Office, content, images
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.folder import find_database
 from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.verify import verify_folder
+from fieldcam.store.signing import KEY_NAME
 from fieldcam.sync.layout import ReceiptName
 from fieldcam.sync.office import list_device_statuses
+from fieldcam.sync.pull import NOT_ADMITTED
+from fieldcam.sync.state import Receipt, dump_receipt
 
 Capture = pytest.CaptureFixture[str]
 
@@ -116,31 +121,14 @@ def test_refusal_on_one_drive_is_reported_after_next(
         (unknown, _) = list_device_statuses(store.database, office.path)
     assert (unknown.device, unknown.refused) == (
         other.device,
-        ("this device is not registered at the office",),
+        (NOT_ADMITTED,),
     )
-
-
-def test_machines_with_cloned_disk_are_all_counted(tmp_path: Path, laptop: Laptop) -> None:
-    twins = [laptop]
-    for name in ("two", "three"):
-        shutil.copytree(laptop.path, tmp_path / name)
-        twins.append(Laptop(tmp_path / name))
-    office, inbox = Office(tmp_path / "office"), tmp_path / "inbox"
-    office.admit(laptop)
-    for twin in twins:
-        twin.walk(21, 22)
-        twin.send(inbox)
-    office.ingest(inbox)
-    with office.opened() as store:
-        standings = list_device_statuses(store.database, office.path)
-    assert [each.name for each in standings] == ["one", "one, machine 2", "one, machine 3"]
-    assert sum(each.rows.captures for each in standings) == 8
 
 
 def test_image_missing_from_one_clone_is_not_confirmed(tmp_path: Path, laptop: Laptop) -> None:
     shutil.copytree(laptop.path, tmp_path / "two")
     twin, office, inbox = Laptop(tmp_path / "two"), Office(tmp_path / "office"), tmp_path / "inbox"
-    office.admit(laptop)
+    office.admit(laptop, twin)
     for each in (laptop, twin):
         each.walk(21)
         each.send(inbox)
@@ -154,23 +142,97 @@ def test_image_missing_from_one_clone_is_not_confirmed(tmp_path: Path, laptop: L
     assert twin.get_sync_status().confirmed == 2
 
 
-def test_laptop_names_are_unique(tmp_path: Path, laptop: Laptop, capsys: Capture) -> None:
-    other, inbox = Laptop(tmp_path / "two"), tmp_path / "inbox"
-    other.walk(21)
-    other.send(inbox)
-    folder = str(tmp_path / "office")
-    main(["office", "ingest", str(inbox), "--data", folder])
+def test_pairing_takes_one_full_fingerprint_on_each_side(
+    tmp_path: Path, laptop: Laptop, capsys: Capture
+) -> None:
+    inbox, office = str(tmp_path / "inbox"), Office(tmp_path / "office")
 
-    def name(device: str, called: str) -> int:
-        return main(["office", "name", device[:8], called, "--data", folder])
+    def run(machine: Laptop, *arguments: str) -> int:
+        return main(["--data", str(machine.path), *arguments])
 
-    for nobody in ("", " "):
-        assert name(nobody, "Crew 1") == ExitCode.BAD_INPUT
-        assert "No device ID was given. Run `fieldcam office status`" in capsys.readouterr().err
-    assert name(laptop.device, "Crew 1") == name(laptop.device, "Crew 1") == ExitCode.OK
-    assert name(other.device, "crew 1") == ExitCode.BAD_INPUT
-    assert f"Device {laptop.device[:8]} is already named Crew 1" in capsys.readouterr().err
-    assert name(other.device, "Crew 2") == ExitCode.OK
+    run(office, "office", "ingest", inbox)
+    assert laptop.fingerprint in capsys.readouterr().out
+    for wrong in ("", laptop.device[:8], office.fingerprint):
+        assert run(office, "office", "name", wrong, "Crew 1") == ExitCode.BAD_INPUT
+    assert run(office, "office", "name", laptop.fingerprint, "Crew 1") == ExitCode.OK
+    run(office, "office", "ingest", inbox)
+    capsys.readouterr()
+    run(laptop, "sync")
+    assert f"--trust-office {office.fingerprint}" in capsys.readouterr().out
+    assert laptop.get_sync_status().confirmed == 0
+    assert run(laptop, "sync", "--trust-office", office.fingerprint) == ExitCode.OK
+    assert laptop.get_sync_status().confirmed == 2
+
+
+def test_spare_laptop_confirms_each_new_device_once(tmp_path: Path, laptop: Laptop) -> None:
+    spare = Laptop(tmp_path / "spare")
+    pull = ["--data", str(spare.path), "sync", str(tmp_path / "inbox"), "--pull"]
+    assert main(pull) == ExitCode.BAD_INPUT
+    assert spare.get_sync_status().captures == 0
+    assert main([*pull, "--trust", laptop.fingerprint]) == ExitCode.OK
+    laptop.walk(21)
+    laptop.send(tmp_path / "inbox")
+    assert main(pull) == ExitCode.OK
+    assert spare.get_sync_status().captures == 3
+
+
+def test_relayed_rows_need_their_own_device_admitted(tmp_path: Path, laptop: Laptop) -> None:
+    relay, office = Laptop(tmp_path / "relay"), Office(tmp_path / "office")
+    relay.pull(tmp_path / "inbox")
+    relay.send(tmp_path / "stick")
+    office.admit(relay)
+    assert {log.device for log in office.ingest(tmp_path / "stick").refused} == {laptop.device}
+    office.admit(laptop)
+    office.ingest(tmp_path / "stick")
+    assert content(office.path).items() >= content(laptop.path).items()
+
+
+@pytest.mark.parametrize("forgery", ["edited", "unsigned", "signed by a laptop"])
+def test_forged_receipt_confirms_nothing(
+    tmp_path: Path, laptop: Laptop, office: Office, forgery: str
+) -> None:
+    inbox = tmp_path / "inbox"
+    (log,) = inbox.glob("log/*/*")
+    hidden = log.rename(tmp_path / "hidden")
+    log.with_name(f"900-901-{'0' * 64}.jsonl").write_text("")
+    office.ingest(inbox)
+    hidden.rename(log)
+    name = ReceiptName(office.device, laptop.device)
+    claim = Receipt(taken=frozenset({str(log.relative_to(inbox))}))
+    with laptop.opened() as store:
+        forged = json.loads(dump_receipt(name, claim, store.identity.key))
+    if forgery == "edited":
+        forged["signature"] = json.loads((inbox / name.path).read_text())["signature"]
+    document = forged["receipt"] if forgery == "unsigned" else forged
+    (inbox / name.path).write_text(json.dumps(document, separators=(",", ":")))
+    laptop.send(inbox)
+    status = laptop.get_sync_status()
+    assert status.confirmed == 0 and status.targets[0].refused
+
+
+def test_replayed_receipt_cannot_confirm_an_image_that_the_office_lost(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox = tmp_path / "inbox"
+    office.ingest(inbox)
+    (receipt,) = inbox.glob("receipts/*/*")
+    earlier = receipt.read_bytes()
+    shutil.rmtree(inbox / "objects")
+    next(office.path.glob("objects/*/*.pgm")).unlink()
+    office.ingest(inbox)
+    laptop.send(inbox)
+    receipt.write_bytes(earlier)
+    laptop.send(inbox)
+    assert laptop.get_sync_status().confirmed == 1
+
+
+def test_private_key_stays_in_the_data_folder(tmp_path: Path, laptop: Laptop) -> None:
+    key = laptop.path / KEY_NAME
+    assert key.stat().st_mode & 0o777 == 0o600
+    assert main(["--data", str(laptop.path), "backup", str(tmp_path / "inbox")]) == ExitCode.OK
+    copied = b"".join(p.read_bytes() for p in (tmp_path / "inbox").rglob("*") if p.is_file())
+    secret = key.read_bytes()
+    assert not any(each in copied for each in (secret, secret.hex().encode(), b64encode(secret)))
 
 
 def test_data_folder_and_inbox_are_not_interchangeable(
@@ -242,7 +304,7 @@ def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsy
     office.admit(laptop)
     assert main(["office", "status", "--data", str(office.path)]) == ExitCode.OK
     said = capsys.readouterr().out
-    assert "is not registered" not in said and "`fieldcam office ingest`" in said
+    assert NOT_ADMITTED not in said and "`fieldcam office ingest`" in said
 
 
 def test_file_failing_verify_at_office_is_sent_again(

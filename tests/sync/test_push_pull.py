@@ -21,8 +21,9 @@ from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.store import open_store
 from fieldcam.sync.office import list_device_statuses
-from fieldcam.sync.pull import UNNAMED
+from fieldcam.sync.pull import NOT_ADMITTED
 from fieldcam.sync.remotes import identify_disk
+from fieldcam.sync.state import trust_office
 from fieldcam.types import DataKind, Expectation
 
 
@@ -74,7 +75,7 @@ def test_copy_on_same_disk_does_not_count_as_safe(
     assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
     said = capsys.readouterr().out
     assert "2 confirmed by an office, 0 only on this disk" in said
-    assert "on the same disk as the data folder, so it is not a backup" in said
+    assert "so it is not a backup" in said
 
 
 def test_partitions_and_volumes_of_one_drive_are_one_disk(
@@ -126,11 +127,12 @@ def test_device_is_not_ingested_until_admitted(tmp_path: Path, inbox: Path) -> N
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
     laptop.send(inbox)
-    assert set(office.ingest(inbox).refused.values()) == {UNNAMED}
+    trust_office(laptop.path, office.fingerprint)
+    assert set(office.ingest(inbox).refused.values()) == {NOT_ADMITTED}
     laptop.send(inbox)
     assert laptop.get_sync_status().confirmed == 0
     (left_out,) = laptop.get_sync_status().targets[0].refused
-    assert left_out == f"device {laptop.device[:8]}: {UNNAMED}"
+    assert left_out == f"device {laptop.device[:8]}: {NOT_ADMITTED}"
     office.admit(laptop)
     assert not office.ingest(inbox).refused
 
@@ -148,34 +150,43 @@ def test_spare_laptop_pulls_everything(tmp_path: Path, inbox: Path) -> None:
     assert content(spare.path) == content(laptop.path)
 
 
-def test_laptops_with_cloned_disk_lose_no_row(tmp_path: Path, inbox: Path) -> None:
+def test_copied_folder_is_a_new_device_and_loses_no_row(tmp_path: Path, inbox: Path) -> None:
     one = Laptop(tmp_path / "one")
     one.walk(11)
     copytree(one.path, tmp_path / "two")
     two, office = Laptop(tmp_path / "two"), Office(tmp_path / "home")
-    assert one.device == two.device
+    assert one.device != two.device
     for tag in (12, 21):
         one.walk(tag)
         two.walk(tag, 22)
         one.send(inbox)
         two.send(inbox)
     office.admit(one)
+    assert {log.device for log in office.ingest(inbox).refused} == {two.device}
+    office.admit(two)
     office.ingest(inbox)
     assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
-    spare = Laptop(tmp_path / "spare")
-    assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    assert spare.get_sync_status().confirmed == spare.get_sync_status().captures
-    two.walk(12)
-    two.send(inbox)
-    assert main(["--data", str(spare.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    assert spare.get_sync_status().confirmed == spare.get_sync_status().captures - 1
-    spare.send(tmp_path / "stick")
-    found = office.ingest(tmp_path / "stick")
-    assert {log.device for log in found.refused} == {spare.device}
     with office.opened() as store:
-        standings = list_device_statuses(store.database, office.path)
-    assert [each.name for each in standings] == ["", "one", "one, machine 2"]
-    assert not any(each.gaps for each in standings)
+        statuses = list_device_statuses(store.database, office.path)
+    assert [(each.name, each.gaps) for each in statuses] == [("one", ()), ("two", ())]
+
+
+def test_machines_that_share_a_key_lose_no_row(
+    tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A disk that was cloned with its operating system cannot be told from the original."""
+    monkeypatch.setattr("fieldcam.store.journal._describe_origin", lambda *_: "the same")
+    one = Laptop(tmp_path / "one")
+    one.walk(11)
+    copytree(one.path, tmp_path / "two")
+    two, office = Laptop(tmp_path / "two"), Office(tmp_path / "home")
+    assert one.device == two.device
+    office.admit(one)
+    for tag, laptop in ((12, one), (21, two)):
+        laptop.walk(tag)
+        laptop.send(inbox)
+    office.ingest(inbox)
+    assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
 
 
 def test_rows_after_lost_rows_are_sent(tmp_path: Path, inbox: Path) -> None:
@@ -231,24 +242,20 @@ def test_original_result_wins_over_recovered_one(tmp_path: Path, inbox: Path) ->
         assert counting(each) == before
 
 
-def test_rows_of_clone_do_not_count_as_local_captures(tmp_path: Path, inbox: Path) -> None:
-    """Rows from cloned laptops have the same sequence numbers."""
-    one = Laptop(tmp_path / "one")
-    one.walk(11)
-    copytree(one.path, tmp_path / "two")
-    two, office = Laptop(tmp_path / "two"), Office(tmp_path / "home")
-    one.walk(12)
-    two.walk(21)
-    two.send(inbox)
-    assert main(["--data", str(one.path), "sync", str(inbox), "--pull"]) == ExitCode.OK
-    (place,) = one.get_sync_status().targets
-    assert (place.sent, place.waiting, one.get_sync_status().waiting) == (1, 2, 2)
-    one.send(inbox)
-    office.admit(one)
-    office.ingest(inbox)
-    assert content(office.path).keys() >= content(one.path).keys()
-    one.send(inbox)
-    assert one.get_sync_status().confirmed == 3
+@pytest.mark.parametrize("file_system", ["tmpfs", "fuse.bindfs", "fuse", "overlay"])
+def test_memory_or_a_view_of_a_disk_is_not_another_disk(
+    tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, file_system: str
+) -> None:
+    monkeypatch.undo()
+    inbox.mkdir()
+    mounts = tmp_path / "mounts"
+    mounts.write_text(f"/dev/sdz2 / ext4 rw\nnone {inbox} {file_system} rw\n")
+    monkeypatch.setattr("fieldcam.sync.remotes.MOUNTS", mounts)
+    assert identify_disk(inbox) != identify_disk(tmp_path)
+    laptop = Laptop(tmp_path / "one")
+    laptop.walk(11)
+    laptop.send(inbox)
+    assert laptop.get_sync_status().waiting == 1
 
 
 def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> None:
@@ -263,7 +270,7 @@ def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> N
     stick = tmp_path / "stick"
     between.send(stick)
     laptop.pull(stick)
-    assert laptop.send(stick)[-1] == (1, 1)
+    laptop.send(stick)
     spare = Laptop(tmp_path / "spare")
     spare.pull(stick)
     assert content(spare.path).items() >= content(laptop.path).items()
@@ -307,6 +314,7 @@ def test_demo_data_syncs_but_never_mixes_with_real_data(
     monkeypatch.setenv("FIELDCAM_DATA", str(real))
     with open_store(demo, DataKind.SIMULATED) as store:
         store.save(raw_pair(simulated=True))
+        trust = "--trust", store.identity.device
     assert main(["sync", str(inbox)]) == ExitCode.STORAGE
     assert f"The demo data is in {demo}. Select it with --data" in capsys.readouterr().err
     assert main(["--data", str(demo), "sync", str(inbox)]) == ExitCode.OK
@@ -314,5 +322,5 @@ def test_demo_data_syncs_but_never_mixes_with_real_data(
     assert f"`fieldcam --data {demo} sync {inbox} --pull`" in capsys.readouterr().err
     assert not real.exists()
     other = tmp_path / "other"
-    assert main(["--data", str(other), "sync", str(inbox), "--pull"]) == ExitCode.OK
+    assert main(["--data", str(other), "sync", str(inbox), "--pull", *trust]) == ExitCode.OK
     assert images(other) == images(demo)

@@ -13,7 +13,7 @@ from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, RemoteUnreachableError
 from fieldcam.io.atomic import copy_durably
 from fieldcam.sync.office import list_device_statuses
-from fieldcam.sync.pull import MISNAMED, NO_FILE
+from fieldcam.sync.pull import NO_FILE
 from fieldcam.sync.push import push_folder
 from fieldcam.sync.remotes import open_remote
 from fieldcam.sync.state import load_all_states
@@ -141,14 +141,15 @@ def test_stale_temporary_files_are_removed(tmp_path: Path, laptop: Laptop) -> No
     stick = tmp_path / "stick"
     laptop.send(stick)
     folder = next(stick.glob("objects/*"))
-    old, new = folder / ".old.part", folder / ".new.part"
-    for path in (old, new):
+    old, new, users = (folder / f".{name}.part" for name in ("0" * 32, "1" * 32, "movie"))
+    for path in (old, new, users):
         path.write_bytes(b"half")
-    os.utime(old, (0, 0))
+    for path in (old, users):
+        os.utime(path, (0, 0))
     for image in folder.glob("[0-9a-f]*"):
         image.unlink()
     laptop.send(stick)
-    assert new.exists() and not old.exists()
+    assert new.exists() and users.exists() and not old.exists()
 
 
 @pytest.mark.parametrize(
@@ -229,7 +230,7 @@ def test_captures_pulled_without_images_are_not_pending(
     lost = min(stick.glob("objects/*/*.pgm"))
     kept = lost.read_bytes()
     lost.unlink()
-    assert sync(spare, stick, "--pull") == ExitCode.OK
+    assert sync(spare, stick, "--pull", "--trust", laptop.fingerprint) == ExitCode.OK
     assert "1 photo arrived without images, and no known remote has them" in capsys.readouterr().out
     (place,) = spare.get_sync_status().targets
     assert (place.sent, place.waiting) == (1, 0)
@@ -250,5 +251,5 @@ def test_office_keeps_reporting_skipped_files(tmp_path: Path, laptop: Laptop) ->
         office.ingest(inbox)
         with office.opened() as store:
             (standing,) = list_device_statuses(store.database, office.path)
-        assert standing.refused == (NO_FILE, MISNAMED)
+        assert standing.refused == (NO_FILE,)
         assert standing.gaps == ((last + 1, last + 4),)

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from hashlib import sha256
 from pathlib import Path
+from shutil import which
 from urllib.request import Request, urlopen
 
 import pytest
@@ -121,6 +122,8 @@ def test_a_corrupt_file_is_sent_again(target: str, tmp_path: Path) -> None:
     inbox = open_inbox(name)
     for path in (min(inbox.list("objects")), min(inbox.list("log"))):
         inbox.write(path, b"spoiled")
+        if target == "office:":  # The key may not overwrite it, so the office must remove it.
+            os.utime(Path(name) / path, (0, 0))
     for _ in range(3):
         office.ingest(name)
         laptop.send(target)
@@ -176,3 +179,29 @@ def test_secret_in_a_url_is_neither_stored_nor_printed(text: str) -> None:
     with pytest.raises(InputError) as refused:
         normalize_address(text)
     assert "sesame" not in str(refused.value)
+
+
+def test_rsync_without_fsync_is_supported(tmp_path: Path) -> None:
+    laptop = Laptop(tmp_path / "laptop")
+    laptop.walk(11)
+    with ssh(tmp_path) as name:
+        old = tmp_path / "ssh/bin/rsync"
+        refusal = "echo 'rsync: --fsync: unknown option' >&2; exit 1"
+        old.write_text(
+            f'#!/bin/sh\ncase "$*" in *--fsync*) {refusal};; esac\nexec {which("rsync")} "$@"\n'
+        )
+        old.chmod(0o755)
+        assert laptop.send(name)[-1] == (1, 1)
+    assert images(tmp_path / "inbox") == images(laptop.path)
+
+
+def test_login_banner_does_not_replace_the_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    program = tmp_path / "rsync"
+    printed = "Welcome to the farm!\nssh: connect to host office port 22: No route to host"
+    program.write_text(f"#!/bin/sh\necho '{printed}' >&2; exit 255\n")
+    program.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    with pytest.raises(RemoteUnreachableError, match="No route to host"):
+        open_remote("office:").list("log")

@@ -1,6 +1,7 @@
 """Invalid content in an inbox is skipped and reported, and affects nothing else."""
 
 import json
+import os
 from collections.abc import Callable
 from hashlib import sha256
 from pathlib import Path
@@ -8,9 +9,12 @@ from shutil import rmtree
 from typing import Any
 
 import pytest
-from support.sync import Laptop, Office, content
+from support.sync import Laptop, Office, content, images
 
+from fieldcam.cli.main import main
 from fieldcam.errors import InputError
+from fieldcam.store.ingest import RowOutcome
+from fieldcam.store.signing import sign_row
 
 Lines = list[dict[str, Any]]
 
@@ -57,6 +61,9 @@ ROW: dict[str, Callable[[Lines], object]] = {
     "a variety of two lines": edit_first_row_of("block", variety="Ga\nla"),
     "an operator who rings": edit_first_row_of("operator", name="Ann\a"),
     "the last turn": edit_row(-1, logical_time=2**62),
+    "a logical time in the far future": edit_row(-1, logical_time=10**17),
+    "a count that overflows a sum": edit_first_row_of("result", target_count=2**62, sha256=None),
+    "a view number beyond all use": edit_first_row_of("capture", view=2**62),
     "more than SQLite counts": edit_first_row_of("capture", left_bytes=2**63),
     "what a table forbids": edit_first_row_of("decision", action="delete"),
     "a reading that was changed": edit_first_row_of("result", target_count=99),
@@ -75,12 +82,17 @@ def inbox(tmp_path: Path) -> Path:
     return tmp_path / "inbox"
 
 
-def harm_log(inbox: Path, harm: Callable[[Lines], object]) -> Lines:
-    """Replace the only log with a modified one and return its lines."""
+def harm_log(inbox: Path, harm: Callable[[Lines], object], signer: Laptop | None = None) -> Lines:
+    """Replace the only log with a modified one, signed again by `signer`; return its lines."""
     (log,) = inbox.glob("log/*/*")
     lines = list(map(json.loads, log.read_text().splitlines()))
     last = lines[-1]["seq"]
     harm(lines)
+    if signer is not None:
+        with signer.opened() as store:
+            for line in lines[1:]:
+                entry = line | {"device": store.identity.device}
+                line["signature"] = sign_row(entry, line["row"], store.identity.key)["signature"]
     text = "".join(f"{json.dumps(line)}\n" for line in lines).encode()
     log.unlink()
     log.with_name(f"1-{last}-{sha256(text).hexdigest()}.jsonl").write_bytes(text)
@@ -111,7 +123,7 @@ def test_invalid_row_blocks_only_dependent_rows(
     laptop.send(inbox)
     office.admit(laptop)
     written = content(laptop.path)
-    harmed = harm_log(inbox, harm)
+    harmed = harm_log(inbox, harm, laptop)
     for _ in range(2):
         found = office.ingest(inbox)
         assert not found.refused
@@ -145,7 +157,7 @@ def test_malicious_paths_and_symlinks_are_not_followed(inbox: Path, tmp_path: Pa
     (log.parent / "%2e%2e%2fescape.jsonl").write_text("{}")
     (inbox / "log/elsewhere").symlink_to(tmp_path)
     found = office.ingest(inbox)
-    assert (len(found.refused), len(found.misnamed)) == (1, 2)
+    assert len(found.refused) == 1
     assert content(office.path).keys() >= content(laptop.path).keys()
     rmtree(inbox / "receipts")
     (inbox / "receipts").symlink_to(tmp_path)
@@ -153,3 +165,113 @@ def test_malicious_paths_and_symlinks_are_not_followed(inbox: Path, tmp_path: Pa
     with pytest.raises(InputError, match="is a link that points outside"):
         office.ingest(inbox)
     assert set(tmp_path.iterdir()) == before
+
+
+FORGERIES: dict[str, Callable[[Lines], object]] = {
+    "a changed value": edit_first_row_of("decision", action="discard"),
+    "a changed time": edit_row(-1, logical_time=500),
+    "no signature": edit_row(-1, signature=None),
+    "another row's signature": lambda lines: lines[-1].update(signature=lines[-2]["signature"]),
+    "a signature that is not Base64": edit_row(-1, signature="\N{GREEN APPLE}"),
+}
+
+
+@pytest.mark.parametrize("harm", FORGERIES.values(), ids=list(FORGERIES))
+def test_forged_row_is_reported_and_not_stored(
+    inbox: Path, tmp_path: Path, harm: Callable[[Lines], object]
+) -> None:
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    spare = Laptop(tmp_path / "spare")
+    laptop.send(inbox)
+    office.admit(laptop)
+    harm_log(inbox, harm)
+    for receiver, found in ((office, office.ingest(inbox)), (spare, spare.pull(inbox))):
+        (log,) = found.ingested.values()
+        assert log.rows[RowOutcome.FORGED] == 1 and found.partial
+        assert len(content(laptop.path).keys() - content(receiver.path).keys()) == 1
+    laptop.send(inbox)
+    assert laptop.get_sync_status().confirmed == 0
+
+
+def test_admitted_laptop_cannot_sign_for_another(inbox: Path, tmp_path: Path) -> None:
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    other = Laptop(tmp_path / "other")
+    laptop.send(inbox)
+    office.admit(laptop, other)
+
+    def sign_as_other(lines: Lines) -> None:
+        with other.opened() as store:
+            entry = lines[-1] | {"device": lines[0]["device"]}
+            signed = sign_row(entry, lines[-1]["row"], store.identity.key)
+        lines[-1]["signature"] = signed["signature"]
+
+    harm_log(inbox, sign_as_other)
+    (log,) = office.ingest(inbox).ingested.values()
+    assert log.rows[RowOutcome.FORGED] == 1
+
+
+def test_high_logical_time_does_not_block_later_rows(inbox: Path, tmp_path: Path) -> None:
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    other = Laptop(tmp_path / "other")
+    laptop.send(inbox)
+    office.admit(laptop, other)
+    harm_log(inbox, edit_row(-1, logical_time=10**15), laptop)
+    other.pull(inbox)
+    other.walk(12)
+    other.send(inbox)
+    assert not office.ingest(inbox).partial
+    assert content(office.path).keys() >= content(other.path).keys()
+
+
+def test_other_files_are_neither_reported_nor_moved(inbox: Path, tmp_path: Path) -> None:
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    laptop.send(inbox)
+    office.admit(laptop)
+    (log,) = inbox.glob("log/*/*")
+    others = [
+        log.with_name("desktop.ini"),
+        log.with_name(f"{log.stem}.sync-conflict-20260521.jsonl"),
+        log.with_name(os.fsdecode(b"p\xe9pini\xe8re.txt")),
+        inbox / "objects" / os.fsdecode(b"\xe9t\xe9"),
+        inbox / "log/spray-diary.txt",
+    ]
+    for path in others:
+        path.write_text("mine")
+    nested = [inbox / "log" / ("d/" * depth) for depth in range(1, 1501)]
+    for folder in nested:
+        folder.mkdir()
+    try:
+        found = office.ingest(inbox)
+        assert not found.refused and not found.partial and found.files == 2
+        assert main(["--data", str(laptop.path), "backup", str(inbox)]) == 0
+    finally:
+        for folder in reversed(nested):  # The recursive `rmtree` could not remove these.
+            folder.rmdir()
+    assert [path.read_text() for path in others] == ["mine"] * len(others)
+
+
+@pytest.mark.parametrize("which", ["log/*/*", "objects/*/*"])
+def test_file_that_is_still_being_copied_is_retried(
+    inbox: Path, tmp_path: Path, which: str
+) -> None:
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    laptop.send(inbox)
+    office.admit(laptop)
+    file = min(inbox.glob(which))
+    whole = file.read_bytes()
+    with file.open("wb", buffering=0) as copying:
+        copying.write(whole[: len(whole) // 2])
+        office.ingest(inbox)
+        copying.write(whole[len(whole) // 2 :])
+    office.ingest(inbox)
+    assert images(office.path) == images(laptop.path)
+
+
+def test_writing_to_the_inbox_does_not_change_the_office(inbox: Path, tmp_path: Path) -> None:
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    laptop.send(inbox)
+    office.admit(laptop)
+    office.ingest(inbox)
+    for image in inbox.glob("objects/*/*"):
+        image.write_bytes(b"overwritten")
+    assert main(["--data", str(office.path), "verify"]) == 0

@@ -1,7 +1,7 @@
 """Run all stress tests at full length (`make torture`) and print a Markdown table.
 
 Usage: `cd tests && python -m torture [--kills N] [--faults N] [--full N] [--every N] [--seed N]
-[--home N] [--only kills faults full cuts home]`.
+[--sync N] [--only kills faults full cuts sync]`.
 """
 
 import argparse
@@ -104,7 +104,7 @@ def _cpu() -> str:
 
 def _run_sync(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     steps = settings(
-        max_examples=options.home,
+        max_examples=options.sync,
         stateful_step_count=50,
         deadline=None,
         # Data generation waits for earlier steps, which can be slow on a shared machine.
@@ -113,7 +113,7 @@ def _run_sync(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     run_state_machine_as_test(sync_faults.SyncMachine, settings=steps)
     happened = sync_faults.HAPPENED
     each = ", ".join(f"{number} {what}" for what, number in sorted(happened.items()))
-    yield f"| on the way home nothing was lost ({each}) | {happened.total()} | | 0 | | |"
+    yield f"| sync faults ({each}) | {happened.total()} | | 0 | | |"
 
 
 PARTS = {
@@ -121,7 +121,7 @@ PARTS = {
     "faults": _run_faults,
     "full": _run_full_disk,
     "cuts": _run_power_cuts,
-    "home": _run_sync,
+    "sync": _run_sync,
 }
 
 
@@ -130,7 +130,7 @@ def _parse_options() -> argparse.Namespace:
     parser.add_argument("--kills", type=int, default=1000)
     parser.add_argument("--faults", type=int, default=200)
     parser.add_argument("--full", type=int, default=100)
-    parser.add_argument("--home", type=int, default=50, help="runs of some 50 steps each")
+    parser.add_argument("--sync", type=int, default=50, help="runs of some 50 steps each")
     parser.add_argument("--every", type=int, default=4, help="cut at each n-th call")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--only", nargs="+", choices=PARTS, default=list(PARTS))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field, fields
 from typing import Self
 
@@ -78,7 +77,7 @@ def inspect(store: Store, announced: Announced) -> Losses:
         pictures=len(announced.pictures),
         lost=missing(store.database, announced),
         without_image=len(rehash(store.database, store.objects)),
-        gaps=int(_has_gaps(row["seq"] for row in fetch_rows(store.database, _SEQUENCE))),
+        gaps=len(fetch_rows(store.database, _DEVICES_WITH_GAPS)),
     )
 
 
@@ -86,9 +85,4 @@ def _count(database: Database) -> int:
     return int(fetch_rows(database, "SELECT count(*) AS n FROM entry")[0]["n"])
 
 
-_SEQUENCE = "SELECT seq FROM entry ORDER BY seq"
-
-
-def _has_gaps(numbers: Iterable[int]) -> bool:
-    found = list(numbers)
-    return found != list(range(1, len(found) + 1))
+_DEVICES_WITH_GAPS = "SELECT device FROM entry GROUP BY device HAVING count(*) <> max(seq)"

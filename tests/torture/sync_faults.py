@@ -1,18 +1,20 @@
 """Random faults in the sync between two laptops and an office, followed by clean syncs."""
 
+import json
 import shutil
 import tempfile
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from datetime import timedelta
+from hashlib import sha256
 from itertools import islice
 from multiprocessing import get_context
 from pathlib import Path
 from signal import SIGKILL
 
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from support.sync import Laptop, Office, content, images
 
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
@@ -46,7 +48,7 @@ class SyncMachine(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self._folder = Path(tempfile.mkdtemp(prefix="way-home-"))
+        self._folder = Path(tempfile.mkdtemp(prefix="sync-faults-"))
         self._inbox = self._folder / "inbox"
         self._laptops = [Laptop(self._folder / name) for name in ("one", "two")]
         self._office = Office(self._folder / "office")
@@ -68,11 +70,12 @@ class SyncMachine(RuleBasedStateMachine):
     @precondition(lambda self: len(self._laptops) < MAX_LAPTOPS)
     @rule(which=WHICH)
     def a_disk_is_copied(self, which: int) -> None:
-        """Clone a laptop, so that the new one continues the old one's row numbers."""
+        """Copy a data folder, which makes it a new device that the office admits."""
         HAPPENED["cloned device"] += 1
         clone = self._folder / f"clone {len(self._laptops)}"
         shutil.copytree(self._laptops[which].path, clone)
         self._laptops.append(Laptop(clone))
+        self._office.admit(self._laptops[-1])
 
     @rule(which=WHICH)
     def sync(self, which: int) -> None:
@@ -123,6 +126,39 @@ class SyncMachine(RuleBasedStateMachine):
             HAPPENED[f"{harm} a file"] += 1
             _HARMS[harm](files[place % len(files)], place)
 
+    @rule(place=st.integers(0, 10**6))
+    def a_log_is_forged(self, place: int) -> None:
+        """Add a copy of a log in which photos are discarded, under a name that matches it."""
+        if logs := sorted(self._inbox.glob("log/*/*.jsonl")):
+            HAPPENED["forged log"] += 1
+            log = logs[place % len(logs)]
+            forged = log.read_bytes().replace(b'"action":"accept"', b'"action":"discard"')
+            name = f"{log.name.rpartition('-')[0]}-{sha256(forged).hexdigest()}.jsonl"
+            log.with_name(name).write_bytes(forged)
+
+    @rule()
+    def receipts_are_forged(self) -> None:
+        HAPPENED["forged receipts"] += 1
+        logs = [str(log.relative_to(self._inbox)) for log in self._inbox.glob("log/*/*")]
+        for receipt in self._inbox.glob("receipts/*/*.json"):
+            signed = json.loads(receipt.read_text())
+            signed["receipt"] |= {"taken": logs, "missing": []}
+            receipt.write_text(json.dumps(signed))
+
+    @rule()
+    def the_inbox_is_recorded_or_replayed(self) -> None:
+        if self._copy.exists():
+            HAPPENED["replayed inbox"] += 1
+            shutil.copytree(self._copy, self._inbox, dirs_exist_ok=True)
+        elif self._inbox.exists():
+            shutil.copytree(self._inbox, self._copy)
+
+    @invariant()
+    def nothing_is_confirmed_that_the_office_lacks(self) -> None:
+        held = self._office.get_sync_status()
+        for laptop in self._laptops:
+            assert laptop.get_sync_status().confirmed <= held.captures - held.absent
+
     @rule()
     def receipts_are_dropped(self) -> None:
         HAPPENED["dropped receipts"] += 1
@@ -148,7 +184,7 @@ class SyncMachine(RuleBasedStateMachine):
             laptop.send(self._inbox)
             standing = laptop.get_sync_status()
             assert standing.confirmed == standing.captures
-            assert content(self._office.path).keys() >= content(laptop.path).keys()
+            assert content(self._office.path).items() >= content(laptop.path).items()
         assert images(self._office.path) >= self._images
 
 
@@ -156,18 +192,12 @@ def _flip(path: Path, place: int) -> None:
     whole = bytearray(path.read_bytes())
     if whole:
         whole[place % len(whole)] ^= 1
-        _replace(path, bytes(whole))
+        path.write_bytes(whole)
 
 
 def _truncate(path: Path, place: int) -> None:
     whole = path.read_bytes()
-    _replace(path, whole[: place % max(len(whole), 1)])
-
-
-def _replace(path: Path, whole: bytes) -> None:
-    """Write a new file, because the office may have hard-linked the old one."""
-    path.unlink()
-    path.write_bytes(whole)
+    path.write_bytes(whole[: place % max(len(whole), 1)])
 
 
 _HARMS: dict[str, Callable[[Path, int], None]] = {

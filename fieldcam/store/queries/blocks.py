@@ -10,7 +10,7 @@ from sqlite_utils import Database
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError, StorageError
 from fieldcam.store.connection import fetch_as, fetch_rows
-from fieldcam.store.rows.base import from_columns
+from fieldcam.store.rows.base import from_columns, select_block_members
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.types import (
     TAG_SIZE_MM,
@@ -27,7 +27,7 @@ SAME_BLOCK = " AND ".join(
     (
         *(f"normalize_name({name}) = normalize_name(?)" for name in ("name", "orchard", "variety")),
         "season = ?",
-        "id NOT IN (SELECT block FROM block_alias)",
+        "id IN (SELECT canonical FROM block_group)",
     )
 )
 """SQL condition for a block with the given name, orchard, variety and season."""
@@ -35,7 +35,7 @@ SAME_BLOCK = " AND ".join(
 
 def list_blocks(database: Database) -> tuple[BlockSummary, ...]:
     """Return all blocks by name, with distinguishing details appended to duplicate names."""
-    return _disambiguate(_fetch_blocks(database))
+    return _disambiguate(list_stored_blocks(database))
 
 
 def _disambiguate(known: Sequence[BlockSummary]) -> tuple[BlockSummary, ...]:
@@ -46,17 +46,17 @@ def _disambiguate(known: Sequence[BlockSummary]) -> tuple[BlockSummary, ...]:
     )
 
 
-def _fetch_blocks(database: Database) -> tuple[BlockSummary, ...]:
+def list_stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
     """Return the blocks with normalized names, which version 0.1.0 stored as typed."""
     stored = fetch_as(
         database,
         BlockSummary,
         "SELECT block.*,"
-        " (SELECT count(*) FROM current_tree WHERE block = block.id) AS trees,"
+        " (SELECT count(DISTINCT label) FROM current_tree WHERE block = block.id) AS trees,"
         " (SELECT count(*) FROM current_cluster WHERE block = block.id) AS clusters,"
-        " (SELECT count(*) FROM visit WHERE block = block.id) AS visits"
+        " (SELECT count(DISTINCT day) FROM current_visit WHERE block = block.id) AS visits"
         " FROM current_block AS block JOIN active_entry USING (id)"
-        " WHERE id NOT IN (SELECT block FROM block_alias) ORDER BY block.name",
+        " WHERE id IN (SELECT canonical FROM block_group) ORDER BY block.name",
     )
     return tuple(
         replace(
@@ -69,13 +69,19 @@ def _fetch_blocks(database: Database) -> tuple[BlockSummary, ...]:
     )
 
 
+def get_block_members(database: Database, block: EntryId) -> tuple[EntryId, ...]:
+    """Return the IDs of a block and of all blocks that were merged into it."""
+    sql = "SELECT block FROM block_group WHERE canonical = ? ORDER BY block"
+    return tuple(row["block"] for row in fetch_rows(database, sql, block))
+
+
 def find_block(database: Database, name: str) -> BlockSummary | None:
     """Find a block by name, optionally followed by details, as in "Hollow, Gala, 2026".
 
     Raises:
         InputError: If several blocks match.
     """
-    name, known = normalize_name(name), _fetch_blocks(database)
+    name, known = normalize_name(name), list_stored_blocks(database)
     matching = {block.id for block in known if block.name == name}
     matching = matching or {block.id for block in known if name in _list_qualified_names(block)}
     found = [block for block in _disambiguate(known) if block.id in matching]
@@ -181,7 +187,7 @@ def get_day_corrections(database: Database, block: EntryId) -> dict[EntryId, Day
         "SELECT visit.id, visit.day, operator.name AS operator, item.reason"
         " FROM visit JOIN current_visit_correction AS own ON own.visit = visit.id"
         " JOIN entry AS item ON item.id = own.id LEFT JOIN operator ON operator.id = item.operator"
-        " WHERE visit.block = ?",
+        f" WHERE visit.block IN {select_block_members('?')}",
         block,
     )
     return {
@@ -231,7 +237,8 @@ def get_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
 def get_removed_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     """Return the labels of the block's trees that were removed or undone, oldest first."""
     sql = (
-        "SELECT id, label FROM tree JOIN entry USING (id) WHERE block = ?1"
+        "SELECT id, label FROM tree JOIN entry USING (id)"
+        f" WHERE block IN {select_block_members('?1')}"
         " AND id NOT IN (SELECT id FROM current_tree WHERE block = ?1) ORDER BY logical_time"
     )
     return {row["id"]: row["label"] for row in fetch_rows(database, sql, block)}
@@ -246,8 +253,8 @@ def get_tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]
 def get_cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster]:
     """Return all tag assignments that were not undone, oldest first; a tag's last one counts."""
     sql = (
-        "SELECT cluster.* FROM cluster JOIN active_entry USING (id) WHERE block = ?"
-        " ORDER BY logical_time, at_utc, id"
+        "SELECT id, canonical AS block, tag_id, tree FROM cluster JOIN block_group USING (block)"
+        " JOIN active_entry USING (id) WHERE canonical = ? ORDER BY logical_time, at_utc, id"
     )
     return {row["id"]: from_columns(Cluster, row) for row in fetch_rows(database, sql, block)}
 
@@ -269,7 +276,7 @@ def get_tree_positions(database: Database, block: EntryId) -> dict[str, list[Pos
     sql = (
         "SELECT tree.label, position.* FROM position"
         " JOIN current_capture AS capture ON capture.id = position.capture"
-        " JOIN visit ON visit.id = capture.visit"
+        " JOIN current_visit AS visit ON visit.id = capture.visit"
         " JOIN current_cluster AS cluster ON cluster.block = visit.block"
         " AND cluster.tag_id = capture.tag_id JOIN tree ON tree.id = cluster.tree"
         " WHERE visit.block = ? AND capture.action IS 'accept'"

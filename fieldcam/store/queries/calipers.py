@@ -93,7 +93,8 @@ def get_entered_sizes(database: Database, visit: EntryId, day: date) -> dict[Ent
     """Return the sizes entered for a visit's clusters under this date, by row ID."""
     found = fetch_rows(
         database,
-        "SELECT size.* FROM current_caliper_size AS size JOIN visit ON visit.block = size.block"
+        "SELECT size.* FROM current_caliper_size AS size"
+        " JOIN current_visit AS visit ON visit.block = size.block"
         " WHERE visit.id = ?1 AND size.day = ?2 AND size.source IS NULL AND size.tag_id IN ("
         " SELECT tag_id FROM current_capture WHERE visit = ?1"
         " UNION SELECT tag_id FROM calipered_cluster WHERE visit = ?1"

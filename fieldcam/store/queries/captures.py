@@ -156,7 +156,8 @@ def count_analyzed_differently(database: Database, block: EntryId) -> int:
     kinds = fetch_rows(
         database,
         "SELECT count(*) AS captures FROM current_capture AS capture"
-        " JOIN visit ON visit.id = capture.visit JOIN result ON result.id = capture.result"
+        " JOIN current_visit AS visit ON visit.id = capture.visit"
+        " JOIN result ON result.id = capture.result"
         " WHERE visit.block = ? AND capture.action = 'accept' AND result.models != '{}'"
         " GROUP BY result.models, result.method, result.stereo ORDER BY captures DESC",
         block,
@@ -231,7 +232,8 @@ def get_row(database: Database, table: str, key: EntryId) -> dict[str, Any]:
 def read_tag_size_mm(database_path: Path, capture: EntryId) -> float | None:
     """Return the tag size in mm that is set for a capture's block, or None if unset."""
     sql = (
-        "SELECT value FROM current_block_setting AS own JOIN visit ON visit.block = own.block"
+        "SELECT value FROM current_block_setting AS own"
+        " JOIN current_visit AS visit ON visit.block = own.block"
         " JOIN capture ON capture.visit = visit.id"
         " WHERE capture.id = ? AND own.tree IS NULL AND own.name = ?"
     )
@@ -281,7 +283,7 @@ def find_known_pairs(database: Database, left: str, right: str) -> tuple[KnownPa
         " visit.day, capture.tag_expected, capture.action IS 'discard' AS discarded,"
         " capture.result IS NOT NULL AS analyzed FROM current_capture AS capture"
         " LEFT JOIN current_visit AS visit ON visit.id = capture.visit"
-        " LEFT JOIN block ON block.id = visit.block"
+        " LEFT JOIN current_block AS block ON block.id = visit.block"
         " WHERE capture.left_file = ? AND capture.right_file = ? ORDER BY capture.logical_time",
         left,
         right,

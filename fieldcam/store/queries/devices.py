@@ -79,10 +79,11 @@ def get_ingested_logs(database: Database) -> frozenset[str]:
     return frozenset(row["path"] for row in fetch_rows(database, "SELECT path FROM ingested_log"))
 
 
-def get_last_seqs(database: Database) -> dict[EntryId, int]:
-    """Return the highest sequence number of each device."""
-    found = fetch_rows(database, "SELECT device, max(seq) AS last FROM entry GROUP BY device")
-    return {row["device"]: row["last"] for row in found}
+def get_own_devices(database: Database) -> frozenset[EntryId]:
+    """Return the current and all earlier identities of this data folder."""
+    return frozenset(
+        row["device"] for row in fetch_rows(database, "SELECT device FROM local_device")
+    )
 
 
 def fetch_log_rows(

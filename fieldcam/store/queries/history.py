@@ -74,7 +74,7 @@ def list_captured_tags(database: Database, block: EntryId) -> tuple[int, ...]:
     """Return the sorted tags of a block's clusters that have captures."""
     sql = (
         "SELECT DISTINCT capture.tag_id FROM current_capture AS capture"
-        " JOIN visit ON visit.id = capture.visit WHERE visit.block = ?"
+        " JOIN current_visit AS visit ON visit.id = capture.visit WHERE visit.block = ?"
         " AND capture.tag_id IS NOT NULL AND capture.action IS NOT 'discard'"
         " ORDER BY capture.tag_id"
     )
@@ -84,7 +84,8 @@ def list_captured_tags(database: Database, block: EntryId) -> tuple[int, ...]:
 def list_cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterMark, ...]:
     """Return the marks on a cluster as a whole, oldest first."""
     sql = (
-        "SELECT mark.* FROM current_fruitlet_mark AS mark JOIN visit ON visit.id = mark.visit"
+        "SELECT mark.* FROM current_fruitlet_mark AS mark"
+        " JOIN current_visit AS visit ON visit.id = mark.visit"
         " WHERE visit.block = ? AND mark.tag_id = ? ORDER BY mark.logical_time"
     )
     return fetch_as(database, ClusterMark, sql, block, tag_id)

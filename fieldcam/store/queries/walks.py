@@ -66,7 +66,8 @@ def allocate_untagged_id(database: Database, block: EntryId, device: EntryId) ->
     first = (1 + int(sha256(device.encode()).hexdigest(), 16) % DEVICES) * FIRST_UNTAGGED_ID
     found = fetch_rows(
         database,
-        "SELECT max(tag_expected) AS last FROM capture JOIN visit ON visit.id = capture.visit"
+        "SELECT max(tag_expected) AS last FROM capture"
+        " JOIN current_visit AS visit ON visit.id = capture.visit"
         " WHERE visit.block = ? AND tag_expected BETWEEN ? AND ?",
         block,
         first,

@@ -21,17 +21,24 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, MissingRowsError, StorageBusyError, StorageError
 from fieldcam.io.atomic import fsync_folder, to_storage_error
 from fieldcam.store.captures import iter_sidecars
-from fieldcam.store.connection import connect_pristine, get_wal_index_path, get_wal_path
+from fieldcam.store.connection import (
+    connect_pristine,
+    get_wal_index_path,
+    get_wal_path,
+    make_corruption_error,
+)
 from fieldcam.store.folder import (
     DATABASE_NAME,
     DataFolder,
     DiskSpace,
     FolderLock,
     Objects,
+    check_not_remote,
     find_database,
     read_data_kind,
 )
-from fieldcam.store.journal import insert
+from fieldcam.store.journal import add_missing_checksums, find_corrupt_rows, insert, is_row_intact
+from fieldcam.store.merging import refresh_derived_tables
 from fieldcam.store.recovery.integrity import (
     FileProblem,
     check_file,
@@ -41,7 +48,11 @@ from fieldcam.store.recovery.integrity import (
 )
 from fieldcam.store.recovery.orphans import rebuild_captures
 from fieldcam.store.recovery.startup import StartupReport, run_startup_check
+from fieldcam.store.rows.base import Draft, EntryReason
+from fieldcam.store.rows.orchard import Operator
+from fieldcam.store.signing import KEY_NAME
 from fieldcam.store.store import Store, open_unchecked
+from fieldcam.store.temp_copy import open_pristine
 from fieldcam.store.upgrade import find_table_name, upgrade_row
 from fieldcam.types import DataKind
 
@@ -105,10 +116,15 @@ class Salvage:
     """
 
     source: Database
-    target: Database
+    store: Store
     copied: int = 0
     failed: list[RawRow] = field(default_factory=list)
     """The entries that are corrupted or reference corrupted rows."""
+
+    @property
+    def target(self) -> Database:
+        """The new database."""
+        return self.store.database
 
     def copy_all(self) -> None:
         """Copy all intact rows."""
@@ -124,16 +140,20 @@ class Salvage:
                 self.copied += 1
             else:
                 self.failed.append(entry)
+        add_missing_checksums(self.target, self.store.identity.key)
+        refresh_derived_tables(self.target)
         self.target.execute("COMMIT")
 
     def _copy_entry(self, entry: RawRow) -> bool:
         """Copy one journal entry and its row to the new database; return whether it worked."""
         row = _read_row(self.source, entry)
-        if row is None:
+        if row is None or not is_row_intact(entry, row):
             return False
         self._ensure_device(entry)
-        if not self._has("operator", entry["operator"]):
-            entry = {**entry, "operator": None}
+        if entry["operator"] is not None and not self._has("operator", entry["operator"]):
+            self.store.append(
+                Draft(Operator("unknown"), entry["operator"]), why=EntryReason.REBUILT
+            )
         self.target.execute("SAVEPOINT one")
         try:
             insert(self.target, "entry", entry)
@@ -159,6 +179,8 @@ class Salvage:
                 "seq": 1,
                 "logical_time": 0,
                 "operator": None,
+                "checksum": None,
+                "signature": None,
             }
             insert(self.target, "entry", own)
             insert(self.target, "device", {"id": device, "machine": "", "name": ""})
@@ -250,6 +272,7 @@ def recover(path: Path) -> RecoveryResult:
 
 def _infer_data_kind(path: Path) -> DataKind:
     """Infer the kind of a folder that has no marker from its sidecars."""
+    check_not_remote(path)
     if next(Objects(path).iter_paths(), None) is None:
         raise StorageError(
             f"There is no data folder at {path}.", "Choose another folder with --data."
@@ -283,6 +306,9 @@ def _repair_database(path: Path, kind: DataKind) -> tuple[RepairCounts | None, s
         with closing(connect_pristine(file)) as database:
             quick_check(database)
         check_rows(path)
+        with open_pristine(file) as database:
+            if find_corrupt_rows(database):
+                raise make_corruption_error(file)
     except CorruptDatabaseError:
         return _rebuild_database(path, kind)
     except MissingRowsError:
@@ -301,7 +327,8 @@ def _rebuild_database(path: Path, kind: DataKind) -> tuple[RepairCounts, str]:
             folder = Path(name)
             (folder / "objects").symlink_to(path.resolve() / "objects")
             (folder / "old").mkdir()
-            with Store(DataFolder(folder, kind), FolderLock(folder), DiskSpace(path)) as store:
+            new, space = DataFolder(folder, kind), DiskSpace(path)
+            with Store(new, FolderLock(folder), space, key_file=path / KEY_NAME) as store:
                 repair = _fill_database(store, file, folder / "old")
             _fsync_file(folder / DATABASE_NAME)
             backup_name = _back_up_database(file)
@@ -321,7 +348,7 @@ def _fill_database(store: Store, old: Path, folder: Path) -> RepairCounts:
     `folder` is a scratch folder for the copy of the old database.
     """
     with closing(open_readable_copy(old, folder)) as source:
-        salvage = Salvage(source, store.database)
+        salvage = Salvage(source, store)
         salvage.copy_all()
         rebuilt = rebuild_captures(store, iter_sidecars(store.objects))
         # Retry the rows that reference rebuilt ones.
@@ -377,4 +404,5 @@ def _format_salvage(repair: RepairCounts) -> str:
             "The corrupted database was unreadable. All decisions, notes, marks and"
             " entered values are lost."
         )
-    return f"Records in the corrupted database: {repair.salvaged} recovered, {repair.lost} lost."
+    counts = f"Records in the corrupted database: {repair.salvaged} recovered, {repair.lost} lost."
+    return counts + " `fieldcam sync --pull` restores those that were synced." * bool(repair.lost)

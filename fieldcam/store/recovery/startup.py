@@ -116,7 +116,7 @@ def revoke_corrupt(store: Store) -> tuple[CorruptResult, ...]:
     found = find_corrupt_results(store.database)
     # On a full disk, they are revoked later when they are read.
     with suppress(StorageFullError):
-        store.transact(revoke_corrupt_results, store.database, store.identity.device, found)
+        store.transact(revoke_corrupt_results, store.database, store.identity.key, found)
     return found
 
 
@@ -190,7 +190,10 @@ def _iter_messages(report: StartupReport) -> Iterator[str]:
             f"{format_corrupt_results(report.corrupt_results)} Their photos will be analyzed again."
         )
     if report.identity.copied:
-        yield "This data folder came from another machine, so it has a new device ID here."
+        yield (
+            "This data folder was copied or restored, so it has a new device ID. If it syncs to an"
+            " office, admit it there again."
+        )
     if report.identity.lacks_rows:
         yield "Some synced records are missing here. Run `fieldcam sync --pull` to restore them."
     if cleanup.postponed:

@@ -22,6 +22,7 @@ from fieldcam.store.folder import (
     open_existing_folder,
     read_offloaded_images,
 )
+from fieldcam.store.journal import find_corrupt_rows
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,
@@ -152,7 +153,7 @@ def _check_sidecars(database: Database, sidecars: Mapping[str, Sidecar]) -> Iter
 
 
 def _check_tables(database: Database) -> Iterator[str]:
-    """Yield a message for each table that is missing rows and each corrupted result."""
+    """Yield a message for each table that is missing rows and each corrupted row."""
     for table in KIND_BY_TABLE:
         sql = (
             f"SELECT count(*) AS n FROM entry WHERE kind = ? AND id NOT IN (SELECT id FROM {table})"
@@ -160,6 +161,8 @@ def _check_tables(database: Database) -> Iterator[str]:
         (lost,) = fetch_rows(database, sql, table)
         if lost["n"]:
             yield f"The table {table} is missing {format_count(lost['n'], 'row')}."
+    for entry in find_corrupt_rows(database):
+        yield f"Record {entry['id']} in the table {entry['kind']} does not match its checksum."
     for result in find_corrupt_results(database):
         yield f"The result for {result.label} is corrupted."
 

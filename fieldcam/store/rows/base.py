@@ -146,13 +146,19 @@ def make_result_subject(column: str = "result") -> ClusterSubject:
     )
 
 
+def select_block_members(block: str) -> str:
+    """Return a SQL subquery for all blocks that the block in the expression `block` stands for."""
+    return f"(SELECT member.block FROM block_group AS member WHERE member.canonical = {block})"
+
+
 VISIT_SUBJECT = ClusterSubject(
     "item.tag_id",
     "(item.tag_id = here.tag_id"
-    " AND item.visit IN (SELECT id FROM visit WHERE visit.block = here.block))",
+    " AND item.visit IN (SELECT id FROM current_visit WHERE block = here.block))",
 )
 TAG_SUBJECT = ClusterSubject(
-    "item.tag_id", "(item.block = here.block AND item.tag_id = here.tag_id)"
+    "item.tag_id",
+    f"(item.block IN {select_block_members('here.block')} AND item.tag_id = here.tag_id)",
 )
 
 
@@ -167,6 +173,14 @@ class Row:
     """The subject. With None, the row is undone only together with the rest of its command."""
     key: ClassVar[str] = ""
     """The SQL condition under which the rows `own` and `other` supersede each other."""
+    follows_merges: ClassVar[bool] = False
+    """Whether the row's `current_` view shows the merged block in the column `block`."""
+
+    @classmethod
+    def get_current_key(cls) -> str:
+        """Return `key` for an `own` that is from the `current_` view."""
+        members = f"other.block IN {select_block_members('own.block')}"
+        return cls.key.replace(match_columns("block"), members) if cls.follows_merges else cls.key
 
     def describe(self, name: NameLookup) -> str:
         """Return the row as text for a cluster's list of annotations.
@@ -225,13 +239,15 @@ def to_columns(row: Row) -> dict[str, Any]:
 def from_columns(kind: type[_DataclassT], values: Mapping[str, Any]) -> _DataclassT:
     """Build a row or any other dataclass from the columns named by its fields.
 
-    Text is converted to the field's type: an enum, a date or, from JSON, a tuple.
+    Text is converted to the field's type: an enum, a date or, from JSON, a tuple. A field without a
+    column gets its default, and raises TypeError if it has none.
     """
     plain: type = kind  # mypy needs this to treat the class as hashable.
     names, readers = _inspect_columns(plain)
-    made = {name: values[name] for name in names}
+    made = {name: values[name] for name in names if name in values}
     for name, read in readers:
-        made[name] = read(made[name])
+        if name in made:
+            made[name] = read(made[name])
     return kind(**made)
 
 

@@ -98,6 +98,7 @@ class CaliperSize(Row):
     """A caliper measurement of a fruit on a day. The latest row wins."""
 
     table: ClassVar[str] = "caliper_size"
+    follows_merges: ClassVar[bool] = True
     undo_label: ClassVar[str] = "the caliper size"
     applies_to: ClassVar[ClusterSubject] = TAG_SUBJECT
     key: ClassVar[str] = match_columns("block", "tag_id", "day", "fruit")

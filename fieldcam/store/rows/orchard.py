@@ -14,7 +14,7 @@ class Device(Row):
 
     table: ClassVar[str] = "device"
     machine: str
-    """A hash of the machine ID, used to detect a cloned disk."""
+    """A hash of the machine ID."""
     name: str
 
 
@@ -63,10 +63,34 @@ class BlockDetails(Row):
 
 
 @dataclass(frozen=True, slots=True)
+class BlockName(Row):
+    """A new name of a block."""
+
+    table: ClassVar[str] = "block_name"
+    undo_label: ClassVar[str] = "the renaming"
+    key: ClassVar[str] = match_columns("block")
+    block: EntryId
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class BlockMerge(Row):
+    """The statement that a block is part of another, or that it is a separate one."""
+
+    table: ClassVar[str] = "block_merge"
+    undo_label: ClassVar[str] = "the merge or split"
+    key: ClassVar[str] = match_columns("block")
+    block: EntryId
+    target: EntryId | None = None
+    """None keeps the block apart even from one with the same details."""
+
+
+@dataclass(frozen=True, slots=True)
 class Tree(Row):
     """A tree of a block."""
 
     table: ClassVar[str] = "tree"
+    follows_merges: ClassVar[bool] = True
     undo_label: ClassVar[str] = "the trees"
     applies_to: ClassVar[BlockSubject] = BlockSubject()
     block: EntryId
@@ -78,6 +102,7 @@ class Cluster(Row):
     """The assignment of a block's tag to a tree. The latest row wins."""
 
     table: ClassVar[str] = "cluster"
+    follows_merges: ClassVar[bool] = True
     undo_label: ClassVar[str] = "the route position"
     applies_to: ClassVar[BlockSubject] = BlockSubject()
     key: ClassVar[str] = match_columns("block", "tag_id")
@@ -91,6 +116,7 @@ class Route(Row):
     """The planned walking order of a block. Clusters learned later are added to it."""
 
     table: ClassVar[str] = "route"
+    follows_merges: ClassVar[bool] = True
     undo_label: ClassVar[str] = "the route"
     applies_to: ClassVar[BlockSubject] = BlockSubject()
     key: ClassVar[str] = match_columns("block")
@@ -103,6 +129,7 @@ class BlockSetting(Row):
     """A numeric setting of a block or tree. A value of 0 clears it."""
 
     table: ClassVar[str] = "block_setting"
+    follows_merges: ClassVar[bool] = True
     undo_label: ClassVar[str] = "the setting"
     applies_to: ClassVar[BlockSubject] = BlockSubject()
     key: ClassVar[str] = match_columns("block", "tree", "name")
@@ -117,6 +144,7 @@ class Spray(Row):
     """A thinning spray."""
 
     table: ClassVar[str] = "spray"
+    follows_merges: ClassVar[bool] = True
     undo_label: ClassVar[str] = "the spray"
     applies_to: ClassVar[BlockSubject] = BlockSubject()
     block: EntryId

@@ -49,7 +49,7 @@ class VisitDay(Row):
     table: ClassVar[str] = "visit_correction"
     undo_label: ClassVar[str] = "the visit date"
     applies_to: ClassVar[BlockSubject] = BlockSubject(
-        "(SELECT block FROM visit WHERE visit.id = item.visit)"
+        "(SELECT block FROM current_visit WHERE id = item.visit)"
     )
     key: ClassVar[str] = match_columns("visit")
     visit: EntryId

@@ -1,0 +1,112 @@
+"""Reconciling several crews' work: block identity and conflicts.
+
+`fieldcam.store.merging` explains how their rows are combined. Every change here is a new row.
+"""
+
+from collections.abc import Iterator
+from itertools import combinations
+
+from sqlite_utils import Database
+
+from fieldcam.errors import InputError
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.merging import Conflict, find_conflicts
+from fieldcam.store.queries.blocks import get_block_members, list_blocks, list_stored_blocks
+from fieldcam.store.rows.annotations import Undo
+from fieldcam.store.rows.orchard import BlockMerge, BlockName
+from fieldcam.store.store import Store
+from fieldcam.store.undo import revoke_command
+from fieldcam.types import BlockSummary, EntryId
+
+MIN_ID_CHARS = 6
+
+
+def rename_block(store: Store, block: BlockSummary, name: str) -> None:
+    """Rename a block, raising InputError if that would merge it with another."""
+    wanted = name, block.orchard, block.variety, block.season
+    for other in list_stored_blocks(store.database):
+        if (
+            other.id != block.id
+            and (other.name, other.orchard, other.variety, other.season) == wanted
+        ):
+            raise InputError(
+                f'There is already a block "{name}" with the same details.',
+                "Use `fieldcam block merge` if they are the same block.",
+            )
+    store.append(*(BlockName(each, name) for each in get_block_members(store.database, block.id)))
+
+
+def merge_blocks(store: Store, source: BlockSummary, target: BlockSummary) -> None:
+    """Count all of one block's data as part of another, whose name and details apply."""
+    if source.id == target.id:
+        raise InputError(f'"{source.name}" and "{target.name}" are already one block.')
+    members = get_block_members(store.database, source.id)
+    store.append(*(BlockMerge(each, target.id) for each in members))
+
+
+def split_block(store: Store, block: BlockSummary) -> tuple[EntryId, ...]:
+    """Separate a merged block into those that the laptops created, and return their IDs."""
+    members = get_block_members(store.database, block.id)
+    if len(members) < 2:
+        raise InputError(
+            f'"{block.name}" was created once and never merged, so it has no parts.',
+            "Run `fieldcam block list` to see the blocks.",
+        )
+    store.append(*(BlockMerge(each, None) for each in members))
+    return members
+
+
+def undo_block_change(store: Store) -> str:
+    """Undo the latest rename, merge or split on any device, and return what it was."""
+    sql = "SELECT id FROM active_entry WHERE kind IN (?, ?) ORDER BY logical_time DESC LIMIT 1"
+    if not (found := fetch_rows(store.database, sql, BlockName.table, BlockMerge.table)):
+        raise InputError("No block has been renamed, merged or split.")
+    return revoke_command(store, found[0]["id"])
+
+
+def find_likely_duplicates(database: Database) -> Iterator[tuple[BlockSummary, BlockSummary]]:
+    """Yield the pairs of blocks that differ only in case, punctuation or missing details."""
+    sql = "SELECT block FROM current_block_merge WHERE target IS NULL"
+    split = {row["block"] for row in fetch_rows(database, sql)}
+    shown = {block.id: block for block in list_blocks(database)}
+
+    def simplify(block: BlockSummary) -> Iterator[str]:
+        texts = block.name, block.orchard, block.variety, str(block.season or "")
+        return ("".join(filter(str.isalnum, text.casefold())) for text in texts)
+
+    for one, other in combinations(list_stored_blocks(database), 2):
+        (name, other_name), *details = zip(simplify(one), simplify(other), strict=True)
+        is_alike = name == other_name and all(a == b or not (a and b) for a, b in details)
+        if is_alike and not {one.id, other.id} <= split:
+            yield shown[one.id], shown[other.id]
+
+
+def resolve_conflict(store: Store, prefix: str) -> Conflict:
+    """Keep the side of a conflict whose row ID starts with `prefix`, and revoke the other sides."""
+    matches = {
+        (conflict, claim)
+        for conflict in find_conflicts(store.database)
+        for claim in conflict.claims
+        if len(prefix) >= MIN_ID_CHARS and claim.id.startswith(prefix)
+    }
+    if len(matches) != 1:
+        raise InputError(
+            f"{prefix!r} does not identify one side of a conflict.",
+            "Run `fieldcam office status` to list the conflicts.",
+        )
+    ((conflict, kept),) = matches
+    losers = [claim.id for claim in conflict.claims if claim.value != kept.value]
+    store.transact(_revoke_sides, store, losers)
+    return conflict
+
+
+def _revoke_sides(store: Store, losers: list[EntryId]) -> None:
+    """Revoke rows, with the answers that name the fruitlets which they count."""
+    sql = (
+        "SELECT answer.id FROM current_missing_fruitlet AS answer JOIN entry USING (id)"
+        " JOIN entry AS mark USING (device, boot, boot_ns) WHERE mark.id = ? AND mark.kind = ?"
+    )
+    answers = [
+        row["id"] for key in losers for row in fetch_rows(store.database, sql, key, "fruitlet_mark")
+    ]
+    store.append(*map(Undo, (*losers, *answers)), why="a conflict was resolved")

@@ -1,0 +1,249 @@
+"""What two crews' rows mean together: merged blocks, duplicates and conflicts.
+
+Stored rows never change. The tables `block_group` and `duplicate` are derived from them, in the
+same way on every machine, and the `current_` views apply these tables.
+
+Two rows are concurrent if neither device had the other's row when it wrote its own. Concurrent rows
+that say the same count once. Those that disagree are a conflict, in which the row with the later
+logical time counts until someone resolves it.
+"""
+
+import json
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from itertools import combinations
+from typing import Any
+
+from sqlite_utils import Database
+
+from fieldcam._util.text import normalize_name
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.rows.annotations import Decision, TagCorrection, TargetCorrection
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.fruit import CaliperAbsence, CaliperIdentity, CaliperSize, ManualMatch
+from fieldcam.store.rows.orchard import BlockDetails, BlockMerge, BlockName, BlockSetting, Cluster
+from fieldcam.store.rows.walk import VisitDay
+from fieldcam.types import EntryId
+
+DERIVED_TABLES = ("block_group", "duplicate")
+SOURCE_TABLES = frozenset(
+    {"block", BlockDetails.table, BlockName.table, BlockMerge.table, VisitDay.table, "undo"}
+)
+"""The tables in which a local row can change the derived ones. Local rows are never duplicates."""
+CONTESTED_KINDS: Mapping[type[Row], str] = {
+    Decision: "the decision on a photo",
+    TagCorrection: "the tag of a photo",
+    TargetCorrection: "the target cluster of a photo",
+    ManualMatch: "a match of fruitlets",
+    CaliperIdentity: "the name of a fruitlet",
+    CaliperSize: "a caliper size",
+    CaliperAbsence: "a fruitlet without a caliper size",
+    VisitDay: "the date of a visit",
+    Cluster: "the tree of a tag",
+    BlockSetting: "a setting",
+    BlockDetails: "the block's details",
+    BlockName: "the block's name",
+    BlockMerge: "merging the block",
+}
+"""The kinds of rows that replace each other and affect a forecast, with their subjects."""
+_ORDER = "ORDER BY entry.logical_time, entry.at_utc, entry.id"
+_ENTRY = (
+    "entry.id, entry.device, entry.seq, entry.vector_clock,"
+    " EXISTS (SELECT 1 FROM active_entry WHERE active_entry.id = entry.id) AS is_active"
+)
+_ON_VISIT = "JOIN current_visit AS visit ON visit.id = own.visit"
+_COUNTED = (
+    "SELECT own.id, own.count, json_array(own.mark, own.result, visit.block, visit.day, own.tag_id)"
+    f" AS subject FROM fruitlet_mark AS own LEFT {_ON_VISIT} WHERE own.fruitlet IS NULL"
+    " UNION ALL SELECT own.id, 1, json_array(visit.day, own.result, own.fruitlet, own.answer)"
+    f" FROM missing_fruitlet AS own {_ON_VISIT}"
+    " UNION ALL SELECT own.id, 1, json_array(canonical, sprayed_on, lower(trim(product)))"
+    " FROM spray AS own JOIN block_group USING (block)"
+)
+"""The rows that add up instead of replacing each other, with what they count."""
+Entry = dict[str, Any]
+
+
+def knew(later: Entry, earlier: Entry) -> bool:
+    """Return whether the device of one journal entry had another entry when it wrote it."""
+    if later["device"] == earlier["device"]:
+        return bool(later["seq"] > earlier["seq"])
+    return bool(
+        json.loads(later["vector_clock"] or "{}").get(earlier["device"], 0) >= earlier["seq"]
+    )
+
+
+def refresh_derived_tables(database: Database) -> None:
+    """Recompute the derived tables, inside the caller's transaction."""
+    _replace_rows(database, "block_group", _group_blocks(database))
+    _replace_rows(database, "duplicate", dict(_find_duplicates(database)))
+
+
+def _replace_rows(database: Database, table: str, wanted: Mapping[EntryId, object]) -> None:
+    if dict(database.execute(f"SELECT * FROM {table}").fetchall()) != wanted:
+        database.execute(f"DELETE FROM {table}")
+        database.conn.executemany(f"INSERT INTO {table} VALUES (?, ?)", wanted.items())
+
+
+def _group_blocks(database: Database) -> dict[EntryId, EntryId]:
+    """Return the block that stands for each block.
+
+    Blocks whose current details are equal are one, unless someone has merged or split them.
+    """
+    blocks = fetch_rows(
+        database, f"SELECT own.* FROM current_block AS own JOIN entry USING (id) {_ORDER}"
+    )
+    targets = dict(database.execute("SELECT block, canonical FROM block_alias").fetchall())
+    targets |= dict(database.execute("SELECT block, target FROM current_block_merge").fetchall())
+    groups = {block["id"]: {block["id"]} for block in blocks}
+    first: dict[tuple[object, ...], EntryId] = {}
+    for block in blocks:
+        key = block["id"]
+        details = (
+            *(normalize_name(block[name]) for name in ("name", "orchard", "variety")),
+            block["season"],
+        )
+        twin = key if targets.get(key, key) is None else first.setdefault(details, key)
+        joined = groups[key] | groups[targets.get(key) or twin]
+        groups |= dict.fromkeys(joined, joined)
+    # The block into which others were merged stands for them, and otherwise the oldest does.
+    ranked = sorted(groups, key=lambda key: targets.get(key) is not None)
+    return {key: next(each for each in ranked if each in group) for key, group in groups.items()}
+
+
+def _find_duplicates(database: Database) -> Iterator[tuple[EntryId, int]]:
+    """Yield each row whose count, or a part of it, repeats a concurrent row's, with that part.
+
+    A row numbers its fruitlets or sprays after those that its device knew. Each number counts once.
+    """
+    sql = f"SELECT {_ENTRY}, count, subject FROM ({_COUNTED}) JOIN entry USING (id) {_ORDER}"
+    for rows in _group_by(fetch_rows(database, sql), "subject"):
+        if len({row["device"] for row in rows}) > 1:
+            for index, row in enumerate(rows):
+                known = (each for each in rows[:index] if knew(row, each))
+                row["start"] = max((each["start"] + each["count"] for each in known), default=0)
+            counted = 0
+            for row in sorted(
+                (each for each in rows if each["is_active"]), key=lambda each: each["start"]
+            ):
+                if counted > row["start"]:
+                    yield row["id"], min(counted - row["start"], row["count"])
+                counted = max(counted, row["start"] + row["count"])
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """One side of a conflict."""
+
+    id: EntryId
+    device: EntryId
+    value: str
+    """What the row says, such as `action accept`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Conflict:
+    """Concurrent rows that contradict each other."""
+
+    block: EntryId | None
+    subject: str
+    """Such as `the decision on a photo, tag 17, 2026-05-21`."""
+    claims: tuple[Claim, ...]
+
+
+def find_conflicts(database: Database, block: EntryId | None = None) -> tuple[Conflict, ...]:
+    """Return the unresolved conflicts of one block, or of all."""
+    if len(fetch_rows(database, "SELECT 1 FROM device LIMIT 2")) < 2:
+        return ()
+    found = [each for kind in CONTESTED_KINDS for each in _find_contradictions(database, kind)]
+    found += _find_fallen_or_hidden(database)
+    return tuple(each for each in found if block in (None, each.block))
+
+
+def _find_contradictions(database: Database, kind: type[Row]) -> Iterator[Conflict]:
+    """Yield the current rows of a kind that replaced a different, concurrent row."""
+    sql = (
+        f"SELECT own.id AS winner, {_ENTRY} FROM current_{kind.table} AS own"
+        f" JOIN {kind.table} AS other ON ({kind.get_current_key()})"
+        f" JOIN entry ON entry.id = other.id {_ORDER}"
+    )
+    for rows in _group_by((row for row in fetch_rows(database, sql) if row["is_active"]), "winner"):
+        latest = [row for row in rows if not any(knew(other, row) for other in rows)]
+        if len(latest) > 1:
+            stored = [_fetch_row(database, kind.table, row["id"]) for row in latest]
+            differing = [name for name in stored[0] if len({each[name] for each in stored}) > 1]
+            if shown := [name for name in differing if name not in ("id", "source")]:
+                claims = (
+                    Claim(
+                        row["id"],
+                        row["device"],
+                        ", ".join(
+                            f"{k} {'none' if values[k] is None else values[k]}" for k in shown
+                        ),
+                    )
+                    for row, values in zip(latest, stored, strict=True)
+                )
+                yield _locate(database, CONTESTED_KINDS[kind], stored[0], claims)
+
+
+def _find_fallen_or_hidden(database: Database) -> Iterator[Conflict]:
+    """Yield the clusters whose missing fruit one crew reported as fallen and another as hidden."""
+    sql = (
+        f"SELECT {_ENTRY}, own.*, json_array(visit.block, visit.day, own.tag_id) AS subject"
+        f" FROM fruitlet_mark AS own {_ON_VISIT} JOIN entry ON entry.id = own.id {_ORDER}"
+    )
+    for rows in _group_by(
+        (row for row in fetch_rows(database, sql) if row["is_active"]), "subject"
+    ):
+        reported = {(row["device"], row["mark"]) for row in rows}
+        for one, other in combinations(rows, 2):
+            is_shared = {(one["device"], other["mark"]), (other["device"], one["mark"])} <= reported
+            if not (is_shared or knew(other, one) or one["mark"] == other["mark"]):
+                claims = (
+                    Claim(r["id"], r["device"], f"{r['count']} {r['mark']}") for r in (one, other)
+                )
+                yield _locate(database, "missing fruitlets", one, claims)
+                break
+
+
+def _fetch_row(database: Database, table: str, key: EntryId) -> Entry:
+    """Return a row with its merged block and its tree's label, which are the same for all crews."""
+    (row,) = fetch_rows(database, f"SELECT * FROM {table} WHERE id = ?", key)
+    for column, sql in (
+        ("block", "SELECT canonical FROM block_group WHERE block = ?"),
+        ("tree", "SELECT label FROM tree WHERE id = ?"),
+    ):
+        if row.get(column):
+            (row[column],) = database.execute(sql, [row[column]]).fetchone()
+    return row
+
+
+def _locate(database: Database, what: str, row: Entry, claims: Iterable[Claim]) -> Conflict:
+    """Build a conflict whose subject names the tag and the day that a row is about."""
+    (place,) = fetch_rows(
+        database,
+        "SELECT visit.block, visit.day, capture.tag_id FROM (SELECT coalesce(?1, ("
+        " SELECT capture FROM result WHERE id = ?2)) AS id) AS wanted"
+        " LEFT JOIN current_capture AS capture ON capture.id = wanted.id"
+        " LEFT JOIN current_visit AS visit ON visit.id = coalesce(?3, capture.visit)",
+        row.get("capture"),
+        row.get("result") or row.get("one_result"),
+        row.get("visit"),
+    )
+    known = row | {name: value for name, value in place.items() if value is not None}
+    labels = {"tag_id": "tag {}", "fruit": "fruitlet {}", "day": "{}"}
+    if "value" in row:
+        labels |= {"name": "{}", "tree": "tree {}"}
+    parts = (
+        text.format(known[name]) for name, text in labels.items() if known.get(name) is not None
+    )
+    return Conflict(known.get("block"), ", ".join((what, *parts)), tuple(claims))
+
+
+def _group_by(rows: Iterable[Entry], column: str) -> Iterator[list[Entry]]:
+    """Yield the groups of more than one row that share a column's value, keeping their order."""
+    groups: defaultdict[object, list[Entry]] = defaultdict(list)
+    for row in rows:
+        groups[row[column]].append(row)
+    return (group for group in groups.values() if len(group) > 1)

@@ -1,0 +1,225 @@
+"""Two crews and an office reach the same forecast, or are told of a conflict."""
+
+import json
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import pytest
+from hypothesis import example, given, settings
+from hypothesis import strategies as st
+from support.cli import Capture, run
+from support.sync import Laptop, Office
+from support.walks.grown import DAYS
+from support.walks.reanalyzed import NEW, calibrated_field, smaller, threads
+
+import fieldcam
+from fieldcam.cli.sync import reconcile
+from fieldcam.dataset.reprocess import activate_results, reprocess_captures
+from fieldcam.errors import ExitCode
+from fieldcam.store.connection import fetch_rows
+from fieldcam.store.merging import find_conflicts
+from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.queries.captures import list_captures_by_config
+from fieldcam.store.rows.annotations import Decision, FruitletMark
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Spray
+from fieldcam.types import Action, MarkKind, Setting
+
+Correction = Callable[[dict[str, Any]], Row]
+CORRECTIONS: dict[str, Correction] = {
+    "hidden": lambda at: FruitletMark.on_cluster(MarkKind.HIDDEN, at["visit"], at["tag_id"]),
+    "fallen": lambda at: FruitletMark.on_cluster(MarkKind.FALLEN, at["visit"], at["tag_id"]),
+    "added": lambda at: FruitletMark(MarkKind.ADDED_BY_HAND, at["result"]),
+    "excluded": lambda at: FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, at["result"], 1),
+    "spray": lambda at: Spray(at["block"], DAYS[0], "NAA"),
+    "target 80": lambda at: BlockSetting(at["block"], Setting.TARGET_FRUIT_PER_TREE, 80.0),
+    "target 90": lambda at: BlockSetting(at["block"], Setting.TARGET_FRUIT_PER_TREE, 90.0),
+    "accept": lambda at: Decision(at["id"], Action.ACCEPT),
+}
+
+
+class Farm:
+    """Two laptops and an office that all start with the same block of two visits."""
+
+    def __init__(self, folder: Path) -> None:
+        self.inbox, self.office = folder / "inbox", Office(folder / "office")
+        self.one, self.two = Laptop(calibrated_field(folder / "one")), Laptop(folder / "two")
+        self.machines = self.one, self.two, self.office
+        self.office.admit(self.one, self.two)
+        self.sync_all()
+
+    def sync(self, machine: Laptop) -> None:
+        machine.send(self.inbox)
+        self.office.ingest(self.inbox) if machine is self.office else machine.pull(self.inbox)
+        with machine.opened() as store:
+            list(reconcile(store))
+
+    def sync_all(self, rounds: int = 2) -> None:
+        for machine in self.machines * rounds:
+            self.sync(machine)
+
+
+def correct(machine: Laptop, name: str, capture: int = 0) -> None:
+    sql = (
+        "SELECT capture.*, visit.block FROM current_capture AS capture"
+        " JOIN current_visit AS visit ON visit.id = capture.visit ORDER BY visit.day, tag_id"
+    )
+    with machine.opened() as store:
+        store.append(CORRECTIONS[name](fetch_rows(store.database, sql)[capture]))
+
+
+def reprocess(machine: Laptop) -> None:
+    calibrated = machine.path.with_name("one") / "calibrations"
+    if not (machine.path / calibrated.name).exists():
+        (machine.path / calibrated.name).symlink_to(calibrated)
+    with machine.opened() as store, ThreadPoolExecutor(1) as executor:
+        missing = [c for c in list_captures_by_config(store.database, NEW) if c.made is None]
+        list(reprocess_captures(store, threads(executor, smaller), missing))
+        activate_results(store, list_captures_by_config(store.database, NEW))
+
+
+def forecast(machine: Laptop) -> tuple[object, ...]:
+    """Return the figures of the forecast, and the number of sprays."""
+    with machine.opened() as store:
+        sprays = len(fetch_rows(store.database, "SELECT id FROM current_spray"))
+        counts = fetch_rows(store.database, "SELECT living FROM current_count ORDER BY capture")
+        marks = fetch_rows(
+            store.database, "SELECT sum(count) FROM current_fruitlet_mark WHERE visit IS NOT NULL"
+        )
+    with fieldcam.open(machine.path) as dataset:
+        found = dataset.block().forecast().to_dict()
+    return *(found[key] for key in ("initial", "persist", "abscise")), sprays, counts, marks
+
+
+def count_conflicts(machine: Laptop) -> int:
+    with machine.opened() as store:
+        return len(find_conflicts(store.database))
+
+
+@pytest.mark.parametrize("name", ["hidden", "added", "spray", "target 80"])
+def test_same_correction_by_two_crews_counts_once(tmp_path: Path, name: str) -> None:
+    farm = Farm(tmp_path)
+    for laptop in (farm.one, farm.two):
+        correct(laptop, name)
+    alone = forecast(farm.one)
+    farm.sync_all()
+    assert [forecast(each) for each in farm.machines] == [alone] * 3
+    assert count_conflicts(farm.office) == 0
+
+
+def test_correction_that_knew_the_first_counts_too(tmp_path: Path) -> None:
+    farm = Farm(tmp_path)
+    correct(farm.one, "added")
+    once = forecast(farm.one)
+    farm.sync_all()
+    correct(farm.two, "added")
+    twice = forecast(farm.two)
+    farm.sync_all()
+    assert forecast(farm.office) == twice != once
+
+
+@pytest.mark.parametrize("sides", [("target 80", "target 90"), ("hidden", "fallen")])
+@pytest.mark.parametrize("kept", [0, 1])
+def test_contradiction_is_shown_until_it_is_resolved(
+    tmp_path: Path, capsys: Capture, sides: tuple[str, str], kept: int
+) -> None:
+    farm = Farm(tmp_path)
+    for laptop, name in zip((farm.one, farm.two), sides, strict=True):
+        correct(laptop, name, capture=-1)
+    expected, data = forecast(farm.machines[kept]), ("--data", farm.office.path)
+    farm.sync_all()
+    warnings = json.loads(run(capsys, *data, "growth", "--json")[1])["warnings"]
+    assert "conflicts" in [each["code"] for each in warnings]
+    (conflict,) = json.loads(run(capsys, *data, "office", "status", "--json")[1])["conflicts"]
+    (claim,) = (c for c in conflict["claims"] if c["device"] == farm.machines[kept].device)
+    assert run(capsys, *data, "office", "resolve", claim["id"][:8])[0] == ExitCode.OK
+    farm.sync_all()
+    assert [count_conflicts(each) for each in farm.machines] == [0] * 3
+    assert [forecast(each) for each in farm.machines] == [expected] * 3
+
+
+@pytest.mark.parametrize("name", ["excluded", "added"])
+def test_correction_that_arrives_after_reprocessing_counts(tmp_path: Path, name: str) -> None:
+    early, late = Farm(tmp_path / "early"), Farm(tmp_path / "late")
+    correct(early.one, name)
+    early.sync_all(rounds=1)
+    correct(late.one, name)
+    for farm in (early, late):
+        reprocess(farm.office)
+        farm.sync_all(rounds=3)
+    expected = forecast(early.office)[:3]
+    assert [forecast(each)[:3] for each in late.machines] == [expected] * 3
+
+
+STEPS = st.lists(
+    st.tuples(st.integers(0, 2), st.sampled_from([*CORRECTIONS, "sync", "sync", "reprocess"])),
+    max_size=8,
+)
+
+
+@settings(max_examples=10, deadline=None, derandomize=True)
+@given(STEPS)
+@example([(0, "reprocess"), (1, "added"), (2, "reprocess"), (1, "sync"), (0, "excluded")])
+def test_any_interleaving_gives_one_forecast_or_a_conflict(steps: list[tuple[int, str]]) -> None:
+    with TemporaryDirectory() as folder:
+        farm = Farm(Path(folder))
+        for index, step in steps:
+            machine = farm.machines[index]
+            if step in CORRECTIONS:
+                correct(machine, step)
+            else:
+                (farm.sync if step == "sync" else reprocess)(machine)
+        farm.sync_all(rounds=3)
+        assert [forecast(each) for each in farm.machines] == [forecast(farm.office)] * 3
+        assert len({count_conflicts(each) for each in farm.machines}) == 1
+
+
+def collect_blocks(folder: Path, *details: tuple[str, str]) -> Office:
+    """Let each crew create a block and correct its orchard, and return the office."""
+    office = Office(folder / "office")
+    for number, (name, orchard) in enumerate(details):
+        laptop = Laptop(folder / f"crew {number}")
+        with laptop.opened() as store:
+            block = store.ensure_block(Block(name))
+            store.append(BlockDetails(block, orchard, "Gala", 2026))
+            store.ensure_visit(block, DAYS[number])
+        office.admit(laptop)
+        laptop.send(folder / "inbox")
+    office.ingest(folder / "inbox")
+    return office
+
+
+def list_visits(office: Office) -> list[int]:
+    with office.opened() as store:
+        return [block.visits for block in list_blocks(store.database)]
+
+
+def test_blocks_of_different_orchards_stay_apart(tmp_path: Path) -> None:
+    assert list_visits(collect_blocks(tmp_path, ("North", "Hill"), ("North", "River"))) == [1, 1]
+
+
+def test_likely_duplicate_is_reported_and_can_be_merged(tmp_path: Path, capsys: Capture) -> None:
+    office = collect_blocks(tmp_path, ("North", "Hill"), ("north", "Hill"))
+    data = "--data", office.path
+    assert "fieldcam block merge" in run(capsys, *data, "office", "ingest", tmp_path / "inbox")[2]
+    for command, visits in (
+        ("merge north North", [2]),
+        ("rename North Upper", [2]),
+        ("split Upper", [1, 1]),
+        ("undo", [2]),
+        ("undo", [2]),
+        ("undo", [1, 1]),
+    ):
+        assert run(capsys, *data, "block", *command.split())[0] == ExitCode.OK
+        assert list_visits(office) == visits
+    listed = json.loads(run(capsys, *data, "block", "list", "--json")[1])
+    assert [sorted(pair) for pair in listed["likely_duplicates"]] == [["North", "north"]]
+
+
+@pytest.mark.parametrize("command", ["merge North North", "split North", "undo", "rename East A"])
+def test_impossible_block_change_is_rejected(tmp_path: Path, capsys: Capture, command: str) -> None:
+    data = "--data", collect_blocks(tmp_path, ("North", "Hill")).path
+    assert run(capsys, *data, "block", *command.split())[0] == ExitCode.BAD_INPUT
