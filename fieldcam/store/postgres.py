@@ -8,7 +8,7 @@ Rows are immutable and identified by ID, so mirroring is idempotent. Each run is
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from hashlib import sha256
@@ -38,6 +38,14 @@ _WITHOUT_PASSWORD = (
 )
 _WITH_PASSWORD = "Put the password in ~/.pgpass as HOST:PORT:*:USER:PASSWORD, readable only by you."
 _BEFORE_REASON = re.compile(r"^.* failed: (?:FATAL:  |fe_sendauth: )?")
+_OLD_COMMENT = re.compile(rf"(\d{{1,9}}) ({'|'.join(DataKind)}) ([0-9a-f]{{16}})")
+"""Version 0.1.0 kept this state in the schema's comment, which an administrator may edit."""
+Grant = tuple[str, str | None, bool]
+"""A view, a role that may read it (None for everyone), and whether it may pass that right on."""
+_DERIVED_TABLES: tuple[LiteralString, ...] = (
+    'block_group (block text COLLATE "C" PRIMARY KEY, canonical text COLLATE "C")',
+    'duplicate (id text COLLATE "C" PRIMARY KEY, count bigint)',
+)
 Connection = psycopg.Connection[tuple[Any, ...]]
 
 
@@ -235,12 +243,13 @@ def update_mirror(
         schema = derive_schema(source)
         connection.execute("SELECT pg_advisory_xact_lock(hashtext(%s))", [SCHEMA])
         changed = _prepare(connection, schema, kind)
-        new = _copy_rows(connection, source, schema, _get_mirrored_seqs(connection))
+        grants = _upgrade_tables(connection, schema) if changed else []
+        new = _copy_rows(connection, source, schema)
         if documents:
             _copy_documents(connection, source)
         if changed:
             # Building indexes afterward is faster than updating them during the load.
-            _finish(connection, schema, kind)
+            _finish(connection, schema, kind, grants)
         (count,) = _fetch_one(connection, "SELECT count(*) FROM entry")
     return MirrorResult(count, new)
 
@@ -251,7 +260,11 @@ def _connect(address: str) -> Iterator[Connection]:
     where = describe_server(address)
     try:
         connection = psycopg.connect(
-            address, connect_timeout=CONNECT_S, application_name="fieldcam", autocommit=True
+            address,
+            connect_timeout=CONNECT_S,
+            application_name="fieldcam",
+            client_encoding="UTF8",
+            autocommit=True,
         )
     except psycopg.OperationalError as error:
         reason = _extract_reason(error)
@@ -270,6 +283,11 @@ def _connect(address: str) -> Iterator[Connection]:
         raise RemoteUnreachableError(
             f"Lost the connection to {where}: {_extract_reason(error)}", hint
         ) from error
+    except psycopg.errors.UntranslatableCharacter as error:
+        raise RemoteError(
+            f"The database's encoding cannot store some of the text: {_extract_reason(error)}",
+            "Create a database with `createdb --encoding UTF8 --template template0`.",
+        ) from error
     except psycopg.Error as error:
         raise RemoteError(f"{where} refused the request: {_extract_reason(error)}") from error
 
@@ -281,14 +299,21 @@ def _extract_reason(error: psycopg.Error) -> str:
 
 
 def _prepare(connection: Connection, schema: MirrorSchema, kind: DataKind) -> bool:
-    """Create or upgrade the tables, and return whether the schema changed."""
+    """Select the schema, check what it holds, and return whether its tables must be changed."""
     name = sql.Identifier(SCHEMA)
-    connection.execute(sql.SQL("CREATE SCHEMA IF NOT EXISTS {}").format(name))
+    # CREATE SCHEMA IF NOT EXISTS would need a right that the schema's owner may lack.
+    if _fetch_one(connection, "SELECT to_regnamespace(%s)", SCHEMA) == (None,):
+        connection.execute(sql.SQL("CREATE SCHEMA {}").format(name))
     connection.execute(sql.SQL("SET LOCAL search_path TO {}").format(name))
-    (text,) = _fetch_one(
-        connection, "SELECT obj_description(to_regnamespace(%s), 'pg_namespace')", SCHEMA
+    connection.execute(
+        "CREATE TABLE IF NOT EXISTS mirror_state (version int, kind text, digest text)"
     )
-    version, mirror_kind, digest = (text or f"0 {kind} -").split()
+    state = connection.execute("SELECT version, kind, digest FROM mirror_state").fetchone()
+    if state is None:
+        query = "SELECT obj_description(to_regnamespace(%s), 'pg_namespace')"
+        old = _OLD_COMMENT.fullmatch(_fetch_one(connection, query, SCHEMA)[0] or "")
+        state = (0, kind, "") if old is None else (old[1], old[2], "")
+    version, mirror_kind, digest = state
     if mirror_kind != kind:
         raise InputError(
             f"This mirror holds {mirror_kind} captures and cannot store {kind} ones.",
@@ -299,15 +324,26 @@ def _prepare(connection: Connection, schema: MirrorSchema, kind: DataKind) -> bo
             "The mirror was created by a newer version of fieldcam.",
             "Update fieldcam on this machine.",
         )
-    if digest == schema.digest:
-        return False
-    if 0 < int(version) <= upgrade.OLD_SCHEMA_VERSION:
+    return bool(digest != schema.digest)
+
+
+def _upgrade_tables(connection: Connection, schema: MirrorSchema) -> list[Grant]:
+    """Create or upgrade the tables and drop the views; return who was allowed to read these."""
+    grants = connection.execute(
+        "SELECT relname::text, rolname::text, is_grantable FROM pg_class, aclexplode(relacl)"
+        " LEFT JOIN pg_roles ON pg_roles.oid = grantee WHERE relkind = 'v' AND grantee <> relowner"
+        " AND relnamespace = to_regnamespace(%s) AND privilege_type = 'SELECT'",
+        [SCHEMA],
+    ).fetchall()
+    if _fetch_one(connection, "SELECT to_regclass('reading')") != (None,):
         _upgrade(connection)
-    for view in reversed(schema.views):
-        connection.execute(sql.SQL("DROP VIEW IF EXISTS {}").format(sql.Identifier(view)))
+    names = sql.SQL(", ").join(map(sql.Identifier, schema.views))
+    connection.execute(sql.SQL("DROP VIEW IF EXISTS {}").format(names))
     for table in schema.tables:
         _create_table(connection, table)
-    return True
+    for definition in _DERIVED_TABLES:
+        connection.execute(f"CREATE TABLE IF NOT EXISTS {definition}")
+    return grants
 
 
 def _upgrade(connection: Connection) -> None:
@@ -326,13 +362,23 @@ def _upgrade(connection: Connection) -> None:
         connection.execute(statement.encode())
 
 
-def _finish(connection: Connection, schema: MirrorSchema, kind: DataKind) -> None:
-    """Create the indexes and views, and record the schema version."""
+def _finish(
+    connection: Connection, schema: MirrorSchema, kind: DataKind, grants: list[Grant]
+) -> None:
+    """Create the indexes and views, restore the readers' grants, and record the schema version."""
     for each in (*schema.indexes, *schema.views.values()):
         connection.execute(each.encode())
-    text = sql.Literal(f"{schema.version} {kind} {schema.digest}")
-    name = sql.Identifier(SCHEMA)
-    connection.execute(sql.SQL("COMMENT ON SCHEMA {} IS {}").format(name, text))
+    for view, role, is_grantable in grants:
+        if (name := upgrade.rename_view(view)) in schema.views:
+            grantee = sql.SQL("PUBLIC") if role is None else sql.Identifier(role)
+            option = sql.SQL(" WITH GRANT OPTION" if is_grantable else "")
+            connection.execute(
+                sql.SQL("GRANT SELECT ON {} TO {}{}").format(sql.Identifier(name), grantee, option)
+            )
+    connection.execute("DELETE FROM mirror_state")
+    connection.execute(
+        "INSERT INTO mirror_state VALUES (%s, %s, %s)", [schema.version, kind.value, schema.digest]
+    )
 
 
 def _create_table(connection: Connection, table: MirrorTable) -> None:
@@ -349,24 +395,39 @@ def _create_table(connection: Connection, table: MirrorTable) -> None:
         )
 
 
-def _get_mirrored_seqs(connection: Connection) -> dict[str, int]:
-    """Return the last mirrored sequence number of each device that has no gaps."""
-    found = connection.execute("SELECT device, count(*), max(seq) FROM entry GROUP BY device")
-    return {device: last for device, count, last in found if count == last}
+def _copy_rows(connection: Connection, source: Database, schema: MirrorSchema) -> int:
+    """Copy the rows that are new to PostgreSQL, and return how many there were.
 
-
-def _copy_rows(
-    connection: Connection, source: Database, schema: MirrorSchema, known: Mapping[str, int]
-) -> int:
-    """Copy the rows that may be new to PostgreSQL, and return how many were new.
-
-    `known` holds the last mirrored sequence number of each device.
+    They are found by ID, because a restored data folder may use sequence numbers again.
     """
-    new = 0
+    mirrored = {key for (key,) in connection.execute("SELECT id FROM entry")}
     with _snapshot(source):
-        for table in schema.tables:  # The last table, `entry`, has one row per row of the others.
-            new = _copy_table(connection, table, _iter_new_rows(source, table, known))
-    return new
+        new = [key for (key,) in source.execute("SELECT id FROM entry") if key not in mirrored]
+        for table in schema.tables:
+            columns = ", ".join(table.names)
+            query = (
+                f"SELECT {columns} FROM {table.name} WHERE id IN (SELECT value FROM json_each(?))"
+            )
+            _copy_table(connection, table, source.execute(query, [json.dumps(new)]))
+        _update_derived_tables(connection, source)
+    return len(new)
+
+
+def _update_derived_tables(connection: Connection, source: Database) -> None:
+    """Replace the derived rows of the source's blocks and entries; others may share the mirror."""
+    own = {"block_group": ("block", "block"), "duplicate": ("id", "entry")}
+    for table, (column, parent) in own.items():
+        name, key = sql.Identifier(table), sql.Identifier(column)
+        keys = [
+            each for (each,) in connection.execute(sql.SQL("SELECT {} FROM {}").format(key, name))
+        ]
+        query = f"SELECT id FROM {parent} WHERE id IN (SELECT value FROM json_each(?))"
+        stale = [each for (each,) in source.execute(query, [json.dumps(keys)])]
+        connection.execute(sql.SQL("DELETE FROM {} WHERE {} = ANY(%s)").format(name, key), [stale])
+        with connection.cursor() as cursor:
+            rows = source.execute(f"SELECT * FROM {table}")
+            cursor.executemany(sql.SQL("INSERT INTO {} VALUES (%s, %s)").format(name), rows)
+    connection.execute("INSERT INTO block_group SELECT id, id FROM block ON CONFLICT DO NOTHING")
 
 
 def _copy_documents(connection: Connection, source: Database) -> None:
@@ -399,26 +460,13 @@ def _snapshot(source: Database) -> Iterator[None]:
             source.execute("ROLLBACK")
 
 
-def _iter_new_rows(
-    source: Database, table: MirrorTable, known: Mapping[str, int]
-) -> Iterator[tuple[Any, ...]]:
-    """Yield the rows after each device's last mirrored sequence number."""
-    columns = ", ".join(f"own.{name}" for name in table.names)
-    yield from source.execute(
-        f"SELECT {columns} FROM {table.name} AS own JOIN entry ON entry.id = own.id"
-        " LEFT JOIN json_each(?) AS known ON known.key = entry.device"
-        " WHERE entry.seq > coalesce(known.value, 0)",
-        [json.dumps(known)],
-    )
-
-
 def _copy_table(
     connection: Connection, table: MirrorTable, found: Iterator[tuple[Any, ...]]
-) -> int:
-    """Bulk-copy the rows `found` into a mirror table, and return how many were new."""
+) -> None:
+    """Bulk-copy the rows `found` into a mirror table."""
     first = next(found, None)
     if first is None:
-        return 0
+        return
     name, incoming = sql.Identifier(table.name), sql.Identifier(f"incoming_{table.name}")
     columns = sql.SQL(", ").join(map(sql.Identifier, table.names))
     connection.execute(
@@ -433,10 +481,8 @@ def _copy_table(
                 name, columns, columns, incoming
             )
         )
-        new = cursor.rowcount
         # The views rely on indexes, which the planner uses only once it has statistics.
         cursor.execute(sql.SQL("ANALYZE {}").format(name))
-    return new
 
 
 def _replace_nul(value: object) -> object:

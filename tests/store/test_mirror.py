@@ -1,6 +1,7 @@
 """The PostgreSQL mirror has the same rows and the same view results as SQLite."""
 
 import json
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from uuid import uuid4
@@ -12,7 +13,7 @@ from sample_annotations import add_every_annotation
 from support.cli import Capture, assert_one_line_error, run
 from support.walks.stored import StoredWalk, small_store, unpack_old_version
 
-from fieldcam.errors import ExitCode, InputError, RemoteError, RemoteUnreachableError
+from fieldcam.errors import ExitCode, FieldcamError, InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import insert
 from fieldcam.store.postgres import SCHEMA, MirrorResult, update_mirror
@@ -143,7 +144,7 @@ def test_real_and_simulated_captures_do_not_mix(walk: StoredWalk, address: str) 
 def test_a_mirror_of_a_newer_version_is_left_alone(walk: StoredWalk, address: str) -> None:
     run_mirror(walk, address)
     with psycopg.connect(address) as connection:
-        connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '999 field x'".encode())
+        connection.execute(f"UPDATE {SCHEMA}.mirror_state SET version = 999".encode())
     with pytest.raises(RemoteError, match="newer version of fieldcam"):
         run_mirror(walk, address)
 
@@ -153,7 +154,7 @@ def test_views_of_earlier_version_are_recreated(walk: StoredWalk, address: str) 
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         connection.execute("DROP VIEW current_count CASCADE")
         connection.execute("CREATE VIEW current_count AS SELECT 1 AS other")
-        connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS '10 field x'".encode())
+        connection.execute("UPDATE mirror_state SET digest = 'earlier'")
     run_mirror(walk, address)
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         assert connection.execute("SELECT capture, living FROM current_count").fetchall() == []
@@ -192,3 +193,53 @@ def test_a_mirror_made_by_version_0_1_0_is_upgraded(tmp_path: Path, address: str
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
         assert connection.execute("SELECT count(*) FROM measurements").fetchone() == (72,)
         assert connection.execute("SELECT to_regclass('reading')").fetchone() == (None,)
+
+
+def test_restored_folder_is_mirrored_completely(tmp_path: Path, address: str) -> None:
+    folder, copy = tmp_path / "laptop", tmp_path / "yesterday"
+    small_store(folder).close()
+    shutil.copytree(folder, copy)
+    for path, text in ((folder, "lost"), (copy, "new")):
+        with small_store(path) as store:
+            store.append(Note(text))
+            update_mirror(store.database, DataKind.FIELD, address)
+    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
+        assert set(connection.execute("SELECT text FROM note")) == {("lost",), ("new",)}
+
+
+def test_schema_that_was_prepared_by_an_administrator_is_used(
+    walk: StoredWalk, address: str
+) -> None:
+    with psycopg.connect(address) as connection:
+        connection.execute("CREATE ROLE crew LOGIN")
+        connection.execute(f"CREATE SCHEMA {SCHEMA} AUTHORIZATION crew".encode())
+        connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS 'Sizes from the laptops'".encode())
+    assert run_mirror(walk, address.replace("office@", "crew@")).new > 0
+    assert run_mirror(walk, address.replace("office@", "crew@")).new == 0
+
+
+@pytest.mark.parametrize("encoding", ["SQL_ASCII", "WIN1252"])
+def test_other_encoding_works_or_is_reported(walk: StoredWalk, server: str, encoding: str) -> None:
+    with psycopg.connect(f"{server}/postgres", autocommit=True) as connection:
+        options = f"ENCODING '{encoding}' LOCALE 'C' TEMPLATE template0"
+        connection.execute(f"CREATE DATABASE {encoding} {options}".encode())
+    walk.store.append(Note("\N{GREEN APPLE}"))
+    address = f"{server}/{encoding.lower()}"
+    if encoding == "WIN1252":
+        with pytest.raises(FieldcamError, match="UTF8"):
+            run_mirror(walk, address)
+    else:
+        assert [run_mirror(walk, address).new > 0 for _ in range(2)] == [True, False]
+
+
+def test_readers_keep_their_grants_when_views_change(walk: StoredWalk, address: str) -> None:
+    run_mirror(walk, address)
+    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
+        connection.execute("CREATE ROLE reader")
+        connection.execute("GRANT SELECT ON current_capture TO reader")
+        connection.execute("UPDATE mirror_state SET digest = 'earlier'")
+    run_mirror(walk, address)
+    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
+        sql = "SELECT has_table_privilege('reader', %s, 'SELECT')"
+        assert connection.execute(sql, ["current_capture"]).fetchone() == (True,)
+        assert connection.execute(sql, ["measurements"]).fetchone() == (False,)
