@@ -380,7 +380,7 @@ def test_lengths_in_board_squares_get_an_actionable_hint(tmp_path: Path, units: 
         (b"PK\x03\x04....", "is a zip archive"),
         (b"MATLAB 5.0 MAT-file", "is a MATLAB file"),
         (b"\x80\x04\x95", "is a Python pickle"),
-        (b"[LEFT_CAM_HD]\nfx=1", "a ZED camera settings file"),
+        (b"[LEFT_CAM_HD]\nfx=1", "an incomplete ZED calibration"),
         (
             b"camera_matrix: [1, 0, 0]\ndist_coeff: [0]\n",
             "a single lens, without the position of the other camera",

@@ -15,7 +15,7 @@ from fieldcam.calibration.formats.document import Array, CalibrationDocument
 from fieldcam.calibration.formats.lenses import to_strings
 from fieldcam.errors import CalibrationError
 
-ZED_SECTION = re.compile(r"^\s*\[(?:LEFT|RIGHT)_CAM_\w+\]", re.MULTILINE)
+ZED_SECTION = re.compile(r"^[ \t]*\[(?:LEFT|RIGHT)_CAM_\w+\]", re.MULTILINE)
 ZED_RESOLUTIONS = {"2K": (2208, 1242), "FHD": (1920, 1080), "HD": (1280, 720), "VGA": (672, 376)}
 """The width and height of each image, by the suffix of a ZED file's sections, largest first."""
 OPENCV_COEFFICIENTS = ("k1", "k2", "p1", "p2", "k3", "k4", "k5", "k6")
@@ -34,6 +34,10 @@ def parse_zed(path: Path, text: str) -> CalibrationDocument:
         raise CalibrationError(
             f"{path} is not a valid ZED calibration file.", "Download it again."
         ) from error
+    if not parser.has_section("STEREO"):
+        raise CalibrationError(
+            f"{path} is an incomplete ZED calibration file.", "Download it again."
+        )
     return CalibrationDocument(path, {name: dict(parser[name]) for name in parser.sections()})
 
 
