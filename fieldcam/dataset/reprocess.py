@@ -11,7 +11,6 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from sqlite_utils import Database
 
@@ -21,18 +20,17 @@ from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import store_inactive_result
 from fieldcam.session.view import WalkView, find_expectation
 from fieldcam.store.captures import fetch_result, fetch_verified_document
-from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import check_not_offloaded
-from fieldcam.store.merging import knew
 from fieldcam.store.queries.captures import (
     CaptureResults,
     get_referenced_results,
     iter_result_annotations,
     list_results,
 )
+from fieldcam.store.queries.teamwork import find_current_copies, iter_late_changes
 from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection, Undo
-from fieldcam.store.rows.base import Row, from_columns, to_columns
+from fieldcam.store.rows.base import EntryReason, Row, from_columns, to_columns
 from fieldcam.store.rows.fruit import ManualMatch
 from fieldcam.store.rows.registry import RESULT_COLUMNS
 from fieldcam.store.store import Store
@@ -46,8 +44,6 @@ STALL_TIMEOUT_S = 600.0
 """A pool that returns no result for this long is considered dead."""
 MIN_IOU = 0.3
 """The mask overlap at which an annotation is transferred."""
-ACTIVATION_REASON = "another result was activated for this photo"
-LATE_REASON = "transferred to the result that had replaced this one"
 
 
 @dataclass(frozen=True, slots=True)
@@ -291,7 +287,9 @@ def _activate(store: Store, captures: Sequence[CaptureResults]) -> Activation:
     moves = {p.result: made for made, p in changed.items() if p.result is not None}
     transferred = transfer_annotations(store.database, moves)
     chosen = {p.id: made for made, p in changed.items()}
-    store.append(*_iter_undo_rows(store.database, chosen), *transferred.rows, why=ACTIVATION_REASON)
+    store.append(
+        *_iter_undo_rows(store.database, chosen), *transferred.rows, why=EntryReason.ACTIVATED
+    )
     for made, capture in changed.items():
         if capture.result is None and capture.visit is not None:
             # A capture's first result may show a new tag.
@@ -330,62 +328,20 @@ def transfer_late_annotations(store: Store) -> tuple[int, int]:
 def _transfer_late(store: Store) -> tuple[int, int]:
     database, transferred, unmatched = store.database, 0, 0
     for kind, columns in RESULT_COLUMNS.items():
-        for late in _iter_late_changes(database, kind, columns):
+        for late in iter_late_changes(database, kind, columns):
             moves = {late[column]: late[f"current_{column}"] for column in columns}
             moves = {old: new for old, new in moves.items() if old != new}
             moved = _AnnotationMapper(database, moves).transfer(from_columns(kind, late))
             if moved is None:
                 unmatched += late["is_active"]
                 continue
-            sql = f"SELECT * FROM current_{kind.table} WHERE {columns[0]} = ?"
-            rows = fetch_rows(database, sql, getattr(moved, columns[0]))
-            copies = [row["id"] for row in rows if from_columns(kind, row) == moved]
+            copies = find_current_copies(database, moved, columns[0])
             # A note records that the change was handled, even if nothing had to be written.
-            written: list[Row] = [Note(LATE_REASON, late["change"])]
+            written: list[Row] = [Note(EntryReason.TRANSFERRED, late["change"])]
             if late["is_active"] and not copies:
                 written.append(moved)
             elif not late["is_active"] and copies:
                 written.append(Undo(copies[-1]))
-            store.append(*written, why=LATE_REASON)
+            store.append(*written, why=EntryReason.TRANSFERRED)
             transferred += len(written) - 1
     return transferred, unmatched
-
-
-def _iter_late_changes(
-    database: Database, kind: type[Row], columns: Sequence[str]
-) -> Iterator[dict[str, Any]]:
-    """Yield the annotations on replaced results whose last change the activation did not know.
-
-    `change` is the ID of the annotation or of its latest undo, and `current_<column>` the result
-    that replaced the one in a column.
-    """
-    current = ", ".join(
-        f"(SELECT capture.result FROM result JOIN current_capture AS capture"
-        f" ON capture.id = result.capture WHERE result.id = own.{name}) AS current_{name}"
-        for name in columns
-    )
-    sql = (
-        "SELECT own.*, entry.device, entry.seq,"
-        " EXISTS (SELECT 1 FROM active_entry WHERE id = own.id) AS is_active"
-        f" FROM (SELECT own.*, {current}, coalesce((SELECT undo.id FROM undo JOIN entry USING (id)"
-        " WHERE undo.target = own.id ORDER BY logical_time DESC), own.id) AS change"
-        f" FROM {kind.table} AS own) AS own JOIN entry ON entry.id = own.change"
-        f" WHERE ({' OR '.join(f'{name} <> current_{name}' for name in columns)})"
-        " AND NOT EXISTS (SELECT 1 FROM note WHERE subject = own.change AND text = ?)"
-        " ORDER BY entry.logical_time"
-    )
-    activation = (
-        "SELECT entry.* FROM result JOIN undo ON undo.target = result.id"
-        " JOIN entry ON entry.id = undo.id WHERE entry.reason = ?2"
-        " AND result.capture = (SELECT capture FROM result WHERE id = ?1)"
-        " UNION ALL SELECT * FROM entry WHERE id = ?1 ORDER BY logical_time DESC LIMIT 1"
-    )
-    for row in fetch_rows(database, sql, LATE_REASON):
-        results = [
-            row[f"current_{name}"] for name in columns if row[f"current_{name}"] != row[name]
-        ]
-        if all(results) and not all(
-            knew(fetch_rows(database, activation, each, ACTIVATION_REASON)[0], row)
-            for each in results
-        ):
-            yield row

@@ -9,9 +9,13 @@ from itertools import combinations
 from sqlite_utils import Database
 
 from fieldcam.errors import InputError
-from fieldcam.store.connection import fetch_rows
 from fieldcam.store.merging import Conflict, find_conflicts
 from fieldcam.store.queries.blocks import get_block_members, list_blocks, list_stored_blocks
+from fieldcam.store.queries.teamwork import (
+    find_last_block_change,
+    get_split_blocks,
+    list_answers_of_mark,
+)
 from fieldcam.store.rows.annotations import Undo
 from fieldcam.store.rows.orchard import BlockMerge, BlockName
 from fieldcam.store.store import Store
@@ -58,16 +62,14 @@ def split_block(store: Store, block: BlockSummary) -> tuple[EntryId, ...]:
 
 def undo_block_change(store: Store) -> str:
     """Undo the latest rename, merge or split on any device, and return what it was."""
-    sql = "SELECT id FROM active_entry WHERE kind IN (?, ?) ORDER BY logical_time DESC LIMIT 1"
-    if not (found := fetch_rows(store.database, sql, BlockName.table, BlockMerge.table)):
+    if (change := find_last_block_change(store.database)) is None:
         raise InputError("No block has been renamed, merged or split.")
-    return revoke_command(store, found[0]["id"])
+    return revoke_command(store, change)
 
 
 def find_likely_duplicates(database: Database) -> Iterator[tuple[BlockSummary, BlockSummary]]:
     """Yield the pairs of blocks that differ only in case, punctuation or missing details."""
-    sql = "SELECT block FROM current_block_merge WHERE target IS NULL"
-    split = {row["block"] for row in fetch_rows(database, sql)}
+    split = get_split_blocks(database)
     shown = {block.id: block for block in list_blocks(database)}
 
     def simplify(block: BlockSummary) -> Iterator[str]:
@@ -102,11 +104,5 @@ def resolve_conflict(store: Store, prefix: str) -> Conflict:
 
 def _revoke_sides(store: Store, losers: list[EntryId]) -> None:
     """Revoke rows, with the answers that name the fruitlets which they count."""
-    sql = (
-        "SELECT answer.id FROM current_missing_fruitlet AS answer JOIN entry USING (id)"
-        " JOIN entry AS mark USING (device, boot, boot_ns) WHERE mark.id = ? AND mark.kind = ?"
-    )
-    answers = [
-        row["id"] for key in losers for row in fetch_rows(store.database, sql, key, "fruitlet_mark")
-    ]
+    answers = [each for key in losers for each in list_answers_of_mark(store.database, key)]
     store.append(*map(Undo, (*losers, *answers)), why="a conflict was resolved")

@@ -10,10 +10,10 @@ from sqlite_utils import Database
 from fieldcam._util.limits import LOG, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, InputError
-from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DataFolder, read_offloaded_images
 from fieldcam.store.ingest import Trust
 from fieldcam.store.log_rows import is_valid_row
+from fieldcam.store.queries.devices import get_needed_rows
 from fieldcam.store.recovery.integrity import (
     FileFault,
     FileProblem,
@@ -81,10 +81,7 @@ def back_up(folder: DataFolder, database: Database, target: Path) -> Iterator[tu
             f"{format_count(len(left), 'file')} could not be copied.",
             "Run `fieldcam verify` to list the missing or changed files.",
         )
-    # A corrupted result that was revoked is not needed.
-    sql = "SELECT id FROM entry WHERE kind <> 'result' UNION SELECT id FROM active_entry"
-    wanted = {row["id"] for row in fetch_rows(database, sql)}
-    if lost := wanted - _read_logs(transport).rows:
+    if lost := get_needed_rows(database) - _read_logs(transport).rows:
         raise CorruptDatabaseError(
             f"{format_count(len(lost), 'record')} could not be restored from {target}.",
             "Run `fieldcam verify` to check this data folder.",

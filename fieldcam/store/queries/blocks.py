@@ -56,7 +56,8 @@ def list_stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
         " (SELECT count(*) FROM current_cluster WHERE block = block.id) AS clusters,"
         " (SELECT count(DISTINCT day) FROM current_visit WHERE block = block.id) AS visits"
         " FROM current_block AS block JOIN active_entry USING (id)"
-        " WHERE id IN (SELECT canonical FROM block_group) ORDER BY block.name",
+        " WHERE id IN (SELECT canonical FROM block_group)"
+        " ORDER BY block.name, logical_time",
     )
     return tuple(
         replace(

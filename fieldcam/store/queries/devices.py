@@ -131,3 +131,9 @@ def list_stored_objects(database: Database) -> tuple[StoredObject, ...]:
         " UNION ALL SELECT file, bytes, device, seq FROM object_file JOIN entry USING (id)"
     )
     return fetch_as(database, StoredObject, sql)
+
+
+def get_needed_rows(database: Database) -> frozenset[EntryId]:
+    """Return the rows that a backup must hold: all but revoked results, which may be corrupted."""
+    sql = "SELECT id FROM entry WHERE kind <> 'result' UNION SELECT id FROM active_entry"
+    return frozenset(row["id"] for row in fetch_rows(database, sql))

@@ -197,6 +197,8 @@ class EntryReason(StrEnum):
     """Recovery recreated the row from the sidecar file of its images."""
     ADOPTED = "adopted"
     """Recovery found files that had no row."""
+    ACTIVATED = "another result was activated for this photo"
+    TRANSFERRED = "transferred to the result that had replaced this one"
     COMPARISON = "comparison"
     """The capture was analyzed again, only to compare the results."""
 
