@@ -15,8 +15,8 @@ ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
 UI_PACKAGES = ("tui", "session", "camera", "store", "sync")
 """The packages that the UI process loads."""
-LOADED_LATER = ("tui.widgets.pixel_view",)
-"""Modules of those packages that are imported only on demand."""
+LOADED_LATER = ("tui.widgets.pixel_view", "camera.uvc.stream")
+"""Modules of those packages that are imported only on demand, or only by a subprocess."""
 HEAVY = {
     "cv2",
     "onnxruntime",

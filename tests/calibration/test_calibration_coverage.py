@@ -101,7 +101,7 @@ def test_following_the_guide_completes_coverage() -> None:
         if guide.done:
             break
         tilt = next((t for word, t in tilts.items() if word in wish), Tilt.FLAT)
-        range_mm = 350.0 if "closer (" in wish else 560.0
+        range_mm = 350.0 if "closer" in wish else 560.0
         x_px, y_px = rng.uniform(500, 1150), rng.uniform(250, 830)
         disparity_px = LENS.fx * 60.0 / range_mm
         if "of the left image" in wish or "of the right image" in wish:

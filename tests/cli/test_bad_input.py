@@ -274,7 +274,6 @@ SPOILED: dict[str, Callable[[Path], object]] = {
     "empty": lambda path: path.write_bytes(b""),
     "truncated": truncate,
     "text": lambda path: path.write_text("not an image"),
-    "16 bits": lambda path: cv2.imwrite(str(path), np.zeros((48, 64), np.uint16)),
     "folder": make_folder,
 }
 

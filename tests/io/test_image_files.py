@@ -88,7 +88,7 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
     ("content", "words"),
     [
         (b"", "is empty"),
-        (b"hello, world", "is not a PNG, JPEG, PGM or PPM image"),
+        (b"hello, world", "is not a PNG, JPEG, TIFF, PGM or PPM image"),
         (b"P5", "is corrupted"),
         (b"P2\n2 2\n255\n1 2 3 4\n", "is not a PNG"),
         (b"P5\n4 4\n15\n" + bytes(16), "maximum gray level of 15"),
@@ -104,8 +104,6 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
         (JPEG[:3], "is truncated"),
         (b"\xff\xd8\xff\xd9", "is corrupted"),
         (PPM[:-1], "is truncated"),
-        (encode(".png", np.full((4, 4), 999, np.uint16)), "16 bits"),
-        (encode(".png", np.full((4, 4, 3), 999, np.uint16)), "16 bits"),
         (encode(".pgm", np.full((4, 4), 999, np.uint16)), "16 bits"),
     ],
 )

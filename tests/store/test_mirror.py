@@ -22,7 +22,7 @@ from fieldcam.store.schema import build_views
 from fieldcam.types import DataKind
 
 SECRET = "hunter2"
-KEYS = ("id", "result", "capture", "fruitlet", "tag_id", "capture_id", "visit_id")
+KEYS = ("id", "result", "capture", "fruitlet", "detection", "tag_id", "capture_id", "visit_id")
 """The columns that identify a row of a view."""
 
 

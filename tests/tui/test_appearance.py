@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
-from types import ModuleType, SimpleNamespace
+from types import ModuleType
 
 import cv2
 import numpy as np
@@ -13,7 +13,6 @@ from support.factories.states import AIM, shown_with, verdict
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.live import make_walk_result
 from support.walks.stored import StoredWalk, small_store
-from textual.widget import Widget
 
 from fieldcam.session.view import WalkView
 from fieldcam.tui import appearance
@@ -25,7 +24,7 @@ from fieldcam.tui.appearance import (
     detect_image_style,
 )
 from fieldcam.tui.widgets.capture_view import HALF_BLOCK, CaptureView
-from fieldcam.types import ImageU8, PixelFormat, Status
+from fieldcam.types import PixelFormat, Status
 from fieldcam.types.state import WalkState
 
 WIDE = (160, 45)
@@ -216,31 +215,20 @@ def test_imported_capture_is_displayed(tmp_path: Path, suffix: str) -> None:
     drive(SMALL, script)
 
 
-class FakeImageWidget(Widget):
-    """A stand-in for the library's image widget."""
-
-    image: ImageU8 | None = None
-
-
-def test_pixel_graphics_are_delegated_to_library(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    library, pillow = ModuleType("textual_image.widget"), ModuleType("PIL")
-    vars(library).update(SixelImage=FakeImageWidget, TGPImage=FakeImageWidget)
-    vars(pillow).update(Image=SimpleNamespace(fromarray=lambda array: array, Image=object))
-    for module in (ModuleType("textual_image"), library, pillow):
-        monkeypatch.setitem(sys.modules, module.__name__, module)
-    monkeypatch.delitem(sys.modules, "fieldcam.tui.widgets.pixel_view", raising=False)
-
+@pytest.mark.parametrize("style", [ImageStyle.SIXEL, ImageStyle.KITTY])
+def test_pixel_graphics_show_only_the_current_photo(tmp_path: Path, style: ImageStyle) -> None:
     async def script(driven: AppDriver) -> None:
+        def has_image() -> bool:
+            view = driven.app.screen.query_one(CaptureView)
+            if style is ImageStyle.KITTY:
+                return getattr(view.query_one(".photo"), "image", None) is not None
+            return "\x1bP" in view.render_lines(view.size.region)[-1].text
+
         await driven.tell(verdict(tmp_path, Status.ACCEPT))
-        image = driven.app.screen.query_one(FakeImageWidget).image
-        cells = driven.app.screen.query_one(CaptureView).size
-        assert image is not None and image.any()
-        assert image.shape == (cells.height * 16, cells.width * 8, 3)
+        assert has_image()
         await driven.tell(AIM)
-        assert driven.app.screen.query_one(FakeImageWidget).image is None
+        assert not has_image()
         await driven.tell(spoiled(verdict(tmp_path, Status.ACCEPT), Path.unlink))
         assert "missing." in driven.text
 
-    drive(SMALL, script, Appearance(ImageStyle.SIXEL))
+    drive(SMALL, script, Appearance(style))
