@@ -465,7 +465,7 @@ class Supervisor:
         """Handle a preview ahead of queued pairs, because it is fast and needed for aiming."""
         try:
             reply = process.ask(preview.request, deadline_s)
-            if not isinstance(reply, tuple | FieldcamError):
+            if not isinstance(reply, PreviewTags | FieldcamError):
                 raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
         except AnalysisError as error:
             preview.settle(error)
