@@ -1,6 +1,6 @@
 """Measure the sizing error of each supported camera geometry on the same rendered clusters.
 
-This prints the table of docs/how-to/choose-a-camera.md. It takes about 15 minutes.
+This prints the table of docs/how-to/choose-a-camera.md. It takes about five minutes.
 """
 
 import argparse
