@@ -33,6 +33,7 @@ nav:
   - tutorial.md
   - field-card.md
   - How-to guides:
+      - how-to/choose-a-camera.md
       - how-to/connect-a-camera.md
       - how-to/calibrate.md
       - how-to/set-up-a-block.md
