@@ -222,6 +222,7 @@ def register_backup(commands: Subparsers[Parser]) -> None:
 def _run_backup(arguments: argparse.Namespace) -> None:
     """Run `fieldcam backup`: copy the data folder's records and images to a folder."""
     from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.journal import get_last_seqs
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
     from fieldcam.sync.backup import back_up, find_missing_from_backup
@@ -236,7 +237,8 @@ def _run_backup(arguments: argparse.Namespace) -> None:
     with open_store(data) as store:
         files = show_updates(back_up(store.folder, store.database, Path(target)), "file")
         gone = find_missing_from_backup(store.folder, store.database, Path(target))
-    narrate(f"A restore will ask for the fingerprint {format_fingerprint(store.identity.device)}.")
+        fingerprints = ", ".join(map(format_fingerprint, get_last_seqs(store.database)))
+    narrate(f"Note these fingerprints, which a restore will ask about: {fingerprints}.")
     what = "all records and the local photos" if gone else "all photos and records"
     emit(f"{target} holds {what}: {format_count(files, 'file')}, all verified.")
     if is_on_same_disk(data, target):

@@ -125,7 +125,8 @@ def _format_conflicts(database: Database, conflicts: tuple[Conflict, ...]) -> It
     for conflict in conflicts:
         yield f"Conflict{blocks.get(conflict.block or '', '')} about {conflict.subject}:"
         for claim in conflict.claims:
-            yield f"  {claim.id[:8]}  {names.get(claim.device, claim.device[:8])}: {claim.value}"
+            device = f"{names.get(claim.device, 'device')} ({claim.device[:8]})"
+            yield f"  {claim.id[:8]}  {device}: {claim.value}"
     if conflicts:
         yield "Run `fieldcam office resolve ID` with the ID of the side that is right."
 

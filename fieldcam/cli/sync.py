@@ -206,7 +206,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
 def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[EntryId], bool]:
     """Return a test whether a device is trusted, which asks once about each new one."""
     from fieldcam.store.journal import get_last_seqs
-    from fieldcam.store.queries.devices import get_device_names
+    from fieldcam.store.queries.devices import get_admitted_devices
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.sync.state import load_all_states, read_trusted_offices
 
@@ -215,7 +215,7 @@ def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[Ent
     pushed = (path.split("/")[1] for state in load_all_states(data) for path in state.sent)
     known = {*map(format_fingerprint, (*get_last_seqs(store.database), *pushed))}
     known |= confirmed | read_trusted_offices(data)
-    known |= set(map(format_fingerprint, get_device_names(store.database)))
+    known |= set(map(format_fingerprint, get_admitted_devices(store.database)))
 
     @cache
     def is_trusted(device: EntryId) -> bool:
@@ -230,7 +230,10 @@ def reconcile(store: Store) -> Iterator[str]:
     """Transfer late corrections after rows have arrived, and yield what needs attention."""
     from fieldcam.cli.blocks import format_likely_duplicates
     from fieldcam.dataset.reprocess import transfer_late_annotations
+    from fieldcam.store.queries.devices import count_missing_rows
 
+    if missing := count_missing_rows(store.database):
+        yield f"Warning: {format_count(missing, 'record')} missing. Sync the laptops again."
     transferred, unmatched = transfer_late_annotations(store)
     if transferred:
         yield f"Transferred {format_count(transferred, 'correction')} to reprocessed results."

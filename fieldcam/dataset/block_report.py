@@ -17,12 +17,13 @@ from fieldcam.dataset.forecast import (
 )
 from fieldcam.errors import InputError
 from fieldcam.growth.tracks import Association, SizeRule
-from fieldcam.growth.warnings import CorruptRecords, CorruptResults
+from fieldcam.growth.warnings import CorruptRecords, CorruptResults, MissingRecords
 from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.captures import list_accuracy_checks
+from fieldcam.store.queries.devices import count_missing_rows
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
 from fieldcam.types import DataKind, EntryId
 
@@ -87,6 +88,8 @@ def forecast_stored_block(
         report = replace(report, warnings=(warning, *report.warnings))
     if records := store.count_corrupt_rows():
         report = replace(report, warnings=(CorruptRecords(records), *report.warnings))
+    if records := count_missing_rows(database):
+        report = replace(report, warnings=(MissingRecords(records), *report.warnings))
     thumbnails = None
     if with_thumbnails:
         from fieldcam.dataset.images import render_thumbnails

@@ -204,6 +204,14 @@ class CorruptRecords:
 
 
 @dataclass(frozen=True, slots=True)
+class MissingRecords:
+    """Some of a device's records are absent, although later ones are present."""
+
+    code: ClassVar[str] = "missing_records"
+    records: int
+
+
+@dataclass(frozen=True, slots=True)
 class Conflicts:
     """Two crews entered contradictory values, of which the forecast uses one."""
 
@@ -213,6 +221,7 @@ class Conflicts:
 
 CaptureWarning = (
     CorruptRecords
+    | MissingRecords
     | Conflicts
     | UnanalyzedCaptures
     | UndecidedCaptures

@@ -67,6 +67,7 @@ _SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
         "Use the same instrument on both visits.",
     ),
     warnings.CorruptRecords: ("Some records are corrupted.", "Run `fieldcam verify`."),
+    warnings.MissingRecords: ("Some records are missing.", "Sync the laptops again."),
     warnings.Conflicts: ("Two crews disagree.", "Run `fieldcam office status`."),
     warnings.CorruptResults: ("Some results are corrupted.", "Run `fieldcam recover`."),
     warnings.OddReference: (
@@ -286,6 +287,11 @@ def _format_capture_warning(warning: warnings.CaptureWarning) -> str:
             return (
                 f"{format_count(records, 'record')} in the database changed after being written,"
                 " so this forecast may be wrong. Run `fieldcam verify`."
+            )
+        case warnings.MissingRecords(records):
+            return (
+                f"This data folder lacks {format_count(records, 'record')}, so this forecast may be"
+                " wrong. Sync the laptops again, and then ingest or pull."
             )
         case warnings.Conflicts(subjects):
             return (

@@ -1,5 +1,6 @@
 """The format and validation of rows that are synced between machines."""
 
+from collections.abc import Mapping
 from dataclasses import fields, replace
 from datetime import date, datetime
 from functools import cache
@@ -15,7 +16,7 @@ from fieldcam.store.rows.base import Row, from_columns
 from fieldcam.store.rows.fruit import FIRST_MANUAL_ID, ManualFruitlet
 from fieldcam.store.rows.orchard import Block, BlockDetails, BlockName, DeviceName, Operator, Route
 from fieldcam.store.rows.registry import KIND_BY_TABLE
-from fieldcam.store.rows.walk import Capture, ResultRow
+from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, Capture, ResultRow, compute_checksum
 from fieldcam.types import EntryId, PixelFormat
 from fieldcam.types.serialization import parse_fruitlet, parse_result
 
@@ -108,7 +109,7 @@ def is_valid_row(device: EntryId, row: LogRow) -> bool:
         parsed = _parse_row(row)
         _check_values(row, parsed)
         if isinstance(parsed, ResultRow):
-            _check_result(parsed, row.row["sha256"])
+            _check_result(parsed, row.row)
         if isinstance(parsed, ManualFruitlet):
             _check_manual_fruitlet(parsed)
     except (
@@ -183,10 +184,14 @@ def _is_typable(values: dict[str, Any]) -> bool:
     return is_valid_name(values.get("name", "-")) and all(map(str.isprintable, texts))
 
 
-def _check_result(parsed: ResultRow, sha256: Value) -> None:
+def _check_result(parsed: ResultRow, columns: Mapping[str, Value]) -> None:
     """Validate a result row. Rows from earlier versions have no checksum."""
-    if sha256 not in (None, parsed.sha256):
-        raise ValueError(sha256)
+    # The signature covers only this checksum, so it must match the very text that is stored.
+    if columns["sha256"] not in (
+        None,
+        compute_checksum(columns[name] for name in CHECKSUM_COLUMNS),
+    ):
+        raise ValueError(columns["sha256"])
     parse_result(parsed.document)
     msgspec.convert(parsed.sizes, tuple[_Size, ...])
 

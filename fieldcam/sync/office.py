@@ -25,6 +25,7 @@ from fieldcam.store.ingest import Trust
 from fieldcam.store.journal import get_last_seqs
 from fieldcam.store.queries.devices import (
     DeviceRows,
+    get_admitted_devices,
     get_device_names,
     get_ingested_logs,
     get_own_devices,
@@ -110,7 +111,7 @@ def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> P
     also ingests the logs of version 0.1.0 that are there now.
     """
     # A laptop that is also the office admits itself.
-    admitted = get_own_devices(store.database).union(get_device_names(store.database))
+    admitted = get_admitted_devices(store.database)
     result = pull_remote(store, inbox, Trust(admitted.__contains__, accept_unsigned))
     data, key = store.folder.path, store.identity.key
     earlier = (each.written_at for each in read_office_receipts(data).values() if each.written_at)
@@ -171,7 +172,8 @@ def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, 
         for device in get_last_seqs(database).keys() - get_own_devices(database)
         if not has_key(device)
     }
-    names |= get_device_names(database)
+    admitted = get_admitted_devices(database)
+    names |= {key: name for key, name in get_device_names(database).items() if key in admitted}
     # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in receipts.values() for path in receipt.refused)
     numbers = SeqRanges.from_logs({*get_ingested_logs(database), *refused})

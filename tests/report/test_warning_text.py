@@ -63,6 +63,7 @@ EXAMPLES: list[tuple[warnings.ForecastWarning, str]] = [
     (warnings.SuspectedTypo(TYPO, "gala.csv, line 3"), "gala.csv, line 3: 2.8 mm looks like"),
     (warnings.MixedInstruments(3), "3 clusters"),
     (warnings.CorruptRecords(2), "2 records"),
+    (warnings.MissingRecords(2), "2 records"),
     (warnings.Conflicts(("a setting",)), "about a setting."),
     (warnings.SuspectTree("4"), "of tree 4 grew"),
     (warnings.OddTrunk(1280, 140), "128.0 cm, but the median is 14.0 cm"),

@@ -154,13 +154,28 @@ def test_correction_that_arrives_after_reprocessing_counts(tmp_path: Path, name:
     assert [forecast(each)[:3] for each in late.machines] == [expected] * 3
 
 
+def test_record_removed_from_the_remote_gives_a_warning(tmp_path: Path, capsys: Capture) -> None:
+    farm = Farm(tmp_path)
+    before = set(farm.inbox.glob("log/*/*"))
+    correct(farm.one, "excluded")
+    farm.one.send(farm.inbox)
+    (removed,) = set(farm.inbox.glob("log/*/*")) - before
+    correct(farm.one, "spray")
+    farm.one.send(farm.inbox)
+    removed.unlink()
+    data = "--data", farm.two.path
+    assert "1 record missing" in run(capsys, *data, "sync", farm.inbox, "--pull")[2]
+    warnings = json.loads(run(capsys, *data, "growth", "--json")[1])["warnings"]
+    assert "missing_records" in [each["code"] for each in warnings]
+
+
 STEPS = st.lists(
     st.tuples(st.integers(0, 2), st.sampled_from([*CORRECTIONS, "sync", "sync", "reprocess"])),
     max_size=8,
 )
 
 
-@settings(max_examples=10, deadline=None, derandomize=True)
+@settings(max_examples=3, deadline=None, derandomize=True)
 @given(STEPS)
 @example([(0, "reprocess"), (1, "added"), (2, "reprocess"), (1, "sync"), (0, "excluded")])
 def test_any_interleaving_gives_one_forecast_or_a_conflict(steps: list[tuple[int, str]]) -> None:

@@ -193,6 +193,32 @@ def test_forged_row_is_reported_and_not_stored(
     assert laptop.get_sync_status().confirmed == 0
 
 
+def test_result_cannot_be_altered_with_a_repeated_json_key(inbox: Path, tmp_path: Path) -> None:
+    """Python reads the last value of a repeated key, but SQLite reads the first."""
+    laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
+    laptop.send(inbox)
+    office.admit(laptop)
+
+    def repeat_key(lines: Lines) -> None:
+        row = next(line["row"] for line in lines if line.get("kind") == "result")
+        row["sizes"] = row["sizes"].replace('"diameter_mm":', '"diameter_mm":20,"diameter_mm":')
+
+    harm_log(inbox, repeat_key)
+    assert office.ingest(inbox).partial
+    assert not any("sizes" in row for row in content(office.path).values())
+
+
+def test_laptop_cannot_admit_another_at_the_office(inbox: Path, tmp_path: Path) -> None:
+    laptop, office = Office(tmp_path / "laptop"), Office(tmp_path / "office")
+    stranger = Laptop(tmp_path / "stranger")
+    office.admit(laptop)
+    laptop.admit(stranger)
+    for each in (laptop, stranger):
+        each.send(inbox)
+    for _ in range(2):
+        assert {log.device for log in office.ingest(inbox).refused} == {stranger.device}
+
+
 def test_admitted_laptop_cannot_sign_for_another(inbox: Path, tmp_path: Path) -> None:
     laptop, office = Laptop(tmp_path / "laptop"), Office(tmp_path / "office")
     other = Laptop(tmp_path / "other")

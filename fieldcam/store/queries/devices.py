@@ -65,6 +65,21 @@ def get_device_names(database: Database) -> dict[EntryId, str]:
     return {row["device"]: row["name"] for row in found}
 
 
+def get_admitted_devices(database: Database) -> frozenset[EntryId]:
+    """Return this folder's own devices and those that it has named. Others' names do not count."""
+    sql = (
+        "SELECT named.device FROM device_name AS named JOIN active_entry AS entry USING (id)"
+        " WHERE entry.device IN (SELECT device FROM local_device)"
+    )
+    return get_own_devices(database).union(row["device"] for row in fetch_rows(database, sql))
+
+
+def count_missing_rows(database: Database) -> int:
+    """Return the number of rows that are absent although later rows of their device are here."""
+    sql = "SELECT max(seq) - count(*) AS missing FROM entry GROUP BY device"
+    return sum(row["missing"] for row in fetch_rows(database, sql))
+
+
 def summarize_device(database: Database, device: EntryId) -> DeviceRows:
     """Return a device's number of captures and the time of its latest row."""
     sql = (
