@@ -69,7 +69,7 @@ def test_usb_2_port_gives_warning(capsys: Capture, stereo_cameras: EmulatedRig) 
 def test_no_camera_is_an_empty_list(capsys: Capture, usb_bus: UsbBus) -> None:
     assert list_cameras_json(capsys) == []
     code, out, err = run(capsys, "list")
-    assert (code, out.strip()) == (ExitCode.OK, "No USB3 Vision camera is attached.")
+    assert (code, out.strip()) == (ExitCode.OK, "No stereo camera is attached.")
     assert "camera probe" in err
 
 

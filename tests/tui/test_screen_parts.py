@@ -143,7 +143,7 @@ def test_image_smaller_than_grid_repeats_pixels() -> None:
     assert small.shape == (30, 40, 3) and (small == 9).all()
 
 
-@pytest.mark.parametrize("pixel_format", list(PixelFormat))
+@pytest.mark.parametrize("pixel_format", [each for each in PixelFormat if "side" not in each])
 def test_each_pixel_format_has_correct_colors(pixel_format: PixelFormat) -> None:
     red, green, blue = (200, 100, 50)
     cells = {

@@ -129,7 +129,7 @@ def test_demo_opens_app_in_terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     )
     command = ["--data", str(tmp_path), "demo", "--clusters", "3", "--days", "0,3"]
     assert main(command) == ExitCode.OK
-    assert asked == [(tmp_path, 1, 3, (0, 3))]
+    assert asked == [(tmp_path, 1, 3, (0, 3), "flash-rig")]
 
 
 def test_banner_explains_rendering_delay() -> None:

@@ -230,7 +230,7 @@ def test_untagged_mode_targets_the_central_cluster() -> None:
     ("fruits", "code"),
     [
         ([], ReasonCode.NO_FRUITLETS),
-        ([Fruit((0.0, 0.0, 290.0), 9.0), Fruit((12.0, 4.0, 291.0), 9.0)], ReasonCode.TOO_NEAR),
+        ([Fruit((0.0, 0.0, 270.0), 9.0), Fruit((12.0, 4.0, 271.0), 9.0)], ReasonCode.TOO_NEAR),
     ],
 )
 def test_untagged_cluster_must_be_present_and_in_range(

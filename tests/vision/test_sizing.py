@@ -131,7 +131,7 @@ def a_leaf() -> SyntheticScene:
 
 
 def giant() -> SyntheticScene:
-    return draw([Fruit((0.0, 0.0, 440.0), 60.0)])
+    return draw([Fruit((0.0, 0.0, 440.0), 130.0)])
 
 
 @pytest.mark.parametrize(

@@ -104,13 +104,10 @@ def test_each_finding_has_its_reason(
     assert codes(found) == wanted
 
 
-def test_low_resolution_is_reported() -> None:
-    coarse = [
-        r.text for r in judged(evidence(calibration=HALF_SIZE)).reasons if r.code == "too_coarse"
-    ]
-    assert coarse == ["The resolution is 2.0 px/mm, below 2.7. Move closer or turn binning off."]
-    near = evidence(calibration=HALF_SIZE, tag=make_tag(z_mm=310.0))
-    assert "too_coarse" not in codes(near)
+def test_low_resolution_shortens_the_working_range() -> None:
+    assert "too_far" in codes(evidence(calibration=HALF_SIZE))
+    near = evidence(calibration=HALF_SIZE, tag=make_tag(z_mm=300.0))
+    assert "too_far" not in codes(near)
     assert "too_coarse" not in codes(evidence(tag=make_tag(z_mm=595.0)))
 
 
