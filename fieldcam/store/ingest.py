@@ -9,6 +9,7 @@ import json
 import sqlite3
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from enum import Enum, auto
 from uuid import UUID, uuid5
@@ -76,20 +77,27 @@ class Trust:
     accepts_unsigned: bool = False
     """Whether to accept the rows of version 0.1.0, which anyone could have written."""
 
-    def check(self, device: EntryId, row: LogRow) -> RowOutcome | None:
-        """Return why a row of a device's log is not accepted, or None if it is."""
+    def check(self, device: EntryId, row: LogRow, signer: EntryId | None) -> RowOutcome | None:
+        """Return why a row of a device's log is not accepted, or None if it is.
+
+        `signer` is the result of `find_row_signer`.
+        """
         # Recovery replaces a lost device row, which says nothing about the orchard.
         needs_own_key = has_key(device) and row.kind != "device"
         if row.signature is None:
             unsigned = None if self.accepts_unsigned else RowOutcome.UNSIGNED
             return RowOutcome.FORGED if has_key(device) else unsigned
-        checksum = compute_row_checksum(row.to_entry(device), row.row)
-        signer = find_signer(checksum.encode(), row.signature)
         if signer is None or (needs_own_key and signer != device):
             return RowOutcome.FORGED
         if self.admits(signer):
             return None
         return RowOutcome.FORGED if has_key(device) and signer != device else RowOutcome.UNTRUSTED
+
+
+def find_row_signer(device: EntryId, row: LogRow) -> EntryId | None:
+    """Return the device that signed a row of a device's log, or None without a valid signature."""
+    checksum = compute_row_checksum(row.to_entry(device), row.row)
+    return find_signer(checksum.encode(), row.signature or "")
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,12 +129,18 @@ def ingest_rows(database: Database, key: SigningKey, log: RowBatch, trust: Trust
     """
     found: Counter[RowOutcome] = Counter()
     invalid = []
+    # Verification takes a third of the time and releases the GIL, so both cores can do it.
+    with ThreadPoolExecutor(2) as threads:
+        halves = log.rows[: len(log.rows) // 2], log.rows[len(log.rows) // 2 :]
+        first, second = threads.map(
+            lambda rows: [find_row_signer(log.device, row) for row in rows], halves
+        )
     with write_transaction(database):
         parents = _read_referenced_tables(database, {row.kind for row in log.rows})
         named = [frozenset(_iter_references(log.device, row, parents)) for row in log.rows]
         existing = _find_existing(database, frozenset().union(*named))
-        for row, references in zip(log.rows, named, strict=True):
-            if (outcome := trust.check(log.device, row)) is None:
+        for row, references, signer in zip(log.rows, named, first + second, strict=True):
+            if (outcome := trust.check(log.device, row, signer)) is None:
                 outcome = _ingest_row(
                     database, key, log.device, row, is_resolved=references <= existing
                 )

@@ -11,7 +11,7 @@ from fieldcam._util.limits import LOG, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, InputError
 from fieldcam.store.folder import DataFolder, read_offloaded_images
-from fieldcam.store.ingest import Trust
+from fieldcam.store.ingest import Trust, find_row_signer
 from fieldcam.store.log_rows import is_valid_row
 from fieldcam.store.queries.devices import get_needed_rows
 from fieldcam.store.recovery.integrity import (
@@ -131,7 +131,8 @@ def _read_logs(transport: FolderTransport) -> _LogContents:
         valid = [
             row
             for row in rows
-            if not trust.check(name.device, row) and is_valid_row(name.device, row)
+            if not trust.check(name.device, row, find_row_signer(name.device, row))
+            and is_valid_row(name.device, row)
         ]
         found.rows.update(row.id for row in valid)
         found.objects.update(each for row in valid for each in row.objects)

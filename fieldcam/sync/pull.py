@@ -8,6 +8,7 @@ as missing.
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from shutil import rmtree
 from tempfile import TemporaryDirectory
@@ -148,18 +149,14 @@ def find_missing_objects(database: Database, data: Path) -> tuple[StoredObject, 
     """Return the referenced files that are missing or known to be corrupted, once per row."""
     objects, suspect_names = Objects(data), read_suspects(data)
 
-    def has_expected_size(each: StoredObject) -> bool:
-        return (
-            each.name not in suspect_names
-            and 0 < get_regular_file_size(objects.path(each.name)) == each.bytes
-        )
+    @cache
+    def is_present(name: str, size: int) -> bool:
+        # The hash decides, because a row may have the wrong size for an intact file.
+        has_size = 0 < get_regular_file_size(objects.path(name)) == size
+        return (has_size and name not in suspect_names) or objects.is_intact(name)
 
-    # The hash decides, because a row may have the wrong size for an intact file.
-    return tuple(
-        each
-        for each in list_stored_objects(database)
-        if not has_expected_size(each) and not objects.is_intact(each.name)
-    )
+    stored = list_stored_objects(database)
+    return tuple(each for each in stored if not is_present(each.name, each.bytes))
 
 
 def _list_new_logs(
