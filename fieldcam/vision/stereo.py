@@ -77,8 +77,11 @@ def default_max_disparity(width_px: int) -> int:
 
 
 def compute_max_disparity(calibration: Calibration) -> int:
-    """Return a search limit in pixels that reaches the near end of the camera's working range."""
-    nearest_px = round(calibration.disparity_px(calibration.working_range.near_mm))
+    """Return a search limit in pixels that reaches beyond the near end of the working range.
+
+    The margin lets the verdict say "too near" instead of "no depth".
+    """
+    nearest_px = round(calibration.disparity_px(0.9 * calibration.working_range.near_mm))
     width_px = calibration.width_px
     return max(default_max_disparity(width_px), min(nearest_px, width_px // 2))
 
