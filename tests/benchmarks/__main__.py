@@ -26,8 +26,8 @@ KEYS = {
     "right": ("\x1b[C", "Next tag", "At tag"),
     "left": ("\x1b[D", "Previous tag", "At tag"),
     "capture": (" ", "Taking", "saved"),
-    "skip": ("k\r", "Skip", "skipped"),
-    "undo": ("u", "Undo …", "Undone"),
+    "skip": ("k\r", "skipping", "skipped"),
+    "undo": ("u", "Undoing", "Undone"),
 }
 """The keys to press, the text that acknowledges them, and the text that shows completion."""
 KEY_S = 2.0
