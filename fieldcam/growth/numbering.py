@@ -63,7 +63,7 @@ def renumber(
             waiting = [n for n in _rank_by_size(earlier) if n not in given.values()]
             taken = {*given.values(), *(n for visit in earlier for n, _ in visit.sightings)}
             if waiting:
-                given[track.number], track = waiting[0], _doubt_match(track, first_day)
+                given[track.number], track = waiting[0], _flag_match(track, first_day)
             elif track.number in taken:
                 taken |= {other.number for other in tracks if other.number not in given}
                 given[track.number] = next(n for n in count(1) if n not in taken)
@@ -83,7 +83,7 @@ def _rank_by_size(visits: Sequence[CaliperVisit]) -> list[int]:
     return sorted(sizes_mm, key=lambda number: -sizes_mm[number])
 
 
-def _doubt_match(track: Track, day: date) -> Track:
+def _flag_match(track: Track, day: date) -> Track:
     """Mark a track's match with the visits before `day` as uncertain."""
     visit = track.visits[day]
     sighting = replace(visit.sighting, confidence=SIZE_RANK_CONFIDENCE)

@@ -51,7 +51,7 @@ class Scenario:
 def compute_scenarios(
     forecast: Forecast, fruitlets: Sequence[FruitletForecast]
 ) -> Iterator[Scenario]:
-    """Yield the fruit set under each alternative assumption about doubtful fruitlets.
+    """Yield the fruit set under each alternative assumption about uncertain fruitlets.
 
     Assumptions that affect none of the fruitlets are omitted.
 
