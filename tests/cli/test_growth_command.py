@@ -131,12 +131,12 @@ def test_photo_option_with_calipers_has_a_remedy(capsys: Capture, calipers: Path
 
 
 def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) -> None:
-    def messages(price: str) -> tuple[int, str, str]:
+    def run_with_price(price: str) -> tuple[int, str, str]:
         plan = ("--bloom-clusters", "200", "--target", "60", "--price", price)
         return run(capsys, "growth", "--calipers", str(calipers), *plan)
 
-    assert messages("0,15") == told("0.15")
-    code, out, err = messages("1,200")
+    assert run_with_price("0,15") == run_with_price("0.15")
+    code, out, err = run_with_price("1,200")
     assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
     assert "1,200 could mean 1200 or a decimal" in err
 

@@ -39,19 +39,19 @@ class DatedSetup:
 
 
 @pytest.fixture
-def messages(tmp_path: Path) -> Iterator[DatedSetup]:
+def dated(tmp_path: Path) -> Iterator[DatedSetup]:
     with small_store(tmp_path) as store:
         yield DatedSetup(store)
 
 
 @pytest.fixture
-def north(messages: DatedSetup) -> WalkSetup:
-    messages.setup.create_block("North", "Home", "Gala", 2026)
-    return messages.setup
+def north(dated: DatedSetup) -> WalkSetup:
+    dated.setup.create_block("North", "Home", "Gala", 2026)
+    return dated.setup
 
 
-def test_initial_setup_is_empty(messages: DatedSetup) -> None:
-    setup = messages.reload()
+def test_initial_setup_is_empty(dated: DatedSetup) -> None:
+    setup = dated.reload()
     state = setup.get_state()
     assert (setup.block, setup.visit, setup.operator, state.block) == (None, None, None, None)
     with pytest.raises(InputError, match="Choose or create a block first"):
@@ -60,40 +60,38 @@ def test_initial_setup_is_empty(messages: DatedSetup) -> None:
         setup.undo()
 
 
-def test_setup_resumes_with_operator_block_and_visit(messages: DatedSetup) -> None:
-    messages.setup.sign_in("Ana")
-    messages.setup.sign_in("Bo")
-    messages.setup.sign_in("Ana")
-    messages.setup.create_block("South")
-    messages.setup.open_visit(FIRST_DAY)
-    messages.setup.create_block("North")
-    messages.setup.open_visit(FIRST_DAY)
-    messages.setup.choose_block("South")
-    messages.setup.open_visit(FIRST_DAY)
-    visit = messages.setup.visit
-    setup = messages.reload()
+def test_setup_resumes_with_operator_block_and_visit(dated: DatedSetup) -> None:
+    dated.setup.sign_in("Ana")
+    dated.setup.sign_in("Bo")
+    dated.setup.sign_in("Ana")
+    dated.setup.create_block("South")
+    dated.setup.open_visit(FIRST_DAY)
+    dated.setup.create_block("North")
+    dated.setup.open_visit(FIRST_DAY)
+    dated.setup.choose_block("South")
+    dated.setup.open_visit(FIRST_DAY)
+    visit = dated.setup.visit
+    setup = dated.reload()
     state = setup.get_state()
     assert state.block is not None
     assert (state.operator, state.block.name, setup.visit) == ("Ana", "South", visit)
     assert (state.operators, state.blocks) == (("Ana", "Bo"), ("North", "South"))
-    assert messages.store.operator is not None
+    assert dated.store.operator is not None
 
 
 @pytest.mark.parametrize("imported", [True, False])
-def test_unwalked_block_is_remembered(
-    messages: DatedSetup, north: WalkSetup, imported: bool
-) -> None:
+def test_unwalked_block_is_remembered(dated: DatedSetup, north: WalkSetup, imported: bool) -> None:
     assert north.block is not None
     if imported:
-        visit = messages.store.ensure_visit(north.block, FIRST_DAY)
-        messages.store.append(Event(EventKind.VISIT_ENDED, visit))
-        messages.day += timedelta(days=3)
-    setup = messages.reload()
+        visit = dated.store.ensure_visit(north.block, FIRST_DAY)
+        dated.store.append(Event(EventKind.VISIT_ENDED, visit))
+        dated.day += timedelta(days=3)
+    setup = dated.reload()
     assert setup.block == north.block and setup.visit is not None
 
 
 def test_full_disk_does_not_prevent_start(
-    messages: DatedSetup, north: WalkSetup, monkeypatch: pytest.MonkeyPatch
+    dated: DatedSetup, north: WalkSetup, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object, **__: object) -> None:
         raise StorageFullError("No room is left.")
@@ -101,45 +99,45 @@ def test_full_disk_does_not_prevent_start(
     north.sign_in("Ana")
     north.open_visit(FIRST_DAY)
     with monkeypatch.context() as patch:
-        patch.setattr(messages.store, "append", full)
-        setup = messages.reload()
+        patch.setattr(dated.store, "append", full)
+        setup = dated.reload()
         assert (setup.operator, setup.visit) == ("Ana", north.visit)
-        messages.day += timedelta(days=1)
-        setup = messages.reload()
+        dated.day += timedelta(days=1)
+        setup = dated.reload()
         assert (setup.block, setup.visit) == (north.block, None)
 
 
-def test_next_day_starts_a_new_visit(messages: DatedSetup, north: WalkSetup) -> None:
+def test_next_day_starts_a_new_visit(dated: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
-    messages.day += timedelta(days=3)
-    setup = messages.reload()
-    days = fetch_rows(messages.store.database, "SELECT day FROM visit ORDER BY day")
+    dated.day += timedelta(days=3)
+    setup = dated.reload()
+    days = fetch_rows(dated.store.database, "SELECT day FROM visit ORDER BY day")
     assert [row["day"] for row in days] == ["2026-05-21", "2026-05-24"]
     assert setup.visit != north.visit
 
 
-def test_date_before_last_visit_needs_confirmation(messages: DatedSetup, north: WalkSetup) -> None:
+def test_date_before_last_visit_needs_confirmation(dated: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
-    messages.day -= timedelta(days=14)
-    setup = messages.reload()
+    dated.day -= timedelta(days=14)
+    setup = dated.reload()
     assert (setup.block, setup.visit) == (north.block, None)
     doubt = setup.get_clock_warning()
     assert doubt is not None
     assert doubt.startswith(
         "The computer's date is 07 May 2026, but the last visit was on 21 May 2026."
     )
-    setup.open_visit(messages.day)
-    assert setup.get_clock_warning() is None and messages.reload().visit is not None
+    setup.open_visit(dated.day)
+    assert setup.get_clock_warning() is None and dated.reload().visit is not None
 
 
 @pytest.mark.parametrize("day", [date(2000, 1, 1), date(1970, 1, 1), date(2026, 4, 30)])
 def test_date_before_release_needs_confirmation(
-    messages: DatedSetup, north: WalkSetup, day: date
+    dated: DatedSetup, north: WalkSetup, day: date
 ) -> None:
     """This applies at every start, because a dead clock battery resets the date."""
-    messages.day = day
+    dated.day = day
     for _ in range(2):
-        setup = messages.reload()
+        setup = dated.reload()
         doubt = setup.get_clock_warning()
         assert setup.visit is None and doubt is not None
         assert doubt.startswith(
@@ -148,32 +146,32 @@ def test_date_before_release_needs_confirmation(
         setup.open_visit(day)
 
 
-def test_block_of_another_season_needs_confirmation(messages: DatedSetup, north: WalkSetup) -> None:
+def test_block_of_another_season_needs_confirmation(dated: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
-    messages.day += timedelta(days=150)
-    assert messages.reload().visit is not None
-    messages.day += timedelta(days=200)
-    setup = messages.reload()
+    dated.day += timedelta(days=150)
+    assert dated.reload().visit is not None
+    dated.day += timedelta(days=200)
+    setup = dated.reload()
     assert setup.visit is None and setup.get_clock_warning() is None
     question = setup.get_season_warning()
     assert question is not None and question.startswith("Block North was last walked on 18 Oct")
 
 
-def test_date_may_advance_during_visit(messages: DatedSetup, north: WalkSetup) -> None:
+def test_date_may_advance_during_visit(dated: DatedSetup, north: WalkSetup) -> None:
     north.open_visit(FIRST_DAY)
     assert north.check_date() is None
-    messages.day += timedelta(days=4)
+    dated.day += timedelta(days=4)
     assert north.check_date() == DateChange(FIRST_DAY, FIRST_DAY + timedelta(days=4))
     north.keep_day()
     assert north.check_date() is None
-    messages.day += timedelta(days=1)
+    dated.day += timedelta(days=1)
     assert north.check_date() is not None
-    messages.day = FIRST_DAY
+    dated.day = FIRST_DAY
     assert north.check_date() is None, "the clock was put right"
 
 
-def test_overridden_clock_warning_is_not_repeated(messages: DatedSetup, north: WalkSetup) -> None:
-    messages.day = date(2000, 1, 1)
+def test_overridden_clock_warning_is_not_repeated(dated: DatedSetup, north: WalkSetup) -> None:
+    dated.day = date(2000, 1, 1)
     north.open_visit(FIRST_DAY)
     assert north.check_date() is None
 
@@ -188,7 +186,7 @@ def test_a_walk_past_midnight_stays_one_visit(hour: int, minute: int, expected: 
     assert to_visit_date(Moment(local - timedelta(hours=2), 120, "boot", 0)) == expected
 
 
-def test_trees_numbers_and_sprays_are_stored(messages: DatedSetup, north: WalkSetup) -> None:
+def test_trees_numbers_and_sprays_are_stored(dated: DatedSetup, north: WalkSetup) -> None:
     north.set_trees(3)
     trees = north.get_state().trees
     north.set_setting(BLOOM, 120)
@@ -234,18 +232,18 @@ def route_file(folder: Path, text: str = "tree,tag\nA,5\nA,3\nB,8\n") -> Path:
 
 
 def test_route_import_is_a_single_change(
-    messages: DatedSetup, north: WalkSetup, tmp_path: Path
+    dated: DatedSetup, north: WalkSetup, tmp_path: Path
 ) -> None:
     assert north.plan_route(read_route(route_file(tmp_path))) == "The route has 3 tags in 2 trees."
     north.open_visit(FIRST_DAY)
     assert north.visit is not None
-    route = load_route(messages.store.database, north.visit)
+    route = load_route(dated.store.database, north.visit)
     assert [(s.tree_label, s.tag_id) for s in route.stops] == [("A", 5), ("A", 3), ("B", 8)]
     assert route.planned
     assert "the route" in north.undo()
     state = north.get_state()
     assert (state.trees, state.planned) == ((), False)
-    assert load_route(messages.store.database, north.visit).stops == ()
+    assert load_route(dated.store.database, north.visit).stops == ()
     with pytest.raises(InputError, match="nothing to undo"):
         north.undo()
 
@@ -277,7 +275,7 @@ def snapshot_setup(setup: WalkSetup) -> SetupState:
     return replace(setup.get_state(), free_bytes=0)
 
 
-def test_undoing_stays_in_its_block(messages: DatedSetup, north: WalkSetup) -> None:
+def test_undoing_stays_in_its_block(dated: DatedSetup, north: WalkSetup) -> None:
     north.set_trees(2)
     north.create_block("South")
     with pytest.raises(InputError, match="nothing to undo"):
