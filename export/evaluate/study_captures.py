@@ -36,9 +36,10 @@ from fieldcam.types import (
     Status,
     StereoPair,
 )
+from fieldcam.types.images import CLUSTER_FIELD_MM
 from fieldcam.types.serialization import dump_result
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import REGION_MM, Pipeline
+from fieldcam.vision.pipeline import Pipeline
 
 MARGIN_PX = 64
 """Allows for error in the detected tag position and the wider crop of the right image."""
@@ -74,7 +75,7 @@ def _find_render_regions(renderer: Renderer) -> tuple[Region, Region]:
     """Return the regions to render in the left and right images."""
     c = renderer.calibration
     tag_mm = renderer.pose.apply(renderer.scene.tag_center_mm)
-    half = REGION_MM / 2 * c.px_per_mm(float(tag_mm[2])) + MARGIN_PX
+    half = CLUSTER_FIELD_MM / 2 * c.px_per_mm(float(tag_mm[2])) + MARGIN_PX
     column, row = c.project(tag_mm)
     shift = c.disparity_px(float(tag_mm[2]))
 
