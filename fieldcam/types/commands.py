@@ -153,6 +153,8 @@ class EnterCaliper:
     """The diameter in mm, or the reason why there is none."""
     number: int | None = None
     """The fruitlet's number. None means the next one without an entry, or else a new one."""
+    may_be_tag: bool = False
+    """Whether the value was typed as an integer, which between clusters is the next tag."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -141,8 +141,9 @@ def test_typed_tags_build_a_route_tree_by_tree(tmp_path: Path) -> None:
         view = WalkView(store, store.ensure_visit(block, FIRST_DAY))
         for tags in ((5, 6), (1, 2)):
             for tag_id in tags:
-                apply_command(view, c.OpenCluster(tag_id))
-                enter(view, [9.0], finish=True)
+                for typed in (tag_id, 9):  # The first is a tag, and the second a size.
+                    apply_command(view, c.EnterCaliper(typed, may_be_tag=True))
+                apply_command(view, c.FinishCalipers())
             apply_command(view, c.NextTree())
         assert get_tree_by_tag(store.database, block) == {5: "1", 6: "1", 1: "2", 2: "2"}
 

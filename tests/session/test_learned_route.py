@@ -50,7 +50,7 @@ def test_each_new_tag_joins_current_tree(walk: WalkHarness) -> None:
     take(walk, 3)
     done, state = walk.after(NextTree(), Done)
     assert (done.message, state.tree) == (
-        "You are at tree 2. Each tag you photograph is added to the route.",
+        "You are at tree 2. Each new tag is added to the route.",
         "2",
     )
     refused, _ = walk.after(NextTree(), Refused)

@@ -18,7 +18,6 @@ from fieldcam.types.commands import (
     EnterCaliper,
     FinishCalipers,
     MeasureAt,
-    OpenCluster,
     UndoFruit,
 )
 from fieldcam.types.state import WalkState
@@ -124,9 +123,12 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
     ]
 
 
-def test_number_is_a_tag_between_clusters(state: WalkState) -> None:
+def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(replace(state, tag_id=None, shown=None, learning=True))
         await driven.press("m", *"9.5", "enter", *"17", "enter")
 
-    assert drive(SMALL, script).walk.asked[-1:] == [OpenCluster(17)]
+    assert drive(SMALL, script).walk.asked[-2:] == [
+        EnterCaliper(9.5),
+        EnterCaliper(17, may_be_tag=True),
+    ]

@@ -27,6 +27,8 @@ def enter_caliper(view: WalkView, command: EnterCaliper, confirmed: bool) -> str
         CommandRefusedError: If there is no such fruitlet, or the size is impossible.
         ConfirmationRequiredError: If the size is implausible and `confirmed` is false.
     """
+    if view.get_current_tag() is None and command.may_be_tag:
+        return open_cluster(view, int(command.value), confirmed)
     sheet, day = _load_sheet(view)
     wanted = command.number or sheet.next_row.number
     row = next((row for row in sheet.rows if row.number == wanted), None)
@@ -91,7 +93,9 @@ def _load_sheet(view: WalkView) -> tuple[CaliperSheet, date]:
     route, tag_id, database = view.get_route(), view.get_current_tag(), view.store.database
     if route.without_tags:
         raise CommandRefusedError("Calipers need a block with tags, to find each fruitlet again.")
-    if tag_id is None or route.find_stop(tag_id) is None:
+    if tag_id is None:
+        raise CommandRefusedError("Type the number on the tag first.")
+    if route.find_stop(tag_id) is None:
         raise CommandRefusedError("Go to a cluster on the route first.")
     day = date.fromisoformat(get_row(database, "current_visit", view.visit)["day"])
     return load_caliper_sheet(database, route.block, tag_id, day), day

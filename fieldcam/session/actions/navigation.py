@@ -71,7 +71,7 @@ def go_to_next_tree(view: WalkView) -> str:
     return (
         f"Tree {label}."
         if stops
-        else f"You are at tree {label}. Each tag you photograph is added to the route."
+        else f"You are at tree {label}. Each new tag is added to the route."
     )
 
 

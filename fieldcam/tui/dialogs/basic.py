@@ -89,6 +89,11 @@ class ConfirmDialog(Dialog[bool]):
             yield BigButton("YES  Y", action="screen.answer(True)")
             yield BigButton("NO  N", action="screen.answer(False)")
 
+    def on_key(self, event: Key) -> None:
+        """Beep at digits, so that someone who is looking at USB calipers notices the question."""
+        if event.key.isdigit():
+            self.app.bell()
+
     def action_answer(self, yes: bool) -> None:
         """Close the dialog with an answer."""
         self.dismiss(yes)

@@ -41,8 +41,8 @@ BUTTONS = (
 class CaliperScreen(RoutePage):
     """The current cluster's sheet.
 
-    The walk, not this screen, decides which fruitlet a number belongs to, so typing ahead of the
-    display is safe.
+    The walk, not this screen, decides whether a number is a tag or which fruitlet it belongs to, so
+    typing ahead of the display is safe.
     """
 
     CSS_PATH: ClassVar[list[str | PurePath]] = ["walk_screen.tcss", "caliper_screen.tcss"]
@@ -131,10 +131,8 @@ class CaliperScreen(RoutePage):
         """Submit the typed size or tag number, or finish the cluster if nothing was typed."""
         typed, self._typed = self._typed, ""
         try:
-            if self.state is not None and self.state.tag_id is None:
-                self.walk.submit(OpenCluster(_parse_tag(typed)))
-            elif typed:
-                self._enter(parse_decimal(typed.removeprefix("+")))
+            if typed:
+                self._enter(parse_decimal(typed.removeprefix("+")), may_be_tag=typed.isdigit())
             else:
                 self.walk.submit(FinishCalipers())
         except InputError as error:
@@ -177,8 +175,8 @@ class CaliperScreen(RoutePage):
         self._typed = ""
         self.app.push_screen(FormDialog("Which cluster?", [Field("Tag")], _parse_tag), answered)
 
-    def _enter(self, value: float | Answer) -> None:
-        self.walk.submit(EnterCaliper(value, self._picked))
+    def _enter(self, value: float | Answer, may_be_tag: bool = False) -> None:
+        self.walk.submit(EnterCaliper(value, self._picked, may_be_tag))
         self._typed, self._picked = "", None
 
     @property
