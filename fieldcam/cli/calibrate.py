@@ -208,6 +208,11 @@ def _run_calibrate(arguments: argparse.Namespace) -> None:
         raise InputError(
             "No folder of image pairs was specified.", "See `fieldcam calibrate --help`."
         )
+    elif not (arguments.folder.exists() or arguments.camera):
+        raise InputError(
+            f"{arguments.folder} does not exist.",
+            "Specify a folder of image pairs or a calibration file.",
+        )
     elif arguments.folder.is_file() and not arguments.camera:
         _install_file(arguments)
     else:

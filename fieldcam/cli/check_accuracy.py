@@ -16,7 +16,7 @@ from fieldcam.cli.console import emit_either, narrate
 from fieldcam.errors import CalibrationError, ImageReadError, IncompleteFrameError
 from fieldcam.store.folder import find_data_path, resolve_data_path
 from fieldcam.types import DataKind, StereoPair
-from fieldcam.types.accuracy import MIN_MEASUREMENTS, AccuracyResult, BallSize
+from fieldcam.types.accuracy import MIN_MEASUREMENTS, AccuracyOutcome, AccuracyResult, BallSize
 from fieldcam.types.plausibility import BALL_DIAMETER_MM
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 FOLDER_NAME = "accuracy"
 """The subfolder of the data folder for the photos and plots of the checks."""
 INSTRUCTIONS = (
-    "Lay a few matte balls of the same diameter, not touching, on a dark patterned surface.\n"
+    "Lay a few matte green or yellow balls of one size apart on a dark patterned surface.\n"
     f"Photograph them at several distances, for {MIN_MEASUREMENTS} or more measurements in all."
 )
 PROMPT = "Press Enter to take a photo, or type q and Enter to finish."
@@ -174,9 +174,15 @@ def _is_same_file(path: Path, current: Path) -> bool:
 def _store_result(data: Path, calibration: Path, result: AccuracyResult) -> None:
     """Record the result in the database, so that it reaches the office with the captures."""
     from fieldcam._util.limits import CALIBRATION, read_untrusted
+    from fieldcam.store.queries.captures import find_accuracy_check
     from fieldcam.store.rows.walk import AccuracyCheck
     from fieldcam.store.store import open_store
 
     with open_store(data, DataKind.FIELD) as store:
         name = store.save_calibration(read_untrusted(calibration, CALIBRATION))
-        store.append(AccuracyCheck.from_result(name, result))
+        earlier = find_accuracy_check(store.database, name)
+        has_failed = earlier is not None and earlier.outcome is AccuracyOutcome.FAIL
+        if has_failed and result.outcome is AccuracyOutcome.INCONCLUSIVE:
+            narrate("This calibration failed an earlier check, which counts until one passes.")
+        else:
+            store.append(AccuracyCheck.from_result(name, result))

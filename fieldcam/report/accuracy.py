@@ -41,7 +41,7 @@ def format_accuracy(result: AccuracyResult) -> Iterator[str]:
     photos = format_count(len({each.photo for each in result.balls}), "photo")
     yield ""
     yield (
-        f"Measurements  {len(result.balls)} of {result.true_diameter_mm:g} mm balls in {photos},"
+        f"Measurements  {len(result.balls)} in {photos}, of {result.true_diameter_mm:g} mm balls,"
         f" at {min(ranges_mm) / 10:.0f}–{max(ranges_mm) / 10:.0f} cm"
     )
     yield f"Bias          {_format_estimate(result.bias_pct)}"
@@ -119,7 +119,7 @@ def draw_accuracy(result: AccuracyResult) -> ImageU8:
 def _explain_outcome(result: AccuracyResult) -> str:
     bias, limit = result.bias_pct, f"±{TOLERANCE_PCT:g}%"
     if bias is None:
-        return "no ball was measured. Use matte green or yellow balls, in good light."
+        return "no ball was measured. Check the photos, the calibration and the balls' color."
     if result.outcome is AccuracyOutcome.PASS:
         return f"the bias is within {limit}."
     if result.outcome is AccuracyOutcome.FAIL:

@@ -38,6 +38,9 @@ def test_a_wrong_baseline_fails_and_the_result_stays_with_its_calibration(
     assert (code, result["outcome"], result["count"]) == (ExitCode.OK, "fail", 12)
     assert result["bias_pct"] == pytest.approx(5, abs=1) and result["sd_pct"] < 1
     assert read_image(Path(result["plot"])).std() > 0
+    for n in (1, 2):
+        (tmp_path / f"{n}.png").unlink()
+    assert json.loads(run(capsys, *command, "--json")[1])["outcome"] == "inconclusive"
     assert check_accuracy(data).health is Health.BAD
     install(capsys, data, CAMERA)
     assert check_accuracy(data).health is Health.WARNING
