@@ -5,6 +5,7 @@ Usage: PYTHONPATH=tests python -m benchmarks [--only keys times idle captures ne
 
 import argparse
 import os
+import re
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -25,11 +26,11 @@ from benchmarks.quick import QUICK
 KEYS = {
     "right": ("\x1b[C", "Next tag", "At tag"),
     "left": ("\x1b[D", "Previous tag", "At tag"),
-    "capture": (" ", "Taking", "saved"),
-    "skip": ("k\r", "skipping", "skipped"),
+    "capture": (" ", "Taking|Hold still", "saved"),
+    "skip": ("k\r", "[Ss]kipping", "skipped"),
     "undo": ("u", "Undoing", "Undone"),
 }
-"""The keys to press, the text that acknowledges them, and the text that shows completion."""
+"""The keys to press, a pattern for their acknowledgment, and the text that shows completion."""
 KEY_S = 2.0
 PRESSES = 40
 PICTURES, CAPTURES, READ = 3, 1000, 200
@@ -95,7 +96,7 @@ def _pressed(told: InstrumentedApp, keys: str, heard: str, done: str) -> tuple[f
     while True:
         took_ms = (perf_counter() - started) * 1000
         seen = ESCAPE.sub("", terminal.seen)
-        if heard_ms is None and (heard in seen or done in seen):
+        if heard_ms is None and (re.search(heard, seen) or done in seen):
             heard_ms = took_ms
         if done in seen or took_ms > KEY_S * 1000:
             return took_ms if heard_ms is None else heard_ms, took_ms

@@ -66,7 +66,7 @@ def main() -> None:
         with open_store(Path(folder, "data"), DataKind.SIMULATED) as store:
             block = store.transact(made_block, store, arguments.trees, arguments.visits)
             _say("| Growth opens | s | of the processor |\n| --- | ---: | ---: |")
-            for known in ("with no cluster followed yet", "once they are"):
+            for known in ("with a cold cache", "with a warm cache"):
                 started, computed = perf_counter(), process_time()
                 forecast_block_cached(
                     store.database, block, {}, None, lambda cluster, done, of: True
