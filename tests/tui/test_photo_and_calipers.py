@@ -118,7 +118,7 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
         EnterCaliper(13.25),
         EnterCaliper(Answer.FALLEN),
         EnterCaliper(Answer.HIDDEN),
-        EnterCaliper(12.0, 2),
+        EnterCaliper(12.0, 2, may_be_tag=True),
         FinishCalipers(),
     ]
 
