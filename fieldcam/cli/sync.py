@@ -204,7 +204,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
 
 
 def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[EntryId], bool]:
-    """Return a test whether a device is trusted, which asks once about each new one."""
+    """Return a predicate for trusted devices, which asks the user once about each new one."""
     from fieldcam.store.journal import get_last_seqs
     from fieldcam.store.queries.devices import get_admitted_devices
     from fieldcam.store.signing import format_fingerprint
@@ -213,9 +213,8 @@ def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[Ent
     data = store.folder.path
     # After a recovery, only the sync state remembers this folder's earlier identity.
     pushed = (path.split("/")[1] for state in load_all_states(data) for path in state.sent)
-    known = {*map(format_fingerprint, (*get_last_seqs(store.database), *pushed))}
-    known |= confirmed | read_trusted_offices(data)
-    known |= set(map(format_fingerprint, get_admitted_devices(store.database)))
+    devices = *get_last_seqs(store.database), *get_admitted_devices(store.database), *pushed
+    known = {*map(format_fingerprint, devices), *confirmed, *read_trusted_offices(data)}
 
     @cache
     def is_trusted(device: EntryId) -> bool:

@@ -70,7 +70,7 @@ SKIP_REASONS = {
 
 @dataclass(frozen=True, slots=True)
 class Trust:
-    """Whose rows a data folder accepts."""
+    """The policy that decides which devices' rows a data folder accepts."""
 
     admits: Callable[[EntryId], bool]
     """Tells whether the signatures of a device count."""
@@ -125,7 +125,7 @@ class IngestResult:
 def ingest_rows(database: Database, key: SigningKey, log: RowBatch, trust: Trust) -> IngestResult:
     """Ingest the valid rows of a log file, and mark it ingested once all of them are stored.
 
-    `key` signs the accepted rows that no other device can have signed.
+    `key` signs the accepted rows of version 0.1.0 and the rows that are moved to a forked device.
     """
     found: Counter[RowOutcome] = Counter()
     invalid = []
@@ -229,8 +229,11 @@ def _ingest_row(
 def _insert_row(database: Database, key: SigningKey, device: EntryId, row: LogRow) -> RowOutcome:
     """Insert a synced row and its journal entry, or report it as known or conflicting."""
     entry = row.to_entry(device)
-    signed = sign_row(entry, row.row, None if row.signature else key)
-    if not _add_entry(database, signed | {"signature": row.signature or signed["signature"]}):
+    if row.signature:
+        signed = entry | {"checksum": compute_row_checksum(entry, row.row)}
+    else:
+        signed = sign_row(entry, row.row, key)
+    if not _add_entry(database, signed):
         if (outcome := _compare(database, row)) is not None:
             return outcome
         # The sequence number is taken. The row is kept under another device, for which we sign.
