@@ -50,6 +50,13 @@ MIN_ARUCO_SIDE_PX = 25
 CELLS = 8
 """The number of cells along the black square's side, including the border."""
 MIN_CROP_PX = 32
+_LEVELS = np.arange(256)
+SHADOW_CURVES = np.clip([np.sqrt(255 * _LEVELS), 2 * _LEVELS, 4 * _LEVELS], 0, 255).astype(np.uint8)
+"""(3, 256) tone curves that brighten shadows, for a tag that is partly in the sun.
+
+The library separates black from white halfway between the local extremes. Where a leaf's shadow
+crosses the tag, shaded white falls below that threshold and the tag's outline breaks.
+"""
 
 
 def is_refinable(corners_px: Floats) -> bool:
@@ -172,20 +179,21 @@ def _shared_detector(decimation: float) -> SharedDetector:
     return SharedDetector(FAMILY, decimation)
 
 
-def _detect_multiscale(gray: ImageU8) -> list[Detection]:
-    """Detect tags at half resolution, then at full if none is found or one is too small.
+def _detect_clear(gray: ImageU8, decimation: float) -> list[Detection]:
+    candidates = _shared_detector(decimation).detect(gray)
+    return [each for each in candidates if each.decision_margin >= LOWEST_DECISION_MARGIN]
 
-    Half resolution is five times faster.
+
+def _search(gray: ImageU8) -> list[Detection]:
+    """Detect tags with the fastest method that finds any.
+
+    Half resolution is five times faster than full, but is not precise enough for small tags.
     """
-    for decimation in (2.0, 1.0):
-        found = [
-            detection
-            for detection in _shared_detector(decimation).detect(gray)
-            if detection.decision_margin >= LOWEST_DECISION_MARGIN
-        ]
-        if found and all(is_refinable(detection.corners) for detection in found):
-            break
-    return found
+    found = _detect_clear(gray, 2.0)
+    if not found or not all(is_refinable(detection.corners) for detection in found):
+        found = _detect_clear(gray, 1.0)
+    lifted = (np.asarray(cv2.LUT(gray, curve), np.uint8) for curve in SHADOW_CURVES)
+    return found or next(filter(None, (_detect_clear(each, 2.0) for each in lifted)), [])
 
 
 def detect_tags(
@@ -202,7 +210,7 @@ def detect_tags(
     gray = np.ascontiguousarray(as_gray(image))
     return tuple(
         _make_tag_pose(detection, gray, calibration, tag_size_mm)
-        for detection in _detect_multiscale(gray)
+        for detection in _search(gray)
     )
 
 

@@ -50,6 +50,18 @@ def test_dark_tag_is_still_decoded(light: int) -> None:
     assert [tag.id for tag in detect_tags(picture)] == [17]
 
 
+@pytest.mark.parametrize("shade", [0.45, 0.35, 0.25])
+@pytest.mark.parametrize("turn_deg", [0, 20, 65])
+def test_tag_is_found_under_the_edge_of_a_shadow(shade: float, turn_deg: int) -> None:
+    truth = square(110, (100.3, 98.8), turn_deg)
+    sunlit = draw_tag(truth, (200, 200), dark=20, light=235, noise=1)
+    light = np.ones((200, 200), np.float32)
+    cv2.ellipse(light, (70, 60), (60, 35), 30, 0, 360, shade, cv2.FILLED)
+    (tag,) = detect_tags((sunlit * cv2.GaussianBlur(light, (0, 0), 1)).astype(np.uint8))
+    assert tag.id == 17
+    assert np.abs(np.array(tag.corners_px) - truth).max() < 0.5
+
+
 def project(points_mm: Array) -> Array:
     return np.column_stack(
         (
