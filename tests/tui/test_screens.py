@@ -536,6 +536,17 @@ def test_ctrl_c_shows_the_quit_key(keys: str) -> None:
     drive(SMALL, script)
 
 
+def test_digits_typed_into_a_question_beep(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        beeps: list[None] = []
+        await driven.tell(AIM)
+        monkeypatch.setattr(driven.app, "bell", lambda: beeps.append(None))
+        await driven.press("q", "1", "full_stop", "5")
+        assert len(beeps) == 2
+
+    drive(SMALL, script)
+
+
 def test_letter_keys_work_with_caps_lock() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
