@@ -26,7 +26,7 @@ from benchmarks.quick import QUICK
 KEYS = {
     "right": ("\x1b[C", "Next tag", "At tag"),
     "left": ("\x1b[D", "Previous tag", "At tag"),
-    "capture": (" ", "Taking|Hold still", "saved"),
+    "capture": (" ", "Taking|Photographing|Hold still", "saved"),
     "skip": ("k\r", "[Ss]kipping", "skipped"),
     "undo": ("u", "Undoing", "Undone"),
 }
