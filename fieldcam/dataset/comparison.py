@@ -163,16 +163,34 @@ class LastVisit:
     missing: tuple[MissingTrack, ...] = ()
 
 
-def load_last_visit(
-    database: Database, state: WalkState, before: LastVisit | None = None
-) -> LastVisit | None:
-    """Compare the current cluster with its last visit, reusing `before` if it is current.
+@dataclass(frozen=True, slots=True, eq=False)
+class ClusterContext:
+    """The history of the walk's current cluster, as far as the Walk screen shows it."""
 
-    Returns None if no earlier visit has an accepted capture of the cluster.
+    last: LastVisit | None = None
+    """None if no earlier visit has an accepted capture of the cluster."""
+    numbers: FruitletNumbers = field(default_factory=dict)
+    """The numbers of its fruitlets, in today's and earlier captures."""
+
+
+def load_cluster_context(
+    database: Database, state: WalkState, before: LastVisit | None = None
+) -> ClusterContext:
+    """Load the current cluster's fruitlet numbers and its comparison with the last visit.
+
+    The previous comparison `before` is reused if it is still current.
     """
     if state.tag_id is None:
-        return None
-    rows = _load_current_rows(database, state, state.tag_id)
+        return ClusterContext()
+    rows = load_rows_with_undecided(database, state.route.block, state.tag_id, since=state.day)
+    rows = rows.until(state.day)
+    last = _compare_with_last_visit(database, state, rows, before)
+    return ClusterContext(last, get_numbers(load_tracks(database, rows)))
+
+
+def _compare_with_last_visit(
+    database: Database, state: WalkState, rows: ClusterRows, before: LastVisit | None
+) -> LastVisit | None:
     now = None if state.shown is None or state.shown.result is None else state.shown.record.result
     result_id = None if now is None else now.id
     if before is not None and before.rows == rows and before.result_id == result_id:
@@ -182,7 +200,7 @@ def load_last_visit(
         return None
     tracks = load_tracks(database, rows)
     shown = _load_fullest_capture(database, earlier[-1]).with_numbers(get_numbers(tracks))
-    found = LastVisit(state.tag_id, rows, shown, result_id)
+    found = LastVisit(rows.tag_id, rows, shown, result_id)
     today = rows.visits[-1]
     if result_id is None or result_id not in [capture.result for capture in today.captures]:
         return found
@@ -192,13 +210,6 @@ def load_last_visit(
         growth=dict(_iter_growth(tracks, (earlier[-1].day, today.day), result_id)),
         missing=tuple(_iter_missing(visits, tracks, today.day, result_id, dict(today.answers))),
     )
-
-
-def load_current_numbers(database: Database, state: WalkState) -> FruitletNumbers:
-    """Return the numbers of the current cluster's fruitlets, in today's and earlier captures."""
-    if state.tag_id is None:
-        return {}
-    return get_numbers(load_tracks(database, _load_current_rows(database, state, state.tag_id)))
 
 
 def load_numbered_capture(
@@ -219,12 +230,6 @@ def load_sheet_and_photo(
     sheet = load_caliper_sheet(database, block, tag_id, day)
     photo = None if sheet.photo is None else load_numbered_capture(database, block, sheet.photo)
     return sheet, photo
-
-
-def _load_current_rows(database: Database, state: WalkState, tag_id: int) -> ClusterRows:
-    """Load a cluster's rows up to the walk's day, including that day's undecided captures."""
-    rows = load_rows_with_undecided(database, state.route.block, tag_id, since=state.day)
-    return rows.until(state.day)
 
 
 def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCapture:

@@ -209,8 +209,7 @@ def detect_tags(
         return ()
     gray = np.ascontiguousarray(as_gray(image))
     return tuple(
-        _make_tag_pose(detection, gray, calibration, tag_size_mm)
-        for detection in _search(gray)
+        _make_tag_pose(detection, gray, calibration, tag_size_mm) for detection in _search(gray)
     )
 
 

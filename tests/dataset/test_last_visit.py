@@ -9,7 +9,7 @@ import pytest
 from support.factories.clusters import GROWN, Pose, later, made_view, ring
 from support.walks.revisited import DAYS, GONE, LEAF, TAG, TURNED, Revisited, revisited, without
 
-from fieldcam.dataset.comparison import load_last_visit
+from fieldcam.dataset.comparison import load_cluster_context
 from fieldcam.growth.rates import estimate_cutoff
 from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.fruit import CaliperIdentity, MissingFruitlet
@@ -41,8 +41,8 @@ def test_last_visit_is_shown_before_capture(cluster: Revisited) -> None:
 
 def test_first_visit_has_no_last_visit(cluster: Revisited) -> None:
     database, state = cluster.made.store.database, cluster.state
-    assert load_last_visit(database, replace(state, tag_id=12)) is None
-    assert load_last_visit(database, replace(state, tag_id=None)) is None
+    assert load_cluster_context(database, replace(state, tag_id=12)).last is None
+    assert load_cluster_context(database, replace(state, tag_id=None)).last is None
 
 
 def test_growth_is_shown_before_decision(cluster: Revisited) -> None:

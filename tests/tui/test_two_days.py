@@ -15,7 +15,7 @@ from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.clusters import ClusterRows
-from fieldcam.dataset.comparison import pair_captures
+from fieldcam.dataset.comparison import ClusterContext, pair_captures
 from fieldcam.growth.tracks import ClusterVisit, Track, TrackedVisit
 from fieldcam.session.view import WalkView
 from fieldcam.store.folder import DiskSpace
@@ -119,7 +119,9 @@ def test_manual_match_is_shown_without_tracking_twice(
 
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", counting)
     # The Walk screen's comparison with the last visit would be counted too.
-    monkeypatch.setattr("fieldcam.tui.screens.base.load_last_visit", lambda *_, **__: None)
+    monkeypatch.setattr(
+        "fieldcam.tui.screens.base.load_cluster_context", lambda *_, **__: ClusterContext()
+    )
     word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
     async def script(driven: AppDriver) -> None:

@@ -16,7 +16,7 @@ from textual.screen import Screen
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam.dataset.comparison import LastVisit, load_current_numbers, load_last_visit
+from fieldcam.dataset.comparison import ClusterContext, LastVisit, load_cluster_context
 from fieldcam.errors import FieldcamError
 from fieldcam.store.read_only import Query, run_query
 from fieldcam.tui.appearance import PIXEL_STYLES, ImageStyle
@@ -33,7 +33,7 @@ from fieldcam.tui.widgets.capture_view import (
 )
 from fieldcam.types import FruitletNumbers
 from fieldcam.types.commands import Command, Shoot, SkipCluster, Step, UndoLast, Walk
-from fieldcam.types.state import WalkState
+from fieldcam.types.state import CameraState, WalkState
 
 _Found = TypeVar("_Found")
 MIN_SIZE = (80, 24)
@@ -229,15 +229,16 @@ class CapturePage(RoutePage):
     def show(self, state: WalkState) -> None:
         """Display a new state and load the cluster's last visit."""
         super().show(state)
-        before = self._last
-        self.query_store(
-            state.folder,
-            lambda database: (
-                load_last_visit(database, state, before),
-                load_current_numbers(database, state),
-            ),
-            self._set_last_visit,
-        )
+        # The query competes with drawing for the GIL, so it waits. An exposure adds no records, and
+        # another state follows it.
+        if state.camera is not CameraState.EXPOSING:
+            self.call_after_refresh(self._load_context, state)
+
+    def _load_context(self, state: WalkState) -> None:
+        """Start loading the cluster's history, unless a newer state has arrived."""
+        if state is self.state:
+            query = partial(load_cluster_context, state=state, before=self._last)
+            self.query_store(state.folder, query, self._set_context)
 
     @property
     def last(self) -> LastVisit | None:
@@ -249,9 +250,9 @@ class CapturePage(RoutePage):
     def show_last(self) -> None:
         """React to the loading of the cluster's last visit; subclasses override this."""
 
-    def _set_last_visit(self, found: tuple[LastVisit | None, FruitletNumbers]) -> None:
+    def _set_context(self, found: ClusterContext) -> None:
         """Remember the cluster's previous visit and fruitlet numbers, and call `show_last`."""
-        self._last, self.numbers = found
+        self._last, self.numbers = found.last, found.numbers
         self.show_last()
 
     def action_shoot(self) -> None:

@@ -27,8 +27,8 @@ STATUS_INTERVAL_S = 10.0
 class PlainText(Static):
     """A `Static` without markup that is cheap to update with every state.
 
-    Textual lays out the whole screen on each update of a `Static`. This one does so only if its
-    content changed and its size depends on the content.
+    Textual lays out the whole screen on each update of a `Static`. This one does so only if the
+    new content can change its size.
     """
 
     def __init__(self, content: VisualType = "", *, id: str | None = None) -> None:
@@ -36,8 +36,19 @@ class PlainText(Static):
 
     def update(self, content: VisualType = "", *, layout: bool = True) -> None:
         """Replace the content if it has changed."""
-        if content != self.content:
-            super().update(content, layout=layout and self.styles.auto_dimensions)
+        if content == self.content:
+            return
+        if not layout or not self.styles.auto_dimensions:
+            super().update(content, layout=False)
+        elif self.styles.is_auto_width or not self.size.width:
+            super().update(content)
+        else:
+            lines = self._count_lines()
+            super().update(content, layout=False)
+            self.refresh(layout=self._count_lines() != lines)
+
+    def _count_lines(self) -> int:
+        return self.get_content_height(self.container_size, self.app.size, self.size.width)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fieldcam.dataset.comparison import LastVisit, load_last_visit
+from fieldcam.dataset.comparison import LastVisit, load_cluster_context
 from fieldcam.session.view import VisitView
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.rows.annotations import Decision
@@ -51,7 +51,7 @@ class Revisited:
         return replace(view.build_state(), tag_id=TAG, shown=shown, free_bytes=72_000_000_000)
 
     def look_back(self, before: LastVisit | None = None) -> LastVisit:
-        found = load_last_visit(self.made.store.database, self.state, before)
+        found = load_cluster_context(self.made.store.database, self.state, before).last
         assert found is not None
         return found
 
