@@ -24,7 +24,7 @@ from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store import upgrade
 from fieldcam.store.connection import fetch_rows, get_database_path, translate_sqlite_errors
 from fieldcam.store.rows.registry import KIND_BY_TABLE
-from fieldcam.store.schema import build_views, get_schema_version
+from fieldcam.store.schema import build_living_test, build_views, get_schema_version
 from fieldcam.types import DataKind
 
 LARGE_COLUMNS = ("document",)
@@ -149,7 +149,7 @@ def _translate_view(statement: str, required: set[str]) -> str:
     return re.sub(r"\b(\w+)\.(\w+) IS (\w+\.\w+)", rewrite, statement)
 
 
-_DETECTED_FRUITLET = """
+_DETECTED_FRUITLET = f"""
 CREATE VIEW detected_fruitlet AS
 SELECT
     result.id AS result,
@@ -165,12 +165,7 @@ SELECT
         ),
         size.in_target
     ) AS in_target,
-    NOT EXISTS (
-        SELECT 1 FROM current_fruitlet_mark AS mark
-        WHERE mark.result = result.id
-            AND mark.fruitlet = size.fruitlet
-            AND mark.mark IN ('fallen', 'not_a_fruitlet')
-    ) AS living,
+    {build_living_test("size.fruitlet")} AS living,
     size.area_px AS area_px
 FROM current_result AS result
 CROSS JOIN LATERAL (

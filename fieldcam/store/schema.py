@@ -138,7 +138,19 @@ UNION ALL SELECT tag_id, capture FROM tag_correction
 """
 """The captures that may belong to a tag. Filtering by these avoids a full scan."""
 
-_DETECTED_FRUITLET = """
+
+def build_living_test(fruitlet: str) -> str:
+    """Return SQL that is true unless a fruitlet of `result` has fallen or was excluded."""
+    return f"""NOT EXISTS (
+        SELECT 1 FROM current_fruitlet_mark AS mark
+        WHERE mark.result = result.id
+            AND mark.fruitlet = {fruitlet}
+            AND mark.mark IN ('fallen', 'not_a_fruitlet')
+    )"""
+
+
+_DETECTION_ID = "json_extract(size.value, '$.id')"
+_DETECTED_FRUITLET = f"""
 SELECT
     result.id AS result,
     result.capture AS capture,
@@ -153,12 +165,7 @@ SELECT
         ),
         json_extract(size.value, '$.in_target')
     ) AS in_target,
-    NOT EXISTS (
-        SELECT 1 FROM current_fruitlet_mark AS mark
-        WHERE mark.result = result.id
-            AND mark.fruitlet = json_extract(size.value, '$.id')
-            AND mark.mark IN ('fallen', 'not_a_fruitlet')
-    ) AS living,
+    {build_living_test(_DETECTION_ID)} AS living,
     json_extract(size.value, '$.area_px') AS area_px
 FROM current_result AS result, json_each(result.sizes) AS size
 WHERE NOT EXISTS (
@@ -173,7 +180,7 @@ WHERE NOT EXISTS (
 """
 """The detections of each capture's current result, except those that a manual fruitlet replaces."""
 
-_POINTED_FRUITLET = """
+_POINTED_FRUITLET = f"""
 SELECT
     result.id AS result,
     result.capture AS capture,
@@ -182,12 +189,7 @@ SELECT
     manual.diameter_mm AS diameter_mm,
     manual.sd_mm AS sd_mm,
     TRUE AS in_target,
-    NOT EXISTS (
-        SELECT 1 FROM current_fruitlet_mark AS mark
-        WHERE mark.result = result.id
-            AND mark.fruitlet = manual.fruitlet
-            AND mark.mark IN ('fallen', 'not_a_fruitlet')
-    ) AS living,
+    {build_living_test("manual.fruitlet")} AS living,
     manual.area_px AS area_px
 FROM current_manual_fruitlet AS manual
 JOIN current_result AS result ON result.capture = manual.capture
