@@ -136,7 +136,13 @@ class Job:
     def path(self) -> Path:
         """The cache file of this capture."""
         name = f"{self.cluster:02d}_day{self.day}_{self.view}.json.gz"
-        return FOLDER / self.study_set.name.replace(" ", "_") / name
+        return _get_folder() / self.study_set.name.replace(" ", "_") / name
+
+
+@cache
+def _get_folder() -> Path:
+    """Return the cache folder of the current networks, so that new ones never reuse old results."""
+    return FOLDER / "-".join(digest[:12] for digest in find_models().hashes.values())
 
 
 def generate_jobs(sets: tuple[StudySet, ...], clusters: int, views: int) -> Iterator[Job]:
