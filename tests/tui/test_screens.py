@@ -168,7 +168,7 @@ def test_all_done_only_if_nothing_was_skipped(size: tuple[int, int]) -> None:
     assert (
         "Skipped: tag 12. Press O to go there." in left_out and "3/4 taken, 1 skipped" in left_out
     )
-    assert "No cluster on this route needs a photo." in kept and "4/4 taken" in kept
+    assert "No cluster is left on this route." in kept and "4/4 taken" in kept
     assert "skipped" not in kept
     assert "Skipped: tags 11, 21. Undecided: tag 12." in not_decided
     assert "2/4 taken, 2 skipped" in not_decided

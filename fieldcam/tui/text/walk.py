@@ -112,7 +112,7 @@ def build_done_banner(state: WalkState) -> Banner:
             state.completion_hint,
         )
         return Banner("DONE", "query", Tone.ASK, " ".join(filter(None, parts)))
-    needs = "No cluster on this route needs a photo."
+    needs = "No cluster is left on this route."
     following = "" if state.summary is None else format_next_step(state.summary)
     segments = needs, summary, following, "Q quits.", state.completion_hint
     return Banner("ALL DONE", "tick", Tone.GOOD, " ".join(filter(None, segments)))
