@@ -1,4 +1,4 @@
-# `make demo` walks the simulated orchard, `make test` checks everything.
+# `make demo` walks the simulated orchard, `make test` lints and tests the code.
 # Both set up .venv on their own; nothing else has to be installed first.
 
 VENV := .venv
@@ -10,6 +10,7 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
 # One more worker than there are cores, because tests also wait for I/O.
 WORKERS ?= $(shell expr $$(nproc) + 1)
+PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 DEMO_ARGS ?=
 PYTEST_ARGS ?=
 TORTURE_ARGS ?=
@@ -22,13 +23,16 @@ ACCURACY_ARGS ?=
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-export test-browser test-runtime test-kernel bench accuracy cameras fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference screenshots docs clean
+.PHONY: demo test lint test-integration test-export test-browser test-runtime test-kernel bench accuracy cameras fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference screenshots docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
 
 test: lint
-	$(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export $(PYTEST_ARGS)
+	$(PYTEST) $(PYTEST_ARGS)
+
+test-integration: $(VENV)/.test-ready
+	$(PYTEST) -m 'integration and not slow' $(PYTEST_ARGS)
 
 lint: $(VENV)/.test-ready
 	$(BIN)/ruff check .

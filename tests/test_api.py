@@ -64,6 +64,7 @@ def test_every_public_name_resolves() -> None:
 
 
 @pytest.mark.usefixtures("samples")
+@pytest.mark.integration
 def test_doctests() -> None:
     failed, attempted = doctest.testmod(api)
     assert failed == 0 and attempted > 10
@@ -78,11 +79,13 @@ def test_doctests() -> None:
     ],
 )
 @pytest.mark.usefixtures("samples")
+@pytest.mark.integration
 def test_example_script(capsys: Capture, script: str, printed: str) -> None:
     runpy.run_path(str(ROOT / "examples" / f"{script}.py"))
     assert printed in capsys.readouterr().out
 
 
+@pytest.mark.integration
 def test_readme_example(samples: Path) -> None:
     (samples / "growth.png").unlink(missing_ok=True)
     (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)

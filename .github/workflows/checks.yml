@@ -21,6 +21,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y strace umockdev libumockdev0 aravis-tools-cli gir1.2-aravis-0.8 python3-gi
       - name: Run the tests that were skipped without those packages
         run: make test PYTEST_ARGS="tests/camera tests/cli tests/store"
+      - run: make test-integration
 
   runtime:
     # The wheel with the dependencies of `pip install fieldcam` alone.

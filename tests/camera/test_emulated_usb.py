@@ -27,6 +27,8 @@ from support.emulated_camera.shapes import (
 from support.emulated_camera.uevents import murmur_hash
 from support.emulated_camera.usbfs import IN_PIECES, WHOLE
 
+pytestmark = pytest.mark.integration
+
 HERE = Path(__file__).parent
 OPEN_FILES = Path("/proc/self/fd")
 SOURCE = gradients(1440, 1080)

@@ -45,6 +45,8 @@ from fieldcam.store.captures import load_raw
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
 
+pytestmark = pytest.mark.integration
+
 JPEG, YUYV = (Format(b"MJPG", 640, 240, 60),), (Format(b"YUYV", 640, 240, 60),)
 ZED_FILE = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"
 BOTH_FORMATS = pytest.mark.parametrize("formats", [JPEG, YUYV], ids=["jpeg", "yuyv"])

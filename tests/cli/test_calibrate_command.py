@@ -24,6 +24,8 @@ from fieldcam.io.images import read_image
 from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
 
+pytestmark = pytest.mark.integration
+
 Capture = pytest.CaptureFixture[str]
 Pair = tuple[ImageU8, ImageU8]
 OPTIONS = ["--board", "charuco", "--squares", "6x4", "--square-mm", "30"]

@@ -258,6 +258,7 @@ def test_unencodable_character_is_replaced(tmp_path: Path) -> None:
     assert done.returncode == ExitCode.OK and b"= 1.5 ?s" in done.stdout
 
 
+@pytest.mark.integration
 def test_the_installed_command_lists_over_libusb(served_bus: PluggedBus) -> None:
     head = make_emulated_rig(
         served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64)

@@ -262,6 +262,7 @@ def test_invalid_options_are_rejected(
     assert run(capsys, tmp_path, option, value)[0] == ExitCode.BAD_INPUT
 
 
+@pytest.mark.integration
 def test_the_installed_command_grabs_over_libusb(served_bus: PluggedBus, tmp_path: Path) -> None:
     head = make_emulated_rig(
         served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64, height_px=48)

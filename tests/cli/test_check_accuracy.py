@@ -15,6 +15,8 @@ from fieldcam.errors import ExitCode
 from fieldcam.io.images import read_image, write_png
 from fieldcam.types import Calibration
 
+pytestmark = pytest.mark.integration
+
 CAMERA = Calibration(640, 416, 1000, 320, 208, 20)
 
 

@@ -28,6 +28,7 @@ def test_unwritable_overlay_is_rejected_before_analysis(
 
 
 @pytest.mark.parametrize("redirection", [">&-", "2>&-", ">/dev/full"])
+@pytest.mark.integration
 def test_unwritable_stdout_is_not_internal_error(tmp_path: Path, redirection: str) -> None:
     image = tmp_path / "image.png"
     write_png(image, GRAY)

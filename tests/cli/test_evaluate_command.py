@@ -17,6 +17,8 @@ from fieldcam.errors import ExitCode
 from fieldcam.growth.evaluation import FateScore
 from fieldcam.store.rows.fruit import CaliperSize
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def field(tmp_path: Path) -> Path:

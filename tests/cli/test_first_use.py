@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import numpy as np
+import pytest
 from support.balls import render_balls
 from support.calibration_boards import Lens, Rig, photograph, printed_checkerboard, random_poses
 from support.emulated_camera.plugged_bus import find_unsupported_reason
@@ -18,6 +19,8 @@ from fieldcam.io.images import write_png
 from fieldcam.simulator import BlockPlan, render_capture
 from fieldcam.types import Calibration, ImageU8
 from fieldcam.types.images import as_rgb
+
+pytestmark = pytest.mark.integration
 
 FIELDCAM = (sys.executable, "-m", "fieldcam")
 

@@ -21,6 +21,8 @@ from fieldcam.store.rows.annotations import Note
 from fieldcam.store.schema import build_views
 from fieldcam.types import DataKind
 
+pytestmark = pytest.mark.integration
+
 SECRET = "hunter2"
 KEYS = ("id", "result", "capture", "fruitlet", "detection", "tag_id", "capture_id", "visit_id")
 """The columns that identify a row of a view."""

@@ -298,6 +298,7 @@ def test_unreadable_database_is_reported(tmp_path: Path) -> None:
     assert "0 lost" not in lines
 
 
+@pytest.mark.integration
 def test_recover_command_reports_its_changes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -12,6 +12,8 @@ from torture import faults, kills, power_cuts
 from torture.inspection import Losses
 from torture.small_disks import find_skip_reason, run_for_json, run_on_small_disk
 
+pytestmark = pytest.mark.integration
+
 ROUNDS = f"{sys.executable} -m torture.store_rounds"
 
 

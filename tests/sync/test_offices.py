@@ -21,6 +21,8 @@ from fieldcam.sync.office import list_device_statuses
 from fieldcam.sync.pull import NOT_ADMITTED
 from fieldcam.sync.state import Receipt, dump_receipt
 
+pytestmark = pytest.mark.integration
+
 Capture = pytest.CaptureFixture[str]
 
 

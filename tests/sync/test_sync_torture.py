@@ -1,8 +1,11 @@
 """A short version of the sync test in `make torture`."""
 
+import pytest
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
 from torture.sync_faults import SyncMachine
+
+pytestmark = pytest.mark.integration
 
 
 def test_sync_loses_nothing() -> None:

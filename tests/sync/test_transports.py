@@ -22,6 +22,8 @@ from fieldcam.sync.remotes import (
     open_remote,
 )
 
+pytestmark = pytest.mark.integration
+
 Served = Callable[[Path], Iterator[str]]
 
 

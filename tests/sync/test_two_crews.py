@@ -28,6 +28,8 @@ from fieldcam.store.rows.base import Row
 from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Spray
 from fieldcam.types import Action, MarkKind, Setting
 
+pytestmark = pytest.mark.integration
+
 Correction = Callable[[dict[str, Any]], Row]
 CORRECTIONS: dict[str, Correction] = {
     "hidden": lambda at: FruitletMark.on_cluster(MarkKind.HIDDEN, at["visit"], at["tag_id"]),

@@ -116,6 +116,7 @@ def test_invalid_file_is_skipped(
 
 
 @pytest.mark.parametrize("harm", ROW.values(), ids=list(ROW))
+@pytest.mark.integration
 def test_invalid_row_blocks_only_dependent_rows(
     inbox: Path, tmp_path: Path, harm: Callable[[Lines], object]
 ) -> None:

@@ -43,6 +43,8 @@ from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, Wo
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
 
+pytestmark = pytest.mark.integration
+
 
 def fake_capture(
     block: BlockPlan, cluster_index: int, day: int, view: int = 0, faults: Faults | None = None

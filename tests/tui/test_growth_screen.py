@@ -376,6 +376,7 @@ def test_every_recommendation_fits_the_smallest_screen_in_large_letters(headline
     assert len(lines) == 5 and 40 < len(lines[0]) <= SMALL[0] - 2
 
 
+@pytest.mark.integration
 def test_report_is_written_from_the_palette(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)

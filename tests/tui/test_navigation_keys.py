@@ -66,6 +66,7 @@ def list_keys(screen: FullScreen) -> list[str]:
 
 
 @pytest.mark.parametrize("path", PATHS)
+@pytest.mark.integration
 def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) -> None:
     """Each key is pressed twice if it opens a screen; otherwise its action is checked."""
     setup = WalkSetup(store, lambda: FIRST_DAY)

@@ -24,6 +24,8 @@ from fieldcam.store.store import open_store
 from fieldcam.tui import demo
 from fieldcam.types import DataKind, Setting
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:

@@ -19,6 +19,8 @@ from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.tui.dialogs.startup import offer_demo
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
+pytestmark = pytest.mark.integration
+
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
 

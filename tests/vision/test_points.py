@@ -14,6 +14,8 @@ from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import AnalysisTask, Pipeline
 from fieldcam.vision.segmentation import PointPx
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def capture() -> SimulatedCapture:

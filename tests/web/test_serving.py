@@ -29,6 +29,8 @@ from fieldcam.errors import ExitCode
 from fieldcam.web.access import MAX_ATTEMPTS, Gate, get_page_url, is_local_host, listen
 from fieldcam.web.server import MAX_SCREENS, TOKEN_COOKIE, PhoneServer, redirect_logs
 
+pytestmark = pytest.mark.integration
+
 PATIENCE_S = 60.0
 CLOSED = ("/phone.js", "/here", "/static/js/textual.js", "/static/css/xterm.css", "/ws", "/else")
 APP = """

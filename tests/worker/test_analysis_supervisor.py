@@ -39,6 +39,8 @@ from fieldcam.worker import supervisor as supervising
 from fieldcam.worker.protocol import Ping, Reply, Request, WarmUp
 from fieldcam.worker.supervisor import Supervisor, WorkerProcess
 
+pytestmark = pytest.mark.integration
+
 
 def ends_within(pid: int, seconds: float) -> float | None:
     """Return how long a process took to exit, or None if it outlived the timeout."""
