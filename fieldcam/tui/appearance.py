@@ -9,6 +9,7 @@ colors have their own themes, because their red lacks contrast and only black is
 their gray.
 """
 
+import re
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -93,6 +94,9 @@ OPPOSITE_THEME = {
 }
 """The day or night counterpart of each theme."""
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
+MIN_KITTY_VERSION = (0, 28)
+"""Older versions, such as Debian 12's, report graphics but can't place images in text cells."""
+QUERY_TIMEOUT_S = 0.5
 
 
 class ImageStyle(StrEnum):
@@ -131,7 +135,27 @@ def detect_image_style() -> ImageStyle:
     from textual_image import renderable
 
     known = {renderable.TGPImage: ImageStyle.KITTY, renderable.SixelImage: ImageStyle.SIXEL}
-    return known.get(renderable.Image, ImageStyle.BLOCKS)
+    style = known.get(renderable.Image, ImageStyle.BLOCKS)
+    is_unusable = style is ImageStyle.KITTY and _is_old_kitty(_query_terminal_version())
+    return ImageStyle.BLOCKS if is_unusable else style
+
+
+def _query_terminal_version() -> str:
+    """Return the terminal's answer to XTVERSION, such as "kitty(0.26.5)", or "" without one."""
+    from textual_image._terminal import TerminalError, capture_terminal_response
+
+    try:
+        with capture_terminal_response("\x1bP>|", "\x1b\\", QUERY_TIMEOUT_S) as response:
+            sys.stdout.write("\x1b[>q")
+            sys.stdout.flush()
+    except (TerminalError, TimeoutError):
+        return ""
+    return str(response.sequence)
+
+
+def _is_old_kitty(version: str) -> bool:
+    found = re.search(r"kitty\((\d+)\.(\d+)", version)
+    return found is not None and (int(found[1]), int(found[2])) < MIN_KITTY_VERSION
 
 
 def choose_appearance(

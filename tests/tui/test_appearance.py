@@ -67,7 +67,20 @@ def test_only_real_terminal_is_queried(monkeypatch: pytest.MonkeyPatch) -> None:
     assert detect_image_style() is ImageStyle.BLOCKS
 
 
-def test_terminal_reports_its_capabilities(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("version", "kitty_style"),
+    [
+        ("kitty(0.26.5)", ImageStyle.BLOCKS),
+        ("kitty(0.28.0)", ImageStyle.KITTY),
+        ("kitty(1.0.0)", ImageStyle.KITTY),
+        ("ghostty 1.1.3", ImageStyle.KITTY),
+        ("", ImageStyle.KITTY),
+    ],
+)
+def test_terminal_reports_its_capabilities(
+    monkeypatch: pytest.MonkeyPatch, version: str, kitty_style: ImageStyle
+) -> None:
+    monkeypatch.setattr(appearance, "_query_terminal_version", lambda: version)
     library, renderable = ModuleType("textual_image"), ModuleType("textual_image.renderable")
     vars(renderable).update(TGPImage="tgp", SixelImage="sixel", Image="tgp")
     vars(library).update(renderable=renderable)
@@ -78,7 +91,7 @@ def test_terminal_reports_its_capabilities(monkeypatch: pytest.MonkeyPatch) -> N
     for known in ("tgp", "sixel", "halfcell"):
         vars(renderable).update(Image=known)
         found[known] = detect_image_style()
-    expected = (ImageStyle.KITTY, ImageStyle.SIXEL, ImageStyle.BLOCKS)
+    expected = (kitty_style, ImageStyle.SIXEL, ImageStyle.BLOCKS)
     assert tuple(found.values()) == expected
 
 
