@@ -1,6 +1,6 @@
 """Print a Markdown table of the app's latency and resource use (`make measure`).
 
-Usage: PYTHONPATH=tests python -m benchmarks [--only keys times idle captures networks]
+Usage: PYTHONPATH=tests python -m benchmarks [--only keys points times idle captures networks]
 """
 
 import argparse
@@ -30,7 +30,9 @@ KEYS = {
     "skip": ("k\r", "[Ss]kipping", "skipped"),
     "undo": ("u", "Undoing", "Undone"),
 }
-"""The keys to press, a pattern for their acknowledgment, and the text that shows completion."""
+"""The keys to press, and patterns for their acknowledgment and their completion."""
+POINT_ANSWERS = "No fruit was found|Added a fruitlet|That fruitlet is"
+ARROWS = ("\x1b[C", "\x1b[B", "\x1b[D", "\x1b[A")
 KEY_S = 2.0
 PRESSES = 40
 PICTURES, CAPTURES, READ = 3, 1000, 200
@@ -96,11 +98,31 @@ def _pressed(told: InstrumentedApp, keys: str, heard: str, done: str) -> tuple[f
     while True:
         took_ms = (perf_counter() - started) * 1000
         seen = ESCAPE.sub("", terminal.seen)
-        if heard_ms is None and (re.search(heard, seen) or done in seen):
+        is_done = re.search(done, seen)
+        if heard_ms is None and (re.search(heard, seen) or is_done):
             heard_ms = took_ms
-        if done in seen or took_ms > KEY_S * 1000:
+        if is_done or took_ms > KEY_S * 1000:
             return took_ms if heard_ms is None else heard_ms, took_ms
         terminal.read_output(0.5)
+
+
+def _points(folder: Path, scenery: Scenery) -> Iterator[str]:
+    """Measure the time from pointing on the Photo screen to the answer, along a square."""
+    took_ms = []
+    with run_instrumented_app(folder, scenery) as told:
+        told.terminal.press(" ")
+        told.wait_for(read=1)
+        told.look_on(1.0)
+        told.terminal.press("z")
+        for arrow in ARROWS:
+            for _ in range(4):
+                told.terminal.press(arrow * 2)
+                told.look_on(1.0)
+                took_ms.append(_pressed(told, "\r", "Measuring", POINT_ANSWERS)[1])
+    yield (
+        f"| point to answer: slowest of {len(took_ms)} (median {median(took_ms):.0f} ms)"
+        f" | {max(took_ms):.0f} ms | 500 ms |"
+    )
 
 
 def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
@@ -176,6 +198,7 @@ def _networks(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 PARTS = {
     "keys": _keys,
+    "points": _points,
     "times": _times,
     "idle": _idle,
     "captures": _captures,
