@@ -151,6 +151,7 @@ class VisitView:
 
     def build_state(self) -> WalkState:
         """Build the stored part of the state. The walk adds the camera and worker status."""
+        version = get_change_token(self.store.database)
         database, route, (tag_id, tree) = self.store.database, self.get_route(), self.get_location()
         visit = get_row(database, "current_visit", self.visit)
         shown = self.get_displayed(tag_id, route)
@@ -175,6 +176,7 @@ class VisitView:
             free_bytes=self.store.space.free_bytes,
             waiting=count_pending(database, self.visit),
             failed=count_failed(database, self.visit),
+            records_version=version,
         )
 
     def list_pending(self) -> list[tuple[PendingCapture, Expectation]]:

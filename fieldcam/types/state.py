@@ -246,6 +246,13 @@ class WalkState:
     """The GPS status, or None if there is no receiver."""
     analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
     sync: SyncProgress = field(default_factory=SyncProgress)
+    records_version: tuple[int, ...] | None = field(default=None, compare=False)
+    """A token that changes with the stored records, or None if it is unknown."""
+
+    def has_same_records(self, other: "WalkState | None") -> bool:
+        """Return whether it is certain that no record was stored between two states."""
+        version = self.records_version
+        return other is not None and version is not None and other.records_version == version
 
     @property
     def missing(self) -> int:

@@ -173,3 +173,15 @@ def test_fruitlet_without_depth_is_shown_and_explained(
         assert "?" in driven.text.split("mm/day")[0]
 
     drive(LARGE, script)
+
+
+def test_states_tell_whether_records_were_stored(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        view = WalkView(store, made.visit())
+        first, second = view.build_state(), view.build_state()
+        made.visit(2)
+        assert second.has_same_records(first)
+        assert not view.build_state().has_same_records(second)
+        unknown = replace(first, records_version=None)
+        assert not unknown.has_same_records(unknown)

@@ -17,7 +17,7 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.glyphs import BLOCK
 from fieldcam.tui.text.notices import to_notice
-from fieldcam.tui.widgets.basic import BigButton
+from fieldcam.tui.widgets.basic import BigButton, PlainText
 from fieldcam.tui.widgets.sizes import SizesView
 from fieldcam.types import (
     Action,
@@ -543,6 +543,24 @@ def test_digits_typed_into_a_question_beep(monkeypatch: pytest.MonkeyPatch) -> N
         monkeypatch.setattr(driven.app, "bell", lambda: beeps.append(None))
         await driven.press("q", "1", "full_stop", "5")
         assert len(beeps) == 2
+
+    drive(SMALL, script)
+
+
+def test_covered_screen_does_not_repaint_the_top_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(AIM)
+        walk_screen = driven.app.screen
+        await driven.press("l")
+        repaints: list[object] = []
+        with monkeypatch.context() as patch:
+            patch.setattr(driven.app.screen, "refresh", lambda *_, **__: repaints.append(None))
+            walk_screen.query_one("#progress", PlainText).update("changed while covered")
+            await driven.settle()
+        assert not repaints
+        driven.app.pop_screen()
+        await driven.settle()
+        assert "changed while covered" in driven.text
 
     drive(SMALL, script)
 

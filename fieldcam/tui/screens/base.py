@@ -122,6 +122,17 @@ class FullScreen(Screen[None]):
             self.call_later(notice)
 
     @property
+    def is_current(self) -> bool:
+        """Whether the screen is visible.
+
+        Textual also counts a screen under another opaque one, and then repaints the top screen,
+        with its photo, whenever the hidden one changes.
+        """
+        return super().is_current and (
+            self.is_active or not isinstance(self.app.screen, FullScreen)
+        )
+
+    @property
     def too_small(self) -> bool:
         """Whether the window is too small, so that only a notice is shown."""
         (columns, rows), (least_columns, least_rows) = self.app.size, self.min_size
@@ -222,6 +233,8 @@ class CapturePage(RoutePage):
         ),
     ]
 
+    _context_state: WalkState | None = None
+    """The state for which the last visit and the numbers were loaded."""
     _last: LastVisit | None = None
     numbers: FruitletNumbers = MappingProxyType({})
     """The numbers of the current cluster's fruitlets, which arrive just after their sizes."""
@@ -234,11 +247,17 @@ class CapturePage(RoutePage):
         if state.camera is not CameraState.EXPOSING:
             self.call_after_refresh(self._load_context, state)
 
+    def on_resize(self, event: Resize) -> None:
+        """Allow a reload, because the wide layout shows more of the history."""
+        self._context_state = None
+
     def _load_context(self, state: WalkState) -> None:
-        """Start loading the cluster's history, unless a newer state has arrived."""
-        if state is self.state:
+        """Start loading the cluster's history, unless it is loaded or `state` is outdated."""
+        loaded = self._context_state
+        is_loaded = loaded and loaded.tag_id == state.tag_id and state.has_same_records(loaded)
+        if state is self.state and not is_loaded:
             query = partial(load_cluster_context, state=state, before=self._last)
-            self.query_store(state.folder, query, self._set_context)
+            self.query_store(state.folder, query, partial(self._set_context, state))
 
     @property
     def last(self) -> LastVisit | None:
@@ -250,9 +269,9 @@ class CapturePage(RoutePage):
     def show_last(self) -> None:
         """React to the loading of the cluster's last visit; subclasses override this."""
 
-    def _set_context(self, found: ClusterContext) -> None:
+    def _set_context(self, state: WalkState, found: ClusterContext) -> None:
         """Remember the cluster's previous visit and fruitlet numbers, and call `show_last`."""
-        self._last, self.numbers = found.last, found.numbers
+        self._context_state, self._last, self.numbers = state, found.last, found.numbers
         self.show_last()
 
     def action_shoot(self) -> None:

@@ -66,6 +66,7 @@ class PhotoScreen(Page):
         super().__init__(walk, state)
         self._shown, self._center_px = shown, center_px
         self._level, self._has_overlay = FIRST_LEVEL, True
+        self._loaded_state: WalkState | None = None
 
     def body(self) -> ComposeResult:
         """Yield the photo and the lines below it."""
@@ -77,8 +78,9 @@ class PhotoScreen(Page):
         """Display a new state and reload the capture, which may have gained a fruitlet."""
         super().show(state)
         self._redraw()
-        question = partial(load_numbered_capture, block=state.route.block, capture=self._shown.id)
-        self.query_store(state.folder, question, self._set_capture)
+        if not state.has_same_records(self._loaded_state):
+            query = partial(load_numbered_capture, block=state.route.block, capture=self._shown.id)
+            self.query_store(state.folder, query, partial(self._set_capture, state))
 
     def action_move(self, dx: int, dy: int) -> None:
         """Move the crosshair by one step, staying inside the image."""
@@ -131,7 +133,8 @@ class PhotoScreen(Page):
         self.show_notice(Notice("Measuring …"))
         self.walk.submit(MeasureAt(self._shown.id, point_px))
 
-    def _set_capture(self, shown: DisplayedCapture | None) -> None:
+    def _set_capture(self, state: WalkState, shown: DisplayedCapture | None) -> None:
+        self._loaded_state = state
         if shown is not None and shown.result is not None:
             self._shown = shown
             self._redraw()
