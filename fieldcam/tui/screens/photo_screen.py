@@ -48,7 +48,7 @@ class PhotoScreen(Page):
         Binding("up", "move(0, -1)", "Up", show=False),
         Binding("down", "move(0, 1)", "Down", show=False),
         Binding("enter", "measure", "Measure", key_display="enter", tooltip="Measure this fruit"),
-        Binding("tab", "next_weak", "Next ?", tooltip="Go to the next possible fruitlet"),
+        Binding("tab", "next_weak", "Next ?", tooltip="Next possible fruitlet"),
         Binding("plus,equals_sign", "zoom(1)", "Zoom", key_display="+-", tooltip="Zoom in or out"),
         Binding("minus", "zoom(-1)", "Zoom out", show=False),
         Binding("o", "toggle_overlay", "Outlines", tooltip="Hide or show the outlines"),
