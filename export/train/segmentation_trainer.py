@@ -48,7 +48,7 @@ WARMUP_STEPS = 100
 FINAL_RATE_FRACTION = 0.01
 CLIP_NORM = 5.0
 WEIGHT_DECAY = 0.02
-SLOW_RATE_FRACTION = 0.2
+SLOW_RATE_FRACTION = 0.5
 """The fraction of the peak learning rate used for layers that should change slowly."""
 
 

@@ -25,13 +25,17 @@ def tint_fruit(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> Im
 
 
 def _sample_tone_table(rng: np.random.Generator) -> ImageU8:
-    """Sample a (256, 3) lookup table with random color cast, gamma, gain and contrast."""
+    """Sample a (256, 3) lookup table with random color cast, gamma, gain and contrast.
+
+    Wider ranges turn many crops white or black. Their fruit keeps its label, which teaches the
+    network to be unsure of fruit that is plain to see.
+    """
     levels = np.linspace(0, 1, 256, dtype=np.float32)[:, None]
-    cast = np.exp(rng.normal(0, 0.13, 3))
-    gamma = np.exp(rng.normal(0, 0.28)) * np.exp(rng.normal(0, 0.05, 3))
-    gain = np.exp(rng.normal(0, 0.22))
-    contrast = np.exp(rng.normal(0, 0.2))
-    lift = rng.normal(0, 0.04)
+    cast = np.exp(rng.normal(0, 0.08, 3))
+    gamma = np.exp(rng.normal(0, 0.2)) * np.exp(rng.normal(0, 0.03, 3))
+    gain = np.exp(rng.normal(-0.03, 0.15))
+    contrast = np.exp(rng.normal(0, 0.13))
+    lift = rng.normal(0, 0.025)
     curve = (levels**gamma * cast * gain - 0.4) * contrast + 0.4 + lift
     return np.asarray(np.clip(curve * 255.0, 0, 255), dtype=np.uint8)
 
@@ -40,7 +44,7 @@ def _adjust_tone(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     table = _sample_tone_table(rng)
     channels = [cv2.LUT(np.ascontiguousarray(image[..., c]), table[:, c]) for c in range(3)]
     toned = np.stack(channels, axis=-1)
-    if _chance(rng, 0.12):
+    if _chance(rng, 0.07):
         gray = cv2.cvtColor(toned, cv2.COLOR_RGB2GRAY)[..., None].astype(np.float32)
         toned = (toned + (gray - toned) * rng.uniform(0.3, 1.0)).astype(np.uint8)
     return np.asarray(toned, dtype=np.uint8)
@@ -49,7 +53,7 @@ def _adjust_tone(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 def _add_dappled_light(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     """Add smooth light and dark patches, like sunlight through leaves."""
     cells = int(rng.integers(2, 8))
-    field = np.exp(rng.normal(0, rng.uniform(0.1, 0.5), (cells, cells))).astype(np.float32)
+    field = np.exp(rng.normal(0, rng.uniform(0.1, 0.35), (cells, cells))).astype(np.float32)
     size = (image.shape[1], image.shape[0])
     light = cv2.resize(field, size, interpolation=cv2.INTER_CUBIC)
     return np.asarray(np.clip(image * light[..., None], 0, 255), dtype=np.uint8)
@@ -97,7 +101,7 @@ def _add_noise(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     grain = rng.standard_normal((height, width, 3), dtype=np.float32)
     if _chance(rng, 0.3):
         grain = cv2.GaussianBlur(grain, (0, 0), 0.7) * 1.8
-    level = float(np.exp(rng.normal(1.2, 0.7)))
+    level = float(np.exp(rng.normal(1.0, 0.6)))
     return np.clip(image + grain * level, 0, 255).astype(np.uint8)
 
 
@@ -116,10 +120,10 @@ def jitter(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU
         (0.25, _add_dappled_light),
         (0.2, _add_hard_shadow),
         (0.85, _adjust_tone),
-        (0.3, _soften),
-        (0.5, _add_noise),
+        (0.2, _soften),
+        (0.35, _add_noise),
         (0.25, _sharpen),
-        (0.4, _compress_jpeg),
+        (0.3, _compress_jpeg),
     ):
         if _chance(rng, fraction):
             image = change(image, rng)

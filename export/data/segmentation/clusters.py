@@ -31,7 +31,7 @@ from export.data.segmentation.sprites import (
 from fieldcam.types import BoolMask, ImageU8, Region
 
 WINDOW_PX = 288
-RADIUS_PX = (11.0, 44.0)
+RADIUS_PX = (12.0, 42.0)
 """The range of a cluster's mean fruit radius. A 12 mm fruitlet at 440 mm has about 23 px."""
 MIN_SKIN_PX = 28
 """A narrower cut-out is too blurred when it is enlarged."""
@@ -126,7 +126,7 @@ def paste_clusters(backdrop: Window, skins: Sequence[ImageU8], rng: np.random.Ge
         painter.paint_leaf_or_patch(painter.sample_point())
     for _ in range(int(rng.integers(0, 4))):
         painter.paint_stalk(painter.sample_point(), painter.sample_point(), rng.uniform(0.1, 0.6))
-    for _ in range(int(rng.choice([0, 1, 2], p=[0.04, 0.66, 0.3]))):
+    for _ in range(int(rng.choice([0, 1, 2], p=[0.02, 0.53, 0.45]))):
         painter.paint_cluster()
     canvas = painter.canvas
     boxes, unknown = remove_covered_labels(backdrop, canvas.front)

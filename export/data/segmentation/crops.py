@@ -23,6 +23,8 @@ Box = tuple[float, float, float, float]
 
 MIN_VISIBLE_PX = 25.0
 MIN_VISIBLE_FRACTION = 0.15
+MIN_BOX_AREA_PX = 150.0
+"""A smaller box becomes an ignore region, because its fruit can't be told from a speck of leaf."""
 MIN_BOX_FRACTION = 0.45
 """A box with less than this fraction inside the crop becomes an ignore region."""
 ELLIPSE_IOU = 0.94
@@ -80,8 +82,8 @@ class CropSettings:
     """The size and scale range of training crops."""
 
     size_px: int = 320
-    min_scale: float = 0.55
-    max_scale: float = 1.6
+    min_scale: float = 0.7
+    max_scale: float = 1.45
 
 
 def read_window(path: Path) -> Window:
@@ -278,5 +280,5 @@ def _clip_boxes(boxes: F32, side: int, min_fraction: float = MIN_BOX_FRACTION) -
     inside = np.clip(boxes, 0, side)
     area = np.prod(inside[:, 2:] - inside[:, :2], axis=1)
     before = np.prod(boxes[:, 2:] - boxes[:, :2], axis=1).clip(1e-6)
-    enough = (area >= MIN_VISIBLE_PX) & (area >= min_fraction * before)
+    enough = (area >= MIN_BOX_AREA_PX) & (area >= min_fraction * before)
     return inside[enough], inside[~enough & (area > 0)]

@@ -38,7 +38,7 @@ from fieldcam.types import ImageU8
 
 Item = TypeVar("Item")
 
-RELIST_EVERY = 64
+RELIST_EVERY = 1024
 """The number of samples between folder scans, since shards may still be added."""
 MAX_FAILURES = 100
 """The number of consecutive failed samples after which the images are assumed gone."""
