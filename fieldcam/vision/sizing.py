@@ -306,7 +306,9 @@ class SizingParameters:
     edge_bias_px: float = 0.0
     """The mean distance by which the network's zero contour lies outside the true edge."""
     min_score: float = 0.9
-    """The minimum score for sizing. Weaker detections are often parts of two overlapping fruitlets.
+    """The score from which a detection is trusted. Weaker ones are often parts of two fruitlets.
+
+    They are sized only if the network predicts its own width error, which reveals such outlines.
     """
     max_sd_mm: float = 0.5
     """A diameter with a larger standard deviation is not reported, except on large fruit."""
@@ -545,7 +547,7 @@ def _outline_flags(
     minor = fit.ellipse.minor_px
     rough = max(parameters.max_residual_px, parameters.max_residual_fraction * minor)
     flat = minor < parameters.min_axis_ratio * fit.ellipse.major_px
-    is_weak = instance.score < parameters.min_score and not instance.is_manual
+    is_weak = instance.width_sd is None and instance.score < parameters.min_score
     if fit.residual_px > rough or flat or is_weak:
         yield Flag.BAD_OUTLINE
 

@@ -167,6 +167,14 @@ def test_low_confidence_detection_is_not_sized() -> None:
     assert size_fruitlet(observed).diameter_mm is not None
 
 
+@pytest.mark.parametrize(("width_sd", "is_sized"), [(0.02, True), (0.2, False)])
+def test_predicted_width_error_decides_instead_of_the_score(width_sd: float, is_sized: bool) -> None:
+    (observed,) = observed_in(draw([Fruit((0.0, 0.0, 440.0), 12.0)]))
+    weak = replace(observed, instance=replace(observed.instance, score=0.8, width_sd=width_sd))
+    parameters = SizingParameters(uncertainty=Uncertainty(of_width=1.0))
+    assert (size_fruitlet(weak, parameters).diameter_mm is not None) == is_sized
+
+
 def test_uncertainty_components_add_in_quadrature() -> None:
     uncertainty = Uncertainty(of_outline=2.0, of_width=1.0, least_mm=0.03, of_diameter=0.004)
     assert uncertainty.sd_mm(10.0, 0.06, 0.0) == pytest.approx(0.13)
