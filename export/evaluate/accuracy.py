@@ -50,7 +50,7 @@ TOMATOES = """\
 Clearly visible green tomatoes on the plant, with hand-drawn outlines. They are small and green, and
 have sepals and crossing stalks, as fruitlets do. The networks have never seen a tomato. Each photo
 is laid on a plane, so this tests detection and outlines but not depth. The errors include those of
-the hand-drawn outlines. These photos were also used to choose among four trained networks.
+the hand-drawn outlines. These photos were also consulted while the training was developed.
 A click is up to 10% of the fruit's width off its center.
 """
 CALIPERED = """\
