@@ -488,10 +488,17 @@ class Pipeline:
         )
 
     def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
-        """Size all fruitlets of one capture, preserving their order."""
-        if method is Method.PAPER:
-            return [size_by_paper(each) for each in observed]
-        return [size_fruitlet(each, self.parameters.sizing) for each in observed]
+        """Size all fruitlets of one capture, preserving their order.
+
+        A fruitlet that was pointed at always gets the default method, because the paper's cannot
+        refuse an uncertain outline.
+        """
+        return [
+            size_by_paper(each)
+            if method is Method.PAPER and not each.instance.is_manual
+            else size_fruitlet(each, self.parameters.sizing)
+            for each in observed
+        ]
 
 
 def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:

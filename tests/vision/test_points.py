@@ -7,7 +7,7 @@ import pytest
 
 from fieldcam.errors import InputError, ModelError
 from fieldcam.simulator import BlockPlan, SimulatedCapture, TrueFruitlet, render_capture
-from fieldcam.types import AnalysisResult, Expectation, Flag, Matcher, Settings, Status
+from fieldcam.types import AnalysisResult, Expectation, Flag, Matcher, Method, Settings, Status
 from fieldcam.types.results import find_manual_fruitlet
 from fieldcam.types.serialization import dump_result, load_result, parse_result
 from fieldcam.vision.model_registry import find_models
@@ -103,6 +103,19 @@ def test_uncertain_outline_is_counted_without_a_size(
     (fruitlet,) = analyze(blind, capture, [capture.truth.target[0].center_px]).target
     assert fruitlet.diameter_mm is None
     assert fruitlet.flags == (Flag.UNCERTAIN, Flag.MANUAL)
+
+
+def test_papers_method_does_not_size_an_uncertain_point(
+    blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sizing = replace(blind.parameters.sizing, max_manual_sd_fraction=0.001)
+    monkeypatch.setattr(blind, "parameters", replace(blind.parameters, sizing=sizing))
+    paper, points = (
+        Settings(method=Method.PAPER, stereo=Matcher.SGBM),
+        [capture.truth.target[0].center_px],
+    )
+    (fruitlet,) = blind.analyze(capture.pair, capture.calibration, None, paper, points).target
+    assert fruitlet.diameter_mm is None and Flag.UNCERTAIN in fruitlet.flags
 
 
 def test_point_far_from_the_tag_widens_the_search(

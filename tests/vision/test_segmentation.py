@@ -1,6 +1,7 @@
 """Conversion of the network's boxes and mask cells to instances in image pixels."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -10,8 +11,9 @@ import pytest
 
 from fieldcam.errors import ModelError
 from fieldcam.types import Region
-from fieldcam.vision.onnx_session import OnnxModel
+from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.segmentation import (
+    EXTRA_BOXES,
     SIGNATURE,
     RawInstances,
     Segmenter,
@@ -155,3 +157,43 @@ def test_missing_or_corrupt_network_is_reported(tmp_path: Path, content: bytes |
     with pytest.raises(ModelError, match=r"segmentation\.onnx") as raised:
         OnnxModel(path, SIGNATURE).run({"image": np.zeros((3, 20, 20), np.float32)})
     assert raised.value.hint
+
+
+@dataclass
+class DiscNetwork:
+    """A network that outlines the same disc at the center of its input for every extra box."""
+
+    score: float
+    width_sd: float
+    side_px: float
+
+    def run(self, inputs: Arrays) -> dict[str, npt.NDArray[np.float64]]:
+        count, center_px = len(inputs[EXTRA_BOXES]), inputs["image"].shape[1] / 2
+        box = center_px + np.array([-1, -1, 1, 1]) * self.side_px / 2
+        logits = 13 - np.hypot(*(np.mgrid[:28, :28] - 13.5))
+        return {
+            "boxes": np.tile(box, (count, 1)),
+            "mask_boxes": np.tile(box, (count, 1)),
+            "scores": np.full(count, self.score),
+            "mask_logits": np.tile(logits, (count, 2, 1, 1)),
+            "visible_fractions": np.full(count, 0.9),
+            "width_sds": np.full(count, self.width_sd),
+        }
+
+
+@pytest.mark.parametrize(
+    ("network", "is_fruit"),
+    [
+        (DiscNetwork(0.1, 0.03, 50), True),
+        (DiscNetwork(0.9, 0.2, 50), True),
+        (DiscNetwork(0.6, 0.075, 90), False),
+        (DiscNetwork(0.2, 0.055, 50), False),
+        (DiscNetwork(0.2, 0.04, 120), False),
+    ],
+)
+def test_point_needs_a_high_score_or_a_small_certain_outline(
+    network: DiscNetwork, is_fruit: bool
+) -> None:
+    segmenter = Segmenter(network, 0.8, accepts_boxes=True)
+    found = segmenter.outline_at(np.zeros((400, 400, 3), np.uint8), (200, 200))
+    assert (found is not None) == is_fruit

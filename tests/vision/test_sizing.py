@@ -168,7 +168,9 @@ def test_low_confidence_detection_is_not_sized() -> None:
 
 
 @pytest.mark.parametrize(("width_sd", "is_sized"), [(0.02, True), (0.2, False)])
-def test_predicted_width_error_decides_instead_of_the_score(width_sd: float, is_sized: bool) -> None:
+def test_predicted_width_error_decides_instead_of_the_score(
+    width_sd: float, is_sized: bool
+) -> None:
     (observed,) = observed_in(draw([Fruit((0.0, 0.0, 440.0), 12.0)]))
     weak = replace(observed, instance=replace(observed.instance, score=0.8, width_sd=width_sd))
     parameters = SizingParameters(uncertainty=Uncertainty(of_width=1.0))
