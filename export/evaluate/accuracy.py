@@ -123,8 +123,12 @@ def evaluate_widths(pipeline: Pipeline, folder: Path, with_clicks: bool) -> str:
         automatic += found
         if with_clicks:
             clicked += photos.measure_with_clicks(pipeline, scene, found)
-    second_row = {"with one click on each unmeasured fruit": clicked} if clicked else {}
-    return format_comparisons({"automatic": automatic, **second_row})
+    rows: dict[str, Sequence[photos.Comparison]] = {"automatic": automatic}
+    if clicked:
+        pairs = zip(automatic, clicked, strict=True)
+        rows["with one click on each unmeasured fruit"] = clicked
+        rows["the clicked fruit alone"] = [after for before, after in pairs if before.error is None]
+    return format_comparisons(rows)
 
 
 def evaluate_boxes(models: Models, folder: Path) -> str:
