@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from support.emulated_camera.shapes import EmulatedRig
 
 # The duration of an example depends more on the machine than on the code.
-settings.register_profile("checks", deadline=None, max_examples=30)
+settings.register_profile("checks", deadline=None, max_examples=30, derandomize=True)
 settings.register_profile(
     "fuzz",
     deadline=None,

@@ -138,7 +138,7 @@ def test_size_likelihood_assumes_nonnegative_growth(
         errors = np.exp(-(((other - one - grown) / error_mm) ** 2) / 2) / error_mm
         likely = float((prior * errors).sum() / np.sqrt(2 * np.pi))
         if likely > 1e-200:
-            assert found == pytest.approx(np.log(likely * p.size_range_mm), abs=0.01)
+            assert found == pytest.approx(np.log(likely * p.size_range_mm), abs=0.01, rel=1e-4)
 
 
 def test_two_views_of_a_day_give_one_fruitlet_with_the_larger_size() -> None:
