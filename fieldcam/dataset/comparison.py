@@ -182,8 +182,7 @@ def load_cluster_context(
     """
     if state.tag_id is None:
         return ClusterContext()
-    rows = load_rows_with_undecided(database, state.route.block, state.tag_id, since=state.day)
-    rows = rows.until(state.day)
+    rows = _load_current_rows(database, state, state.tag_id)
     last = _compare_with_last_visit(database, state, rows, before)
     return ClusterContext(last, get_numbers(load_tracks(database, rows)))
 
@@ -212,6 +211,13 @@ def _compare_with_last_visit(
     )
 
 
+def load_current_numbers(database: Database, state: WalkState) -> FruitletNumbers:
+    """Return the numbers of the current cluster's fruitlets, in today's and earlier captures."""
+    if state.tag_id is None:
+        return {}
+    return get_numbers(load_tracks(database, _load_current_rows(database, state, state.tag_id)))
+
+
 def load_numbered_capture(
     database: Database, block: EntryId, capture: EntryId
 ) -> DisplayedCapture | None:
@@ -230,6 +236,12 @@ def load_sheet_and_photo(
     sheet = load_caliper_sheet(database, block, tag_id, day)
     photo = None if sheet.photo is None else load_numbered_capture(database, block, sheet.photo)
     return sheet, photo
+
+
+def _load_current_rows(database: Database, state: WalkState, tag_id: int) -> ClusterRows:
+    """Load a cluster's rows up to the walk's day, including that day's undecided captures."""
+    rows = load_rows_with_undecided(database, state.route.block, tag_id, since=state.day)
+    return rows.until(state.day)
 
 
 def _load_fullest_capture(database: Database, visit: StoredVisit) -> DisplayedCapture:

@@ -8,7 +8,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from fieldcam.dataset.comparison import load_cluster_context
+from fieldcam.dataset.comparison import load_current_numbers
 from fieldcam.session.aiming import AutoCapture
 from fieldcam.session.monitor import NoWalk
 from fieldcam.tui.appearance import ImageStyle
@@ -113,10 +113,8 @@ class MonitorWalkScreen(MonitorScreen):
         self.query_one(LightsView).show(shown)
         self._show_capture(walk, self._numbers)
         if walk is not None and shown is not None:
-            query = partial(load_cluster_context, state=walk)
-            self.query_store(
-                walk.folder, query, lambda found: self._show_capture(walk, found.numbers)
-            )
+            question = partial(load_current_numbers, state=walk)
+            self.query_store(walk.folder, question, partial(self._show_capture, walk))
         else:
             self.workers.cancel_group(self, "store")
 
