@@ -47,7 +47,8 @@ LEGACY_MAGIC = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
 """The magic number near the start of a legacy PyTorch pickle."""
 INHERITED_KEYS = ("edge_bias_px", "uncertainty", "max_width_sd", "least_confidence", "attribution")
 """Manifest keys that fine-tuned weights inherit: uncertainty settings and data attribution."""
-BUNDLED_ONLY_KEYS = ("command", "data", "validation", "tests")
+BUNDLED_ONLY_KEYS = ("command", "data", "validation", "tests", "max_faint_width_sd")
+"""A fine-tuned detector knows its fruit, so its faint detections are not overruled."""
 
 
 class WeightsError(InputError):

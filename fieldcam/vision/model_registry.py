@@ -74,7 +74,7 @@ class SegmentationModel(ModelFile):
     """A Mask R-CNN graph."""
 
     score_threshold: float
-    """Instances with a lower score are not reported."""
+    """Detections with a lower score are faint, and count only if their outline is certain."""
     scale: float
     """Input pixels per image pixel."""
     edge_bias_px: float
@@ -82,6 +82,8 @@ class SegmentationModel(ModelFile):
     uncertainty: Uncertainty
     accepts_boxes: bool = False
     """Whether the graph can outline boxes that it is given, which measuring from a point needs."""
+    max_faint_width_sd: float = 0.0
+    """The largest predicted relative width error of a faint detection that counts as a fruitlet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -293,13 +295,12 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
         model.origin,
         model.metadata,
         score_threshold=threshold,
-        scale=_get_positive(model, "scale") if "scale" in model.metadata else 1.0,
+        scale=_get_positive(model, "scale", default=1.0),
         edge_bias_px=_require_finite(
             model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)
         ),
-        max_width_sd=_get_positive(model, "max_width_sd")
-        if "max_width_sd" in model.metadata
-        else math.inf,
+        max_width_sd=_get_positive(model, "max_width_sd", default=math.inf),
+        max_faint_width_sd=_get_positive(model, "max_faint_width_sd", default=0.0),
         uncertainty=_parse_uncertainty(model),
         accepts_boxes=model.metadata.get("accepts_boxes") is True,
     )
@@ -338,8 +339,13 @@ def _get_integer(model: ModelFile, name: str) -> int:
     return int(value)
 
 
-def _get_positive(model: ModelFile, name: str) -> float:
-    """Return the metadata value `name` as a positive number, or raise ModelError."""
+def _get_positive(model: ModelFile, name: str, default: float | None = None) -> float:
+    """Return the metadata value `name` as a positive number, or raise ModelError.
+
+    The value is required unless it has a `default`.
+    """
+    if default is not None and name not in model.metadata:
+        return default
     if (value := _require_finite(model, name, model.metadata.get(name))) <= 0:
         raise ModelError(f"The {model.role} network's {name} must be above zero.")
     return value

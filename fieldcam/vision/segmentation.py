@@ -3,8 +3,10 @@
 The graph outputs each mask as logits on a small grid spread evenly over `mask_box`. The logits are
 resampled only onto the mask's own window, never onto a full-size image.
 
-The mask head can outline fruit that the detector misses. fieldcam's own graph therefore takes
-optional `extra_boxes`, (K, 4) in its input's pixels, and appends their masks to its outputs.
+The mask head copes with unfamiliar fruit better than the detector does, which is used in two ways.
+A faint detection, whose score is below the threshold, counts as a fruitlet if its outline is
+certain. To outline fruit that was missed entirely, fieldcam's own graph takes optional
+`extra_boxes`, (K, 4) in its input's pixels, and appends their masks to its outputs.
 """
 
 from __future__ import annotations
@@ -31,25 +33,25 @@ SIGNATURE = Signature(
     channel_axis=0,
 )
 MIN_FAINT_SCORE = 0.2
-"""The minimum score of a faint detection, which is noted but not counted as a fruitlet."""
+"""The minimum score of a faint detection."""
 MIN_AREA_PX = 30
 """Smaller visible masks are specks, about 1.4 mm across at working distance."""
 MAX_COVERED = 0.6
 """An instance is a duplicate if a higher-scoring one covers more than this fraction of it."""
+MIN_FRUIT_VISIBLE = 0.6
+"""The predicted visible fraction below which a box holds no fruit. It is trained to be 0 there."""
+MAX_FRUIT_SIDE_PX = 110
+"""Unless the detector is sure of it, an outline beyond 30 mm at working distance is a leaf's."""
 EXTRA_BOXES = "extra_boxes"
 POINT_BOX_SIDES_PX = (22, 30, 41, 56, 76, 104)
 """The squares that are tried around a point, for fruit of about 5 to 30 mm at working distance."""
 POINT_REFINEMENTS = 3
 POINT_REACH_PX = 112
 """Half the side of the region that the network sees around a point."""
-MIN_POINT_VISIBLE = 0.6
-"""The predicted visible fraction below which a box holds no fruit. It is trained to be 0 there."""
 MAX_POINT_WIDTH_SD = 0.05
 """The predicted relative width error above which an outline is not that of a fruit."""
 MIN_POINT_SCORE = 0.02
 """The detector misses some fruit, but it gives leaves an even lower score."""
-MAX_POINT_SIDE_PX = 110
-"""An outline that has grown beyond the largest square is that of a leaf."""
 SURE_POINT_SCORE = 0.7
 """From this score on, a point is on fruit even if much of the fruit is hidden.
 
@@ -65,7 +67,7 @@ class Detections:
     instances: tuple[Instance, ...]
     """The fruitlets, highest score first."""
     faint_px: tuple[tuple[float, float], ...]
-    """The centers (x, y) of detections that scored below the threshold."""
+    """The centers (x, y) of faint detections that do not count as fruitlets."""
 
 
 class Segmentation(Protocol):
@@ -93,22 +95,29 @@ class Segmenter:
         score_threshold: float,
         scale: float = 1.0,
         accepts_boxes: bool = False,
+        max_faint_width_sd: float = 0.0,
     ) -> None:
         self._network, self._score_threshold, self._scale = network, score_threshold, scale
-        self._accepts_boxes = accepts_boxes
+        self._accepts_boxes, self._max_faint_width_sd = accepts_boxes, max_faint_width_sd
 
     @classmethod
     def from_model(cls, model: SegmentationModel) -> Self:
         """Create a segmenter from a model file and its manifest entry."""
         network = OnnxModel(model.path, SIGNATURE)
-        return cls(network, model.score_threshold, model.scale, model.accepts_boxes)
+        return cls(
+            network,
+            model.score_threshold,
+            model.scale,
+            model.accepts_boxes,
+            model.max_faint_width_sd,
+        )
 
     def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
         raw = self._run(image, region)
-        found = decode_instances(raw, region, self._score_threshold)
+        found = decode_instances(raw, region, self._score_threshold, self._max_faint_width_sd)
         return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
     def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
@@ -205,12 +214,18 @@ def get_point_region(point_px: PointPx) -> Region:
 
 def _is_fruit(candidate: Instance) -> bool:
     """Return whether an outline around a point looks like a fruit rather than foliage."""
-    x0, y0, x1, y1 = candidate.box_px
     return candidate.score >= SURE_POINT_SCORE or (
-        max(x1 - x0, y1 - y0) <= MAX_POINT_SIDE_PX
-        and candidate.score >= MIN_POINT_SCORE
-        and (candidate.seen_fraction or 0.0) >= MIN_POINT_VISIBLE
-        and (candidate.width_sd or 0.0) <= MAX_POINT_WIDTH_SD
+        candidate.score >= MIN_POINT_SCORE and _has_fruit_outline(candidate, MAX_POINT_WIDTH_SD)
+    )
+
+
+def _has_fruit_outline(candidate: Instance, max_width_sd: float) -> bool:
+    """Return whether the mask head alone shows that a candidate is a fruit."""
+    x0, y0, x1, y1 = candidate.box_px
+    return (
+        max(x1 - x0, y1 - y0) <= MAX_FRUIT_SIDE_PX
+        and (candidate.seen_fraction or 0.0) >= MIN_FRUIT_VISIBLE
+        and (candidate.width_sd or 0.0) <= max_width_sd
     )
 
 
@@ -259,13 +274,25 @@ class RawInstances:
 
 
 def decode_instances(
-    raw: RawInstances, region: Region, score_threshold: float
+    raw: RawInstances, region: Region, score_threshold: float, max_faint_width_sd: float = 0.0
 ) -> tuple[Instance, ...]:
-    """Turn the graph's outputs into instances with disjoint visible masks."""
-    keep = np.flatnonzero(raw.scores >= score_threshold)
+    """Turn the graph's outputs into instances with disjoint visible masks.
+
+    A detection below `score_threshold` is kept, and marked as faint, only if it has the outline of
+    a fruit with a predicted relative width error of at most `max_faint_width_sd`.
+    """
+    is_candidate = raw.scores >= score_threshold
+    if raw.width_sds is not None:
+        is_candidate |= (raw.scores >= MIN_FAINT_SCORE) & (raw.width_sds <= max_faint_width_sd)
+    keep = np.flatnonzero(is_candidate)
     order = keep[np.argsort(-raw.scores[keep], kind="stable")]
-    found = [_decode_instance(raw, int(i), region) for i in order]
-    single = _remove_duplicates([f for f in found if f is not None])
+    found = []
+    for instance in filter(None, (_decode_instance(raw, int(i), region) for i in order)):
+        if instance.score >= score_threshold:
+            found.append(instance)
+        elif _has_fruit_outline(instance, max_faint_width_sd):
+            found.append(replace(instance, is_faint=True))
+    single = _remove_duplicates(found)
     return tuple(f for f in resolve_overlaps(single) if f.visible.area_px >= MIN_AREA_PX)
 
 
@@ -356,14 +383,20 @@ def is_cut(instance: Instance, region: Region) -> bool:
 
 
 def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
-    """Drop each detection whose mask is largely covered by an earlier one in the list."""
+    """Drop each detection that duplicates an earlier one in the list."""
     kept: list[Instance] = []
     for candidate in found:
-        area = max(candidate.visible.area_px, 1)
-        covered = (candidate.visible.count_overlap_px(other.visible) for other in kept)
-        if all(shared_px <= MAX_COVERED * area for shared_px in covered):
+        if not any(_is_duplicate(candidate, other) for other in kept):
             kept.append(candidate)
     return kept
+
+
+def _is_duplicate(candidate: Instance, kept: Instance) -> bool:
+    """Return whether a kept mask largely covers a candidate, or a faint candidate covers it."""
+    area_px = candidate.visible.area_px
+    if candidate.is_faint:
+        area_px = min(area_px, kept.visible.area_px)
+    return candidate.visible.count_overlap_px(kept.visible) > MAX_COVERED * area_px
 
 
 def _with_logits(instance: Instance, logits: FloatMap) -> Instance:

@@ -315,8 +315,8 @@ class SizingParameters:
     allowed_sd_fraction: float = 0.05
     """A standard deviation within this fraction of the diameter is acceptable on large fruit."""
     max_sd_fraction: float = 0.12
-    max_manual_sd_fraction: float = 0.04
-    """The limit for a fruitlet that was pointed at, which the detector has not vouched for."""
+    max_undetected_sd_fraction: float = 0.04
+    """The limit for a fruitlet that the detector did not vouch for: a faint or a manual one."""
     min_coverage: float = 0.35
     min_visible_fraction: float = 0.35
     max_residual_px: float = 1.0
@@ -450,7 +450,8 @@ def size_fruitlet(
         outline_sd = fit.minor_sd_px * calibration.baseline_mm / median
         sd = parameters.uncertainty.sd_mm(diameter, outline_sd, observed.instance.width_sd)
         problems += _value_flags(diameter, sd, spread, parameters)
-        if observed.instance.is_manual and sd > parameters.max_manual_sd_fraction * diameter:
+        is_undetected = observed.instance.is_manual or observed.instance.is_faint
+        if is_undetected and sd > parameters.max_undetected_sd_fraction * diameter:
             problems.append(Flag.UNCERTAIN)
     flags = tuple(dict.fromkeys(problems))
     return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)

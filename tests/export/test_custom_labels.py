@@ -365,6 +365,13 @@ def test_fine_tuned_shipped_network_keeps_its_calibration(tmp_path: Path) -> Non
         )
 
 
+def test_only_the_bundled_network_counts_faint_detections() -> None:
+    bundled = load_weights(segmentation_finetune.BUNDLED_WEIGHTS)[1]
+    fine_tuned = {"recipe": {"started_from": bundled}}
+    assert "max_faint_width_sd" in get_inherited_metadata("segmentation", bundled)
+    assert "max_faint_width_sd" not in get_inherited_metadata("segmentation", fine_tuned)
+
+
 def test_leaves_do_not_replace_an_empty_fruit_class(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="Its classes are: leaf"):
         load_labeled_images(coco(tmp_path, label(), names=("leaf", "fruitlet")))

@@ -33,7 +33,7 @@ def pipeline() -> Pipeline:
 def blind() -> Pipeline:
     """A pipeline whose detector misses everything."""
     models = find_models()
-    segmentation = replace(models.segmentation, score_threshold=2.0)
+    segmentation = replace(models.segmentation, score_threshold=2.0, max_faint_width_sd=0.0)
     return Pipeline.from_models(replace(models, segmentation=segmentation))
 
 
@@ -47,6 +47,15 @@ def click_near(fruit: TrueFruitlet) -> PointPx:
     """Return a point that is a tenth of the fruit's width off its center."""
     off_px = 0.07 * (fruit.box_px[2] - fruit.box_px[0])
     return fruit.center_px[0] + off_px, fruit.center_px[1] - off_px
+
+
+def test_certain_outlines_overrule_a_doubting_detector(capture: SimulatedCapture) -> None:
+    models = find_models()
+    doubting = replace(models, segmentation=replace(models.segmentation, score_threshold=2.0))
+    result = analyze(Pipeline.from_models(doubting), capture, [])
+    assert sorted(each.diameter_mm or 0.0 for each in result.target) == pytest.approx(
+        sorted(each.diameter_mm for each in capture.truth.target), rel=0.05
+    )
 
 
 def test_missed_fruit_is_measured_and_counted(blind: Pipeline, capture: SimulatedCapture) -> None:
@@ -98,7 +107,7 @@ def test_detected_fruit_is_not_duplicated(pipeline: Pipeline, capture: Simulated
 def test_uncertain_outline_is_counted_without_a_size(
     blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sizing = replace(blind.parameters.sizing, max_manual_sd_fraction=0.001)
+    sizing = replace(blind.parameters.sizing, max_undetected_sd_fraction=0.001)
     monkeypatch.setattr(blind, "parameters", replace(blind.parameters, sizing=sizing))
     (fruitlet,) = analyze(blind, capture, [capture.truth.target[0].center_px]).target
     assert fruitlet.diameter_mm is None
@@ -108,7 +117,7 @@ def test_uncertain_outline_is_counted_without_a_size(
 def test_papers_method_does_not_size_an_uncertain_point(
     blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sizing = replace(blind.parameters.sizing, max_manual_sd_fraction=0.001)
+    sizing = replace(blind.parameters.sizing, max_undetected_sd_fraction=0.001)
     monkeypatch.setattr(blind, "parameters", replace(blind.parameters, sizing=sizing))
     paper, points = (
         Settings(method=Method.PAPER, stereo=Matcher.SGBM),

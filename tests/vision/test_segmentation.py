@@ -1,7 +1,7 @@
 """Conversion of the network's boxes and mask cells to instances in image pixels."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -147,6 +147,40 @@ def test_low_score_detections_are_kept_as_locations() -> None:
     found = decode_instances(made, IMAGE, 0.8)
     assert len(found) == 1
     assert find_faint_centers(made, found, 0.8) == ((140.0, 60.0),)
+
+
+def with_certainty(made: RawInstances, seen: float = 0.9, width_sd: float = 0.02) -> RawInstances:
+    """Give all instances the same predicted visible fraction and width error."""
+    ones = np.ones(len(made.scores))
+    return replace(made, seen_fractions=seen * ones, width_sds=width_sd * ones)
+
+
+def test_faint_detection_with_a_certain_outline_is_a_fruitlet() -> None:
+    made = with_certainty(raw((140, 60, 15, 0.3), (60, 60, 20, 0.9)))
+    found = decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04)
+    assert [(each.score, each.is_faint) for each in found] == [(0.9, False), (0.3, True)]
+    assert find_faint_centers(made, found, 0.8) == ()
+    assert len(decode_instances(made, IMAGE, 0.8)) == 1
+
+
+@pytest.mark.parametrize(
+    "made",
+    [
+        pytest.param(with_certainty(raw((90, 80, 15, 0.3)), width_sd=0.05), id="uncertain"),
+        pytest.param(with_certainty(raw((90, 80, 15, 0.3)), seen=0.4), id="mostly hidden"),
+        pytest.param(with_certainty(raw((90, 80, 15, 0.1))), id="very low score"),
+        pytest.param(with_certainty(raw((90, 80, 65, 0.3))), id="as large as a leaf"),
+        pytest.param(raw((90, 80, 15, 0.3)), id="no certainty head"),
+    ],
+)
+def test_other_faint_detections_are_not_fruitlets(made: RawInstances) -> None:
+    assert decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04) == ()
+
+
+def test_faint_outline_around_a_fruitlet_is_not_a_second_one() -> None:
+    made = with_certainty(raw((60, 60, 15, 0.9), (66, 60, 28, 0.3)))
+    (found,) = decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04)
+    assert found.visible.area_px == pytest.approx(np.pi * 15**2, rel=0.02)
 
 
 @pytest.mark.parametrize("content", [None, b"", b"not a network"])

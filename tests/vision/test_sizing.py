@@ -177,6 +177,14 @@ def test_predicted_width_error_decides_instead_of_the_score(
     assert (size_fruitlet(weak, parameters).diameter_mm is not None) == is_sized
 
 
+@pytest.mark.parametrize(("is_faint", "flags"), [(False, ()), (True, (Flag.UNCERTAIN,))])
+def test_faint_detection_has_a_stricter_error_limit(is_faint: bool, flags: tuple[Flag]) -> None:
+    (observed,) = observed_in(draw([Fruit((0.0, 0.0, 440.0), 12.0)]))
+    instance = replace(observed.instance, width_sd=0.045, is_faint=is_faint)
+    parameters = SizingParameters(uncertainty=Uncertainty(0.0, 1.0, 0.0, 0.0))
+    assert size_fruitlet(replace(observed, instance=instance), parameters).flags == flags
+
+
 def test_uncertainty_components_add_in_quadrature() -> None:
     uncertainty = Uncertainty(of_outline=2.0, of_width=1.0, least_mm=0.03, of_diameter=0.004)
     assert uncertainty.sd_mm(10.0, 0.06, 0.0) == pytest.approx(0.13)
