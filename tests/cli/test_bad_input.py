@@ -229,7 +229,7 @@ def test_unexpected_tag_is_reported(size: Size, scene: SimulatedCapture) -> None
         (lambda p: StereoPair(p.right, p.left), {"swapped_eyes"}),
         (lambda p: StereoPair(p.left, np.zeros_like(p.left)), {"mispaired", "too_dark"}),
     ],
-    ids=["left given as right", "swapped", "right eye black"],
+    ids=["left given as right", "swapped", "right image black"],
 )
 def test_mismatched_images_are_never_accepted(
     size: Size,

@@ -114,9 +114,9 @@ def test_renaming_fruitlet_needs_confirmation(walk: WalkHarness) -> None:
     assert get_fruit_names(database, reading) == {0: "4"}
 
 
-@pytest.mark.parametrize("off_mm, doubtful", [(2.9, False), (-2.9, False), (50.0, True)])
+@pytest.mark.parametrize("off_mm, is_suspect", [(2.9, False), (-2.9, False), (50.0, True)])
 def test_size_far_from_camera_size_is_confirmed_once(
-    walk: WalkHarness, off_mm: float, doubtful: bool
+    walk: WalkHarness, off_mm: float, is_suspect: bool
 ) -> None:
     shown, _ = shoot(walk)
     summary = shown.record.result
@@ -125,7 +125,7 @@ def test_size_far_from_camera_size_is_confirmed_once(
     assert camera_mm is not None
     told_mm = camera_mm + off_mm
     command = NameFruit(shown.id, 0, "fl1", told_mm)
-    if not doubtful:
+    if not is_suspect:
         walk.after(command, Done)
         return
     doubt, _ = walk.after(command, ConfirmationRequested)

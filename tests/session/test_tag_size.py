@@ -90,7 +90,7 @@ def test_tracking_uses_corrected_tag_size(store: Store) -> None:
     before = load_cluster_rows(store.database, walk.block, 11)
     store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
     after = load_cluster_rows(store.database, walk.block, 11)
-    assert after != before, "it is followed anew"
+    assert after != before, "the cluster is tracked again"
     near, far = (
         load_visits(store.database, each)[0].views[0].result.tag for each in (before, after)
     )

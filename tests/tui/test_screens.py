@@ -429,12 +429,12 @@ def test_verdict_of_earlier_capture_is_labeled(tmp_path: Path) -> None:
     earlier = replace(SAVED, key="earlier")
     found = Verdict(Status.RETAKE)
 
-    def told(of: SavedCapture) -> str:
-        told = to_notice(VerdictReady(of, 12, found, 6400.0), state)
-        return "" if told is None else told.text
+    def describe(of: SavedCapture) -> str:
+        notice = to_notice(VerdictReady(of, 12, found, 6400.0), state)
+        return "" if notice is None else notice.text
 
-    assert told(earlier) == "An earlier photo of tag 12: RETAKE (6.4 s)."
-    assert told(SAVED) == "Tag 12: RETAKE (6.4 s)."
+    assert describe(earlier) == "An earlier photo of tag 12: RETAKE (6.4 s)."
+    assert describe(SAVED) == "Tag 12: RETAKE (6.4 s)."
 
 
 def test_route_screen_jumps_to_any_cluster() -> None:

@@ -49,10 +49,10 @@ def click_near(fruit: TrueFruitlet) -> PointPx:
     return fruit.center_px[0] + off_px, fruit.center_px[1] - off_px
 
 
-def test_certain_outlines_overrule_a_doubting_detector(capture: SimulatedCapture) -> None:
+def test_certain_outlines_count_although_all_scores_are_low(capture: SimulatedCapture) -> None:
     models = find_models()
-    doubting = replace(models, segmentation=replace(models.segmentation, score_threshold=2.0))
-    result = analyze(Pipeline.from_models(doubting), capture, [])
+    strict = replace(models, segmentation=replace(models.segmentation, score_threshold=2.0))
+    result = analyze(Pipeline.from_models(strict), capture, [])
     assert sorted(each.diameter_mm or 0.0 for each in result.target) == pytest.approx(
         sorted(each.diameter_mm for each in capture.truth.target), rel=0.05
     )

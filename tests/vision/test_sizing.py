@@ -200,7 +200,7 @@ def test_low_confidence_size_is_withheld() -> None:
     assert size.diameter_mm is not None
     assert size.sd_mm is not None
     assert size.sd_mm < 0.3
-    doubtful = size_fruitlet(unsure, parameters)
-    assert doubtful.diameter_mm is None
-    assert doubtful.flags == (Flag.HIDDEN,)
-    assert doubtful.visible_fraction == 0.5
+    withheld = size_fruitlet(unsure, parameters)
+    assert withheld.diameter_mm is None
+    assert withheld.flags == (Flag.HIDDEN,)
+    assert withheld.visible_fraction == 0.5

@@ -88,7 +88,7 @@ def test_error_on_middlebury(
     given = np.isfinite(truth.disparity_px)
     clear = given & truth.in_both & (np.arange(found.shape[1]) >= BOUND)[None, :]
     everywhere, in_both = (Accuracy.of(found, truth, pixels) for pixels in (given, clear))
-    note(f"Middlebury {scene}, {name}: all pixels {everywhere}; seen by both eyes {in_both}")
+    note(f"Middlebury {scene}, {name}: all pixels {everywhere}; visible in both images {in_both}")
 
     assert found.shape == truth.disparity_px.shape
     assert everywhere.within(*LIMITS[name][0])
