@@ -6,7 +6,8 @@ simulated by adding the paper's errors to the true sizes.
 """
 
 import argparse
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from itertools import repeat
@@ -31,10 +32,11 @@ from fieldcam.growth.evaluation import (
     aapd,
     score_results,
 )
-from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.tracks import Association
+from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
+from fieldcam.growth.tracking import track_fruitlets
+from fieldcam.growth.tracks import Association, Track
 from fieldcam.report.evaluation_page import render_evaluation_page
-from fieldcam.types import BlockRecord
+from fieldcam.types import BlockRecord, FruitletRef, Presence
 
 ONLY_GEOMETRY = (Association.GEOMETRY,)
 OPERATOR = "RAFT and operator"
@@ -50,6 +52,8 @@ class SetResult:
     evaluation: Evaluation
     true_persist_pct: float
     """The growth model's prediction from the exact sizes."""
+    not_seen: Counter[FruitletState]
+    """The true states of the fruitlets that are left out because the last visit missed them."""
 
 
 def predict_set_pct(block: BlockRecord) -> float | None:
@@ -64,8 +68,8 @@ def evaluate(study_set: StudySet, clusters: int, views: int) -> SetResult:
     """Evaluate one study set with both stereo matchers."""
     found = list(load_study_clusters(study_set, "raft", views, clusters))
     truth = build_study_truth(study_set, [c.plan for c in found])
-    true_pct = predict_set_pct(truth.exact)
-    assert true_pct is not None  # every simulated block grows
+    exact = compute_forecast(truth.exact, to_study_date(DAYS[0]), to_study_date(DAYS[-1]))
+    assert exact.set_pct is not None  # every simulated block grows
     measured = (
         _score_clusters("RAFT", found, truth, tuple(Association)),
         _score_clusters(OPERATOR, map(add_operator_counts, found), truth, ONLY_GEOMETRY),
@@ -77,7 +81,29 @@ def evaluate(study_set: StudySet, clusters: int, views: int) -> SetResult:
         study_set.name, predict_set_pct(truth.calipers), measured, simulated=True
     )
     captures = sum(len(v.views) for c in found for v in c.visits)
-    return SetResult(len(found), captures, evaluation, true_pct)
+    return SetResult(len(found), captures, evaluation, exact.set_pct, _count_not_seen(found, exact))
+
+
+def find_not_seen_ids(tracks: Iterable[Track], identities: Mapping[FruitletRef, int]) -> set[int]:
+    """Return the true IDs of one cluster's fruitlets that the last visit reports as not seen.
+
+    A track has the ID of its first detection. False detections have none and are omitted.
+    """
+    first_refs = (
+        track.visits[min(track.visits)].refs[0]
+        for track in tracks
+        if track.visits[max(track.visits)].sighting.presence is Presence.NOT_SEEN
+    )
+    return {identities[ref] for ref in first_refs if ref in identities}
+
+
+def _count_not_seen(clusters: Iterable[StudyCluster], exact: Forecast) -> Counter[FruitletState]:
+    states = {(f.fruitlet.tag_id, int(f.fruitlet.fruitlet)): f.state for f in exact.fruitlets}
+    return Counter(
+        states[cluster.plan.tag_id, true_id]
+        for cluster in clusters
+        for true_id in find_not_seen_ids(track_fruitlets(cluster.visits), cluster.identities)
+    )
 
 
 def _score_clusters(
@@ -122,6 +148,9 @@ def format_forecast_table(results: Sequence[SetResult]) -> Iterator[str]:
     yield _format_row(
         "persist %, calipers", [_format_number(r.evaluation.persist_pct, ".1f") for r in results]
     )
+    for state in (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN):
+        counts = [r.not_seen[state] for r in results]
+        yield _format_row(f"RAFT: not seen, true state {state}", map(str, counts), str(sum(counts)))
     for k, measured in enumerate(results[0].evaluation.result_sets):
         if measured.name != OPERATOR:
             yield from _format_known_rows(results, k, measured.name)
@@ -170,6 +199,10 @@ def _format_end_to_end_rows(
     yield _format_aapd_row(f"{name}: E2E AAPD", results, found)
     exact = [aapd(x, r.true_persist_pct) for x, r in zip(found, results, strict=True)]
     yield _format_metric_row(f"{name}: E2E AAPD vs. ground truth", exact)
+    signed = [
+        None if x is None else x - r.true_persist_pct for x, r in zip(found, results, strict=True)
+    ]
+    yield _format_metric_row(f"{name}: E2E persist % minus ground truth", signed)
 
 
 def _get_tracking_scores(results: Sequence[SetResult], k: int, n: int) -> list[TrackingScore]:
