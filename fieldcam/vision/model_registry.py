@@ -78,7 +78,9 @@ class SegmentationModel(ModelFile):
     scale: float
     """Input pixels per image pixel."""
     edge_bias_px: float
+    """The mean distance by which the masks' outlines lie outside the true edge."""
     max_width_sd: float
+    """The largest predicted relative width error of a detection that may join a cluster."""
     uncertainty: Uncertainty
     accepts_boxes: bool = False
     """Whether the graph can outline boxes that it is given, which measuring from a point needs."""
@@ -286,6 +288,14 @@ def _read_manifest(folder: Path) -> dict[str, Any]:
 def _parse_segmentation(model: ModelFile) -> SegmentationModel:
     """Read a segmentation network's parameters from its metadata, or raise ModelError."""
     threshold = _get_positive(model, "score_threshold")
+    faint_sd = _require_finite(
+        model, "max_faint_width_sd", model.metadata.get("max_faint_width_sd", 0.0)
+    )
+    if not 0 <= faint_sd < 1:
+        raise ModelError(
+            f"The {model.role} network's max_faint_width_sd is {faint_sd:g}, not a fraction.",
+            "Write 0.04 for 4%, or 0 to ignore faint detections.",
+        )
     if threshold >= 1:
         raise ModelError(f"The {model.role} network's score_threshold must be below 1.")
     return SegmentationModel(
@@ -300,7 +310,7 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
             model, "edge_bias_px", model.metadata.get("edge_bias_px", 0.0)
         ),
         max_width_sd=_get_positive(model, "max_width_sd", default=math.inf),
-        max_faint_width_sd=_get_positive(model, "max_faint_width_sd", default=0.0),
+        max_faint_width_sd=faint_sd,
         uncertainty=_parse_uncertainty(model),
         accepts_boxes=model.metadata.get("accepts_boxes") is True,
     )

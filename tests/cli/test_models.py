@@ -199,6 +199,7 @@ def test_environment_selects_precision(
         (NetworkRole.SEGMENTATION, "edge_bias_px", None),
         (NetworkRole.SEGMENTATION, "max_width_sd", -1),
         (NetworkRole.SEGMENTATION, "max_faint_width_sd", "4%"),
+        (NetworkRole.SEGMENTATION, "max_faint_width_sd", 4),
         (NetworkRole.SEGMENTATION, "uncertainty", {"a": 1}),
         (NetworkRole.SEGMENTATION, "uncertainty", 3),
         (NetworkRole.STEREO, "multiple", 0.5),
