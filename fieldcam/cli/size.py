@@ -95,7 +95,8 @@ def register_size(commands: Subparsers[Parser]) -> None:
         action="append",
         default=[],
         metavar="X,Y",
-        help="also measure the fruit at this pixel of the left image; can be repeated",
+        help="also measure the fruit at this pixel of the rectified left image; can be repeated."
+        " A point far from the tag implies --whole-image",
     )
     size.add_argument("--overlay", type=Path, metavar="PNG", help="write an image of the result")
     add_json(size)

@@ -130,8 +130,8 @@ class Instance:
     """
     is_manual: bool = False
     """Whether the user pointed at the fruitlet, so that its score does not matter."""
-    is_faint: bool = False
-    """Whether the score is below the threshold, so that only the outline shows it to be fruit."""
+    is_detected: bool = True
+    """Whether the detector vouches for it. A faint or added fruitlet has only its outline."""
 
 
 class Flag(StrEnum):
@@ -143,7 +143,7 @@ class Flag(StrEnum):
     CUT_BY_BORDER = "cut_by_border"
     OUTLIER = "outlier"
     UNCERTAIN = "uncertain"
-    """The outline of a faint detection, or of a fruitlet that was pointed at, is too uncertain."""
+    """The detector did not vouch for the fruitlet, and its outline is too uncertain."""
     MANUAL = "manual"
     """The user pointed at this fruitlet."""
 

@@ -490,12 +490,12 @@ class Pipeline:
     def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         """Size all fruitlets of one capture, preserving their order.
 
-        A fruitlet that was pointed at always gets the default method, because the paper's cannot
-        refuse an uncertain outline.
+        A fruitlet that the detector did not vouch for always gets the default method, because the
+        paper's cannot refuse an uncertain outline.
         """
         return [
             size_by_paper(each)
-            if method is Method.PAPER and not each.instance.is_manual
+            if method is Method.PAPER and each.instance.is_detected
             else size_fruitlet(each, self.parameters.sizing)
             for each in observed
         ]

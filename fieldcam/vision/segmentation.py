@@ -123,7 +123,8 @@ class Segmenter:
     def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
         """Mark the fruitlet at a point as manual, outlining it first if it was not detected.
 
-        A detection at the point keeps its outline unless the new one is clearly more certain.
+        A detection at the point keeps its outline unless the new one is clearly more certain and
+        includes no other detection.
 
         Args:
             image: The (H, W, 3) or (H, W) image.
@@ -138,20 +139,23 @@ class Segmenter:
         """
         instances = list(found.instances)
         new = self.outline_at(image, point_px)
-        same = [k for k, each in enumerate(instances) if _is_same_fruit(each, new, point_px)]
-        if same:
-            old = instances[same[0]]
-            is_better = (
-                new and not old.is_manual and (new.width_sd or 0) < 0.8 * (old.width_sd or 0)
-            )
-            instances[same[0]] = replace(new if new and is_better else old, is_manual=True)
+        under = [
+            k for k, each in enumerate(instances) if _covers(each, point_px, visible_only=True)
+        ]
+        spanned = [k for k, each in enumerate(instances) if new and _is_same_fruit(each, new)]
+        if under or spanned:
+            index = (under or spanned)[0]
+            old = instances.pop(index)
+            if new and spanned == [index] and _is_better_outline(new, old):
+                old = _clip_to_others(replace(new, is_detected=old.is_detected), instances)
+            instances.insert(index, replace(old, is_manual=True))
         elif new is not None:
-            instances.append(new)
+            instances.append(_clip_to_others(new, instances))
         else:
             return found
         manual = [each for each in instances if each.is_manual]
         faint_px = tuple(at for at in found.faint_px if not _is_inside_any(*at, manual))
-        return Detections(tuple(_resolve_manual_overlaps(instances)), faint_px)
+        return Detections(tuple(instances), faint_px)
 
     def outline_at(self, image: ImageU8, point_px: PointPx) -> Instance | None:
         """Outline the fruit at a point without the detector, or return None if there is none.
@@ -182,7 +186,7 @@ class Segmenter:
             boxes_px = np.unique([(box.x0, box.y0, box.x1, box.y1) for box in tight], axis=0)
         fruit = [each for each in candidates if _is_fruit(each) and _covers(each, point_px)]
         best = min(fruit, key=lambda each: each.width_sd or 0.0, default=None)
-        return best and replace(best, is_manual=True)
+        return best and replace(best, is_manual=True, is_detected=False)
 
     def _run(self, image: ImageU8, region: Region, boxes_px: Floats | None = None) -> RawInstances:
         """Run the graph on a region of the image, with optional (K, 4) extra boxes to outline."""
@@ -239,20 +243,20 @@ def _covers(instance: Instance, point_px: PointPx, visible_only: bool = False) -
     return 0 <= row < height and 0 <= column < width and bool(logits[row, column] > 0)
 
 
-def _is_same_fruit(detected: Instance, outlined: Instance | None, point_px: PointPx) -> bool:
-    """Return whether a detection is the fruit at a point, which `outline_at` may have outlined."""
-    if _covers(detected, point_px, visible_only=True):
-        return True
-    if outlined is None:
-        return False
-    smaller_px = min(detected.visible.area_px, outlined.visible.area_px)
-    return detected.visible.count_overlap_px(outlined.visible) > MAX_COVERED * smaller_px
+def _is_same_fruit(one: Instance, other: Instance) -> bool:
+    """Return whether the smaller of two visible masks lies largely inside the other."""
+    smaller_px = min(one.visible.area_px, other.visible.area_px)
+    return one.visible.count_overlap_px(other.visible) > MAX_COVERED * smaller_px
 
 
-def _resolve_manual_overlaps(instances: Sequence[Instance]) -> list[Instance]:
-    """Clip the manual masks where they overlap others, whose sizes must stay the same."""
-    clipped = resolve_overlaps(instances)
-    return [new if old.is_manual else old for old, new in zip(instances, clipped, strict=True)]
+def _is_better_outline(new: Instance, old: Instance) -> bool:
+    """Return whether a new outline is clearly more certain than a detection not yet pointed at."""
+    return not old.is_manual and (new.width_sd or 0.0) < 0.8 * (old.width_sd or 0.0)
+
+
+def _clip_to_others(new: Instance, others: Sequence[Instance]) -> Instance:
+    """Clip a new mask where it overlaps the others, whose sizes must stay the same."""
+    return resolve_overlaps([*others, new])[-1]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -278,8 +282,8 @@ def decode_instances(
 ) -> tuple[Instance, ...]:
     """Turn the graph's outputs into instances with disjoint visible masks.
 
-    A detection below `score_threshold` is kept, and marked as faint, only if it has the outline of
-    a fruit with a predicted relative width error of at most `max_faint_width_sd`.
+    A detection below `score_threshold` is kept, without `is_detected`, only if it has the outline
+    of a fruit with a predicted relative width error of at most `max_faint_width_sd`.
     """
     is_candidate = raw.scores >= score_threshold
     if raw.width_sds is not None:
@@ -291,7 +295,7 @@ def decode_instances(
         if instance.score >= score_threshold:
             found.append(instance)
         elif _has_fruit_outline(instance, max_faint_width_sd):
-            found.append(replace(instance, is_faint=True))
+            found.append(replace(instance, is_detected=False))
     single = _remove_duplicates(found)
     return tuple(f for f in resolve_overlaps(single) if f.visible.area_px >= MIN_AREA_PX)
 
@@ -393,10 +397,11 @@ def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
 
 def _is_duplicate(candidate: Instance, kept: Instance) -> bool:
     """Return whether a kept mask largely covers a candidate, or a faint candidate covers it."""
-    area_px = candidate.visible.area_px
-    if candidate.is_faint:
-        area_px = min(area_px, kept.visible.area_px)
-    return candidate.visible.count_overlap_px(kept.visible) > MAX_COVERED * area_px
+    if not candidate.is_detected:
+        return _is_same_fruit(candidate, kept)
+    return (
+        candidate.visible.count_overlap_px(kept.visible) > MAX_COVERED * candidate.visible.area_px
+    )
 
 
 def _with_logits(instance: Instance, logits: FloatMap) -> Instance:

@@ -316,7 +316,7 @@ class SizingParameters:
     """A standard deviation within this fraction of the diameter is acceptable on large fruit."""
     max_sd_fraction: float = 0.12
     max_undetected_sd_fraction: float = 0.04
-    """The limit for a fruitlet that the detector did not vouch for: a faint or a manual one."""
+    """The limit for a fruitlet that the detector did not vouch for: a faint or an added one."""
     min_coverage: float = 0.35
     min_visible_fraction: float = 0.35
     max_residual_px: float = 1.0
@@ -450,8 +450,8 @@ def size_fruitlet(
         outline_sd = fit.minor_sd_px * calibration.baseline_mm / median
         sd = parameters.uncertainty.sd_mm(diameter, outline_sd, observed.instance.width_sd)
         problems += _value_flags(diameter, sd, spread, parameters)
-        is_undetected = observed.instance.is_manual or observed.instance.is_faint
-        if is_undetected and sd > parameters.max_undetected_sd_fraction * diameter:
+        limit_mm = parameters.max_undetected_sd_fraction * diameter
+        if not observed.instance.is_detected and sd > limit_mm:
             problems.append(Flag.UNCERTAIN)
     flags = tuple(dict.fromkeys(problems))
     return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)

@@ -58,6 +58,18 @@ def test_certain_outlines_count_although_all_scores_are_low(capture: SimulatedCa
     )
 
 
+def test_paper_method_does_not_size_an_uncertain_faint_detection(capture: SimulatedCapture) -> None:
+    models = find_models()
+    strict = Pipeline.from_models(
+        replace(models, segmentation=replace(models.segmentation, score_threshold=2.0))
+    )
+    sizing = replace(strict.parameters.sizing, max_undetected_sd_fraction=0.001)
+    strict.parameters = replace(strict.parameters, sizing=sizing)
+    settings = Settings(Method.PAPER, Matcher.SGBM)
+    result = strict.analyze(capture.pair, capture.calibration, Expectation(9), settings)
+    assert result.fruitlets and all(each.diameter_mm is None for each in result.fruitlets)
+
+
 def test_missed_fruit_is_measured_and_counted(blind: Pipeline, capture: SimulatedCapture) -> None:
     result = analyze(blind, capture, [click_near(fruit) for fruit in capture.truth.target])
     assert len(result.target) == len(result.fruitlets) == 3

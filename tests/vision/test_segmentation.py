@@ -10,11 +10,12 @@ import numpy.typing as npt
 import pytest
 
 from fieldcam.errors import ModelError
-from fieldcam.types import Region
+from fieldcam.types import Instance, Region
 from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.segmentation import (
     EXTRA_BOXES,
     SIGNATURE,
+    Detections,
     RawInstances,
     Segmenter,
     decode_instances,
@@ -158,7 +159,7 @@ def with_certainty(made: RawInstances, seen: float = 0.9, width_sd: float = 0.02
 def test_faint_detection_with_a_certain_outline_is_a_fruitlet() -> None:
     made = with_certainty(raw((140, 60, 15, 0.3), (60, 60, 20, 0.9)))
     found = decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04)
-    assert [(each.score, each.is_faint) for each in found] == [(0.9, False), (0.3, True)]
+    assert [(each.score, each.is_detected) for each in found] == [(0.9, True), (0.3, False)]
     assert find_faint_centers(made, found, 0.8) == ()
     assert len(decode_instances(made, IMAGE, 0.8)) == 1
 
@@ -231,3 +232,29 @@ def test_point_needs_a_high_score_or_a_small_certain_outline(
     segmenter = Segmenter(network, 0.8, accepts_boxes=True)
     found = segmenter.outline_at(np.zeros((400, 400, 3), np.uint8), (200, 200))
     assert (found is not None) == is_fruit
+
+
+def click(made: RawInstances, point_px: tuple[float, float]) -> tuple[Instance, ...]:
+    """Click on uncertain detections, with a network that is sure of a disc around the point."""
+    before = Detections(
+        decode_instances(with_certainty(made, width_sd=0.06), Region.whole(400, 400), 0.8), ()
+    )
+    segmenter = Segmenter(DiscNetwork(0.1, 0.02, 80), 0.8, accepts_boxes=True)
+    return segmenter.add_point(np.zeros((400, 400, 3), np.uint8), before, point_px).instances
+
+
+def test_outline_that_spans_two_detections_replaces_neither() -> None:
+    neighbor, clicked = click(raw((175, 200, 12, 0.99), (202, 200, 12, 0.9)), (200, 200))
+    assert (neighbor.is_manual, clicked.is_manual) == (False, True)
+    for each in (neighbor, clicked):
+        assert each.visible.area_px == pytest.approx(np.pi * 12**2, rel=0.05)
+
+
+def test_better_outline_replaces_a_detection_and_stays_detected() -> None:
+    (clicked,) = click(raw((202, 200, 20, 0.9)), (200, 200))
+    assert (clicked.width_sd, clicked.is_manual, clicked.is_detected) == (0.02, True, True)
+
+
+def test_fruit_added_by_a_click_is_not_detected() -> None:
+    other, clicked = click(raw((100, 100, 20, 0.9)), (200, 200))
+    assert (other.is_manual, clicked.is_manual, clicked.is_detected) == (False, True, False)
