@@ -95,6 +95,8 @@ memory use are then constant, and fruitlets appear at the size used in training.
 SHIFT_FRACTION = 1 / 3
 """How far a second pass moves toward the square's edge: 30 mm, which keeps the other side in view.
 """
+MAX_FAINT_SIZE_RATIO = 1.5
+"""A faint detection this much wider than the detected fruit next to it is usually a round leaf."""
 INVALID_STEREO_REASONS = {ReasonCode.SWAPPED_CAMERAS, ReasonCode.MISPAIRED}
 """Verdict reasons that make the disparity meaningless."""
 
@@ -476,12 +478,13 @@ class Pipeline:
                 compute_cloud(each.visible, window, calibration, parameters.clouds)
                 for each in instances
             ]
-        with timer.stage("clustering"):
-            groups, target = _cluster_fruitlets(task, tag, instances, clouds, parameters)
         with timer.stage("sizing"):
             sizes = self.compute_sizes(
                 build_observations(instances, clouds, window, calibration), method
             )
+        with timer.stage("clustering"):
+            placed = list(_select_cluster_candidates(instances, clouds, sizes, parameters))
+            groups, target = _cluster_fruitlets(task, tag, instances, placed, parameters)
         return tuple(
             make_fruitlet(k, instance, cloud, size, calibration, groups, target)
             for k, (instance, cloud, size) in enumerate(zip(instances, clouds, sizes, strict=True))
@@ -546,20 +549,48 @@ def _is_mostly_inside(fruitlet: Fruitlet, outlined: Instance) -> bool:
     return fruitlet.mask.count_overlap_px(outlined.visible) > MAX_COVERED * fruitlet.mask.area_px
 
 
+def _select_cluster_candidates(
+    instances: Sequence[Instance],
+    clouds: Sequence[FruitletCloud],
+    sizes: Sequence[SizedOutline],
+    parameters: Parameters,
+) -> Iterator[tuple[int, tuple[float, float, float]]]:
+    """Yield the index and centroid in mm of each instance credible enough to join a cluster.
+
+    A faint detection needs a size, and one that fits the detected fruit next to it.
+    """
+    located = [
+        (index, cloud.centroid_mm, size.diameter_mm)
+        for index, (cloud, size) in enumerate(zip(clouds, sizes, strict=True))
+        if cloud.centroid_mm is not None
+    ]
+    detected = [
+        (at_mm, size_mm) for k, at_mm, size_mm in located if size_mm and instances[k].is_detected
+    ]
+    reach_mm = parameters.clustering.tau2_mm
+    for index, centroid_mm, diameter_mm in located:
+        instance = instances[index]
+        near_mm = (
+            size_mm for at_mm, size_mm in detected if math.dist(at_mm, centroid_mm) <= reach_mm
+        )
+        limit_mm = MAX_FAINT_SIZE_RATIO * max(near_mm, default=math.inf)
+        has_fruit_size = diameter_mm is not None and diameter_mm <= limit_mm
+        has_outline = (instance.width_sd or 0.0) <= parameters.max_width_sd
+        if has_outline and (instance.is_detected or instance.is_manual or has_fruit_size):
+            yield index, centroid_mm
+
+
 def _cluster_fruitlets(
     task: AnalysisTask,
     tag: TagPose | None,
     instances: Sequence[Instance],
-    clouds: Sequence[FruitletCloud],
+    placed: Sequence[tuple[int, tuple[float, float, float]]],
     parameters: Parameters,
 ) -> tuple[tuple[Community, ...], Community]:
-    """Return the clusters as fruitlet indices, and the target cluster (empty if none)."""
-    placed = [
-        (k, cloud.centroid_mm)
-        for k, cloud in enumerate(clouds)
-        if cloud.centroid_mm is not None
-        and (instances[k].width_sd or 0.0) <= parameters.max_width_sd
-    ]
+    """Return the clusters as fruitlet indices, and the target cluster (empty if none).
+
+    `placed` holds the index and the centroid in mm of each instance that may join a cluster.
+    """
     centroids = np.array([c for _, c in placed], dtype=np.float64).reshape(-1, 3)
     found = find_clusters(centroids, parameters.clustering)
     if task.settings.method is not Method.PAPER:

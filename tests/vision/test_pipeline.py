@@ -32,8 +32,10 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
+from fieldcam.types.results import Uncertainty
 from fieldcam.vision.pipeline import Pipeline, compute_search_radius_px, get_tag_region
 from fieldcam.vision.segmentation import Detections, PointPx
+from fieldcam.vision.sizing import SizingParameters
 from fieldcam.vision.stereo import RaftMatcher, match_region
 
 tag_pose = partial(make_tag, camera=CAMERA)
@@ -317,6 +319,27 @@ def test_detection_without_a_reliable_outline_joins_no_cluster(
     reading = pipeline.analyze(coordinate_pair(), CAMERA)
     assert sum(each.in_target for each in reading.fruitlets) == in_target
     assert len(reading.unsure_px) == len(NEAR) - in_target
+
+
+@pytest.mark.parametrize(
+    ("diameter_mm", "width_sd", "joins"),
+    [(11.0, 0.02, True), (24.0, 0.02, False), (11.0, 0.045, False)],
+)
+def test_faint_detection_joins_a_cluster_only_with_the_size_of_a_fruitlet(
+    diameter_mm: float, width_sd: float, joins: bool
+) -> None:
+    large = replace(FAR[0], diameter_mm=20.0)
+    drawn = draw([replace(NEAR[0], diameter_mm=diameter_mm), *NEAR[1:], large])
+    instances = tuple(
+        replace(each, is_detected=False, width_sd=width_sd) if index == 0 else each
+        for each, index in zip(drawn.instances, drawn.indices, strict=True)
+    )
+    pipeline, _ = opened(replace(drawn, instances=instances))
+    sizing = SizingParameters(uncertainty=Uncertainty(0.0, 1.0, 0.0, 0.0))
+    pipeline.parameters = replace(pipeline.parameters, sizing=sizing)
+    result = pipeline.analyze(coordinate_pair(), CAMERA)
+    assert len(result.target) == len(NEAR) - (not joins)
+    assert len(result.unsure_px) == (not joins)
 
 
 @pytest.mark.parametrize("size_px", [(720, 540), (2880, 2160), (1080, 1440), (1440, 1079)])
