@@ -50,7 +50,7 @@ TOMATOES = """\
 Clearly visible green tomatoes on the plant, with hand-drawn outlines. They are small and green, and
 have sepals and crossing stalks, as fruitlets do. The networks have never seen a tomato. Each photo
 is laid on a plane, so this tests detection and outlines but not depth. The errors include those of
-the hand-drawn outlines. These photos were also consulted while the training was developed.
+the hand-drawn outlines. These photos also guided the training and the rule for faint detections.
 A click is up to 10% of the fruit's width off its center.
 """
 CALIPERED = """\
@@ -71,10 +71,11 @@ apples that have no label, and most missed apples are largely hidden.
 RENDERED = """\
 ## Rendered pairs
 
-Clusters from fieldcam's own simulator, with seeds that were not used for training or tuning. The
+Clusters from fieldcam's own simulator, with seeds that were not used for training. The
 networks were trained on other scenes from this simulator, so these figures are optimistic. The
 daylight pairs have no flash, and have the noise, motion blur, sharpening and JPEG compression of a
-cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible.
+cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. Two leaves
+in the flash pairs prompted the size limit for faint detections; nothing else was tuned on them.
 """
 UNFAMILIAR = """\
 ### Unfamiliar fruit and light
