@@ -74,8 +74,9 @@ RENDERED = """\
 Clusters from fieldcam's own simulator, with seeds that were not used for training. The
 networks were trained on other scenes from this simulator, so these figures are optimistic. The
 daylight pairs have no flash, and have the noise, motion blur, sharpening and JPEG compression of a
-cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. Two leaves
-in the flash pairs prompted the size limit for faint detections; nothing else was tuned on them.
+cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. Two
+leaves in the flash pairs prompted the size limit for faint detections. Nothing else was
+tuned on them.
 """
 UNFAMILIAR = """\
 ### Unfamiliar fruit and light
