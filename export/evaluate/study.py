@@ -56,10 +56,15 @@ class SetResult:
     """The true states of the fruitlets that are left out because the last visit missed them."""
 
 
+def compute_study_forecast(block: BlockRecord) -> Forecast:
+    """Compute the forecast from the first to the last visit, or raise InputError."""
+    return compute_forecast(block, to_study_date(DAYS[0]), to_study_date(DAYS[-1]))
+
+
 def predict_set_pct(block: BlockRecord) -> float | None:
     """Return the predicted fruit set (%) from the first to the last visit, or None."""
     try:
-        return compute_forecast(block, to_study_date(DAYS[0]), to_study_date(DAYS[-1])).set_pct
+        return compute_study_forecast(block).set_pct
     except InputError:
         return None
 
@@ -68,7 +73,7 @@ def evaluate(study_set: StudySet, clusters: int, views: int) -> SetResult:
     """Evaluate one study set with both stereo matchers."""
     found = list(load_study_clusters(study_set, "raft", views, clusters))
     truth = build_study_truth(study_set, [c.plan for c in found])
-    exact = compute_forecast(truth.exact, to_study_date(DAYS[0]), to_study_date(DAYS[-1]))
+    exact = compute_study_forecast(truth.exact)
     assert exact.set_pct is not None  # every simulated block grows
     measured = (
         _score_clusters("RAFT", found, truth, tuple(Association)),

@@ -32,8 +32,15 @@ def pipeline() -> Pipeline:
 @pytest.fixture(scope="module")
 def blind() -> Pipeline:
     """A pipeline whose detector misses everything."""
+    return open_with_low_scores(max_faint_width_sd=0.0)
+
+
+def open_with_low_scores(max_faint_width_sd: float | None = None) -> Pipeline:
+    """Open a pipeline in which every detection is faint, by default with the bundled limit."""
     models = find_models()
-    segmentation = replace(models.segmentation, score_threshold=2.0, max_faint_width_sd=0.0)
+    segmentation = replace(models.segmentation, score_threshold=2.0)
+    if max_faint_width_sd is not None:
+        segmentation = replace(segmentation, max_faint_width_sd=max_faint_width_sd)
     return Pipeline.from_models(replace(models, segmentation=segmentation))
 
 
@@ -50,19 +57,14 @@ def click_near(fruit: TrueFruitlet) -> PointPx:
 
 
 def test_certain_outlines_count_although_all_scores_are_low(capture: SimulatedCapture) -> None:
-    models = find_models()
-    strict = replace(models, segmentation=replace(models.segmentation, score_threshold=2.0))
-    result = analyze(Pipeline.from_models(strict), capture, [])
+    result = analyze(open_with_low_scores(), capture, [])
     assert sorted(each.diameter_mm or 0.0 for each in result.target) == pytest.approx(
         sorted(each.diameter_mm for each in capture.truth.target), rel=0.05
     )
 
 
 def test_paper_method_does_not_size_an_uncertain_faint_detection(capture: SimulatedCapture) -> None:
-    models = find_models()
-    strict = Pipeline.from_models(
-        replace(models, segmentation=replace(models.segmentation, score_threshold=2.0))
-    )
+    strict = open_with_low_scores()
     sizing = replace(strict.parameters.sizing, max_undetected_sd_fraction=0.001)
     strict.parameters = replace(strict.parameters, sizing=sizing)
     settings = Settings(Method.PAPER, Matcher.SGBM)
