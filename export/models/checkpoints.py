@@ -48,7 +48,10 @@ LEGACY_MAGIC = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
 INHERITED_KEYS = ("edge_bias_px", "uncertainty", "max_width_sd", "least_confidence", "attribution")
 """Manifest keys that fine-tuned weights inherit: uncertainty settings and data attribution."""
 BUNDLED_ONLY_KEYS = ("command", "data", "validation", "tests", "max_faint_width_sd")
-"""A fine-tuned detector knows its fruit, so its faint detections are not overruled."""
+"""Manifest keys that fine-tuned weights do not inherit.
+
+A fine-tuned detector was trained on the user's fruit, so its low scores are taken as final.
+"""
 
 
 class WeightsError(InputError):

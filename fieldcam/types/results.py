@@ -131,7 +131,7 @@ class Instance:
     is_manual: bool = False
     """Whether the user pointed at the fruitlet, so that its score does not matter."""
     is_detected: bool = True
-    """Whether the detector vouches for it. A faint or added fruitlet has only its outline."""
+    """False if the score is below the threshold, or if the fruitlet was added from a point."""
 
 
 class Flag(StrEnum):
@@ -143,7 +143,7 @@ class Flag(StrEnum):
     CUT_BY_BORDER = "cut_by_border"
     OUTLIER = "outlier"
     UNCERTAIN = "uncertain"
-    """The detector did not vouch for the fruitlet, and its outline is too uncertain."""
+    """The fruitlet has a low score or was added from a point, and its outline is too uncertain."""
     MANUAL = "manual"
     """The user pointed at this fruitlet."""
 

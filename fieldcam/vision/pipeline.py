@@ -493,8 +493,8 @@ class Pipeline:
     def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         """Size all fruitlets of one capture, preserving their order.
 
-        A fruitlet that the detector did not vouch for always gets the default method, because the
-        paper's cannot refuse an uncertain outline.
+        A fruitlet that has a low score or was added from a point always gets the default method,
+        because the paper's cannot refuse an uncertain outline.
         """
         return [
             size_by_paper(each)

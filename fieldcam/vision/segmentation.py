@@ -41,7 +41,7 @@ MAX_COVERED = 0.6
 MIN_FRUIT_VISIBLE = 0.6
 """The predicted visible fraction below which a box holds no fruit. It is trained to be 0 there."""
 MAX_FRUIT_SIDE_PX = 110
-"""Unless the detector is sure of it, an outline beyond 30 mm at working distance is a leaf's."""
+"""A larger outline (30 mm at working distance) with a low score is assumed to be a leaf."""
 EXTRA_BOXES = "extra_boxes"
 POINT_BOX_SIDES_PX = (22, 30, 41, 56, 76, 104)
 """The squares that are tried around a point, for fruit of about 5 to 30 mm at working distance."""

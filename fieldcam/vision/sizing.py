@@ -316,7 +316,7 @@ class SizingParameters:
     """A standard deviation within this fraction of the diameter is acceptable on large fruit."""
     max_sd_fraction: float = 0.12
     max_undetected_sd_fraction: float = 0.04
-    """The limit for a fruitlet that the detector did not vouch for: a faint or an added one."""
+    """The limit for a fruitlet that has a low score or was added from a point."""
     min_coverage: float = 0.35
     min_visible_fraction: float = 0.35
     max_residual_px: float = 1.0
