@@ -9,12 +9,22 @@ probably fallen.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
+from math import dist
 
 import numpy as np
 
 from fieldcam.growth.alignment import UNMATCHED, PredictedPosition, predict_positions
 from fieldcam.growth.association import PreparedView
-from fieldcam.growth.tracks import F64, ClusterPoints, ClusterVisit, Track, View, extract_points
+from fieldcam.growth.tracks import (
+    F64,
+    ClusterPoints,
+    ClusterVisit,
+    Track,
+    View,
+    estimate_center_mm,
+    extract_points,
+    select_target_fruitlets,
+)
 from fieldcam.types import DisparityWindow, Ellipse, Floats, Presence
 
 POSITION_SAMPLES = 64
@@ -32,8 +42,8 @@ separate blocks (docs/explanation/forecast-accuracy.md).
 FULL_OCCLUSION_FRACTION = 0.5
 NEAR_SD = 3.0
 """A new fruitlet within this many standard deviations of the position may be the missing one."""
-FAINT_NEAR_SD = 2.0
-"""The same limit for faint detections, which are more common."""
+NON_TARGET_NEAR_SD = 2.0
+"""The same limit for faint detections and those outside the cluster, which are more common."""
 FALL_PER_VISIT = 0.1
 """The prior probability that a fruitlet falls between two visits."""
 MIN_FALLEN_PROBABILITY = 0.6
@@ -73,21 +83,24 @@ def estimate_detection_rate(inspection: Inspection) -> float:
 def has_candidate(inspection: Inspection) -> bool:
     """Return whether a missing fruitlet could be a leftover detection near its position.
 
-    Leftover detections are those that are unmatched, faint or without a depth.
+    Leftover detections are those that are unmatched, without a depth, faint or outside the target
+    cluster, unless the operator marked them as not fruitlets.
     """
-    reach_mm = NEAR_SD * inspection.position.sd_mm
-    gaps = np.linalg.norm(inspection.newcomers_mm - inspection.position.center_mm, axis=1)
-    if (gaps < reach_mm).any():
-        return True
-    result = inspection.view.result
-    flat = [f.center_px for f in result.fruitlets if f.range_mm is None]
-    faint_reach_mm = FAINT_NEAR_SD * inspection.position.sd_mm
-    return _is_near(inspection, flat, reach_mm) or _is_near(
-        inspection, result.faint_px, faint_reach_mm
+    view, position = inspection.view, inspection.position
+    kept = [f for f in view.result.fruitlets if f.id not in view.struck_out]
+    without_depth_px = [f.center_px for f in kept if f.range_mm is None]
+    target = {f.id for f in select_target_fruitlets(view)}
+    outside = (estimate_center_mm(f, view.result.calibration) for f in kept if f.id not in target)
+    near_mm, nearer_mm = NEAR_SD * position.sd_mm, NON_TARGET_NEAR_SD * position.sd_mm
+    return (
+        any(dist(each, position.center_mm) < near_mm for each in inspection.newcomers_mm)
+        or any(dist(each, position.center_mm) < nearer_mm for each in filter(None, outside))
+        or _is_near_in_image(inspection, without_depth_px, near_mm)
+        or _is_near_in_image(inspection, view.result.faint_px, nearer_mm)
     )
 
 
-def _is_near(
+def _is_near_in_image(
     inspection: Inspection, points_px: Sequence[tuple[float, float]], reach_mm: float
 ) -> bool:
     """Return whether any image point is near the predicted position."""

@@ -232,7 +232,7 @@ def _make_seen_fruitlet(
 
     `result` is the ID of the analysis result that contains it.
     """
-    center = _center_mm(fruitlet, calibration)
+    center = estimate_center_mm(fruitlet, calibration)
     if center is None:
         return None
     return SeenFruitlet(
@@ -245,7 +245,9 @@ def _make_seen_fruitlet(
     )
 
 
-def _center_mm(fruitlet: Fruitlet, calibration: Calibration) -> tuple[float, float, float] | None:
+def estimate_center_mm(
+    fruitlet: Fruitlet, calibration: Calibration
+) -> tuple[float, float, float] | None:
     """Estimate a fruitlet's 3D center in the camera frame, or None if it has no depth.
 
     The center lies behind the visible surface, on the ray through the outline's center.

@@ -75,6 +75,36 @@ def test_weak_detection_at_its_position_may_be_the_fruitlet(
     assert presences([START, replace(visit, views=(faint,))])[1] is expected
 
 
+def with_leftover(deeper_mm: float | None, struck_out: bool = False) -> ClusterVisit:
+    """Return a visit with a non-target detection along the line of sight to the missing fruitlet.
+
+    `deeper_mm` is its distance behind the fruitlet's position, or None if it has no depth.
+    """
+    own = next(f for f in made_view("whole", later(ring())).result.fruitlets if f.id == GONE)
+    assert own.range_mm is not None
+    range_mm = None if deeper_mm is None else own.range_mm + deeper_mm
+    leftover = replace(own, in_target=False, cluster=None, range_mm=range_mm)
+    (view,) = missing_at(2).views
+    result = replace(view.result, fruitlets=(*view.result.fruitlets, leftover))
+    marked = frozenset({GONE} if struck_out else ())
+    return made_visit(2, replace(view, result=result, struck_out=marked))
+
+
+@pytest.mark.parametrize(
+    ("deeper_mm", "expected"),
+    [(0.0, Presence.NOT_SEEN), (None, Presence.NOT_SEEN), (80.0, Presence.FALLEN)],
+)
+def test_detection_outside_the_cluster_may_be_the_fruitlet(
+    deeper_mm: float | None, expected: Presence
+) -> None:
+    assert presences([START, with_leftover(deeper_mm)])[1] is expected
+
+
+@pytest.mark.parametrize("deeper_mm", [0.0, None])
+def test_detection_marked_as_not_a_fruitlet_is_not_the_fruitlet(deeper_mm: float | None) -> None:
+    assert presences([START, with_leftover(deeper_mm, struck_out=True)])[1] is Presence.FALLEN
+
+
 def test_one_clear_view_outweighs_two_uncertain_ones() -> None:
     leaf = missing_at(2, LEAF)
     twice = replace(leaf, views=(*leaf.views, replace(leaf.views[0], id="again")))
