@@ -7,6 +7,10 @@ Clusters are weighted instead of fruitlets because the fruitlets of one cluster 
 resample also draws the scale error that all camera sizes of a visit share. The seed is fixed, so
 equal sizes give equal intervals.
 
+Fruitlets that a camera lost track of are weaker than the others, by an amount that the data cannot
+show. Half of the resamples therefore count them as fallen. An interval then keeps about 90%
+coverage at both extremes, like that of a partially identified parameter (Imbens and Manski 2004).
+
 The distribution of true rates is deconvolved from the measured rates by expectation maximization on
 a grid (Laird 1978), stopped early to keep it smooth (Vardi and Lee 1993).
 """
@@ -136,7 +140,7 @@ class Bootstrap:
     """The bootstrap distributions, with one value per resample."""
 
     set_of_tagged_pct: Floats
-    """The fruit set of the measured clusters, which varies only with measurement error."""
+    """The fruit set of the measured clusters, which does not vary with their sampling."""
     set_of_trees_pct: Floats
     """The fruit set of the population of clusters."""
     persist_per_cluster: Floats
@@ -157,6 +161,7 @@ def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Boots
     )
     # The shared errors have a mean of zero, so they are left out of the reference rate.
     shifted = rates + _draw_shared_errors(fruitlets, noise)
+    shifted[::2, [each.missing for each in fruitlets]] = _FALLEN
     # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
     clusters = draw_cluster_weights(rng, len(tags))[:, cluster] * multiplicity
     total = multiplicity.sum(axis=1, keepdims=True)

@@ -133,6 +133,11 @@ class CropForecast:
             fruit_by_potential=self.fruit_by_potential * factor,
         )
 
+    def scale_lower_limit(self, factor: float) -> Self:
+        """Return the forecast with the lower limit of its interval multiplied by a factor."""
+        interval = self.interval90_fruit
+        return replace(self, interval90_fruit=interval and (interval[0] * factor, interval[1]))
+
     def with_plan(self, plan: CropPlan) -> Self:
         """Return the forecast for trees with another bloom count and target."""
         return replace(self.scaled(plan.bloom_clusters / self.plan.bloom_clusters), plan=plan)

@@ -58,8 +58,8 @@ class FruitletState(StrEnum):
 
 
 MAX_IMPUTED_CLUSTERS = 0.05
-"""Clusters that could not be judged are imputed like single missing fruitlets, up to this fraction
-of the fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
+"""Clusters that were skipped or have no usable sizes are imputed, up to this fraction of the
+fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
 confidence interval upward; then they are left out of it."""
 _JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
 
@@ -73,6 +73,8 @@ class FruitletForecast:
     """None unless it has two usable sizes."""
     state: FruitletState
     flags: tuple[GrowthFlag, ...] = ()
+    missing: bool = False
+    """Whether the camera looked for it in vain; see `FruitletInterval.missing`."""
 
     @property
     def rate_mm_per_day(self) -> float | None:
@@ -144,7 +146,7 @@ class Forecast:
 
     @property
     def measurement_interval90_pct(self) -> Interval | None:
-        """The 90% interval from measurement error alone, for the tagged clusters only.
+        """The 90% interval from measurement error and missing fruitlets, for the tagged clusters.
 
         This validates the error model. It is too narrow to decide anything about a block.
         """
@@ -156,8 +158,8 @@ class Forecast:
     def interval90_pct(self) -> Interval | None:
         """The 90% confidence interval of the whole block's fruit set.
 
-        It includes measurement error and the sampling of clusters, and is None if fewer than two
-        clusters could be judged.
+        It includes measurement error, missing fruitlets and the sampling of clusters, and is None
+        if fewer than two clusters could be judged.
         """
         measurement = self.measurement_interval90_pct
         if self.set_pct is None or measurement is None or self.judged_clusters < 2:
@@ -228,7 +230,7 @@ def _build_forecast(
     rates = np.array([each.rate_mm_per_day for each in select_reference_growth(summary)])
     reference = _build_reference(block.source, rates, resampled)
     fruitlets = tuple(_predict_fruitlet(each, reference.cutoff_mm_per_day) for each in summary)
-    sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED}
+    sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED or each.missing}
     in_sample = [each for each in summary if each.fruitlet.tag_id in sampled]
     if len(in_sample) < (1 - MAX_IMPUTED_CLUSTERS) * len(summary) and _has_growth(in_sample):
         resampled = resample(in_sample, NOISE[block.source])
@@ -258,6 +260,12 @@ def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
+def compute_missing_factor(fruitlets: Sequence[FruitletForecast]) -> float:
+    """Return the factor by which the fruit set shrinks if no missing fruitlet persists."""
+    judged, missing = count_states(fruitlets).judged, sum(each.missing for each in fruitlets)
+    return judged / (judged + missing) if judged else 1.0
+
+
 def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap) -> Reference:
     """Compute the reference growth rate, the mean of the fastest-growing fruitlets.
 
@@ -274,7 +282,7 @@ def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap
 def _predict_fruitlet(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletForecast:
     """Return a fruitlet's predicted state, such as persisting, given the growth cutoff."""
     state = _classify(summary, cutoff_mm_per_day)
-    return FruitletForecast(summary.fruitlet, summary.growth, state, summary.flags)
+    return FruitletForecast(summary.fruitlet, summary.growth, state, summary.flags, summary.missing)
 
 
 def _classify(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletState:

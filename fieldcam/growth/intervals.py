@@ -55,6 +55,12 @@ class FruitletInterval:
     sized_at_start: bool
     flags: tuple[GrowthFlag, ...] = ()
     """Flags on its growth, whether or not the growth is used."""
+    missing: bool = False
+    """Whether the camera's last visit to its cluster neither found it nor showed that it fell.
+
+    Such fruitlets are weaker than average, because small ones are hidden more often and a drop
+    behind a leaf cannot be confirmed.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,16 +134,19 @@ def _summarize_fruitlet(fruitlet: FruitletRecord, interval: _Interval) -> Fruitl
     flags = tuple(_find_flags(fruitlet, growth, interval))
     wrong = GrowthFlag.GROWTH in flags or _is_outlier(fruitlet, interval)
     late = not _was_present(fruitlet, interval.first)
+    new = late and not (by_camera and fruitlet.tag_id in interval.first.clusters)
+    present_at_end = _was_present(fruitlet, interval.end)
     return FruitletInterval(
         fruitlet,
         growth=None if wrong else growth,
         late=late,
-        new=late and not (by_camera and fruitlet.tag_id in interval.first.clusters),
+        new=new,
         ignored=wrong or not (by_camera or _was_sized_by(fruitlet, interval.start.days[-1])),
         fallen=fallen,
-        present_at_end=_was_present(fruitlet, interval.end),
+        present_at_end=present_at_end,
         sized_at_start=_get_size(fruitlet, interval.start) is not None,
         flags=flags,
+        missing=by_camera and not (present_at_end or fallen or missed or new or wrong),
     )
 
 

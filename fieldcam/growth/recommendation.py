@@ -28,7 +28,13 @@ from fieldcam.growth.crop import (
     compute_crop_forecast,
     compute_untagged_crop,
 )
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState, count_states
+from fieldcam.growth.forecast import (
+    Forecast,
+    FruitletForecast,
+    FruitletState,
+    compute_missing_factor,
+    count_states,
+)
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
 from fieldcam.growth.untagged import SizeForecast
@@ -320,15 +326,19 @@ def camera_alternatives(
         or not counts.set_pct
     ):
         return
+    # The interval reaches down to the case that no missing fruitlet persists. That must not turn
+    # "thin again" into "on target", so the interval without this allowance has to agree.
+    if_average = evidence.crop.scale_lower_limit(1 / compute_missing_factor(fruitlets))
     for scenario in compute_scenarios(forecast, fruitlets):
-        other = replace(evidence, crop=evidence.crop.scaled(scenario.set_pct / counts.set_pct))
+        factor = scenario.set_pct / counts.set_pct
         if scenario.assumption is Assumption.WITHOUT_UNCERTAIN_MATCHES:
-            yield Alternative(Cause.UNCERTAIN_MATCHES, other)
-        elif (
-            scenario.assumption is Assumption.UNSEEN_FELL
-            and scenario.fruitlets > MAX_NOT_SEEN * counts.initial
-        ):
-            yield Alternative(Cause.UNSEEN_FRUITLETS, other)
+            crop = evidence.crop.scaled(factor)
+            yield Alternative(Cause.UNCERTAIN_MATCHES, replace(evidence, crop=crop))
+        elif scenario.assumption is Assumption.UNSEEN_FELL:
+            yield Alternative(Cause.UNSEEN_FRUITLETS, replace(evidence, crop=if_average))
+            if scenario.fruitlets > MAX_NOT_SEEN * counts.initial:
+                crop = if_average.scaled(factor)
+                yield Alternative(Cause.UNSEEN_FRUITLETS, replace(evidence, crop=crop))
 
 
 def _tagged_obstacle(forecast: Forecast) -> Obstacle | None:

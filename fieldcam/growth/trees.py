@@ -13,6 +13,7 @@ from fieldcam.growth.forecast import (
     Forecast,
     FruitletForecast,
     FruitletState,
+    compute_missing_factor,
     count_judged_clusters,
     count_states,
 )
@@ -113,7 +114,7 @@ def _forecast_tree(
             fruit_by_potential=plan.bloom_clusters
             * FRUITLETS_PER_BLOOM_CLUSTER
             * (counts.persist / counts.judged),
-        )
+        ).scale_lower_limit(compute_missing_factor(fruitlets))
     judged = count_judged_clusters(fruitlets)
     obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
     evidence = replace(block, crop=crop, clusters=judged, obstacle=obstacle)

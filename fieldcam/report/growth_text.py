@@ -90,8 +90,8 @@ _OBSTACLES = {
         " or delete its rows."
     ),
     Cause.UNSEEN_FRUITLETS: (
-        "The advice changes if the fruitlets that were not seen have fallen ({value:.0f}"
-        " fruit/tree). Mark them as fallen, or photograph them from another side."
+        "The advice depends on the fruitlets that were not seen. Mark those that fell, and"
+        " photograph the others from another side."
     ),
     Cause.UNCERTAIN_MATCHES: (
         "The advice changes if the uncertain matches are excluded ({value:.0f} fruit/tree)."

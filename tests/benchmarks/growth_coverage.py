@@ -42,6 +42,11 @@ BETWEEN = (2,)
 
 PER_TREE = (3, 5, 7)
 """Tagged clusters per tree."""
+ADVICE_METHODS = (
+    Measuring(SizeSource.CAMERA, (0, 4, 8)),
+    Measuring(SizeSource.CAMERA, (0, 4, 8), misses_weak=True),
+    Measuring(SizeSource.CALIPERS, (0, 4, 8)),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +61,8 @@ class Case:
     """The days of intermediate visits."""
     own_sds: bool = False
     """Whether each size has its own standard deviation."""
+    misses_weak: bool = False
+    """Whether the camera misses weak fruitlets more often than others."""
 
     @property
     def days(self) -> tuple[int, ...]:
@@ -90,7 +97,9 @@ class Coverage:
 def trial(case: Case, seed: int) -> Trial:
     variety = Variety.draw(np.random.default_rng([seed, 1]))
     block = BlockPlan.plan(seed, case.clusters, variety)
-    measuring = Measuring(case.source, case.days, own_sds=case.own_sds)
+    measuring = Measuring(
+        case.source, case.days, own_sds=case.own_sds, misses_weak=case.misses_weak
+    )
     found = compute_forecast(
         measured_block(block, measuring, seed), day_date(case.start), day_date(case.end)
     )
@@ -168,22 +177,21 @@ def advice_rows(blocks: int, processes: int) -> Iterator[str]:
     yield "| --- | ---: | ---: | ---: | ---: |"
     seeds = range(FIRST_SEED, FIRST_SEED + blocks)
     with ProcessPoolExecutor(processes) as pool:
-        for source, clusters in product(SizeSource, (6, 15, 30, 70)):
-            trials = pool.map(partial(_advice_trial, source, clusters), seeds, chunksize=10)
+        for measuring, clusters in product(ADVICE_METHODS, (6, 15, 30, 70)):
+            trials = pool.map(partial(_advice_trial, measuring, clusters), seeds, chunksize=10)
             given, wrong, naive = 100.0 * np.mean(list(trials), axis=0)
-            yield f"| {source} | {clusters} | {given:.0f}% | {wrong:.1f}% | {naive:.1f}% |"
+            method = _format_method(measuring)
+            yield f"| {method} | {clusters} | {given:.0f}% | {wrong:.1f}% | {naive:.1f}% |"
 
 
-def _advice_trial(source: SizeSource, clusters: int, seed: int) -> tuple[bool, bool, bool]:
+def _advice_trial(measuring: Measuring, clusters: int, seed: int) -> tuple[bool, bool, bool]:
     """Return whether advice was given, whether it was wrong, and whether the old rule's was."""
     rng = np.random.default_rng([seed, 1])
     variety = Variety.draw(rng)
     orchard = BlockPlan.plan(seed + 1, 500, variety).clusters
     truth = float(np.mean([sum(each.persists for each in one.fruitlets) for one in orchard]))
     target = truth * rng.uniform(0.6, 1.5)
-    record = measured_block(
-        BlockPlan.plan(seed, clusters, variety), Measuring(source, (0, 4, 8)), seed
-    )
+    record = measured_block(BlockPlan.plan(seed, clusters, variety), measuring, seed)
     found = compute_forecast(record, day_date(4), day_date(8))
     evidence = tagged_evidence(found, CropPlan(1.0, target), (), None)
     code = recommend(evidence, [*camera_alternatives(found, found.fruitlets, evidence)]).code
@@ -204,12 +212,19 @@ def _cases() -> Iterator[Case]:
     for own_sds in (True, False):
         yield from (Case(SizeSource.CAMERA, *shape, own_sds=own_sds) for shape in SHAPES)
         yield Case(SizeSource.CAMERA, *SHAPES[0], BETWEEN, own_sds)
+    yield from (Case(SizeSource.CAMERA, *shape, own_sds=True, misses_weak=True) for shape in SHAPES)
     yield from (Case(SizeSource.CALIPERS, *shape) for shape in SHAPES)
+
+
+def _format_method(measuring: Case | Measuring) -> str:
+    errors = " ±" if measuring.own_sds else ""
+    misses = ", missing weak fruitlets" if measuring.misses_weak else ""
+    return f"{measuring.source}{errors}{misses}"
 
 
 def _row(case: Case, found: Coverage) -> str:
     return (
-        f"| {case.source}{' ±' if case.own_sds else ''} | {case.clusters}"
+        f"| {_format_method(case)} | {case.clusters}"
         f" | {' to '.join(map(str, case.days))}"
         f" | {found.tagged_pct:.1f}% | {found.tagged_width:.1f}"
         f" | {found.trees_pct:.1f}% | {found.trees_width:.1f}"

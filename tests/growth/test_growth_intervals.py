@@ -15,6 +15,7 @@ from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.rates import NOISE, SizingNoise
 from fieldcam.growth.report import compute_growth_report
+from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.simulator.plan import BlockPlan
@@ -177,6 +178,7 @@ def test_interval_contains_the_forecast_and_90_percent_of_samples(forecast_value
         Case(SizeSource.CAMERA, 35, 4, 8),
         Case(SizeSource.CAMERA, 70, 0, 4, own_sds=True),
         Case(SizeSource.CAMERA, 70, 0, 4, (2,), own_sds=True),
+        Case(SizeSource.CAMERA, 70, 0, 4, own_sds=True, misses_weak=True),
         Case(SizeSource.CALIPERS, 70, 2, 6),
     ],
     ids=str,
@@ -188,8 +190,9 @@ def test_intervals_have_90_percent_coverage(case: Case) -> None:
     assert 85.0 <= found.trees_pct <= 95.0
 
 
+@pytest.mark.parametrize("source", SizeSource)
 @pytest.mark.parametrize("skipped_day", [0, 4])
-def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int) -> None:
+def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int, source: SizeSource) -> None:
     def cluster(tag: int, skipped: int | None) -> list[FruitletRecord]:
         series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0, 8: 16.0}] * (1 + tag % 2)
         series += [{0: 7.0, 4: FALLEN, 8: FALLEN}] * 3
@@ -201,7 +204,8 @@ def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int) -> None:
     measured = [each for tag in range(40) for each in cluster(tag, None)]
     skipped = [each for tag in range(40, 70) for each in cluster(tag, skipped_day)]
     alone, both = (
-        compute_forecast(made_block(each), on(4), on(8)) for each in (measured, measured + skipped)
+        compute_forecast(made_block(each, source), on(4), on(8))
+        for each in (measured, measured + skipped)
     )
     assert both.interval90_pct == alone.interval90_pct
 
@@ -224,3 +228,49 @@ def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.Monkey
     # 1% of 12 mm on two visits is 0.17 mm, half of which the cutoff follows: 4.3 points per sd.
     assert interval_width(exact) == pytest.approx(2 * 1.645 * 4.3, rel=0.25)
     assert interval_width(replace(exact, visit_scale_sd=0.0)) < 2
+
+
+def make_half_set_block(source: SizeSource, third: dict[int, Known]) -> BlockRecord:
+    """Return 60 clusters, each with one growing, one stalled and one more fruitlet."""
+    series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0}, {0: 8.0, 4: 8.0}, third]
+    fruitlets = [
+        made_fruitlet(tag, str(n), sizes) for tag in range(60) for n, sizes in enumerate(series)
+    ]
+    return made_block(fruitlets, source)
+
+
+def test_interval_allows_for_missing_fruitlets_being_weak_or_average() -> None:
+    block = make_half_set_block(SizeSource.CAMERA, {0: 8.0, 4: NOT_SEEN})
+    report = compute_growth_report(block, block, plan=CropPlan(100))
+    assert report.forecast.set_pct == 50.0
+    assert report.forecast.interval90_pct is not None
+    low, high = report.forecast.interval90_pct
+    assert low == pytest.approx(100 / 3, abs=1) and 51 < high < 58
+    assert report.crop is not None and report.crop.interval90_fruit is not None
+    assert report.crop.fruit == 150
+    assert report.crop.interval90_fruit[0] == pytest.approx(100, abs=3)
+
+
+@pytest.mark.parametrize(
+    ("source", "third"),
+    [(SizeSource.CALIPERS, {0: 8.0, 4: NOT_SEEN}), (SizeSource.CAMERA, {4: 10.0})],
+    ids=["not measured with calipers", "first seen on the last visit"],
+)
+def test_other_fruitlets_without_a_rate_are_assumed_to_be_average(
+    source: SizeSource, third: dict[int, Known]
+) -> None:
+    interval = compute_forecast(make_half_set_block(source, third), on(0), on(4)).interval90_pct
+    assert interval == pytest.approx((45, 55), abs=3)
+
+
+def test_interval_of_a_tree_allows_for_its_missing_fruitlets() -> None:
+    def compute_tree_interval(source: SizeSource) -> tuple[float, float]:
+        block = make_half_set_block(source, {0: 8.0, 4: NOT_SEEN})
+        block = replace(block, tree_of=dict.fromkeys(range(5), "1"))
+        forecast = compute_forecast(block, on(0), on(4))
+        (tree,) = compute_tree_forecasts(forecast, {"1": CropPlan(100)}, {})
+        assert tree.crop is not None and tree.crop.interval90_fruit is not None
+        return tree.crop.interval90_fruit
+
+    low, high = compute_tree_interval(SizeSource.CALIPERS)
+    assert compute_tree_interval(SizeSource.CAMERA) == pytest.approx((low * 2 / 3, high))

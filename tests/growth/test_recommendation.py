@@ -147,7 +147,27 @@ def test_many_unseen_fruitlets_withhold_advice_that_depends_on_them() -> None:
     unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
     fruitlets = clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
     assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+    assert advice(fruitlets, CropPlan(100, 90), SizeSource.CAMERA) is THIN
+    assert advice(fruitlets, CropPlan(100, 150), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+    assert advice(fruitlets, CropPlan(100, 180), SizeSource.CAMERA) is DO_NOT_THIN
+
+
+def test_clusters_that_show_no_fruitlets_withhold_advice_that_depends_on_them() -> None:
+    unseen = [
+        made_fruitlet(tag, name, {0: 8.0, 4: NOT_SEEN}) for tag in range(40, 60) for name in "12"
+    ]
+    fruitlets = clusters(40) + unseen  # 100 fruit per tree, or 67 if the unseen ones fell.
+    assert advice(fruitlets, CropPlan(100, 75), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+    assert advice(fruitlets, CropPlan(100, 60), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
+
+
+def test_a_few_unseen_fruitlets_do_not_justify_another_spray() -> None:
+    unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(16)]
+    fruitlets = clusters(80) + unseen  # 110 fruit per tree, or 100 if the unseen ones fell.
+    assert advice(fruitlets, CropPlan(100, 101), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+    assert advice(fruitlets, CropPlan(100, 112), SizeSource.CAMERA) is ON_TARGET
+    assert advice(fruitlets, CropPlan(100, 95), SizeSource.CAMERA) is THIN
 
 
 def test_uncertain_matches_withhold_advice_that_depends_on_them() -> None:

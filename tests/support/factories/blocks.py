@@ -12,6 +12,8 @@ from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighti
 
 FIRST_DAY = date(2026, 5, 10)
 NOT_SEEN_BY_CAMERA = 0.1
+NOT_SEEN_PERSISTING, NOT_SEEN_ABSCISING, NOT_SEEN_FALLEN = 0.04, 0.1, 0.28
+"""The rates in `make study` with one photo per cluster. A drop behind a leaf goes unconfirmed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +33,8 @@ class Measuring:
     noisy: bool = True
     own_sds: bool = False
     """Whether each size has its true standard deviation; otherwise errors follow the fit."""
+    misses_weak: bool = False
+    """Whether a camera misses weak fruitlets more often than others, instead of at random."""
 
 
 def day_date(day: int) -> date:
@@ -91,10 +95,18 @@ def true_set_pct(block: BlockPlan, start: int, end: int) -> float:
 def _seen(
     rng: np.random.Generator, fruitlets: Sequence[PlannedFruitlet], measuring: Measuring, day: int
 ) -> Floats:
-    hidden = (
-        NOT_SEEN_BY_CAMERA if measuring.source is SizeSource.CAMERA and measuring.noisy else 0.0
-    )
-    return np.asarray(rng.random(len(fruitlets)) >= hidden)
+    miss_rates = [_get_miss_rate(each.plan, measuring, day) for each in fruitlets]
+    return np.asarray(rng.random(len(fruitlets)) >= miss_rates)
+
+
+def _get_miss_rate(fruitlet: FruitletPlan, measuring: Measuring, day: int) -> float:
+    if measuring.source is not SizeSource.CAMERA or not measuring.noisy:
+        return 0.0
+    if not measuring.misses_weak:
+        return NOT_SEEN_BY_CAMERA
+    if not fruitlet.is_present(day):
+        return NOT_SEEN_FALLEN
+    return NOT_SEEN_PERSISTING if fruitlet.persists else NOT_SEEN_ABSCISING
 
 
 def _sds(rng: np.random.Generator, count: int, measuring: Measuring) -> Floats:
