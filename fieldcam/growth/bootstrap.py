@@ -7,10 +7,6 @@ Clusters are weighted instead of fruitlets because the fruitlets of one cluster 
 resample also draws the scale error that all camera sizes of a visit share. The seed is fixed, so
 equal sizes give equal intervals.
 
-Fruitlets that a camera lost track of are weaker than the others, by an amount that the data cannot
-show. Half of the resamples therefore count them as fallen. An interval then keeps about 90%
-coverage at both extremes, like that of a partially identified parameter (Imbens and Manski 2004).
-
 The distribution of true rates is deconvolved from the measured rates by expectation maximization on
 a grid (Laird 1978), stopped early to keep it smooth (Vardi and Lee 1993).
 """
@@ -140,7 +136,7 @@ class Bootstrap:
     """The bootstrap distributions, with one value per resample."""
 
     set_of_tagged_pct: Floats
-    """The fruit set of the measured clusters, which does not vary with their sampling."""
+    """The fruit set of the measured clusters, which varies only with measurement error."""
     set_of_trees_pct: Floats
     """The fruit set of the population of clusters."""
     persist_per_cluster: Floats
@@ -161,7 +157,6 @@ def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Boots
     )
     # The shared errors have a mean of zero, so they are left out of the reference rate.
     shifted = rates + _draw_shared_errors(fruitlets, noise)
-    shifted[::2, [each.missing for each in fruitlets]] = _FALLEN
     # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
     clusters = draw_cluster_weights(rng, len(tags))[:, cluster] * multiplicity
     total = multiplicity.sum(axis=1, keepdims=True)
@@ -179,16 +174,22 @@ def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Boots
     )
 
 
-def interval90(values: Floats, forecast: float) -> Interval:
+def interval90(values: Floats, forecast: float, missing_factor: float = 1.0) -> Interval:
     """Return the 5% to 95% quantiles of (R,) values, shifted to contain the forecast.
 
     Sizing errors bias a forecast, so it need not be at the center of the distribution. The shifted
     interval still contains 90% of the values.
+
+    The values assume that missing fruitlets are average, and `missing_factor` scales them to the
+    case that none persists. The data cannot tell these cases apart, so the lower limit comes from
+    an even mixture of both. That keeps 90% coverage in either case (Imbens and Manski 2004).
     """
+    mixture = values.copy()
+    mixture[::2] *= missing_factor
     below, above = float((values < forecast).mean()), float((values > forecast).mean())
     first = min(below, _OUTSIDE / 2) if below < above else max(_OUTSIDE - above, _OUTSIDE / 2)
     # Do not interpolate, because a fraction of whole fruitlets takes only discrete values.
-    low = np.quantile(values, first, method="lower")
+    low = np.quantile(mixture, first, method="lower")
     high = np.quantile(values, min(first + 1.0 - _OUTSIDE, 1.0), method="higher")
     return min(float(low), forecast), max(float(high), forecast)
 

@@ -176,7 +176,11 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
     fruit = plan.bloom_clusters * fraction * len(forecast.fruitlets) / clusters
     interval = None
     if forecast.judged_clusters > 1:
-        resampled = interval90(plan.bloom_clusters * forecast.resampled.persist_per_cluster, fruit)
+        resampled = interval90(
+            plan.bloom_clusters * forecast.resampled.persist_per_cluster,
+            fruit,
+            forecast.missing_factor,
+        )
         full_set = plan.bloom_clusters * len(forecast.fruitlets) / clusters
         interval = widen_to_one_cluster(resampled, fruit, full_set, forecast.judged_clusters)
     return CropForecast(

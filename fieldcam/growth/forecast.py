@@ -58,8 +58,8 @@ class FruitletState(StrEnum):
 
 
 MAX_IMPUTED_CLUSTERS = 0.05
-"""Clusters that were skipped or have no usable sizes are imputed, up to this fraction of the
-fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
+"""Clusters that could not be judged are imputed like single missing fruitlets, up to this fraction
+of the fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
 confidence interval upward; then they are left out of it."""
 _JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
 
@@ -145,6 +145,11 @@ class Forecast:
         return sum(each.state is FruitletState.IGNORED for each in self.fruitlets)
 
     @property
+    def missing_factor(self) -> float:
+        """The factor by which the fruit set shrinks if no missing fruitlet persists."""
+        return compute_missing_factor(self.fruitlets)
+
+    @property
     def measurement_interval90_pct(self) -> Interval | None:
         """The 90% interval from measurement error and missing fruitlets, for the tagged clusters.
 
@@ -152,7 +157,7 @@ class Forecast:
         """
         if self.set_pct is None:
             return None
-        return interval90(self.resampled.set_of_tagged_pct, self.set_pct)
+        return interval90(self.resampled.set_of_tagged_pct, self.set_pct, self.missing_factor)
 
     @property
     def interval90_pct(self) -> Interval | None:
@@ -164,7 +169,7 @@ class Forecast:
         measurement = self.measurement_interval90_pct
         if self.set_pct is None or measurement is None or self.judged_clusters < 2:
             return None
-        low, high = interval90(self.resampled.set_of_trees_pct, self.set_pct)
+        low, high = interval90(self.resampled.set_of_trees_pct, self.set_pct, self.missing_factor)
         both = min(low, measurement[0]), max(high, measurement[1])
         return widen_to_one_cluster(both, self.set_pct, 100.0, self.judged_clusters)
 
@@ -230,7 +235,7 @@ def _build_forecast(
     rates = np.array([each.rate_mm_per_day for each in select_reference_growth(summary)])
     reference = _build_reference(block.source, rates, resampled)
     fruitlets = tuple(_predict_fruitlet(each, reference.cutoff_mm_per_day) for each in summary)
-    sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED or each.missing}
+    sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED}
     in_sample = [each for each in summary if each.fruitlet.tag_id in sampled]
     if len(in_sample) < (1 - MAX_IMPUTED_CLUSTERS) * len(summary) and _has_growth(in_sample):
         resampled = resample(in_sample, NOISE[block.source])

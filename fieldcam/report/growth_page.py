@@ -365,6 +365,8 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
         "The confidence interval is for the whole block. It includes measurement error and"
         " the sampling error from the choice of clusters."
     )
+    if forecast.missing_factor < 1:
+        yield "Its lower limit allows for the case that none of the missing fruitlets sets."
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
             f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"

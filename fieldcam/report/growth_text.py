@@ -91,7 +91,7 @@ _OBSTACLES = {
     ),
     Cause.UNSEEN_FRUITLETS: (
         "The advice depends on the fruitlets that were not seen. Mark those that fell, and"
-        " photograph the others from another side."
+        " photograph the others."
     ),
     Cause.UNCERTAIN_MATCHES: (
         "The advice changes if the uncertain matches are excluded ({value:.0f} fruit/tree)."

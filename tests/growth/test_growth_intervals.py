@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from benchmarks.growth_coverage import Case, coverage, trial
-from sample_records import FALLEN, NOT_SEEN, Known, fast_ones, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
 from support.factories.blocks import Measuring, day_date, measured_block
 from support.html import extract_page_text
 
@@ -245,10 +245,13 @@ def test_interval_allows_for_missing_fruitlets_being_weak_or_average() -> None:
     assert report.forecast.set_pct == 50.0
     assert report.forecast.interval90_pct is not None
     low, high = report.forecast.interval90_pct
-    assert low == pytest.approx(100 / 3, abs=1) and 51 < high < 58
+    assert 29 < low < 100 / 3
+    unsized = make_half_set_block(SizeSource.CAMERA, {0: 8.0, 4: SEEN})
+    if_average = compute_forecast(unsized, on(0), on(4)).interval90_pct
+    assert if_average is not None and high == if_average[1]
     assert report.crop is not None and report.crop.interval90_fruit is not None
     assert report.crop.fruit == 150
-    assert report.crop.interval90_fruit[0] == pytest.approx(100, abs=3)
+    assert report.crop.interval90_fruit[0] == pytest.approx(94, abs=5)
 
 
 @pytest.mark.parametrize(

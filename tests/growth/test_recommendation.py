@@ -158,7 +158,6 @@ def test_clusters_that_show_no_fruitlets_withhold_advice_that_depends_on_them() 
     ]
     fruitlets = clusters(40) + unseen  # 100 fruit per tree, or 67 if the unseen ones fell.
     assert advice(fruitlets, CropPlan(100, 75), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
-    assert advice(fruitlets, CropPlan(100, 60), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
 
 
