@@ -7,7 +7,7 @@ from statistics import mean, median_low
 from typing import Self
 
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
-from fieldcam.growth.forecast import Forecast
+from fieldcam.growth.forecast import Forecast, compute_fruitlets_per_cluster
 from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.warnings import ForecastWarning, OddBloom, OddTrunk
 from fieldcam.types import Setting
@@ -171,9 +171,9 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
     """
     if forecast.set_pct is None:
         return None
-    clusters = len({each.fruitlet.tag_id for each in forecast.fruitlets})
+    full_set = plan.bloom_clusters * compute_fruitlets_per_cluster(forecast.fruitlets)
     fraction = forecast.set_pct / 100.0
-    fruit = plan.bloom_clusters * fraction * len(forecast.fruitlets) / clusters
+    fruit = fraction * full_set
     interval = None
     if forecast.judged_clusters > 1:
         resampled = interval90(
@@ -181,7 +181,6 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
             fruit,
             forecast.missing_factor,
         )
-        full_set = plan.bloom_clusters * len(forecast.fruitlets) / clusters
         interval = widen_to_one_cluster(resampled, fruit, full_set, forecast.judged_clusters)
     return CropForecast(
         plan, fruit, interval, plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * fraction

@@ -265,6 +265,16 @@ def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
+def compute_fruitlets_per_cluster(fruitlets: Sequence[FruitletForecast]) -> float:
+    """Return the mean number of fruitlets in the clusters that have an initial fruitlet.
+
+    A cluster that was tagged later had already lost some of its fruitlets, so the fruit set does
+    not apply to its count. At least one fruitlet must be initial.
+    """
+    tags = {each.fruitlet.tag_id for each in fruitlets if each.state is not FruitletState.NEW}
+    return sum(each.fruitlet.tag_id in tags for each in fruitlets) / len(tags)
+
+
 def compute_missing_factor(fruitlets: Sequence[FruitletForecast]) -> float:
     """Return the factor by which the fruit set shrinks if no missing fruitlet persists."""
     judged, missing = count_states(fruitlets).judged, sum(each.missing for each in fruitlets)

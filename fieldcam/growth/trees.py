@@ -13,6 +13,7 @@ from fieldcam.growth.forecast import (
     Forecast,
     FruitletForecast,
     FruitletState,
+    compute_fruitlets_per_cluster,
     compute_missing_factor,
     count_judged_clusters,
     count_states,
@@ -106,7 +107,7 @@ def _forecast_tree(
     clusters = len({each.fruitlet.tag_id for each in fruitlets})
     crop = None
     if plan is not None and counts.judged:
-        multiplier = plan.bloom_clusters * len(fruitlets) / clusters / counts.judged
+        multiplier = plan.bloom_clusters * compute_fruitlets_per_cluster(fruitlets) / counts.judged
         crop = CropForecast(
             plan,
             fruit=multiplier * counts.persist,

@@ -4,7 +4,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from sample_records import FALLEN, NOT_SEEN, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, Known, made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.recommendation import (
@@ -18,6 +18,7 @@ from fieldcam.growth.recommendation import (
     recommend,
 )
 from fieldcam.growth.report import compute_growth_report
+from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.report.growth_text import format_reason
 from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
 
@@ -159,6 +160,30 @@ def test_clusters_that_show_no_fruitlets_withhold_advice_that_depends_on_them() 
     fruitlets = clusters(40) + unseen  # 100 fruit per tree, or 67 if the unseen ones fell.
     assert advice(fruitlets, CropPlan(100, 75), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
+
+
+@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("late_fruitlets", [1, 8])
+def test_clusters_tagged_later_do_not_change_the_crop_load(
+    source: SizeSource, late_fruitlets: int
+) -> None:
+    series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0, 8: 16.0}]
+    series += [{0: 8.0, 4: FALLEN, 8: FALLEN}] * 2
+    initial = [
+        made_fruitlet(tag, str(n), sizes) for tag in range(40) for n, sizes in enumerate(series)
+    ]
+    late = [
+        made_fruitlet(tag, str(n), {4: 12.0, 8: 16.0})
+        for tag in range(40, 70)
+        for n in range(late_fruitlets)
+    ]
+    block = replace(made_block(initial + late, source), tree_of=dict.fromkeys(range(35, 45), "1"))
+    report = compute_growth_report(block, block, plan=CropPlan(100, 80))
+    assert report.crop is not None and report.crop.fruit == pytest.approx(100)
+    assert report.crop.interval90_fruit == pytest.approx((92.5, 107.5))
+    assert report.recommendation.code is THIN
+    (tree,) = compute_tree_forecasts(report.forecast, {"1": CropPlan(100)}, {})
+    assert tree.crop is not None and tree.crop.fruit == pytest.approx(100)
 
 
 def test_a_few_unseen_fruitlets_do_not_justify_another_spray() -> None:
