@@ -184,15 +184,15 @@ def test_interval_contains_the_forecast_and_90_percent_of_samples(forecast_value
     ids=str,
 )
 def test_intervals_have_90_percent_coverage(case: Case) -> None:
-    """With 250 blocks, a true coverage of 90% is nearly always measured as 85% to 95%.
+    """Check 250 blocks, in which a true coverage of 90% is nearly always measured as 85% to 95%.
 
-    A camera's interval covers more, because it allows for missing fruitlets being average or weak.
-    So does the interval for the tagged clusters, which is a few whole fruitlets wide.
+    A camera's intervals cover more, because they allow for missing fruitlets being average or weak.
+    The caliper interval for the tagged clusters covers 95.6% of these blocks.
     """
-    highest_pct = 99.0 if case.source is SizeSource.CAMERA else 95.0
+    is_camera = case.source is SizeSource.CAMERA
     found = coverage([trial(case, seed) for seed in range(8_500_000, 8_500_250)])
-    assert 85.0 <= found.tagged_pct <= 99.0
-    assert 85.0 <= found.trees_pct <= highest_pct
+    assert 85.0 <= found.tagged_pct <= (98.0 if is_camera else 96.0)
+    assert 85.0 <= found.trees_pct <= (97.0 if is_camera else 95.0)
 
 
 @pytest.mark.parametrize("source", SizeSource)

@@ -148,6 +148,7 @@ def test_many_unseen_fruitlets_withhold_advice_that_depends_on_them() -> None:
     unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
     fruitlets = clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
     assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+    assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
     assert advice(fruitlets, CropPlan(100, 90), SizeSource.CAMERA) is THIN
     assert advice(fruitlets, CropPlan(100, 150), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 180), SizeSource.CAMERA) is DO_NOT_THIN
