@@ -65,8 +65,9 @@ class Case:
     """Whether the camera misses weak fruitlets more often than others."""
 
     @property
-    def days(self) -> tuple[int, ...]:
-        return self.start, *self.between, self.end
+    def measuring(self) -> Measuring:
+        days = self.start, *self.between, self.end
+        return Measuring(self.source, days, own_sds=self.own_sds, misses_weak=self.misses_weak)
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,11 +98,8 @@ class Coverage:
 def trial(case: Case, seed: int) -> Trial:
     variety = Variety.draw(np.random.default_rng([seed, 1]))
     block = BlockPlan.plan(seed, case.clusters, variety)
-    measuring = Measuring(
-        case.source, case.days, own_sds=case.own_sds, misses_weak=case.misses_weak
-    )
     found = compute_forecast(
-        measured_block(block, measuring, seed), day_date(case.start), day_date(case.end)
+        measured_block(block, case.measuring, seed), day_date(case.start), day_date(case.end)
     )
     of_tagged, of_trees = found.measurement_interval90_pct, found.interval90_pct
     assert found.set_pct is not None and of_tagged is not None and of_trees is not None
@@ -216,7 +214,7 @@ def _cases() -> Iterator[Case]:
     yield from (Case(SizeSource.CALIPERS, *shape) for shape in SHAPES)
 
 
-def _format_method(measuring: Case | Measuring) -> str:
+def _format_method(measuring: Measuring) -> str:
     errors = " ±" if measuring.own_sds else ""
     misses = ", missing weak fruitlets" if measuring.misses_weak else ""
     return f"{measuring.source}{errors}{misses}"
@@ -224,8 +222,8 @@ def _format_method(measuring: Case | Measuring) -> str:
 
 def _row(case: Case, found: Coverage) -> str:
     return (
-        f"| {_format_method(case)} | {case.clusters}"
-        f" | {' to '.join(map(str, case.days))}"
+        f"| {_format_method(case.measuring)} | {case.clusters}"
+        f" | {' to '.join(map(str, case.measuring.days))}"
         f" | {found.tagged_pct:.1f}% | {found.tagged_width:.1f}"
         f" | {found.trees_pct:.1f}% | {found.trees_width:.1f}"
         f" | {found.bias:+.2f} | {found.mean_error:.2f} |"
