@@ -182,7 +182,8 @@ def interval90(values: Floats, forecast: float, missing_factor: float = 1.0) -> 
 
     The values assume that missing fruitlets are average, and `missing_factor` scales them to the
     case that none persists. The data cannot tell these cases apart, so the lower limit comes from
-    an even mixture of both. That keeps 90% coverage in either case (Imbens and Manski 2004).
+    an equal mixture of both. Coverage is then at least 90% in either case (compare Imbens and
+    Manski 2004).
     """
     mixture = values.copy()
     mixture[::2] *= missing_factor

@@ -74,7 +74,7 @@ class FruitletForecast:
     state: FruitletState
     flags: tuple[GrowthFlag, ...] = ()
     missing: bool = False
-    """Whether the camera looked for it in vain; see `FruitletInterval.missing`."""
+    """Whether the last visit's photos of its cluster show neither it nor that it has fallen."""
 
     @property
     def rate_mm_per_day(self) -> float | None:

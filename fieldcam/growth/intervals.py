@@ -56,7 +56,7 @@ class FruitletInterval:
     flags: tuple[GrowthFlag, ...] = ()
     """Flags on its growth, whether or not the growth is used."""
     missing: bool = False
-    """Whether the camera's last visit to its cluster neither found it nor showed that it fell.
+    """Whether the last visit's photos of its cluster show neither it nor that it has fallen.
 
     Such fruitlets are weaker than average, because small ones are hidden more often and a drop
     behind a leaf cannot be confirmed.

@@ -91,12 +91,14 @@ def has_candidate(inspection: Inspection) -> bool:
     without_depth_px = [f.center_px for f in kept if f.range_mm is None]
     target = {f.id for f in select_target_fruitlets(view)}
     outside = (estimate_center_mm(f, view.result.calibration) for f in kept if f.id not in target)
-    near_mm, nearer_mm = NEAR_SD * position.sd_mm, NON_TARGET_NEAR_SD * position.sd_mm
+    near_mm, non_target_near_mm = NEAR_SD * position.sd_mm, NON_TARGET_NEAR_SD * position.sd_mm
     return (
         any(dist(each, position.center_mm) < near_mm for each in inspection.newcomers_mm)
-        or any(dist(each, position.center_mm) < nearer_mm for each in filter(None, outside))
+        or any(
+            dist(each, position.center_mm) < non_target_near_mm for each in filter(None, outside)
+        )
         or _is_near_in_image(inspection, without_depth_px, near_mm)
-        or _is_near_in_image(inspection, view.result.faint_px, nearer_mm)
+        or _is_near_in_image(inspection, view.result.faint_px, non_target_near_mm)
     )
 
 

@@ -326,8 +326,10 @@ def camera_alternatives(
         or not counts.set_pct
     ):
         return
-    # The interval reaches down to the case that no missing fruitlet persists. That must not turn
-    # "thin again" into "on target", so the interval without this allowance has to agree.
+    # The lower limit assumes that missing fruitlets may all drop, which could turn "thin again"
+    # into "on target". The advice must therefore also hold without that assumption. Dividing by the
+    # factor undoes it exactly for a tree. For a block it overshoots slightly, which can only
+    # withhold advice.
     if_average = evidence.crop.scale_lower_limit(1 / compute_missing_factor(fruitlets))
     for scenario in compute_scenarios(forecast, fruitlets):
         factor = scenario.set_pct / counts.set_pct

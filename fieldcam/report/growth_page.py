@@ -366,7 +366,7 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
         " the sampling error from the choice of clusters."
     )
     if forecast.missing_factor < 1:
-        yield "Its lower limit allows for the case that none of the missing fruitlets sets."
+        yield "Its lower limit allows for the possibility that all missing fruitlets will drop."
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
             f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"
