@@ -26,11 +26,11 @@ from support.emulated_camera.shapes import (
 )
 from support.emulated_camera.uevents import murmur_hash
 from support.emulated_camera.usbfs import IN_PIECES, WHOLE
+from support.processes import count_threads_and_open_files, take_leak_baseline
 
 pytestmark = pytest.mark.integration
 
 HERE = Path(__file__).parent
-OPEN_FILES = Path("/proc/self/fd")
 SOURCE = gradients(1440, 1080)
 PATIENCE_S = 60
 
@@ -311,7 +311,9 @@ print(len(os.listdir("/proc/self/fd")) < 20)
 def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
     head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     head.plug()
-    before = threading.active_count(), len(list(OPEN_FILES.iterdir()))
+    # The server opens a directory every few milliseconds, but only while it holds this lock.
+    with served_bus.bus.changed:
+        before = take_leak_baseline()
     rng = random.Random(7)
     with client(served_bus, AGAIN_AND_AGAIN) as running:
         for _ in range(CYCLES):
@@ -325,8 +327,8 @@ def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
         assert running.line() == "True"
         assert running.ended() == 0
         served_bus.wait_for_clients()
-        threads = threading.active_count()
-    assert (threads, len(list(OPEN_FILES.iterdir()))) == before
+    with served_bus.bus.changed:
+        assert count_threads_and_open_files() == before
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from support.emulated_camera.scenes import gradients
 from support.emulated_camera.sensor import Sensor
 from support.emulated_camera.shapes import Shape, make_emulated_rig
 from support.emulated_rig import QUICK, Bench
+from support.processes import count_threads_and_open_files, take_leak_baseline
 
 from fieldcam.errors import DeviceError
 
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
 
 CYCLES = int(os.environ.get("SOAK_CYCLES", "1000"))
 SECONDS = float(os.environ.get("SOAK_SECONDS", "60"))
-OPEN_FILES = Path("/proc/self/fd")
 ROOT = Path(__file__).parents[2]
 WARM_CYCLES = 50
 MAX_PULL_S = 0.5
@@ -71,12 +71,12 @@ def test_random_unplugging_leaks_nothing(
     bench, rng = Bench(tmp_path, shape), random.Random(11)
     bench.write(QUICK + 'shutter_line = "Line0"\n')
     pairs = sum(one_cycle(bench, rng) for _ in range(WARM_CYCLES))
-    before = threading.active_count(), len(list(OPEN_FILES.iterdir()))
+    before = take_leak_baseline()
     memory = pages()
     pairs += sum(one_cycle(bench, rng) for _ in range(CYCLES - WARM_CYCLES))
     grown = pages() - memory
     note(f"{CYCLES} plugs pulled ({shape}): {pairs} pairs, memory grew by {grown >> 10} KiB")
-    assert (threading.active_count(), len(list(OPEN_FILES.iterdir()))) == before
+    assert count_threads_and_open_files() == before
     assert bench.backend.open_handles == 0
     assert grown < GROWTH_BYTES
     assert pairs > CYCLES / 4

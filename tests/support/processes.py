@@ -1,7 +1,9 @@
 """Process inspection through /proc, and signal handling for test processes."""
 
+import gc
 import os
 import signal
+import threading
 from contextlib import suppress
 from pathlib import Path
 
@@ -26,6 +28,17 @@ def restore_default_signal_handling() -> None:
     """Reset the termination signals in a forked child, which inherits Python's handlers."""
     for number in _TERMINATION_SIGNALS:
         signal.signal(number, signal.SIG_DFL)
+
+
+def count_threads_and_open_files() -> tuple[int, int]:
+    """Count this process's threads and file descriptors, for a leak test."""
+    return threading.active_count(), len(list(Path("/proc/self/fd").iterdir()))
+
+
+def take_leak_baseline() -> tuple[int, int]:
+    """Count threads and file descriptors after closing the garbage that earlier tests left."""
+    gc.collect()
+    return count_threads_and_open_files()
 
 
 def children(parent: int) -> list[int]:

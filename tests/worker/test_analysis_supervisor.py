@@ -18,6 +18,7 @@ from time import perf_counter
 import pytest
 import support.supervisor
 from support.factories.results import CAMERA
+from support.processes import count_threads_and_open_files, take_leak_baseline
 from support.recorded_pairs import write_pairs
 from support.supervisor import HASTY, LONG_S, PATIENT, TESTS, Watch, pair, scripted
 from support.walks.stored import small_store
@@ -242,14 +243,11 @@ def test_close_does_not_wait_for_a_hung_worker(watch: Watch, gate: Path, key: st
 
 
 def test_close_leaks_no_descriptors_or_threads(watch: Watch) -> None:
-    def descriptors() -> int:
-        return len(os.listdir("/proc/self/fd"))  # noqa: PTH208 - only their number counts
-
-    before, threads = descriptors(), threading.active_count()
+    before = take_leak_baseline()
     watched = watch(limits=replace(PATIENT, close_s=LONG_S))
     watched.error("segfault")
     watched.supervisor.close()
-    assert (descriptors(), threading.active_count()) == (before, threads)
+    assert count_threads_and_open_files() == before
 
 
 def test_supervisor_can_be_closed_from_its_own_thread(watch: Watch) -> None:
