@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from statistics import mean, median_low
 from typing import Self
 
-from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
+from fieldcam.growth.bootstrap import Interval, clip_to_central90, interval90, widen_to_one_cluster
 from fieldcam.growth.forecast import Forecast, compute_fruitlets_per_cluster
 from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.warnings import ForecastWarning, OddBloom, OddTrunk
@@ -133,11 +133,6 @@ class CropForecast:
             fruit_by_potential=self.fruit_by_potential * factor,
         )
 
-    def scale_lower_limit(self, factor: float) -> Self:
-        """Return the forecast with the lower limit of its interval multiplied by a factor."""
-        interval = self.interval90_fruit
-        return replace(self, interval90_fruit=interval and (interval[0] * factor, interval[1]))
-
     def with_plan(self, plan: CropPlan) -> Self:
         """Return the forecast for trees with another bloom count and target."""
         return replace(self.scaled(plan.bloom_clusters / self.plan.bloom_clusters), plan=plan)
@@ -171,17 +166,37 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
     """
     if forecast.set_pct is None:
         return None
-    full_set = plan.bloom_clusters * compute_fruitlets_per_cluster(forecast.fruitlets)
-    fraction = forecast.set_pct / 100.0
-    fruit = fraction * full_set
+    per_cluster = forecast.set_pct / 100.0 * compute_fruitlets_per_cluster(forecast.fruitlets)
+    return _build_crop_forecast(forecast, plan, per_cluster, forecast.missing_factor)
+
+
+def compute_imputed_crop(forecast: Forecast, plan: CropPlan) -> CropForecast | None:
+    """Compute the crop load if fruitlets without a growth rate fare like comparable ones.
+
+    The fruit set leaves these fruitlets out but keeps all fallen ones, so it is too low if many of
+    them are known to have survived the early drop. The bootstrap uses that knowledge. This crop
+    load follows the bootstrap where the two disagree, and its interval makes no allowance for
+    missing fruitlets being weak. The result is None if the fruit set is unknown.
+    """
+    if forecast.set_pct is None:
+        return None
+    per_cluster = forecast.set_pct / 100.0 * compute_fruitlets_per_cluster(forecast.fruitlets)
+    imputed = clip_to_central90(forecast.resampled.persist_per_cluster, per_cluster)
+    return _build_crop_forecast(forecast, plan, imputed, missing_factor=1.0)
+
+
+def _build_crop_forecast(
+    forecast: Forecast, plan: CropPlan, persist_per_cluster: float, missing_factor: float
+) -> CropForecast:
+    """Scale an estimate of the persisting fruitlets per cluster to a tree, with its interval."""
+    fruit = plan.bloom_clusters * persist_per_cluster
+    fruitlets_per_cluster = compute_fruitlets_per_cluster(forecast.fruitlets)
+    full_set = plan.bloom_clusters * fruitlets_per_cluster
     interval = None
     if forecast.judged_clusters > 1:
         resampled = interval90(
-            plan.bloom_clusters * forecast.resampled.persist_per_cluster,
-            fruit,
-            forecast.missing_factor,
+            plan.bloom_clusters * forecast.resampled.persist_per_cluster, fruit, missing_factor
         )
         interval = widen_to_one_cluster(resampled, fruit, full_set, forecast.judged_clusters)
-    return CropForecast(
-        plan, fruit, interval, plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * fraction
-    )
+    by_potential = fruit * FRUITLETS_PER_BLOOM_CLUSTER / fruitlets_per_cluster
+    return CropForecast(plan, fruit, interval, by_potential)

@@ -62,6 +62,8 @@ MAX_IMPUTED_CLUSTERS = 0.05
 of the fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
 confidence interval upward; then they are left out of it."""
 _JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
+UNJUDGED = (FruitletState.NOT_SEEN, FruitletState.IGNORED)
+"""The states of fruitlets from the first visit that have neither a growth rate nor fallen."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,13 +26,14 @@ from fieldcam.growth.crop import (
     CropForecast,
     CropPlan,
     compute_crop_forecast,
+    compute_imputed_crop,
     compute_untagged_crop,
 )
 from fieldcam.growth.forecast import (
+    UNJUDGED,
     Forecast,
     FruitletForecast,
     FruitletState,
-    compute_missing_factor,
     count_states,
 )
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
@@ -85,6 +86,7 @@ class Cause(StrEnum):
     MANY_TYPOS = "many_typos"
     SUSPECT_TREE = "suspect_tree"
     UNSEEN_FRUITLETS = "unseen_fruitlets"
+    UNMEASURED_FRUITLETS = "unmeasured_fruitlets"
     UNCERTAIN_MATCHES = "uncertain_matches"
     UNUSUAL_TREE = "unusual_tree"
     SPRAY_IN_OTHER_SEASON = "spray_in_other_season"
@@ -144,6 +146,8 @@ class Evidence:
     sprays: tuple[SprayRecord, ...] = ()
     today: date | None = None
     """None for a simulated season."""
+    imputed_crop: CropForecast | None = None
+    """`crop` if fruitlets without a growth rate fare like comparable ones; None without tags."""
 
     @property
     def earliest_action(self) -> date:
@@ -279,6 +283,7 @@ def tagged_evidence(
         _thinning_window(forecast),
         tuple(sprays),
         today,
+        None if plan is None else compute_imputed_crop(forecast, plan),
     )
 
 
@@ -309,38 +314,39 @@ def untagged_evidence(
     )
 
 
-def camera_alternatives(
+def iter_alternatives(
     forecast: Forecast, fruitlets: Sequence[FruitletForecast], evidence: Evidence
 ) -> Iterator[Alternative]:
-    """Yield the other plausible interpretations of what a camera could not see or match.
+    """Yield the other plausible interpretations of unmeasured and uncertainly matched fruitlets.
 
     Args:
         forecast: The forecast of the block.
         fruitlets: All fruitlets of the forecast, or those of one tree.
         evidence: The evidence for the same fruitlets.
     """
-    counts = count_states(fruitlets)
-    if (
-        forecast.block.source is not SizeSource.CAMERA
-        or evidence.crop is None
-        or not counts.set_pct
-    ):
+    crop, imputed = evidence.crop, evidence.imputed_crop
+    if crop is None or imputed is None:
         return
-    # The lower limit assumes that missing fruitlets may all drop, which could turn "thin again"
-    # into "on target". The advice must therefore also hold without that assumption. Dividing by the
-    # factor undoes it exactly for a tree. For a block it overshoots slightly, which can only
-    # withhold advice.
-    if_average = evidence.crop.scale_lower_limit(1 / compute_missing_factor(fruitlets))
+    # The interval is stretched to allow for weak missing fruitlets and for a low forecast, either
+    # of which could turn "thin again" into "on target".
+    if without_rate := sum(each.state in UNJUDGED for each in fruitlets):
+        is_mostly_missing = 2 * sum(each.missing for each in fruitlets) >= without_rate
+        cause = Cause.UNSEEN_FRUITLETS if is_mostly_missing else Cause.UNMEASURED_FRUITLETS
+        yield Alternative(cause, replace(evidence, crop=imputed))
+    counts = count_states(fruitlets)
+    if forecast.block.source is not SizeSource.CAMERA or not counts.set_pct or not imputed.fruit:
+        return
     for scenario in compute_scenarios(forecast, fruitlets):
         factor = scenario.set_pct / counts.set_pct
         if scenario.assumption is Assumption.WITHOUT_UNCERTAIN_MATCHES:
-            crop = evidence.crop.scaled(factor)
-            yield Alternative(Cause.UNCERTAIN_MATCHES, replace(evidence, crop=crop))
-        elif scenario.assumption is Assumption.UNSEEN_FELL:
-            yield Alternative(Cause.UNSEEN_FRUITLETS, replace(evidence, crop=if_average))
-            if scenario.fruitlets > MAX_NOT_SEEN * counts.initial:
-                crop = if_average.scaled(factor)
-                yield Alternative(Cause.UNSEEN_FRUITLETS, replace(evidence, crop=crop))
+            yield Alternative(Cause.UNCERTAIN_MATCHES, replace(evidence, crop=crop.scaled(factor)))
+        elif (
+            scenario.assumption is Assumption.UNSEEN_FELL
+            and scenario.fruitlets > MAX_NOT_SEEN * counts.initial
+        ):
+            # The main interval already allows for this case, so scaling it would count it twice.
+            if_fallen = imputed.scaled(factor * crop.fruit / imputed.fruit)
+            yield Alternative(Cause.UNSEEN_FRUITLETS, replace(evidence, crop=if_fallen))
 
 
 def _tagged_obstacle(forecast: Forecast) -> Obstacle | None:

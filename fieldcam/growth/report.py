@@ -26,7 +26,7 @@ from fieldcam.growth.recommendation import (
     Cause,
     Obstacle,
     Recommendation,
-    camera_alternatives,
+    iter_alternatives,
     recommend,
     tagged_evidence,
     untagged_evidence,
@@ -220,7 +220,7 @@ def compute_growth_report(
     evidence = tagged_evidence(forecast, plan, sprays, today)
     return GrowthReport(
         forecast,
-        recommend(evidence, [*camera_alternatives(forecast, forecast.fruitlets, evidence)]),
+        recommend(evidence, [*iter_alternatives(forecast, forecast.fruitlets, evidence)]),
         steps,
         by_size_order,
         (*(plan.warnings if plan else ()), *find_warnings(forecast, sprays, by_size_order, today)),
@@ -278,7 +278,7 @@ def compute_table_report(
             )
     alternatives = [
         *(Alternative(cause, tagged_evidence(each, plan, sprays, today)) for cause, each in others),
-        *camera_alternatives(forecast, forecast.fruitlets, evidence),
+        *iter_alternatives(forecast, forecast.fruitlets, evidence),
     ]
     return replace(
         result,

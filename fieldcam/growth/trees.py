@@ -1,6 +1,6 @@
 """Per-tree forecasts, for growers who treat individual trees."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 
@@ -9,6 +9,7 @@ from scipy.special import gammaincinv
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import FRUITLETS_PER_BLOOM_CLUSTER, CropForecast, CropPlan
 from fieldcam.growth.forecast import (
+    UNJUDGED,
     Counts,
     Forecast,
     FruitletForecast,
@@ -18,11 +19,12 @@ from fieldcam.growth.forecast import (
     count_judged_clusters,
     count_states,
 )
+from fieldcam.growth.rates import is_present
 from fieldcam.growth.recommendation import (
     Evidence,
     Recommendation,
-    camera_alternatives,
     check_cluster_count,
+    iter_alternatives,
     recommend,
     tagged_evidence,
 )
@@ -105,24 +107,64 @@ def _forecast_tree(
     """
     counts, plan = count_states(fruitlets), block.plan
     clusters = len({each.fruitlet.tag_id for each in fruitlets})
-    crop = None
+    crop = imputed = None
     if plan is not None and counts.judged:
-        multiplier = plan.bloom_clusters * compute_fruitlets_per_cluster(fruitlets) / counts.judged
-        crop = CropForecast(
-            plan,
-            fruit=multiplier * counts.persist,
-            interval90_fruit=_poisson_interval(counts.persist, multiplier),
-            fruit_by_potential=plan.bloom_clusters
-            * FRUITLETS_PER_BLOOM_CLUSTER
-            * (counts.persist / counts.judged),
-        ).scale_lower_limit(compute_missing_factor(fruitlets))
+        missing_factor = compute_missing_factor(fruitlets)
+        crop = _build_tree_crop(plan, fruitlets, counts.persist, counts.judged, missing_factor)
+        chances = list(_iter_chances_to_persist(forecast, fruitlets))
+        imputed = _build_tree_crop(
+            plan, fruitlets, counts.persist + sum(chances), counts.judged + len(chances), 1.0
+        )
     judged = count_judged_clusters(fruitlets)
     obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
-    evidence = replace(block, crop=crop, clusters=judged, obstacle=obstacle)
-    recommendation = recommend(evidence, [*camera_alternatives(forecast, fruitlets, evidence)])
+    evidence = replace(block, crop=crop, imputed_crop=imputed, clusters=judged, obstacle=obstacle)
+    recommendation = recommend(evidence, [*iter_alternatives(forecast, fruitlets, evidence)])
     return TreeForecast(
         label, clusters, counts, _sizes_mm(forecast, fruitlets), recommendation, location
     )
+
+
+def _build_tree_crop(
+    plan: CropPlan,
+    fruitlets: Sequence[FruitletForecast],
+    persist: float,
+    judged: int,
+    missing_factor: float,
+) -> CropForecast:
+    """Scale a tree's sample, in which `persist` of `judged` fruitlets persist, to its crop load.
+
+    `missing_factor` lowers the interval's lower limit to allow for weak missing fruitlets.
+    """
+    multiplier = plan.bloom_clusters * compute_fruitlets_per_cluster(fruitlets) / judged
+    low, high = _poisson_interval(persist, multiplier)
+    return CropForecast(
+        plan,
+        fruit=multiplier * persist,
+        interval90_fruit=(missing_factor * low, high),
+        fruit_by_potential=plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * (persist / judged),
+    )
+
+
+def _iter_chances_to_persist(
+    forecast: Forecast, fruitlets: Sequence[FruitletForecast]
+) -> Iterator[float]:
+    """Yield the chance of persisting for a tree's fruitlets that have no growth rate.
+
+    It is the fruit set of the block's fruitlets that were present on the visit when this one was
+    last seen. Fruitlets seen on neither visit, and those of skipped clusters, are omitted.
+    """
+    visited = forecast.start.clusters & forecast.end.clusters
+    remaining = [
+        each.fruitlet
+        for each in fruitlets
+        if each.state in UNJUDGED and each.fruitlet.tag_id in visited
+    ]
+    for visit in (forecast.end, forecast.start):
+        seen = [each for each in remaining if is_present(visit.sighting(each))]
+        peers = [each for each in forecast.fruitlets if is_present(visit.sighting(each.fruitlet))]
+        if (set_pct := count_states(peers).set_pct) is not None:
+            yield from [set_pct / 100] * len(seen)
+        remaining = [each for each in remaining if each not in seen]
 
 
 def _sizes_mm(forecast: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:
@@ -132,7 +174,7 @@ def _sizes_mm(forecast: Forecast, fruitlets: Sequence[FruitletForecast]) -> tupl
     return tuple(sorted(sizes[-1] for sizes in last if sizes))
 
 
-def _poisson_interval(persist: int, multiplier: float) -> Interval:
+def _poisson_interval(persist: float, multiplier: float) -> Interval:
     """Return the 90% interval of a tree's crop load, at `multiplier` fruit per fruitlet.
 
     A tree has too few clusters to estimate their variance. The count is therefore modeled as

@@ -93,6 +93,10 @@ _OBSTACLES = {
         "The advice depends on the fruitlets that were not seen. Mark those that fell, and"
         " photograph the others."
     ),
+    Cause.UNMEASURED_FRUITLETS: (
+        "The advice depends on fruitlets that lack a usable size on one of the two visits. Add the"
+        " sizes if you can, or measure the block again in 3 to 7 days."
+    ),
     Cause.UNCERTAIN_MATCHES: (
         "The advice changes if the uncertain matches are excluded ({value:.0f} fruit/tree)."
         " Review them on the Growth screen (M)."

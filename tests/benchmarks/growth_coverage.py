@@ -26,7 +26,7 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.recommendation import (
     MAX_HALF_WIDTH,
     RecommendationCode,
-    camera_alternatives,
+    iter_alternatives,
     recommend,
     tagged_evidence,
 )
@@ -192,7 +192,7 @@ def _advice_trial(measuring: Measuring, clusters: int, seed: int) -> tuple[bool,
     record = measured_block(BlockPlan.plan(seed, clusters, variety), measuring, seed)
     found = compute_forecast(record, day_date(4), day_date(8))
     evidence = tagged_evidence(found, CropPlan(1.0, target), (), None)
-    code = recommend(evidence, [*camera_alternatives(found, found.fruitlets, evidence)]).code
+    code = recommend(evidence, [*iter_alternatives(found, found.fruitlets, evidence)]).code
     assert evidence.crop is not None and evidence.crop.interval90_fruit is not None
     low, high = evidence.crop.interval90_fruit
     thin, on_target, stop, none = RecommendationCode

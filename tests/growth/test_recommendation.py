@@ -4,7 +4,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from sample_records import FALLEN, NOT_SEEN, Known, made_block, made_fruitlet, on
+from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.recommendation import (
@@ -149,7 +149,7 @@ def test_many_unseen_fruitlets_withhold_advice_that_depends_on_them() -> None:
     fruitlets = clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
     assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
-    assert advice(fruitlets, CropPlan(100, 90), SizeSource.CAMERA) is THIN
+    assert advice(fruitlets, CropPlan(100, 89), SizeSource.CAMERA) is THIN
     assert advice(fruitlets, CropPlan(100, 150), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 180), SizeSource.CAMERA) is DO_NOT_THIN
 
@@ -193,6 +193,61 @@ def test_a_few_unseen_fruitlets_do_not_justify_another_spray() -> None:
     assert advice(fruitlets, CropPlan(100, 101), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
     assert advice(fruitlets, CropPlan(100, 112), SizeSource.CAMERA) is ON_TARGET
     assert advice(fruitlets, CropPlan(100, 95), SizeSource.CAMERA) is THIN
+
+
+def half_fallen(fourth: dict[int, Known]) -> list[FruitletRecord]:
+    """Return 50 clusters with a growing fruitlet, two that fell early, and the one given."""
+    fallen: dict[int, Known] = {0: 8.0, 4: FALLEN, 8: FALLEN}
+    series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0, 8: 16.0}, fallen, fallen, fourth]
+    return [
+        made_fruitlet(tag, str(n), sizes) for tag in range(50) for n, sizes in enumerate(series)
+    ]
+
+
+SURVIVORS_WITHOUT_A_RATE: list[dict[int, Known]] = [
+    {0: 8.0, 4: 12.0, 8: SEEN},
+    {0: 8.0, 4: SEEN, 8: 16.0},
+    {0: 8.0, 4: NOT_SEEN, 8: 16.0},
+    {0: 8.0, 4: 12.0, 8: NOT_SEEN},
+    {0: 8.0, 4: 4.0, 8: 16.0},
+]
+"""The forecast is 133 fruit per tree, but there are 200 if these grow like the other survivors."""
+
+
+@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("survivor", SURVIVORS_WITHOUT_A_RATE)
+def test_survivors_without_a_growth_rate_withhold_advice_that_depends_on_them(
+    survivor: dict[int, Known], source: SizeSource
+) -> None:
+    unseen = source is SizeSource.CAMERA and survivor[8] is NOT_SEEN
+    cause = Cause.UNSEEN_FRUITLETS if unseen else Cause.UNMEASURED_FRUITLETS
+    outcomes = [advice(half_fallen(survivor), CropPlan(100, n), source) for n in (80, 155, 250)]
+    assert outcomes == [THIN, cause, DO_NOT_THIN]
+
+
+@pytest.mark.parametrize("survivor", SURVIVORS_WITHOUT_A_RATE)
+def test_survivors_without_a_growth_rate_withhold_a_trees_advice(
+    survivor: dict[int, Known],
+) -> None:
+    block = made_block(half_fallen(survivor), SizeSource.CALIPERS)
+    block = replace(block, tree_of=dict.fromkeys(range(15), "1"))
+    forecast = compute_growth_report(block, block).forecast
+    trees = [compute_tree_forecasts(forecast, {"1": CropPlan(100, n)}, {}) for n in (60, 200, 300)]
+    outcomes = [outcome(tree.recommendation) for (tree,) in trees]
+    assert outcomes == [THIN, Cause.UNMEASURED_FRUITLETS, DO_NOT_THIN]
+
+
+def test_unseen_fruitlets_do_not_justify_another_spray_after_an_early_drop() -> None:
+    fruitlets = half_fallen({0: 8.0, 4: 12.0, 8: NOT_SEEN})  # 100 fruit per tree if they fell.
+    assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+
+
+def test_interval_allows_for_unseen_fruitlets_having_fallen_after_an_early_drop() -> None:
+    block = made_block(half_fallen({0: 8.0, 4: 12.0, 8: NOT_SEEN}), SizeSource.CAMERA)
+    report = compute_growth_report(block, block, plan=CropPlan(100))
+    assert report.forecast.interval90_pct == pytest.approx((25, 50), abs=1)
+    assert report.crop is not None
+    assert report.crop.interval90_fruit == pytest.approx((100, 200), abs=4)
 
 
 def test_uncertain_matches_withhold_advice_that_depends_on_them() -> None:
