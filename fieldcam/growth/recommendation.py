@@ -38,7 +38,7 @@ from fieldcam.growth.forecast import (
 )
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
-from fieldcam.growth.untagged import SizeForecast
+from fieldcam.growth.untagged import MIN_WALK_GAP_DAYS, SizeForecast
 from fieldcam.growth.visits import MAX_SEASON, MIN_DAYS
 from fieldcam.types import SizeSource, SprayRecord
 
@@ -148,6 +148,8 @@ class Evidence:
     """None for a simulated season."""
     imputed_crop: CropForecast | None = None
     """`crop` if fruitlets without a growth rate fare like comparable ones; None without tags."""
+    min_gap_days: int = MIN_DAYS
+    """The shortest time between two visits from which the method gives a forecast."""
 
     @property
     def earliest_action(self) -> date:
@@ -161,8 +163,8 @@ class Evidence:
 
     @property
     def has_time_to_remeasure(self) -> bool:
-        """Whether new clusters can be measured twice before thinners stop working."""
-        day = self.earliest_action + timedelta(MIN_DAYS)
+        """Whether a larger sample can be measured twice before thinners stop working."""
+        day = self.earliest_action + timedelta(self.min_gap_days)
         return self.window is not None and self.window.is_open(day)
 
 
@@ -311,6 +313,7 @@ def untagged_evidence(
         ThinningWindow.extrapolate(forecast.after.day, start_mm + rate * forecast.days, rate),
         tuple(sprays),
         today,
+        min_gap_days=MIN_WALK_GAP_DAYS,
     )
 
 

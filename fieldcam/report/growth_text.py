@@ -147,9 +147,12 @@ def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
             " different seasons. Correct the year of one of them."
         )
     if obstacle.cause is Cause.WIDE_INTERVAL:
-        more = format_count(int(obstacle.limit or 0) - evidence.clusters, "more cluster")
+        needed = int(obstacle.limit or 0)
+        more = format_count(needed - evidence.clusters, "more cluster")
+        # Clusters that are added to this block would be excluded, because they have no first visit.
         time = (
-            "There is still time to tag them and measure them twice."
+            f"There is still time to measure all {needed} twice as a new block. For its bloom"
+            " count, use only clusters that still bear fruit."
             if evidence.has_time_to_remeasure
             else "There is no time for that before thinners stop working. Hand-thin if needed."
         )

@@ -43,7 +43,7 @@ _SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
     warnings.SprayedSince: ("The block was sprayed after the last visit.", _MEASURE_LATER),
     warnings.FewClusters: (
         "Few clusters are tagged.",
-        "Tag more clusters to narrow the confidence interval.",
+        "Next time, tag more before the first visit.",
     ),
     warnings.FewFruitlets: ("Few fruitlets have a growth rate.", "Measure more clusters."),
     warnings.ManyNotSeen: (
@@ -51,7 +51,10 @@ _SUMMARIES: Mapping[type[warnings.ForecastWarning], tuple[str, str]] = {
         "Mark those that fell on the Two days screen, or measure them.",
     ),
     warnings.ClustersMissed: ("Some clusters were skipped.", "The Block screen (B) lists them."),
-    warnings.ClustersAdded: ("Clusters added late are excluded.", "No action is needed."),
+    warnings.ClustersAdded: (
+        "Clusters added late are excluded.",
+        "To use them, start a new block.",
+    ),
     warnings.NoFirstSize: ("Some fruitlets have no first size.", "Add the sizes if you have them."),
     warnings.UnanalyzedCaptures: ("Some photos are not analyzed.", "Run `fieldcam reprocess`."),
     warnings.UndecidedCaptures: (
@@ -230,8 +233,8 @@ def _format_sample_warning(warning: warnings.SampleWarning) -> str:
         case warnings.FewClusters(clusters, recommended):
             return (
                 f"The first visit has only {format_count(clusters, 'cluster')}, and"
-                f" {recommended} are recommended. Tag more clusters to narrow the confidence"
-                " interval."
+                f" {recommended} are recommended. Next time, tag more before the first visit to"
+                " narrow the confidence interval."
             )
         case warnings.FewFruitlets(count):
             return (

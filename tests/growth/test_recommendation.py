@@ -78,6 +78,7 @@ def test_wide_interval_reports_clusters_needed_and_time_left() -> None:
     wide = evidence(50, 150)
     assert recommend(wide).obstacle == Obstacle(Cause.WIDE_INTERVAL, 70, 280)
     assert "210 more clusters" in format_reason(recommend(wide))
+    assert "all 280 twice as a new block" in format_reason(recommend(wide))
     assert wide.has_time_to_remeasure
     assert not replace(wide, today=on(7)).has_time_to_remeasure
 

@@ -11,7 +11,7 @@ from support.factories.blocks import Measuring, day_date, measured_block
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.recommendation import Cause, Obstacle
+from fieldcam.growth.recommendation import Cause, Obstacle, ThinningWindow
 from fieldcam.growth.report import compute_untagged_comparison, compute_untagged_report
 from fieldcam.growth.untagged import SampledCluster, SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
@@ -76,6 +76,16 @@ def test_uniform_growth_gives_a_warning(mm_per_day: float, code: str) -> None:
     first = made_walk(day_date(0), [4.5, 5.0, 5.2, 6.1], clusters=120)
     found = compute_untagged_report("North", [first, grown(first, 8, mm_per_day)])
     assert [each.code for each in found.warnings] == ["small_at_first_walk", code]
+
+
+@pytest.mark.parametrize(("days_left", "expected"), [(6, False), (7, True)])
+def test_a_larger_sample_needs_a_week_before_thinners_stop_working(
+    days_left: int, expected: bool
+) -> None:
+    first = made_walk(day_date(0), [7.0, 8.0, 9.0])
+    report = compute_untagged_report("North", [first, grown(first, 8, 0.4)])
+    window = ThinningWindow(11.0, day_date(8 + days_left))
+    assert replace(report.recommendation.evidence, window=window).has_time_to_remeasure is expected
 
 
 def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
