@@ -188,19 +188,14 @@ def interval90(values: Floats, forecast: float, missing_factor: float = 1.0) -> 
     mixture = values.copy()
     if missing_factor < 1:
         # After an early drop, the values can lie well above the forecast that the factor refers to.
-        center = clip_to_central90(values, forecast)
-        mixture[::2] *= missing_factor * (forecast / center if forecast < center else 1.0)
+        lowest = float(np.quantile(values, _OUTSIDE / 2))
+        mixture[::2] *= missing_factor * (forecast / lowest if forecast < lowest else 1.0)
     below, above = float((values < forecast).mean()), float((values > forecast).mean())
     first = min(below, _OUTSIDE / 2) if below < above else max(_OUTSIDE - above, _OUTSIDE / 2)
     # Do not interpolate, because a fraction of whole fruitlets takes only discrete values.
     low = np.quantile(mixture, first, method="lower")
     high = np.quantile(values, min(first + 1.0 - _OUTSIDE, 1.0), method="higher")
     return min(float(low), forecast), max(float(high), forecast)
-
-
-def clip_to_central90(values: Floats, forecast: float) -> float:
-    """Return the value nearest to the forecast within the 5% to 95% quantiles of (R,) values."""
-    return float(np.clip(forecast, *np.quantile(values, (_OUTSIDE / 2, 1 - _OUTSIDE / 2))))
 
 
 def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters: int) -> Interval:

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from statistics import mean, median_low
 from typing import Self
 
-from fieldcam.growth.bootstrap import Interval, clip_to_central90, interval90, widen_to_one_cluster
-from fieldcam.growth.forecast import Forecast, compute_fruitlets_per_cluster
+from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
+from fieldcam.growth.forecast import Forecast, compute_fruitlets_per_cluster, impute_persisting
 from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.warnings import ForecastWarning, OddBloom, OddTrunk
 from fieldcam.types import Setting
@@ -173,16 +173,14 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
 def compute_imputed_crop(forecast: Forecast, plan: CropPlan) -> CropForecast | None:
     """Compute the crop load if fruitlets without a growth rate fare like comparable ones.
 
-    The fruit set leaves these fruitlets out but keeps all fallen ones, so it is too low if many of
-    them are known to have survived the early drop. The bootstrap uses that knowledge. This crop
-    load follows the bootstrap where the two disagree, and its interval makes no allowance for
-    missing fruitlets being weak. The result is None if the fruit set is unknown.
+    See `impute_persisting`. The interval makes no allowance for missing fruitlets being weak. The
+    result is None if the fruit set is unknown.
     """
     if forecast.set_pct is None:
         return None
-    per_cluster = forecast.set_pct / 100.0 * compute_fruitlets_per_cluster(forecast.fruitlets)
-    imputed = clip_to_central90(forecast.resampled.persist_per_cluster, per_cluster)
-    return _build_crop_forecast(forecast, plan, imputed, missing_factor=1.0)
+    persist, total = impute_persisting(forecast, forecast.fruitlets)
+    per_cluster = persist / total * compute_fruitlets_per_cluster(forecast.fruitlets)
+    return _build_crop_forecast(forecast, plan, per_cluster, missing_factor=1.0)
 
 
 def _build_crop_forecast(

@@ -29,6 +29,7 @@ from fieldcam.growth.rates import (
     Growth,
     GrowthFlag,
     Reference,
+    is_present,
     mean_of_fastest,
 )
 from fieldcam.growth.visits import BlockVisit, find_visit, group_visits, iter_intervals
@@ -62,8 +63,6 @@ MAX_IMPUTED_CLUSTERS = 0.05
 of the fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
 confidence interval upward; then they are left out of it."""
 _JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
-UNJUDGED = (FruitletState.NOT_SEEN, FruitletState.IGNORED)
-"""The states of fruitlets from the first visit that have neither a growth rate nor fallen."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +76,8 @@ class FruitletForecast:
     flags: tuple[GrowthFlag, ...] = ()
     missing: bool = False
     """Whether the last visit's photos of its cluster show neither it nor that it has fallen."""
+    fallen: bool = False
+    """Whether it has fallen. Unlike `state`, this also applies to new and ignored fruitlets."""
 
     @property
     def rate_mm_per_day(self) -> float | None:
@@ -273,8 +274,60 @@ def compute_fruitlets_per_cluster(fruitlets: Sequence[FruitletForecast]) -> floa
     A cluster that was tagged later had already lost some of its fruitlets, so the fruit set does
     not apply to its count. At least one fruitlet must be initial.
     """
-    tags = {each.fruitlet.tag_id for each in fruitlets if each.state is not FruitletState.NEW}
+    tags = _find_initial_tags(fruitlets)
     return sum(each.fruitlet.tag_id in tags for each in fruitlets) / len(tags)
+
+
+def _find_initial_tags(fruitlets: Sequence[FruitletForecast]) -> set[int]:
+    return {each.fruitlet.tag_id for each in fruitlets if each.state is not FruitletState.NEW}
+
+
+def select_unjudged(fruitlets: Sequence[FruitletForecast]) -> list[FruitletForecast]:
+    """Return the fruitlets that count toward the crop load but that the fruit set leaves out."""
+    tags = _find_initial_tags(fruitlets)
+    return [
+        each for each in fruitlets if each.state not in _JUDGED and each.fruitlet.tag_id in tags
+    ]
+
+
+def impute_persisting(
+    forecast: Forecast, fruitlets: Sequence[FruitletForecast]
+) -> tuple[float, int]:
+    """Estimate how many fruitlets persist, including those that the fruit set leaves out.
+
+    The fruit set keeps every fallen fruitlet, so it is too low if many survivors lack a growth
+    rate. Here, each of them persists as often as the block's judged fruitlets that were on the tree
+    as long. A caliper table records the fallen fruitlets, so its unmeasured ones count as present.
+
+    Args:
+        forecast: The forecast of the block.
+        fruitlets: All fruitlets of the forecast, or those of one tree.
+
+    Returns:
+        The expected number that persist, and the number of fruitlets that it refers to. These
+        exclude skipped clusters, and fruitlets that a camera saw on neither visit.
+    """
+    counts = count_states(fruitlets)
+    persist, total = float(counts.persist), counts.judged
+    by_calipers = forecast.block.source is SizeSource.CALIPERS
+    visited = forecast.start.clusters & forecast.end.clusters
+    set_of_end_pct, set_of_start_pct = (
+        count_states(
+            [each for each in forecast.fruitlets if is_present(visit.sighting(each.fruitlet))]
+        ).set_pct
+        for visit in (forecast.end, forecast.start)
+    )
+    for each in select_unjudged(fruitlets):
+        set_pct: float | None = None
+        if each.fallen:
+            set_pct = 0.0
+        elif by_calipers or is_present(forecast.end.sighting(each.fruitlet)):
+            set_pct = set_of_end_pct
+        elif is_present(forecast.start.sighting(each.fruitlet)):
+            set_pct = set_of_start_pct
+        if set_pct is not None and each.fruitlet.tag_id in visited:
+            persist, total = persist + set_pct / 100, total + 1
+    return persist, total
 
 
 def compute_missing_factor(fruitlets: Sequence[FruitletForecast]) -> float:
@@ -299,7 +352,9 @@ def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap
 def _predict_fruitlet(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletForecast:
     """Return a fruitlet's predicted state, such as persisting, given the growth cutoff."""
     state = _classify(summary, cutoff_mm_per_day)
-    return FruitletForecast(summary.fruitlet, summary.growth, state, summary.flags, summary.missing)
+    return FruitletForecast(
+        summary.fruitlet, summary.growth, state, summary.flags, summary.missing, summary.fallen
+    )
 
 
 def _classify(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletState:

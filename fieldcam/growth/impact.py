@@ -29,6 +29,7 @@ _EXPLAINED_BY: Mapping[Cause, tuple[type[warnings.ForecastWarning], ...]] = {
     ),
     Cause.TOO_FEW_CLUSTERS: (
         warnings.ClustersMissed,
+        warnings.ClustersAdded,
         warnings.UnanalyzedCaptures,
         warnings.UndecidedCaptures,
     ),
@@ -43,6 +44,7 @@ _EXPLAINED_BY: Mapping[Cause, tuple[type[warnings.ForecastWarning], ...]] = {
     Cause.MANY_TYPOS: (warnings.SuspectedTypo,),
     Cause.SUSPECT_TREE: (warnings.SuspectTree,),
     Cause.UNSEEN_FRUITLETS: (warnings.ManyNotSeen, warnings.ClustersMissed),
+    Cause.UNMEASURED_FRUITLETS: (warnings.ManyNotSeen, warnings.NoFirstSize),
     Cause.UNCERTAIN_MATCHES: (warnings.UncertainMatches,),
     Cause.UNUSUAL_TREE: (warnings.OddTrunk, warnings.OddBloom),
 }

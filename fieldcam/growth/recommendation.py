@@ -30,11 +30,11 @@ from fieldcam.growth.crop import (
     compute_untagged_crop,
 )
 from fieldcam.growth.forecast import (
-    UNJUDGED,
     Forecast,
     FruitletForecast,
     FruitletState,
     count_states,
+    select_unjudged,
 )
 from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.sensitivity import Assumption, compute_scenarios
@@ -332,12 +332,12 @@ def iter_alternatives(
         return
     # The interval is stretched to allow for weak missing fruitlets and for a low forecast, either
     # of which could turn "thin again" into "on target".
-    if without_rate := sum(each.state in UNJUDGED for each in fruitlets):
-        is_mostly_missing = 2 * sum(each.missing for each in fruitlets) >= without_rate
+    if unjudged := select_unjudged(fruitlets):
+        is_mostly_missing = 2 * sum(each.missing for each in unjudged) >= len(unjudged)
         cause = Cause.UNSEEN_FRUITLETS if is_mostly_missing else Cause.UNMEASURED_FRUITLETS
         yield Alternative(cause, replace(evidence, crop=imputed))
     counts = count_states(fruitlets)
-    if forecast.block.source is not SizeSource.CAMERA or not counts.set_pct or not imputed.fruit:
+    if forecast.block.source is not SizeSource.CAMERA or not counts.set_pct:
         return
     for scenario in compute_scenarios(forecast, fruitlets):
         factor = scenario.set_pct / counts.set_pct

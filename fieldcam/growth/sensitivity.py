@@ -88,9 +88,14 @@ def _count_persisting(fruitlets: Sequence[FruitletForecast]) -> int:
 
 
 def _is_unseen(each: FruitletForecast, forecast: Forecast) -> bool:
-    """Return True if a fruitlet has no rate and is not known to be on the tree either."""
-    return each.state is FruitletState.NOT_SEEN and not is_present(
-        forecast.end.sighting(each.fruitlet)
+    """Return True if a fruitlet has no rate and is not known to be on the tree either.
+
+    A cluster that was skipped only on the earlier visit has been checked since, so it is excluded.
+    """
+    tag_id = each.fruitlet.tag_id
+    was_skipped_earlier = tag_id in forecast.end.clusters and tag_id not in forecast.start.clusters
+    return each.state is FruitletState.NOT_SEEN and not (
+        was_skipped_earlier or is_present(forecast.end.sighting(each.fruitlet))
     )
 
 

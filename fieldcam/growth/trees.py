@@ -1,6 +1,6 @@
 """Per-tree forecasts, for growers who treat individual trees."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 
@@ -9,7 +9,6 @@ from scipy.special import gammaincinv
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import FRUITLETS_PER_BLOOM_CLUSTER, CropForecast, CropPlan
 from fieldcam.growth.forecast import (
-    UNJUDGED,
     Counts,
     Forecast,
     FruitletForecast,
@@ -18,8 +17,8 @@ from fieldcam.growth.forecast import (
     compute_missing_factor,
     count_judged_clusters,
     count_states,
+    impute_persisting,
 )
-from fieldcam.growth.rates import is_present
 from fieldcam.growth.recommendation import (
     Evidence,
     Recommendation,
@@ -111,10 +110,7 @@ def _forecast_tree(
     if plan is not None and counts.judged:
         missing_factor = compute_missing_factor(fruitlets)
         crop = _build_tree_crop(plan, fruitlets, counts.persist, counts.judged, missing_factor)
-        chances = list(_iter_chances_to_persist(forecast, fruitlets))
-        imputed = _build_tree_crop(
-            plan, fruitlets, counts.persist + sum(chances), counts.judged + len(chances), 1.0
-        )
+        imputed = _build_tree_crop(plan, fruitlets, *impute_persisting(forecast, fruitlets), 1.0)
     judged = count_judged_clusters(fruitlets)
     obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
     evidence = replace(block, crop=crop, imputed_crop=imputed, clusters=judged, obstacle=obstacle)
@@ -143,28 +139,6 @@ def _build_tree_crop(
         interval90_fruit=(missing_factor * low, high),
         fruit_by_potential=plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * (persist / judged),
     )
-
-
-def _iter_chances_to_persist(
-    forecast: Forecast, fruitlets: Sequence[FruitletForecast]
-) -> Iterator[float]:
-    """Yield the chance of persisting for a tree's fruitlets that have no growth rate.
-
-    It is the fruit set of the block's fruitlets that were present on the visit when this one was
-    last seen. Fruitlets seen on neither visit, and those of skipped clusters, are omitted.
-    """
-    visited = forecast.start.clusters & forecast.end.clusters
-    remaining = [
-        each.fruitlet
-        for each in fruitlets
-        if each.state in UNJUDGED and each.fruitlet.tag_id in visited
-    ]
-    for visit in (forecast.end, forecast.start):
-        seen = [each for each in remaining if is_present(visit.sighting(each))]
-        peers = [each for each in forecast.fruitlets if is_present(visit.sighting(each.fruitlet))]
-        if (set_pct := count_states(peers).set_pct) is not None:
-            yield from [set_pct / 100] * len(seen)
-        remaining = [each for each in remaining if each not in seen]
 
 
 def _sizes_mm(forecast: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:

@@ -238,6 +238,51 @@ def test_survivors_without_a_growth_rate_withhold_a_trees_advice(
     assert outcomes == [THIN, Cause.UNMEASURED_FRUITLETS, DO_NOT_THIN]
 
 
+def two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
+    """Return 50 clusters on two visits, each with two fallen fruitlets and the ones given."""
+    fallen: dict[int, Known] = {0: 8.0, 4: FALLEN}
+    return [
+        made_fruitlet(tag, str(n), sizes)
+        for tag in range(50)
+        for n, sizes in enumerate((fallen, fallen, *others))
+    ]
+
+
+@pytest.mark.parametrize("unmeasured", [{0: 8.0, 4: NOT_SEEN}, {0: NOT_SEEN, 4: 12.0}])
+def test_unmeasured_caliper_fruitlets_may_still_be_on_the_tree(
+    unmeasured: dict[int, Known],
+) -> None:
+    block = made_block(two_fallen({0: 8.0, 4: 12.0}, unmeasured), SizeSource.CALIPERS)
+    recommendation = compute_growth_report(block, block, plan=CropPlan(100, 160)).recommendation
+    assert recommendation.code is NONE
+    imputed = recommendation.evidence.imputed_crop
+    assert imputed is not None and imputed.fruit == pytest.approx(200)
+
+
+def test_a_fruitlet_that_fell_without_a_size_is_not_imputed_to_persist() -> None:
+    block = made_block(two_fallen({0: 8.0, 4: 12.0}, {0: NOT_SEEN, 4: FALLEN}), SizeSource.CALIPERS)
+    evidence = compute_growth_report(block, block, plan=CropPlan(100)).recommendation.evidence
+    assert evidence.imputed_crop is not None and evidence.imputed_crop.fruit == pytest.approx(100)
+
+
+def test_unsized_fruitlets_persist_as_often_as_the_sized_survivors() -> None:
+    fruitlets = two_fallen({0: 8.0, 4: 12.0}, {0: 8.0, 4: 8.0}, {0: 8.0, 4: SEEN})
+    block = made_block(fruitlets, SizeSource.CAMERA)
+    evidence = compute_growth_report(block, block, plan=CropPlan(100)).recommendation.evidence
+    assert evidence.crop is not None and evidence.crop.fruit == pytest.approx(125)
+    assert evidence.imputed_crop is not None and evidence.imputed_crop.fruit == pytest.approx(150)
+
+
+def test_clusters_skipped_on_the_earlier_visit_do_not_count_as_unseen() -> None:
+    skipped = [
+        replace(each, sightings={day: seen for day, seen in each.seen_on if day != on(4)})
+        if each.tag_id < 12
+        else each
+        for each in half_fallen({0: 8.0, 4: 8.0, 8: 8.0})
+    ]
+    assert advice(skipped, CropPlan(100, 88), SizeSource.CAMERA) is THIN
+
+
 def test_unseen_fruitlets_do_not_justify_another_spray_after_an_early_drop() -> None:
     fruitlets = half_fallen({0: 8.0, 4: 12.0, 8: NOT_SEEN})  # 100 fruit per tree if they fell.
     assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
