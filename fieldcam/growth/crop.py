@@ -166,8 +166,7 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
     """
     if forecast.set_pct is None:
         return None
-    per_cluster = forecast.set_pct / 100.0 * compute_fruitlets_per_cluster(forecast.fruitlets)
-    return _build_crop_forecast(forecast, plan, per_cluster, forecast.missing_factor)
+    return _build_crop_forecast(forecast, plan, forecast.set_pct / 100.0, forecast.missing_factor)
 
 
 def compute_imputed_crop(forecast: Forecast, plan: CropPlan) -> CropForecast | None:
@@ -179,22 +178,20 @@ def compute_imputed_crop(forecast: Forecast, plan: CropPlan) -> CropForecast | N
     if forecast.set_pct is None:
         return None
     persist, total = impute_persisting(forecast, forecast.fruitlets)
-    per_cluster = persist / total * compute_fruitlets_per_cluster(forecast.fruitlets)
-    return _build_crop_forecast(forecast, plan, per_cluster, missing_factor=1.0)
+    return _build_crop_forecast(forecast, plan, persist / total, missing_factor=1.0)
 
 
 def _build_crop_forecast(
-    forecast: Forecast, plan: CropPlan, persist_per_cluster: float, missing_factor: float
+    forecast: Forecast, plan: CropPlan, set_fraction: float, missing_factor: float
 ) -> CropForecast:
-    """Scale an estimate of the persisting fruitlets per cluster to a tree, with its interval."""
-    fruit = plan.bloom_clusters * persist_per_cluster
-    fruitlets_per_cluster = compute_fruitlets_per_cluster(forecast.fruitlets)
-    full_set = plan.bloom_clusters * fruitlets_per_cluster
+    """Scale an estimate of the block's fruit set to a crop load with its interval."""
+    full_set = plan.bloom_clusters * compute_fruitlets_per_cluster(forecast.fruitlets)
+    fruit = set_fraction * full_set
     interval = None
     if forecast.judged_clusters > 1:
         resampled = interval90(
             plan.bloom_clusters * forecast.resampled.persist_per_cluster, fruit, missing_factor
         )
         interval = widen_to_one_cluster(resampled, fruit, full_set, forecast.judged_clusters)
-    by_potential = fruit * FRUITLETS_PER_BLOOM_CLUSTER / fruitlets_per_cluster
+    by_potential = plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * set_fraction
     return CropForecast(plan, fruit, interval, by_potential)
