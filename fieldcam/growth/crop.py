@@ -7,7 +7,12 @@ from statistics import mean, median_low
 from typing import Self
 
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
-from fieldcam.growth.forecast import Forecast, compute_fruitlets_per_cluster, impute_persisting
+from fieldcam.growth.forecast import (
+    Forecast,
+    compute_fruitlets_per_cluster,
+    estimate_persistence,
+    impute_persisting,
+)
 from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.warnings import ForecastWarning, OddBloom, OddTrunk
 from fieldcam.types import Setting
@@ -170,14 +175,14 @@ def compute_crop_forecast(forecast: Forecast, plan: CropPlan) -> CropForecast | 
 
 
 def compute_imputed_crop(forecast: Forecast, plan: CropPlan) -> CropForecast | None:
-    """Compute the crop load if fruitlets without a growth rate fare like comparable ones.
+    """Compute the crop load with imputed outcomes for the fruitlets that have no growth rate.
 
-    See `impute_persisting`. The interval makes no allowance for missing fruitlets being weak. The
-    result is None if the fruit set is unknown.
+    See `estimate_persistence`. The interval makes no allowance for missing fruitlets being weak.
+    The result is None if the fruit set is unknown.
     """
     if forecast.set_pct is None:
         return None
-    persist, total = impute_persisting(forecast, forecast.fruitlets)
+    persist, total = impute_persisting(forecast.fruitlets, estimate_persistence(forecast))
     return _build_crop_forecast(forecast, plan, persist / total, missing_factor=1.0)
 
 

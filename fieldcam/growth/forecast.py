@@ -21,7 +21,12 @@ from fieldcam.growth.bootstrap import (
     resample,
     widen_to_one_cluster,
 )
-from fieldcam.growth.intervals import FruitletInterval, select_reference_growth, summarize_interval
+from fieldcam.growth.intervals import (
+    FruitletInterval,
+    Key,
+    select_reference_growth,
+    summarize_interval,
+)
 from fieldcam.growth.rates import (
     MAX_MM_PER_DAY,
     NOISE,
@@ -290,25 +295,17 @@ def select_unjudged(fruitlets: Sequence[FruitletForecast]) -> list[FruitletForec
     ]
 
 
-def impute_persisting(
-    forecast: Forecast, fruitlets: Sequence[FruitletForecast]
-) -> tuple[float, int]:
-    """Estimate how many fruitlets persist, including those that the fruit set leaves out.
+def estimate_persistence(forecast: Forecast) -> dict[Key, float]:
+    """Estimate the probability of persisting for the fruitlets that the fruit set leaves out.
 
     The fruit set keeps every fallen fruitlet, so it is too low if many survivors lack a growth
-    rate. Here, each of them persists as often as the block's judged fruitlets that were on the tree
-    as long. A caliper table records the fallen fruitlets, so its unmeasured ones count as present.
-
-    Args:
-        forecast: The forecast of the block.
-        fruitlets: All fruitlets of the forecast, or those of one tree.
+    rate. Each survivor instead gets the fruit set of the fruitlets that were present when it was
+    last seen. A caliper table records each drop, so its unmeasured fruitlets count as present.
 
     Returns:
-        The expected number that persist, and the number of fruitlets that it refers to. These
-        exclude skipped clusters, and fruitlets that a camera saw on neither visit.
+        Probabilities from 0 to 1, by tag and fruitlet name. Skipped clusters are omitted, and so
+        are fruitlets that a camera saw on neither visit.
     """
-    counts = count_states(fruitlets)
-    persist, total = float(counts.persist), counts.judged
     by_calipers = forecast.block.source is SizeSource.CALIPERS
     visited = forecast.start.clusters & forecast.end.clusters
     set_of_end_pct, set_of_start_pct = (
@@ -317,7 +314,8 @@ def impute_persisting(
         ).set_pct
         for visit in (forecast.end, forecast.start)
     )
-    for each in select_unjudged(fruitlets):
+    probabilities = {}
+    for each in select_unjudged(forecast.fruitlets):
         set_pct: float | None = None
         if each.fallen:
             set_pct = 0.0
@@ -326,8 +324,23 @@ def impute_persisting(
         elif is_present(forecast.start.sighting(each.fruitlet)):
             set_pct = set_of_start_pct
         if set_pct is not None and each.fruitlet.tag_id in visited:
-            persist, total = persist + set_pct / 100, total + 1
-    return persist, total
+            probabilities[each.fruitlet.tag_id, each.fruitlet.fruitlet] = set_pct / 100
+    return probabilities
+
+
+def impute_persisting(
+    fruitlets: Sequence[FruitletForecast], persistence: Mapping[Key, float]
+) -> tuple[float, int]:
+    """Return the expected number of persisting fruitlets, and the number that it is out of.
+
+    Args:
+        fruitlets: All fruitlets of a forecast, or those of one tree.
+        persistence: The result of `estimate_persistence` for the whole block.
+    """
+    counts = count_states(fruitlets)
+    keys = ((each.fruitlet.tag_id, each.fruitlet.fruitlet) for each in fruitlets)
+    imputed = [persistence[key] for key in keys if key in persistence]
+    return sum(imputed, float(counts.persist)), counts.judged + len(imputed)
 
 
 def compute_missing_factor(fruitlets: Sequence[FruitletForecast]) -> float:

@@ -147,7 +147,7 @@ class Evidence:
     today: date | None = None
     """None for a simulated season."""
     imputed_crop: CropForecast | None = None
-    """`crop` if fruitlets without a growth rate fare like comparable ones; None without tags."""
+    """The crop load with fruitlets that have no growth rate imputed; None for an untagged block."""
     min_gap_days: int = MIN_DAYS
     """The shortest time between two visits from which the method gives a forecast."""
 

@@ -17,8 +17,10 @@ from fieldcam.growth.forecast import (
     compute_missing_factor,
     count_judged_clusters,
     count_states,
+    estimate_persistence,
     impute_persisting,
 )
+from fieldcam.growth.intervals import Key
 from fieldcam.growth.recommendation import (
     Evidence,
     Recommendation,
@@ -85,9 +87,15 @@ def compute_tree_forecasts(
         if (label := forecast.block.tree_of.get(tag_id)) is not None:
             by_tree.setdefault(label, []).extend(fruitlets)
     block = tagged_evidence(forecast, None, sprays, today)
+    persistence = estimate_persistence(forecast)
     return tuple(
         _forecast_tree(
-            forecast, label, fruitlets, replace(block, plan=plans.get(label)), locations.get(label)
+            forecast,
+            label,
+            fruitlets,
+            replace(block, plan=plans.get(label)),
+            locations.get(label),
+            persistence,
         )
         for label, fruitlets in by_tree.items()
     )
@@ -99,10 +107,12 @@ def _forecast_tree(
     fruitlets: Sequence[FruitletForecast],
     block: Evidence,
     location: TreeLocation | None,
+    persistence: Mapping[Key, float],
 ) -> TreeForecast:
     """Compute one tree's fruit set, crop load and recommendation from its fruitlets.
 
-    `block` is the whole block's evidence, with this tree's crop plan.
+    `block` is the whole block's evidence, with this tree's crop plan. `persistence` is the block's
+    result from `estimate_persistence`.
     """
     counts, plan = count_states(fruitlets), block.plan
     clusters = len({each.fruitlet.tag_id for each in fruitlets})
@@ -110,7 +120,7 @@ def _forecast_tree(
     if plan is not None and counts.judged:
         missing_factor = compute_missing_factor(fruitlets)
         crop = _build_tree_crop(plan, fruitlets, counts.persist, counts.judged, missing_factor)
-        imputed = _build_tree_crop(plan, fruitlets, *impute_persisting(forecast, fruitlets), 1.0)
+        imputed = _build_tree_crop(plan, fruitlets, *impute_persisting(fruitlets, persistence), 1.0)
     judged = count_judged_clusters(fruitlets)
     obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
     evidence = replace(block, crop=crop, imputed_crop=imputed, clusters=judged, obstacle=obstacle)
