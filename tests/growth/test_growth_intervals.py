@@ -216,7 +216,7 @@ def test_skipped_clusters_do_not_shift_the_interval(skipped_day: int, source: Si
 
 
 def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.MonkeyPatch) -> None:
-    """With many exact sizes around the cutoff, only the shared error is left in the interval."""
+    """Use many exact sizes around the cutoff, so that only the shared error remains."""
     grown_mm = np.linspace(0, 2, 600)
     fruitlets = [
         made_fruitlet(k // 4, str(k), {0: 12.0, 4: 12 + mm}) for k, mm in enumerate(grown_mm)

@@ -196,15 +196,17 @@ def test_a_few_unseen_fruitlets_do_not_justify_another_spray() -> None:
     assert advice(fruitlets, CropPlan(100, 95), SizeSource.CAMERA) is THIN
 
 
-def half_fallen(fourth: dict[int, Known]) -> list[FruitletRecord]:
-    """Return 50 clusters with a growing fruitlet, two that fell early, and the one given."""
-    fallen: dict[int, Known] = {0: 8.0, 4: FALLEN, 8: FALLEN}
-    series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0, 8: 16.0}, fallen, fallen, fourth]
+def two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
+    """Return 50 clusters, each with the given fruitlets and two that fell after the first visit."""
+    fallen: dict[int, Known] = {day: FALLEN if day else 8.0 for day in others[0]}
     return [
-        made_fruitlet(tag, str(n), sizes) for tag in range(50) for n, sizes in enumerate(series)
+        made_fruitlet(tag, str(n), sizes)
+        for tag in range(50)
+        for n, sizes in enumerate((fallen, fallen, *others))
     ]
 
 
+GROWING: dict[int, Known] = {0: 8.0, 4: 12.0, 8: 16.0}
 SURVIVORS_WITHOUT_A_RATE: list[dict[int, Known]] = [
     {0: 8.0, 4: 12.0, 8: SEEN},
     {0: 8.0, 4: SEEN, 8: 16.0},
@@ -222,7 +224,9 @@ def test_survivors_without_a_growth_rate_withhold_advice_that_depends_on_them(
 ) -> None:
     unseen = source is SizeSource.CAMERA and survivor[8] is NOT_SEEN
     cause = Cause.UNSEEN_FRUITLETS if unseen else Cause.UNMEASURED_FRUITLETS
-    outcomes = [advice(half_fallen(survivor), CropPlan(100, n), source) for n in (80, 155, 250)]
+    outcomes = [
+        advice(two_fallen(GROWING, survivor), CropPlan(100, n), source) for n in (80, 155, 250)
+    ]
     assert outcomes == [THIN, cause, DO_NOT_THIN]
 
 
@@ -230,22 +234,12 @@ def test_survivors_without_a_growth_rate_withhold_advice_that_depends_on_them(
 def test_survivors_without_a_growth_rate_withhold_a_trees_advice(
     survivor: dict[int, Known],
 ) -> None:
-    block = made_block(half_fallen(survivor), SizeSource.CALIPERS)
+    block = made_block(two_fallen(GROWING, survivor), SizeSource.CALIPERS)
     block = replace(block, tree_of=dict.fromkeys(range(15), "1"))
     forecast = compute_growth_report(block, block).forecast
     trees = [compute_tree_forecasts(forecast, {"1": CropPlan(100, n)}, {}) for n in (60, 200, 300)]
     outcomes = [outcome(tree.recommendation) for (tree,) in trees]
     assert outcomes == [THIN, Cause.UNMEASURED_FRUITLETS, DO_NOT_THIN]
-
-
-def two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
-    """Return 50 clusters on two visits, each with two fallen fruitlets and the ones given."""
-    fallen: dict[int, Known] = {0: 8.0, 4: FALLEN}
-    return [
-        made_fruitlet(tag, str(n), sizes)
-        for tag in range(50)
-        for n, sizes in enumerate((fallen, fallen, *others))
-    ]
 
 
 @pytest.mark.parametrize("unmeasured", [{0: 8.0, 4: NOT_SEEN}, {0: NOT_SEEN, 4: 12.0}])
@@ -278,18 +272,19 @@ def test_clusters_skipped_on_the_earlier_visit_do_not_count_as_unseen() -> None:
         replace(each, sightings={day: seen for day, seen in each.seen_on if day != on(4)})
         if each.tag_id < 12
         else each
-        for each in half_fallen({0: 8.0, 4: 8.0, 8: 8.0})
+        for each in two_fallen(GROWING, {0: 8.0, 4: 8.0, 8: 8.0})
     ]
     assert advice(skipped, CropPlan(100, 88), SizeSource.CAMERA) is THIN
 
 
 def test_unseen_fruitlets_do_not_justify_another_spray_after_an_early_drop() -> None:
-    fruitlets = half_fallen({0: 8.0, 4: 12.0, 8: NOT_SEEN})  # 100 fruit per tree if they fell.
+    # The crop load is 100 fruit per tree if the unseen ones fell.
+    fruitlets = two_fallen(GROWING, {0: 8.0, 4: 12.0, 8: NOT_SEEN})
     assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
 
 
 def test_interval_allows_for_unseen_fruitlets_having_fallen_after_an_early_drop() -> None:
-    block = made_block(half_fallen({0: 8.0, 4: 12.0, 8: NOT_SEEN}), SizeSource.CAMERA)
+    block = made_block(two_fallen(GROWING, {0: 8.0, 4: 12.0, 8: NOT_SEEN}), SizeSource.CAMERA)
     report = compute_growth_report(block, block, plan=CropPlan(100))
     assert report.forecast.interval90_pct == pytest.approx((25, 50), abs=1)
     assert report.crop is not None

@@ -36,7 +36,7 @@ def count_threads_and_open_files() -> tuple[int, int]:
 
 
 def take_leak_baseline() -> tuple[int, int]:
-    """Count threads and file descriptors after closing the garbage that earlier tests left."""
+    """Count threads and file descriptors after collecting the garbage of earlier tests."""
     gc.collect()
     return count_threads_and_open_files()
 
