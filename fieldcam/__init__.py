@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 # data, unless this is set before it is loaded (microsoft/onnxruntime#27379).
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 
-__version__ = "0.2.0"
+__version__ = "0.3.0.dev0"
 __all__ = [
     "Block",
     "Calipers",
