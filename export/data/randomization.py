@@ -1,9 +1,8 @@
 """Domain randomization: training scenes with appearances that the orchard simulator lacks.
 
-Variations include crowded, leaf-colored fruit up to 20 mm; waxy bloom and hairs; sunlight in
+Variations include crowded clusters; leaf-colored fruit; smooth, round fruit of any color; sunlight in
 addition to the flash; fingers that hold leaves aside; leaves pressed against fruit; blushed and
-russeted skin; fruitlet-sized stubs of bark; and dirty or bent tags. Some fruit is not ellipsoidal,
-so that masks follow edges instead of a memorized shape.
+russeted skin; buds, dried petals and stubs of bark; and dirty cards, some of them behind the fruit.
 """
 
 from dataclasses import replace
@@ -11,31 +10,32 @@ from dataclasses import replace
 import numpy as np
 
 from fieldcam.simulator import meshes as shapes
+from fieldcam.simulator.anatomy import Anatomy
 from fieldcam.simulator.capture import sample_daylight
-from fieldcam.simulator.materials import jitter_color
-from fieldcam.simulator.meshes import F32, Mesh, MeshPart, normalize
+from fieldcam.simulator.materials import Style, jitter_color
+from fieldcam.simulator.meshes import F32, Mesh, MeshPart
 from fieldcam.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
 from fieldcam.simulator.render import SceneLight
 from fieldcam.simulator.scene import Scene, build_scene
 
-BULGE_SD = 0.05
-"""The amplitude of each wave that deforms a fruitlet, as a fraction of its radius."""
+ROUND_FRACTION = 0.35
+"""The fraction of scenes with round fruit, so that older apples and test balls are measured too."""
 STAIN = np.array([0.22, 0.09, 0.05], np.float32)
 FINGER_RADIUS_MM = (6.0, 9.5)
 SKIN_TONES = np.array([[0.55, 0.36, 0.27], [0.40, 0.24, 0.16], [0.20, 0.11, 0.07]], np.float32)
 GLOVES = np.array([[0.05, 0.06, 0.08], [0.5, 0.5, 0.48], [0.1, 0.25, 0.5], [0.5, 0.3, 0.08]])
 
 
-def sample_cluster_plan(seed: int) -> ClusterPlan:
-    """Plan a random cluster of three to ten fruitlets of 5 to 20 mm."""
+def sample_cluster_plan(seed: int, young: bool = False) -> ClusterPlan:
+    """Plan a random cluster of three to ten fruitlets of 4 to 20 mm, or under 8 mm if `young`."""
     rng = np.random.default_rng([seed, 81])
-    mean_mm = float(rng.uniform(6, 18))
+    mean_mm = float(rng.uniform(4.5, 6.8) if young else 4.8 * 2.6 ** rng.random())
     count = int(rng.integers(3, 11 if rng.random() < 0.4 else 7))
     elongation = float(rng.uniform(1.0, 1.18))
     fruitlets = tuple(
         FruitletPlan(
             id=index,
-            first_diameter_mm=float(np.clip(mean_mm * rng.lognormal(0, 0.16), 5.0, 20.0)),
+            first_diameter_mm=float(np.clip(mean_mm * rng.lognormal(0, 0.2), 4.0, 20.0)),
             early_rate_mm_per_day=0.0,
             late_rate_mm_per_day=0.0,
             persists=True,
@@ -47,31 +47,40 @@ def sample_cluster_plan(seed: int) -> ClusterPlan:
     return ClusterPlan(FIRST_TAG_ID + seed % 500, int(rng.integers(1, 2**31)), fruitlets)
 
 
-def build_randomized_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
-    """Build the plan's scene with randomized colors, shapes and occluders."""
-    scene = build_scene(plan, 0.0)
-    if rng.random() < 0.6:
+def build_randomized_scene(
+    plan: ClusterPlan, rng: np.random.Generator, young: bool = False
+) -> Scene:
+    """Build the plan's scene with randomized colors, shapes and occluders.
+
+    Unless the fruit is `young`, it is sometimes round.
+    """
+    if rng.random() < ROUND_FRACTION and not young:
+        scene = _build_round_scene(plan, rng)
+    else:
+        scene = build_scene(plan, 0.0, lambda style: _vary_style(style, rng), _draw_irregular)
+    if rng.random() < 0.25:
         scene = _match_leaf_color(scene, rng)
-    if rng.random() < 0.4:
-        scene = _add_bloom(scene, rng)
-    if rng.random() < 0.6:
-        scene = _deform(scene, rng)
     if rng.random() < 0.4:
         scene = scene.map_meshes(lambda mesh: _add_stains(mesh, rng), MeshPart.FRUIT)
     if rng.random() < 0.5:
         scene = scene.map_meshes(lambda mesh: _add_stains(_curl(mesh, rng), rng), MeshPart.TAG)
     added = [_make_stub(scene, rng) for _ in range(int(rng.integers(0, 4)))]
+    added += [_make_debris(scene, rng) for _ in range(int(rng.integers(0, 9)))]
+    if rng.random() < 0.15:
+        behind_mm = rng.normal([0, -45, 40], [20, 15, 5]).astype(np.float32)
+        card = shapes.make_tag_card(scene.style.paper)
+        added.append(card.transform(scene.tag_rotation, behind_mm))
     for fruitlet in scene.fruitlets:
-        if rng.random() < 0.25:
+        if rng.random() < 0.15:
             added.append(_make_occluding_leaf(scene, fruitlet.center_mm, fruitlet.diameter_mm, rng))
-    if rng.random() < 0.3:
+    if rng.random() < 0.15:
         added += _make_fingers(rng)
     return replace(scene, meshes=(*scene.meshes, *added))
 
 
 def randomize_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
-    """Usually switch to daylight: a bright sky, often the sun, and a weaker flash."""
-    if rng.random() < 0.35:
+    """Often switch to daylight: a bright sky, often the sun, and a weaker flash."""
+    if rng.random() < 0.55:
         return light
     daylight = sample_daylight(light, rng)
     return replace(daylight, lamp_strength=light.lamp_strength * float(rng.choice([0.0, 0.3, 0.8])))
@@ -90,31 +99,77 @@ def _match_leaf_color(scene: Scene, rng: np.random.Generator) -> Scene:
     return scene.map_meshes(recolor, MeshPart.FRUIT)
 
 
-def _add_bloom(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Add a gray waxy bloom and fine hairs to the fruit."""
-    fraction, gray = np.float32(rng.uniform(0.15, 0.6)), np.float32(rng.uniform(0.3, 0.6))
+def _vary_style(style: Style, rng: np.random.Generator) -> Style:
+    """Widen the range of a tree's colors, and often make its leaves as bright as its fruit."""
+    return replace(
+        style,
+        skin=jitter_color(rng, style.skin, 0.25),
+        blush=jitter_color(rng, style.blush, 0.3),
+        sepal=jitter_color(rng, style.sepal, 0.25),
+        stem=jitter_color(rng, style.stem, 0.25),
+        leaf=(style.leaf * rng.uniform(0.9, 2.0)).astype(np.float32),
+        skin_gloss=rng.uniform(0, 0.6) ** 2,
+    )
 
-    def pale(mesh: Mesh) -> Mesh:
-        albedo = mesh.albedo * (1 - fraction) + gray * fraction
-        return replace(mesh, albedo=albedo.astype(np.float32), gloss=0.0)
 
-    style = replace(scene.style, wool=float(rng.uniform(0.5, 1.5)))
-    return replace(scene.map_meshes(pale, MeshPart.FRUIT), style=style)
+def _draw_irregular(
+    rng: np.random.Generator, diameter_mm: float, elongation: float, openness: float
+) -> Anatomy:
+    """Draw a fruitlet that may be more slender, or have a larger calyx, than its size suggests."""
+    usual = Anatomy.draw(rng, diameter_mm, elongation, openness)
+    return replace(
+        usual,
+        length_mm=usual.length_mm * rng.uniform(0.97, 1.18),
+        taper=min(usual.taper * rng.uniform(0.85, 1.2), 0.95),
+        stalk_radius_mm=usual.stalk_radius_mm * rng.uniform(0.8, 1.3),
+        neck_radius_mm=min(usual.neck_radius_mm * rng.uniform(0.85, 1.3), 0.46 * diameter_mm),
+        neck_mm=usual.neck_mm * rng.uniform(0.7, 1.4),
+        sepal_mm=usual.sepal_mm * rng.uniform(0.7, 1.25),
+    )
 
 
-def _deform(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Make the fruitlets taper and bulge, which invalidates their true diameters."""
+def _build_round_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
+    """Build a scene of larger, smooth and round fruit, whose sepals are tiny or lie on the skin."""
+    sepal_fraction = rng.choice([0.03, 0.15, rng.uniform(0.4, 0.9)], p=[0.25, 0.25, 0.5])
 
-    def bent(mesh: Mesh) -> Mesh:
-        center_mm = scene.fruitlets[mesh.fruitlet].center_mm
-        outward = normalize(mesh.local)
-        waves = np.sin(outward @ rng.normal(0, 1.6, (3, 4)) + rng.uniform(0, 2 * np.pi, 4))
-        # Keep both ends fixed at the stem and the sepals.
-        swell = (waves @ rng.normal(0, BULGE_SD, 4)) * (1 - outward[:, 2] ** 2)
-        vertices_mm = center_mm + (mesh.vertices_mm - center_mm) * (1 + swell[:, None])
-        return replace(mesh, vertices_mm=vertices_mm.astype(np.float32))
+    def draw(rng: np.random.Generator, diameter_mm: float, elongation: float, _: float) -> Anatomy:
+        diameter_mm = 6 + 0.8 * diameter_mm
+        return replace(
+            Anatomy.draw(rng, diameter_mm, elongation, 0.5),
+            length_mm=diameter_mm * elongation,
+            taper=0.25,
+            neck_radius_mm=0.07 * diameter_mm,
+            neck_mm=0.2,
+            sepal_mm=sepal_fraction * diameter_mm,
+            sepal_lean_rad=rng.uniform(0.9, 1.7),
+            sepal_curl_rad=rng.uniform(-0.5, 1.2),
+            stamens=1,
+        )
 
-    return scene.map_meshes(bent, MeshPart.FRUIT)
+    def restyle(style: Style) -> Style:
+        green = jitter_color(rng, style.leaf * np.float32(rng.uniform(1, 3)), 0.3)
+        skin = green if rng.random() < 0.75 else rng.uniform(0.03, 0.8, 3).astype(np.float32)
+        sepal = jitter_color(rng, style.leaf, 0.4)
+        gloss, redness = rng.uniform(0, 1.2), style.redness * (rng.random() < 0.3)
+        return replace(style, skin=skin, sepal=sepal, skin_gloss=gloss, redness=redness, wool=0.0)
+
+    return build_scene(plan, 0.0, restyle, draw)
+
+
+def _make_debris(scene: Scene, rng: np.random.Generator) -> Mesh:
+    """Make a pointed bud, or a crumpled petal, near the cluster."""
+    style, at_mm = scene.style, rng.normal([0, -10, 15], [30, 30, 12]).astype(np.float32)
+    if rng.random() < 0.5:
+        color = jitter_color(rng, rng.choice([style.anther, style.sepal, style.leaf]), 0.3)
+        length_mm = rng.uniform(5, 16)
+        petal = shapes.make_leaf(
+            length_mm, length_mm * 0.6, *rng.uniform(0.5, (3, 1.2)), 0.2, color
+        )
+        return petal.transform(np.linalg.qr(rng.normal(size=(3, 3)))[0].astype(np.float32), at_mm)
+    path = shapes.make_arc(at_mm, at_mm + rng.normal(0, 9, 3).astype(np.float32), 1.0, 10)
+    radii_mm = rng.uniform(1.2, 2.8) * np.linspace(1, 0.02, 10) ** 0.6 * rng.lognormal(0, 0.15, 10)
+    color = jitter_color(rng, rng.choice([style.stem, style.wood, style.blush]), 0.3)
+    return shapes.make_tube(path, radii_mm, color, MeshPart.BARK)
 
 
 def _add_stains(mesh: Mesh, rng: np.random.Generator) -> Mesh:

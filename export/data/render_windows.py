@@ -1,8 +1,8 @@
 """Render the windows of the simulated orchard on which both networks are trained.
 
 `python -m export render-windows --out DIR --first 0 --count 1000` writes one file per window, named
-by its seed, and skips existing files. With `--close`, windows are small and show only the left
-image, which yields several times as many fruitlets for mask training in the same time.
+by its seed, and skips existing files. With `--close`, windows show only the left image,
+which is all that segmentation needs.
 
 Seeds below 1,000,000 are for training, and seeds from 9,000,000 up are for validation during
 training. Published results use separate blocks.
@@ -34,28 +34,26 @@ from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.plan import BlockPlan, Faults
 from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.simulator.scene import SceneFruitlet, build_scene
-from fieldcam.simulator.sensor import Sensor
 from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
 from fieldcam.types import Calibration, Floats, Region
 
-SIDE_PX, CLOSE_SIDE_PX = 448, 208
+SIDE_PX, CLOSE_SIDE_PX = 448, 352
 DAYS = (0.0, 1.0, 2.0, 4.0, 6.0, 8.0)
-POSES_PER_SCENE = 2
-WINDOWS_PER_POSE = 2
+POSES_PER_SCENE = 3
 Arrays = dict[str, Any]
 Framing = Callable[[np.random.Generator, Renderer, RandomExposure], Arrays]
 
 
 def render_scene_windows(
-    seed: int, randomize: bool, framing: Framing, daylight: bool = False
+    seed: int, randomize: bool, framing: Framing, daylight: bool = False, young: bool = False
 ) -> Iterator[Arrays]:
     """Yield the shard arrays for every window of one random scene."""
     rng = np.random.default_rng([seed, 77])
     block = BlockPlan.plan(seed, 1)
-    plan = sample_cluster_plan(seed) if randomize else block.clusters[0]
+    plan = sample_cluster_plan(seed, young) if randomize else block.clusters[0]
     calibration = get_calibration(block)
     scene = (
-        build_randomized_scene(plan, rng)
+        build_randomized_scene(plan, rng, young)
         if randomize
         else build_scene(plan, float(rng.choice(DAYS)))
     )
@@ -65,15 +63,8 @@ def render_scene_windows(
             shot = switch_to_daylight(shot, rng)
         elif randomize:
             shot = replace(shot, light=randomize_light(shot.light, rng))
-        renderer = Renderer(scene, shot.pose, calibration, shot.light)
-        for _ in range(WINDOWS_PER_POSE):
-            sensor = (
-                replace(shot.sensor, seed=int(rng.integers(2**31)))
-                if daylight
-                else Sensor.draw(rng)
-            )
-            exposure = replace(shot, sensor=sensor, tilt_px=float(rng.normal(0, 0.25)))
-            yield framing(rng, renderer, exposure)
+        shot = replace(shot, tilt_px=float(rng.normal(0, 0.25)))
+        yield framing(rng, Renderer(scene, shot.pose, calibration, shot.light), shot)
 
 
 def render_stereo_window(
@@ -98,8 +89,11 @@ def render_stereo_window(
 def render_close_up(rng: np.random.Generator, renderer: Renderer, shot: RandomExposure) -> Arrays:
     """Render one cluster with the left camera."""
     camera = renderer.calibration
+    target_mm = [each.center_mm for each in renderer.scene.fruitlets if each.in_target]
     center_px, _ = _choose_focus(rng, renderer)
-    region = _make_square_region(center_px + rng.uniform(-20, 20, 2), CLOSE_SIDE_PX, camera)
+    if target_mm and rng.random() < 0.85:
+        center_px = camera.project(renderer.pose.apply(np.mean(target_mm, axis=0))) + (0, 30)
+    region = _make_square_region(center_px + rng.uniform(-50, 50, 2), CLOSE_SIDE_PX, camera)
     left = renderer.view(0.0, region)
     principal_px = (camera.cx_px - region.x0, camera.cy_px - region.y0)
     image = shot.sensor.expose(left.radiance, left.depth_mm, principal_px)
@@ -123,6 +117,7 @@ def _make_ground_truth(renderer: Renderer, left: CameraView) -> Arrays:
         "disparity": compute_disparity(renderer, left),
         "labels": labels,
         "whole": np.packbits(whole, axis=-1),
+        "is_calyx": np.packbits((left.fruitlet >= 0) & ~left.is_skin, axis=-1),
     }
 
 
@@ -151,7 +146,7 @@ def main() -> None:
     parser.add_argument("--out", type=Path, required=True)
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument(
-        "--count", type=int, default=1000, help="number of scenes, four windows each"
+        "--count", type=int, default=1000, help="number of scenes, three windows each"
     )
     parser.add_argument(
         "--randomize",
@@ -159,10 +154,13 @@ def main() -> None:
         help="randomize the appearance beyond that of the simulated orchard",
     )
     parser.add_argument(
-        "--close", action="store_true", help="render single clusters, for mask training"
+        "--close", action="store_true", help="render single clusters, for segmentation"
     )
     parser.add_argument(
         "--daylight", action="store_true", help="use no flash, and the sensor of a cheap USB camera"
+    )
+    parser.add_argument(
+        "--young", action="store_true", help="with --randomize, render only small fruitlets"
     )
     arguments = parser.parse_args()
     framing = render_close_up if arguments.close else render_stereo_window
@@ -170,10 +168,12 @@ def main() -> None:
     os.environ.setdefault("OMP_NUM_THREADS", "1")
     arguments.out.mkdir(parents=True, exist_ok=True)
     for seed in range(arguments.first, arguments.first + arguments.count):
-        last = arguments.out / f"{seed}_{POSES_PER_SCENE * WINDOWS_PER_POSE - 1}.npz"
+        last = arguments.out / f"{seed}_{POSES_PER_SCENE - 1}.npz"
         if last.exists():
             continue
-        windows = render_scene_windows(seed, arguments.randomize, framing, arguments.daylight)
+        windows = render_scene_windows(
+            seed, arguments.randomize, framing, arguments.daylight, arguments.young
+        )
         for index, window in enumerate(windows):
             path = arguments.out / f"{seed}_{index}.npz"
             temp_path = path.with_suffix(".part")  # readers must never see a partial file

@@ -31,7 +31,8 @@ from fieldcam.simulator.capture import (
     get_calibration,
     render_views,
 )
-from fieldcam.simulator.scene import CARD_MM, build_scene
+from fieldcam.simulator.meshes import CARD_MM
+from fieldcam.simulator.scene import build_scene
 from fieldcam.types import AnalysisResult, Expectation, ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline

@@ -206,7 +206,9 @@ def switch_to_daylight(shot: RandomExposure, rng: np.random.Generator) -> Random
     brightness = 0.7 * float(light.sky.mean()) + (0.5 * light.sun.strength if light.sun else 0.0)
     sensor = replace(
         shot.sensor,
-        exposure=float(rng.lognormal(-0.1, 0.25)) / brightness,
+        exposure=float(rng.lognormal(0.1, 0.25)) / brightness,
+        gamma=float(rng.uniform(1.7, 2.4)),
+        lens_blur_px=float(rng.uniform(0.35, 0.85)),
         shake_px=float(rng.choice([0.0, rng.uniform(0.5, 3.0)])),
         shot_noise=float(rng.uniform(0.005, 0.04)),
         sharpening=float(rng.choice([0.0, rng.uniform(0.2, 1.2)], p=[0.3, 0.7])),
@@ -275,7 +277,7 @@ def _draw_pose(
         half_mm = calibration.width_px / 2 / calibration.focal_px * range_mm
         aside = np.array([half_mm - 25 + 7 * faults.severity, 0]) * rng.choice([-1, 1])
     orientation = Rotation.from_euler("yxz", rng.normal(0, [0.16, 0.13, 0.09])).as_matrix()
-    target = (0.5 * np.asarray(tag_center_mm)).astype(np.float32)
+    target = (0.3 * np.asarray(tag_center_mm)).astype(np.float32)
     off_center = np.array(
         [
             (calibration.width_px / 2 - calibration.cx_px) / calibration.focal_px * range_mm

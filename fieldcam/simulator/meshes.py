@@ -1,8 +1,7 @@
-"""Triangle meshes, and builders for fruitlets, leaves, stems and tags.
+"""Triangle meshes, and builders for solids of revolution, leaves, tubes and cards.
 
-Lengths are in millimeters, and each object has its own frame. A fruitlet is centered at the origin
-with +z from stem to calyx. A leaf runs from the origin along +x with its upper face toward +z. A
-tag is in the plane z = 0 with its rows running down +y.
+Lengths are in millimeters, and each object has its own frame. A leaf runs from the origin along +x
+with its upper face toward +z. A tag is centered in the plane z = 0 with its rows running down +y.
 """
 
 from __future__ import annotations
@@ -14,11 +13,14 @@ from enum import IntEnum
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.types import Floats, ImageU8
+from fieldcam.types import TAG_SIZE_MM, Floats, ImageU8
 
 F32 = npt.NDArray[np.float32]
 I32 = npt.NDArray[np.int32]
 Rgb = F32 | tuple[float, float, float]
+CARD_MM = TAG_SIZE_MM * 1.36
+"""The width of a card. Its tag has equal margins on the left, right and top."""
+CARD_LENGTH_MM = 2 * CARD_MM
 
 
 class MeshPart(IntEnum):
@@ -49,7 +51,7 @@ class Mesh:
     part: MeshPart
     gloss: float = 0.0
     fruitlet: int = -1
-    """The index into the scene's fruitlets, or -1 for other objects."""
+    """The index into the scene's fruitlets for a body or calyx, or -1 for other objects."""
 
     def transform(self, rotation: F32, translation_mm: F32) -> Mesh:
         """Return the mesh after x -> rotation @ x + translation, with shapes (3, 3) and (3,)."""
@@ -119,84 +121,17 @@ def grid_normals(points: F32) -> F32:
     return normalize(np.cross(du, dv).reshape(-1, 3))
 
 
-def make_fruitlet(
-    diameter_mm: float, elongation: float, skin: F32, gloss: float, index: int, segments: int = 64
+def make_solid_of_revolution(
+    z_mm: Floats, radii_mm: Floats, color: Rgb, part: MeshPart, segments: int
 ) -> Mesh:
-    """Build a slightly elongated fruitlet with shallow hollows at both ends.
-
-    Its equator is a circle of `diameter_mm`, which is therefore the minor axis of its silhouette
-    from any direction. `skin` is (3, 3) linear RGB at the stem end, the equator and the calyx end.
-    """
-    radius, half_length = diameter_mm / 2, diameter_mm / 2 * elongation
-    polar: F32 = np.linspace(0.0, np.pi, segments // 2 + 1, dtype=np.float32)
-    around = np.linspace(0.0, 2 * np.pi, segments + 1, dtype=np.float32)
-    hollow = 1.0 - 0.16 * np.exp(-((np.sin(polar) / 0.3) ** 2))
-    profile = -np.cos(polar) * hollow
-    axial = (half_length * profile / profile.max())[:, None] * np.ones_like(around)
-    across = (radius * np.sin(polar))[:, None]
-    grid = np.stack([across * np.cos(around), across * np.sin(around), axial], -1)
-    points: F32 = grid.astype(np.float32)
-    vertices: F32 = points.reshape(-1, 3)
-    return Mesh(
-        vertices_mm=vertices,
-        normals=grid_normals_closed(points),
-        local=vertices,
-        albedo=np.repeat(_blend(skin, (1 - np.cos(polar)) / 2), len(around), axis=0),
-        triangles=grid_triangles(len(polar), len(around)),
-        part=MeshPart.FRUIT,
-        gloss=gloss,
-        fruitlet=index,
-    )
-
-
-def grid_normals_closed(points: F32) -> F32:
-    """Return the (V, 3) normals of a grid whose last column repeats its first."""
-    wrapped = np.concatenate([points[:, -2:-1], points, points[:, 1:2]], axis=1)
-    rows, columns = points.shape[:2]
-    normals = grid_normals(wrapped).reshape(rows, columns + 2, 3)[:, 1:-1]
-    normals[0], normals[-1] = [0, 0, -1], [0, 0, 1]
-    return np.ascontiguousarray(normals.reshape(-1, 3))
-
-
-def _blend(colors: F32, position: Floats) -> F32:
-    """Interpolate three colors at positions from 0 to 1, returning (N, 3)."""
-    knots = np.array([0.0, 0.5, 1.0])
-    return np.stack([np.interp(position, knots, colors[:, c]) for c in range(3)], axis=-1).astype(
-        np.float32
-    )
-
-
-def make_sepals(
-    diameter_mm: float,
-    elongation: float,
-    length_mm: float,
-    spread: float,
-    color: Rgb,
-    count: int = 5,
-) -> list[Mesh]:
-    """Build the dried calyx lobes at a fruitlet's far end.
-
-    `spread` is 0 for lobes closed along the axis and 1 for flat ones.
-    """
-    base_z = diameter_mm / 2 * elongation * 0.84
-    ring = diameter_mm * 0.11
-    lobes = []
-    for angle in np.arange(count) * 2 * np.pi / count:
-        along = np.linspace(0, 1, 6, dtype=np.float32)
-        tilt = spread * 1.4 * (0.4 + 0.6 * along)
-        out = ring + length_mm * np.cumsum(np.sin(tilt)) / len(along)
-        up = base_z + length_mm * np.cumsum(np.cos(tilt)) / len(along)
-        half_width = length_mm * 0.22 * (1 - along**1.5) + 0.05
-        side = np.array([-1.0, 0.0, 1.0], dtype=np.float32)
-        radial = np.array([np.cos(angle), np.sin(angle), 0.0])
-        tangent = np.array([-np.sin(angle), np.cos(angle), 0.0])
-        points = (
-            out[:, None, None] * radial
-            + up[:, None, None] * np.array([0, 0, 1.0])
-            + (half_width[:, None] * side)[:, :, None] * tangent
-        )
-        lobes.append(_make_surface(points.astype(np.float32), color, MeshPart.SEPAL))
-    return lobes
+    """Build a surface around the z axis from (N,) positions along it and their (N,) radii."""
+    around = np.linspace(0.0, 2 * np.pi, segments + 1)
+    ring = np.stack([np.cos(around), np.sin(around), np.zeros_like(around)], axis=-1)
+    up = np.array([0.0, 0.0, 1.0])
+    points = radii_mm[:, None, None] * ring + z_mm[:, None, None] * up
+    normals = np.gradient(z_mm)[:, None, None] * ring - np.gradient(radii_mm)[:, None, None] * up
+    surface = make_surface(points.astype(np.float32), color, part)
+    return replace(surface, normals=normalize(normals.reshape(-1, 3)))
 
 
 def make_leaf(
@@ -223,27 +158,31 @@ def make_leaf(
     ).astype(np.float32)
     v, u = np.meshgrid(across, along)
     local = np.stack([u * length_mm, v * outline[:, None] * width_mm / 2, 0 * u], -1)
-    return _make_surface(points, color, MeshPart.LEAF, 0.25, local)
+    return make_surface(points, color, MeshPart.LEAF, 0.16, local)
 
 
 def make_tube(path_mm: F32, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int = 10) -> Mesh:
     """Build a round stem along an (N, 3) path with (N,) radii."""
-    heading = np.gradient(path_mm, axis=0)
-    heading /= np.maximum(np.linalg.norm(heading, axis=1, keepdims=True), 1e-6)
-    helper = np.array([0.31, 0.77, 0.56])
-    first = np.cross(heading, helper)
-    first /= np.maximum(np.linalg.norm(first, axis=1, keepdims=True), 1e-6)
+    return make_tubes(path_mm[None], radius_mm, color, part, sides)
+
+
+def make_tubes(paths_mm: Floats, radius_mm: Floats, color: Rgb, part: MeshPart, sides: int) -> Mesh:
+    """Build one mesh of K round stems along (K, N, 3) paths that share (N,) radii."""
+    count, length = paths_mm.shape[:2]
+    heading = normalize(np.gradient(paths_mm, axis=1).reshape(-1, 3))
+    first = normalize(np.cross(heading, [0.31, 0.77, 0.56]))
     second = np.cross(heading, first)
     angle = np.linspace(0, 2 * np.pi, sides + 1)
     normals = first[:, None] * np.cos(angle)[:, None] + second[:, None] * np.sin(angle)[:, None]
-    points = path_mm[:, None] + normals * radius_mm[:, None, None]
+    points = paths_mm.reshape(-1, 1, 3) + normals * np.tile(radius_mm, count)[:, None, None]
     vertices = points.reshape(-1, 3).astype(np.float32)
+    starts = np.arange(count, dtype=np.int32) * length * (sides + 1)
     return Mesh(
         vertices_mm=vertices,
         normals=normals.reshape(-1, 3).astype(np.float32),
         local=vertices,
         albedo=np.tile(np.asarray(color, np.float32), (len(vertices), 1)),
-        triangles=grid_triangles(len(path_mm), sides + 1),
+        triangles=(grid_triangles(length, sides + 1) + starts[:, None, None]).reshape(-1, 3),
         part=part,
         gloss=0.1,
     )
@@ -257,16 +196,17 @@ def make_arc(start_mm: F32, end_mm: F32, sag_mm: float, points: int = 12) -> F32
     return np.asarray(path, dtype=np.float32)
 
 
-def make_tag_card(card_mm: float, paper: Rgb) -> Mesh:
-    """Build a square card whose `local` coordinates are (x, y, 0) in mm from its center."""
-    side = np.linspace(-card_mm / 2, card_mm / 2, 5, dtype=np.float32)
-    x, y = np.meshgrid(side, side)
+def make_tag_card(paper: Rgb) -> Mesh:
+    """Build a card whose `local` coordinates are (x, y, 0) in mm from its tag's center."""
+    x, y = np.meshgrid(
+        np.linspace(0, CARD_MM, 5) - CARD_MM / 2, np.linspace(0, CARD_LENGTH_MM, 9) - CARD_MM / 2
+    )
     bow = 0.0004 * (x**2 - y**2)
     points = np.stack([x, y, bow], -1).astype(np.float32)
-    return _make_surface(points, paper, MeshPart.TAG, 0.05, np.stack([x, y, 0 * x], -1))
+    return make_surface(points, paper, MeshPart.TAG, 0.05, np.stack([x, y, 0 * x], -1))
 
 
-def _make_surface(
+def make_surface(
     points: F32, color: Rgb, part: MeshPart, gloss: float = 0.0, local: Floats | None = None
 ) -> Mesh:
     """Build a single-color mesh from a (rows, columns, 3) grid of points.

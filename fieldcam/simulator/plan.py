@@ -46,7 +46,7 @@ class FruitletPlan:
     falls_on_day: float
     """Infinite for a fruitlet that never falls."""
     elongation: float
-    """The length divided by the equatorial diameter, at least 1."""
+    """The length divided by the diameter once it is a ball, at least 1."""
 
     def diameter_mm(self, day: float) -> float:
         """Return the equatorial diameter on a day, ignoring whether the fruitlet has fallen."""

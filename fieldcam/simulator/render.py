@@ -13,9 +13,18 @@ import numpy.typing as npt
 from embreex.mesh_construction import TriangleMesh
 from embreex.rtcore_scene import EmbreeScene
 
-from fieldcam.simulator.materials import compute_reflectance, tag_image
-from fieldcam.simulator.meshes import F32, I32, Mesh, MeshPart, TriangleSoup, join_meshes, normalize
-from fieldcam.simulator.scene import CARD_MM, Scene
+from fieldcam.simulator.materials import add_hair, compute_reflectance, paint_card
+from fieldcam.simulator.meshes import (
+    CARD_MM,
+    F32,
+    I32,
+    Mesh,
+    MeshPart,
+    TriangleSoup,
+    join_meshes,
+    normalize,
+)
+from fieldcam.simulator.scene import Scene
 from fieldcam.types import TAG_SIZE_MM, BoolMask, Calibration, ImageU8, Region
 
 MISS = -1
@@ -34,7 +43,7 @@ _SAMPLES = 12
 """The number of sample points along each side of the tag."""
 _ON_CARD = 0.9995
 """A hit beyond this fraction of the distance to the tag is the tag itself."""
-OCCLUDING_PARTS = (MeshPart.LEAF, MeshPart.STEM, MeshPart.BARK)
+OCCLUDING_PARTS = (MeshPart.LEAF, MeshPart.STEM, MeshPart.BARK, MeshPart.STRING)
 """The parts that are removed: a hand moves leaves and stems, and nobody hangs a tag behind wood."""
 
 
@@ -157,10 +166,12 @@ class SceneLight:
         shine = np.zeros(len(points_mm), np.float32)
         thin = np.where(part == MeshPart.LEAF, np.float32(0.35), np.float32(0))
         lights = [*self.lamps_mm, *([self.sun.position_mm] if self.sun else [])]
+        # Hair scatters light at grazing angles, so a fruitlet's rim is not black.
+        wrap = np.where(part <= MeshPart.STEM, np.float32(0.25), np.float32(0))
         for lamp in lights:
             path = normalize(lamp - points_mm)
             cosine = np.einsum("ij,ij->i", outward, path)
-            lit = np.where(cosine > 0, cosine, -thin * cosine)
+            lit = np.where(cosine > 0, cosine + wrap * (1 - cosine), -thin * cosine)
             lit *= self._irradiance(caster, lamp, points_mm, lit > 0)
             diffuse += lit[:, None] * self.lamp_color
             glossy = np.flatnonzero((gloss > 0) & (cosine > 0) & (lit > 0))
@@ -252,7 +263,9 @@ class CameraView:
     depth_mm: F32
     """(h, w) z at pixel centers, or infinity where nothing is hit."""
     fruitlet: npt.NDArray[np.int16]
-    """(h, w) fruitlet index at pixel centers, or -1."""
+    """(h, w) index of the fruitlet whose body or calyx is at each pixel's center, or -1."""
+    is_skin: BoolMask
+    """(h, w) mask of the pixels that show a fruitlet's body."""
 
 
 class Renderer:
@@ -265,7 +278,7 @@ class Renderer:
         moved = [m.transform(pose.rotation, pose.translation_mm) for m in scene.meshes]
         self.soup: TriangleSoup = join_meshes(moved)
         self.caster = RayCaster(self.soup)
-        self._tag = tag_image(scene.tag_id)
+        self._card = paint_card(scene.tag_id)
 
     def view(self, camera_x_mm: float, region: Region) -> CameraView:
         """Render a window from (camera_x_mm, 0, 0), anti-aliasing only the outlines."""
@@ -281,8 +294,11 @@ class Renderer:
                 camera_x_mm, positions[rough] + shift, rough, object_id, color
             )
         color[rough] = smooth / (len(_SUBPIXELS) + 1)
-        depth_mm, fruitlet = self._geometry(hits, region)
-        return CameraView(region, color.reshape(*shape, 3), depth_mm, fruitlet)
+        depth_mm = np.where(hits.found, hits.distance, np.float32(np.inf))
+        fruitlet = np.where(hits.found, self.soup.fruitlet[hits.triangle], np.int16(-1))
+        is_skin = hits.found & (self.soup.part[hits.triangle] == MeshPart.FRUIT)
+        maps = depth_mm.reshape(shape), fruitlet.reshape(shape), is_skin.reshape(shape)
+        return CameraView(region, color.reshape(*shape, 3), *maps)
 
     def _subpixel_colors(
         self, camera_x_mm: float, positions: F32, pixels: I64, object_id: I32, color: F32
@@ -343,13 +359,6 @@ class Renderer:
         tangent = (positions - np.array([c.cx_px, c.cy_px], np.float32)) / np.float32(c.focal_px)
         return np.concatenate([tangent, np.ones((len(positions), 1), np.float32)], axis=1)
 
-    def _geometry(self, hits: Hits, region: Region) -> tuple[F32, npt.NDArray[np.int16]]:
-        """Return (h, w) maps of depth in mm and fruitlet index, with inf and -1 for misses."""
-        shape = (region.height, region.width)
-        depth_mm = np.where(hits.found, hits.distance, np.inf).reshape(shape)
-        fruitlet = np.where(hits.found, self.soup.fruitlet[hits.triangle], -1).reshape(shape)
-        return depth_mm.astype(np.float32), fruitlet.astype(np.int16)
-
     def _shade(self, origin: F32, rays: F32, hits: Hits) -> F32:
         """Return the (N, 3) lit, textured colors of the surfaces that the rays hit."""
         soup, triangle, weights = self.soup, hits.triangle, hits.weights
@@ -365,9 +374,11 @@ class Renderer:
         normals = normalize(at(soup.normals))
         part, object_id = soup.part[triangle], soup.object_id[triangle]
         albedo = compute_reflectance(
-            at(soup.albedo), at(soup.local), part, object_id, self.scene.style, self._tag
+            at(soup.albedo), at(soup.local), part, object_id, self.scene.style, self._card
         )
         toward = -normalize(rays)
+        facing = np.einsum("ij,ij->i", normals, toward)
+        albedo = add_hair(albedo, part, facing, self.scene.style.wool)
         points = origin + rays * hits.distance[:, None]
         return self.light.shade(
             self.caster, points, normals, toward, albedo, part, soup.gloss[triangle]

@@ -13,12 +13,12 @@ import numpy as np
 from scipy.spatial.transform import Rotation
 
 from fieldcam.simulator import meshes as shapes
-from fieldcam.simulator.materials import Style, jitter_color
-from fieldcam.simulator.meshes import F32, Mesh, MeshPart
+from fieldcam.simulator.anatomy import Anatomy, make_fruitlet, make_stalk
+from fieldcam.simulator.materials import HAIR, Style, jitter_color, mix_colors
+from fieldcam.simulator.meshes import CARD_LENGTH_MM, CARD_MM, F32, Mesh, MeshPart
 from fieldcam.simulator.plan import ClusterPlan
 from fieldcam.types import TAG_SIZE_MM, Floats
 
-CARD_MM = TAG_SIZE_MM * 1.36
 NEIGHBOR_ID = -1
 SPUR_ROTATION_RAD = 0.31
 """The spur's rotation between visits. This and the following constants are standard deviations."""
@@ -28,29 +28,31 @@ STEM_RAD = 0.11
 SAG_SD = 0.2
 TAG_SWING_RAD = 0.3
 TAG_SHIFT_MM = 8.0
-
-
-@dataclass(frozen=True, slots=True)
-class TrueSize:
-    """The size of one fruitlet on one day."""
-
-    diameter_mm: float
-    elongation: float
+MAX_TAG_TILT_RAD = (0.6, 1.05, 0.7)
+"""The limits of a card's pitch, yaw and roll."""
+DrawAnatomy = Callable[[np.random.Generator, float, float, float], Anatomy]
+"""A function with the arguments of `Anatomy.draw`."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class PlacedFruitlet:
     """A fruitlet's (3,) center in mm and (3,) unit axis from stem to calyx."""
 
-    size: TrueSize
+    anatomy: Anatomy
     center_mm: F32
     axis: F32
 
+    def to_truth(self, fruitlet_id: int, rotation: F32, shift_mm: F32) -> SceneFruitlet:
+        """Return the ground truth after the spur is turned by (3, 3) and shifted by (3,)."""
+        center_mm, axis = rotation @ self.center_mm + shift_mm, rotation @ self.axis
+        return SceneFruitlet(fruitlet_id, self.anatomy, center_mm, axis)
+
 
 def draw_spur_direction(rng: np.random.Generator) -> F32:
-    """Draw a spur's (3,) direction, which points mostly toward the operator."""
-    toward = np.array([rng.normal(0, 0.6), rng.normal(0.1, 0.6), -1.0])
-    return _unit(toward)
+    """Draw a spur's (3,) direction. Most point upward, and the operator sees them from the side."""
+    upward = rng.normal([0, -1, -0.2], [0.45, 0.1, 0.35])
+    anywhere = rng.normal([0, 0.1, -0.5], 0.7)
+    return _unit(upward if rng.random() < 0.85 else anywhere)
 
 
 def draw_stem_directions(rng: np.random.Generator, count: int, along: F32) -> F32:
@@ -63,99 +65,72 @@ def draw_stem_directions(rng: np.random.Generator, count: int, along: F32) -> F3
     directions = [_unit(along + 0.2 * rng.normal(size=3))]
     for i in range(1, count):
         angle = start + 2 * np.pi * i / max(count - 1, 1) + rng.normal(0, 0.25)
-        lean = rng.uniform(0.7, 1.35)
+        lean = rng.uniform(0.35, 1.05)
         ring = first * np.cos(angle) + second * np.sin(angle)
         directions.append(_unit(along * np.cos(lean) + ring * np.sin(lean)))
     return np.stack(directions).astype(np.float32)
 
 
 def place_fruitlets(
-    rng: np.random.Generator, sizes: list[TrueSize], directions: F32, stems_mm: Floats, sag: float
+    rng: np.random.Generator, bodies: list[Anatomy], directions: F32, stems_mm: Floats, sag: float
 ) -> list[PlacedFruitlet]:
     """Place fruitlets at the ends of their stems, let them sag and push them apart.
 
     The stems have (N, 3) `directions` and (N,) lengths.
     """
     down = np.array([0, 1.0, 0])
-    bent = np.stack(
-        [_unit(d + sag * s.diameter_mm / 12 * down) for d, s in zip(directions, sizes, strict=True)]
-    )
-    radii = np.array([s.diameter_mm / 2 * s.elongation for s in sizes])
+    sags = [sag * (each.diameter_mm / 12) ** 2 for each in bodies]
+    bent = np.stack([_unit(d + s * down) for d, s in zip(directions, sags, strict=True)])
+    radii = np.array([max(each.length_mm / 2, 4.0) for each in bodies])
     centers = bent * (stems_mm + radii)[:, None]
     for _ in range(40):
         gap = centers[:, None] - centers[None]
-        distance = np.linalg.norm(gap, axis=-1) + np.eye(len(sizes)) * 1e6
+        distance = np.linalg.norm(gap, axis=-1) + np.eye(len(bodies)) * 1e6
         overlap = np.clip(radii[:, None] + radii[None] + 0.4 - distance, 0, None)
         if overlap.max() <= 0:
             break
         centers += (gap / distance[..., None] * overlap[..., None]).sum(axis=1) * 0.55
-    axes = [_unit(c + rng.normal(0, 0.18, 3) * np.linalg.norm(c)) for c in centers]
+    # The stalks of light fruitlets curve upward.
+    lifts = [max(0.45 - s, 0.0) * down for s in sags]
+    axes = [
+        _unit(_unit(c) - up + rng.normal(0, 0.15, 3)) for c, up in zip(centers, lifts, strict=True)
+    ]
     return [
-        PlacedFruitlet(s, c.astype(np.float32), a)
-        for s, c, a in zip(sizes, centers, axes, strict=True)
+        PlacedFruitlet(body, center.astype(np.float32), axis)
+        for body, center, axis in zip(bodies, centers, axes, strict=True)
     ]
 
 
 def fruitlet_meshes(
-    rng: np.random.Generator,
-    placed: PlacedFruitlet,
-    style: Style,
-    index: int,
-    skin: F32,
-    segments: int,
+    rng: np.random.Generator, placed: PlacedFruitlet, style: Style, index: int, segments: int
 ) -> list[Mesh]:
-    """Build a fruitlet with its calyx and stem in the spur's frame. `skin` is (3,) RGB."""
-    size = placed.size
+    """Build a fruitlet with its calyx and stalk in the spur's frame."""
     rotation = _rotation_to_axis(placed.axis, rng.uniform(0, 2 * np.pi))
-    parts = [
-        shapes.make_fruitlet(
-            size.diameter_mm, size.elongation, skin, style.skin_gloss, index, segments
-        )
-    ]
-    withered = float(np.clip((11 - size.diameter_mm) / 6, 0, 1))
-    lobe_mm = size.diameter_mm * rng.uniform(0.16, 0.3) + withered * rng.uniform(0.5, 2.5)
-    color = jitter_color(rng, style.sepal, 0.15)
-    parts += shapes.make_sepals(
-        size.diameter_mm,
-        size.elongation,
-        lobe_mm,
-        style.sepal_spread * rng.uniform(0.5, 1.2),
-        color,
-    )
-    if rng.random() < 0.7 * withered:
-        dried = jitter_color(rng, np.array([0.35, 0.25, 0.15], np.float32), 0.3)
-        parts += shapes.make_sepals(
-            size.diameter_mm,
-            size.elongation,
-            lobe_mm * rng.uniform(0.8, 1.6),
-            0.15,
-            dried,
-            count=9,
-        )
-    moved = [m.transform(rotation, placed.center_mm) for m in parts]
-    neck = placed.center_mm - placed.axis * size.diameter_mm / 2 * size.elongation * 0.86
-    path = shapes.make_arc(np.zeros(3, np.float32), neck.astype(np.float32), rng.uniform(-1.5, 2.5))
-    radius = np.linspace(1.1, 0.75, len(path)) * rng.uniform(0.8, 1.3)
-    return [
-        *moved,
-        shapes.make_tube(path, radius, jitter_color(rng, style.stem, 0.1), MeshPart.STEM),
-    ]
+    parts = make_fruitlet(rng, placed.anatomy, style, segments)
+    moved = [replace(m.transform(rotation, placed.center_mm), fruitlet=index) for m in parts]
+    return [*moved, make_stalk(rng, placed.anatomy, placed.center_mm, placed.axis, style)]
 
 
 def leaf_meshes(rng: np.random.Generator, style: Style, along: F32, count: int) -> list[Mesh]:
-    """Build leaves on petioles around the spur, leaning away from its (3,) direction."""
+    """Build the spur's swollen tip, and leaves that lean away from its (3,) direction."""
     first, second = _orthonormal_frame(along)
-    meshes = []
+    path = shapes.make_arc(-14 * along, 3 * along, 0.0, 8)
+    radii_mm = rng.uniform(2.2, 3.4) * np.array([0.8, 0.9, 1, 1.1, 1, 1, 0.8, 0.2])
+    color = mix_colors(style.stem, style.blush, rng.uniform(0, 0.6))
+    meshes = [shapes.make_tube(path, radii_mm * rng.lognormal(0, 0.1, 8), color, MeshPart.STEM)]
     for _ in range(count):
-        angle, lean = rng.uniform(0, 2 * np.pi), rng.uniform(0.9, 2.2)
+        angle, lean = rng.uniform(0, 2 * np.pi), rng.uniform(1.0, 2.2)
         ring = first * np.cos(angle) + second * np.sin(angle)
         direction = _unit(along * np.cos(lean) + ring * np.sin(lean))
-        foot = (direction * rng.uniform(14, 42)).astype(np.float32)
+        # The operator looks past the leaves, or holds them aside.
+        direction = _unit(direction + np.array([0, 0.4, 0.5]) * (direction[2] < -0.3))
+        scale = rng.choice([1.0, rng.uniform(0.2, 0.6)], p=[0.65, 0.35])
+        foot = (direction * rng.uniform(14, 42) * np.sqrt(scale)).astype(np.float32)
         petiole = shapes.make_arc(np.zeros(3, np.float32), foot, rng.uniform(-4, 4))
         meshes.append(
             shapes.make_tube(petiole, np.full(len(petiole), 0.8), style.stem, MeshPart.STEM, 6)
         )
-        meshes.append(make_blade(rng, style, foot, direction))
+        meshes.append(make_blade(rng, style, foot, direction, scale))
     return meshes
 
 
@@ -164,13 +139,15 @@ def make_blade(
 ) -> Mesh:
     """Build one leaf blade from a (3,) point along a (3,) direction."""
     length = rng.uniform(30, 75) * scale
+    # Young leaves and the undersides of older ones are hairy and pale.
+    paleness = rng.uniform(0, 0.5) * (rng.random() < (0.7 if scale < 0.7 else 0.15))
     mesh = shapes.make_leaf(
         length,
         length * style.leaf_width * rng.uniform(0.8, 1.2),
         rng.uniform(-0.3, 1.2),
-        rng.uniform(0.0, 0.6),
+        rng.uniform(0.0, 0.8),
         style.leaf_teeth,
-        jitter_color(rng, style.leaf, 0.2),
+        mix_colors(jitter_color(rng, style.leaf, 0.2), HAIR * (0.9, 1.1, 0.8), paleness),
     )
     side = _unit(np.cross(direction, _unit(rng.normal(size=3))))
     up = np.cross(direction, side)
@@ -203,8 +180,20 @@ class SceneFruitlet:
 
     id: int
     """Its ID across days, or `NEIGHBOR_ID` outside the tagged cluster."""
-    diameter_mm: float
+    anatomy: Anatomy
     center_mm: F32
+    axis: F32
+    """The (3,) unit vector from the stalk to the calyx."""
+
+    @property
+    def diameter_mm(self) -> float:
+        """The greatest width across the axis, which is what calipers read."""
+        return self.anatomy.diameter_mm
+
+    @property
+    def core_mm(self) -> F32:
+        """(N, 3) points on the core of its body, in the scene frame."""
+        return self.anatomy.sample_core_mm() @ _rotation_to_axis(self.axis, 0).T + self.center_mm
 
     @property
     def in_target(self) -> bool:
@@ -242,21 +231,29 @@ def lay_out_cluster(plan: ClusterPlan, day: float) -> ClusterLayout:
     """Return the positions that `build_scene` would give, 100 times faster without meshes."""
     fixed, moving = _make_rngs(plan, day)
     style = Style.draw(fixed)
-    fruitlets = _place_target(fixed, moving, plan, day, style).fruitlets
+    fruitlets = _place_target(fixed, moving, plan, day, style, Anatomy.draw).fruitlets
     _, center, rotation = _make_tag(_tag_rest_position(plan), fixed, moving, style, fruitlets)
     return ClusterLayout(tuple(fruitlets), center, rotation)
 
 
-def build_scene(plan: ClusterPlan, day: float) -> Scene:
-    """Build the scene of a tagged cluster on one day."""
+def build_scene(
+    plan: ClusterPlan,
+    day: float,
+    restyle: Callable[[Style], Style] = lambda style: style,
+    draw_anatomy: DrawAnatomy = Anatomy.draw,
+) -> Scene:
+    """Build the scene of a tagged cluster on one day.
+
+    Training scenes pass `restyle` and `draw_anatomy` to get fruit that no orchard has.
+    """
     fixed, moving = _make_rngs(plan, day)
-    style = Style.draw(fixed)
-    target = _place_target(fixed, moving, plan, day, style)
+    style = restyle(Style.draw(fixed))
+    target = _place_target(fixed, moving, plan, day, style, draw_anatomy)
     meshes, fruitlets = _target_meshes(target, style), list(target.fruitlets)
     rest = _tag_rest_position(plan)
     tag_meshes, center, rotation = _make_tag(rest, fixed, moving, style, fruitlets)
     for _ in range(int(fixed.choice([0, 1, 2, 3, 4], p=[0.1, 0.25, 0.3, 0.2, 0.15]))):
-        added, known = _make_neighbor(fixed, style, len(fruitlets), rest)
+        added, known = _make_neighbor(fixed, style, len(fruitlets), rest, draw_anatomy)
         meshes += added
         fruitlets += known
     meshes += _make_clutter(fixed, style)
@@ -283,7 +280,6 @@ class _PlacedTarget:
     fruitlets: list[SceneFruitlet]
     placed: list[PlacedFruitlet]
     """Positions in the spur's frame, before its rotation and shift."""
-    skins: list[F32]
     detail_seeds: list[int]
     leaves: list[Mesh]
     rotation: F32
@@ -301,7 +297,7 @@ def _make_rngs(plan: ClusterPlan, day: float) -> tuple[np.random.Generator, np.r
 
 def _place_target(
     fixed: np.random.Generator, moving: np.random.Generator, plan: ClusterPlan,
-    day: float, style: Style,
+    day: float, style: Style, draw_anatomy: DrawAnatomy,
 ) -> _PlacedTarget:  # fmt: skip
     """Lay out the tagged cluster's fruitlets and leaves on a day, without fruit meshes.
 
@@ -311,67 +307,58 @@ def _place_target(
     along = draw_spur_direction(fixed)
     count = len(plan.fruitlets)
     directions = draw_stem_directions(fixed, count, along)
-    stems = fixed.uniform(11, 25, count) + 1.2 * min(day, 8.0)
-    skins = [jitter_color(fixed, style.skin, style.skin_spread) for _ in range(count)]
+    stems = fixed.uniform(17, 30, count) + 0.5 * min(day, 8.0)
     detail_seeds = fixed.integers(1, 2**31, count)
     leaves = leaf_meshes(fixed, style, along, int(fixed.integers(3, 9)))
     directions += moving.normal(0, STEM_RAD, directions.shape).astype(np.float32)
     sag = fixed.uniform(0.0, 0.5) + abs(moving.normal(0, SAG_SD))
     alive = [i for i, f in enumerate(plan.fruitlets) if f.is_present(day)]
-    sizes = [
-        TrueSize(plan.fruitlets[i].diameter_mm(day), plan.fruitlets[i].elongation) for i in alive
+    bodies = [
+        draw_anatomy(
+            np.random.default_rng([seed, 1]), each.diameter_mm(day), each.elongation, style.openness
+        )
+        for each, seed in zip(plan.fruitlets, detail_seeds, strict=True)
+        if each.is_present(day)
     ]
     rotation = _small_rotation(moving, SPUR_ROTATION_RAD)
     shift = moving.normal(0, SHIFT_MM, 3).astype(np.float32)
-    placed = place_fruitlets(moving, sizes, directions[alive], stems[alive], sag) if alive else []
-    known = [
-        SceneFruitlet(i, hung.size.diameter_mm, rotation @ hung.center_mm + shift)
-        for i, hung in zip(alive, placed, strict=True)
-    ]
+    placed = place_fruitlets(moving, bodies, directions[alive], stems[alive], sag) if alive else []
+    known = [hung.to_truth(i, rotation, shift) for i, hung in zip(alive, placed, strict=True)]
     return _PlacedTarget(
-        known,
-        placed,
-        [skins[i] for i in alive],
-        [int(detail_seeds[i]) for i in alive],
-        leaves,
-        rotation,
-        shift,
+        known, placed, [int(detail_seeds[i]) for i in alive], leaves, rotation, shift
     )
 
 
 def _target_meshes(target: _PlacedTarget, style: Style) -> list[Mesh]:
     """Build the meshes of the tagged cluster's fruitlets and leaves in the scene frame."""
     meshes = list(target.leaves)
-    surfaces = zip(target.placed, target.skins, target.detail_seeds, strict=True)
-    for index, (hung, skin, seed) in enumerate(surfaces):
-        meshes += fruitlet_meshes(np.random.default_rng(seed), hung, style, index, skin, 64)
+    for index, (hung, seed) in enumerate(zip(target.placed, target.detail_seeds, strict=True)):
+        meshes += fruitlet_meshes(np.random.default_rng(seed), hung, style, index, 64)
     return [m.transform(target.rotation, target.shift) for m in meshes]
 
 
 def _make_neighbor(
-    rng: np.random.Generator, style: Style, first_index: int, tag_mm: F32
+    rng: np.random.Generator, style: Style, first_index: int, tag_mm: F32, draw_anatomy: DrawAnatomy
 ) -> tuple[list[Mesh], list[SceneFruitlet]]:
     """Build an untagged neighboring cluster; return its meshes and its fruitlets.
 
     It is on the same tree, 60 to 250 mm away.
     """
     along = draw_spur_direction(rng)
-    sizes = [
-        TrueSize(float(rng.uniform(5, 19)), float(rng.uniform(1.02, 1.15)))
-        for _ in range(int(rng.integers(1, 7)))
+    diameters_mm = rng.uniform(5.5, 13) * rng.lognormal(0, 0.2, int(rng.integers(1, 7)))
+    bodies = [
+        draw_anatomy(rng, max(float(each), 4.0), rng.uniform(1.03, 1.15), style.openness)
+        for each in diameters_mm
     ]
-    directions = draw_stem_directions(rng, len(sizes), along)
-    placed = place_fruitlets(
-        rng, sizes, directions, rng.uniform(10, 22, len(sizes)), rng.uniform(0, 0.6)
-    )
+    directions = draw_stem_directions(rng, len(bodies), along)
+    stems_mm = rng.uniform(16, 28, len(bodies))
+    placed = place_fruitlets(rng, bodies, directions, stems_mm, rng.uniform(0, 0.6))
     offset = _draw_neighbor_offset(rng, tag_mm)
     meshes = leaf_meshes(rng, style, along, int(rng.integers(2, 8)))
-    known = []
     for i, hung in enumerate(placed):
-        skin = jitter_color(rng, style.skin, style.skin_spread * 1.3)
-        meshes += fruitlet_meshes(rng, hung, style, first_index + i, skin, 48)
-        known.append(SceneFruitlet(NEIGHBOR_ID, hung.size.diameter_mm, hung.center_mm + offset))
+        meshes += fruitlet_meshes(rng, hung, style, first_index + i, 48)
     still = np.eye(3, dtype=np.float32)
+    known = [hung.to_truth(NEIGHBOR_ID, still, offset) for hung in placed]
     return [m.transform(still, offset) for m in meshes], known
 
 
@@ -381,7 +368,7 @@ def _draw_neighbor_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
         angle, away = rng.uniform(0, 2 * np.pi), rng.uniform(75, 230)
         depth = float(np.clip(rng.normal(25, 50), -70, 160))
         offset = np.array([away * np.cos(angle), away * np.sin(angle) * 0.8, depth], np.float32)
-        if np.linalg.norm(offset - tag_mm) > np.linalg.norm(tag_mm) + 30:
+        if np.linalg.norm(offset - tag_mm) > np.linalg.norm(tag_mm) + 70:
             break
     return offset
 
@@ -389,8 +376,9 @@ def _draw_neighbor_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
 def _tag_rest_position(plan: ClusterPlan) -> F32:
     """Return the tag's rest position, before wind and before it is moved clear of fruitlets."""
     rng = np.random.default_rng([plan.seed, 6])
-    angle, away = rng.uniform(-0.6, np.pi + 0.6), rng.uniform(36, 62)
-    return np.array([away * np.cos(angle), away * np.sin(angle), rng.uniform(-32, 6)], np.float32)
+    below, beside = rng.normal(np.pi / 2, 0.4), rng.uniform(-0.6, np.pi + 0.6)
+    angle, away = below if rng.random() < 0.8 else beside, rng.uniform(26, 52)
+    return np.array([away * np.cos(angle), away * np.sin(angle), rng.uniform(-28, 6)], np.float32)
 
 
 def _make_clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
@@ -402,8 +390,8 @@ def _make_clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
     meshes.append(
         _make_limb(back - slope, back + slope, rng.uniform(4, 9), rng.uniform(4, 9), wood)
     )
-    for _ in range(int(rng.integers(20, 130))):
-        foot = np.array([rng.normal(0, 140), rng.normal(0, 110), rng.uniform(15, 240)], np.float32)
+    for _ in range(int(rng.integers(50, 170))):
+        foot = np.array([rng.normal(0, 140), rng.normal(0, 110), rng.uniform(35, 240)], np.float32)
         meshes.append(make_blade(rng, style, foot, _random_direction(rng), rng.uniform(0.8, 1.4)))
     for _ in range(int(rng.choice([0, 40, 160]))):
         foot = np.array([*rng.normal(0, 260, 2), rng.uniform(240, 800)], np.float32)
@@ -447,27 +435,32 @@ def _make_tag(
     center = (rest_mm + moving.normal(0, 1, 3) * TAG_SHIFT_MM * [1, 0.5, 0.6]).astype(np.float32)
     center = _move_clear(center, fruitlets)
     swing = moving.normal(0, 1, 3) * TAG_SWING_RAD
-    tilt = np.clip(fixed.normal(0, 0.22, 3) + swing * [0.6, 1.0, 0.7], -0.7, 0.7)
+    limits = np.array(MAX_TAG_TILT_RAD)
+    tilt = np.clip(fixed.normal(0, [0.25, 0.36, 0.22]) + swing * [0.6, 1.0, 0.7], -limits, limits)
     rotation = (
         Rotation.from_euler("yxz", [tilt[1], tilt[0], tilt[2]]).as_matrix().astype(np.float32)
     )
-    card = shapes.make_tag_card(CARD_MM, style.paper).transform(rotation, center)
-    top = center + rotation @ np.array([0, -CARD_MM / 2 + 1, 0], np.float32)
-    knot = top + np.array([fixed.normal(0, 6), -fixed.uniform(30, 60), 25], np.float32)
-    string = shapes.make_tube(
-        shapes.make_arc(top.astype(np.float32), knot.astype(np.float32), 0.0), np.full(12, 0.5),
-        style.paper, MeshPart.STRING, 5,
-    )  # fmt: skip
-    return [card, string], center, rotation
+    card = shapes.make_tag_card(style.paper).transform(rotation, center)
+    top = center + rotation @ np.array([0, -CARD_MM / 2 + 1, 1.5], np.float32)
+    # A shiny wire tie leads from the card to the twig behind the spur, and winds around it.
+    knot = fixed.normal([0, 4, 22], [16, 8, 5]).astype(np.float32)
+    turns = np.linspace(0, fixed.uniform(6, 20), 40)[:, None]
+    coil = np.hstack([0.7 * turns, 6 * np.sin(turns), 6 - 6 * np.cos(turns)])
+    coil = coil @ _small_rotation(fixed, 1.0).T + knot
+    path = np.concatenate([shapes.make_arc(top, knot, 2.0)[:-1], coil]).astype(np.float32)
+    tie = shapes.make_tube(path, np.full(len(path), 1.5), style.tie, MeshPart.STRING, 8)
+    return [card, replace(tie, gloss=1.5)], center, rotation
 
 
 def _move_clear(center_mm: F32, fruitlets: list[SceneFruitlet]) -> F32:
     """Move the card away from the spur until no fruitlet is in front of it."""
     outward = center_mm[:2] / np.linalg.norm(center_mm[:2])
     moved = center_mm.copy()
+    half_mm = np.array([CARD_MM, CARD_LENGTH_MM]) / 2
     for _ in range(30):
+        card_mm = moved[:2] + half_mm - CARD_MM / 2
         gaps = [
-            np.abs(moved[:2] - f.center_mm[:2]).max() - f.diameter_mm / 2 - CARD_MM / 2
+            (np.abs(card_mm - f.center_mm[:2]) - half_mm).max() - f.diameter_mm / 2
             for f in fruitlets
         ]
         if not gaps or min(gaps) > 2.0:

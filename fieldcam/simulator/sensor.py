@@ -42,16 +42,16 @@ class Sensor:
         """Randomly choose the sensor and lens parameters of an ordinary flash exposure."""
         tint = np.exp(rng.normal(0, 0.08, 3))
         return cls(
-            exposure=float(rng.lognormal(0.3, 0.3)),
-            gamma=float(rng.uniform(1.7, 2.4)),
+            exposure=float(rng.lognormal(0.3, 0.22)),
+            gamma=float(rng.uniform(1.0, 1.7)),  # machine vision cameras are nearly linear
             white_balance=(float(tint[0]), float(tint[1]), float(tint[2])),
-            lens_blur_px=float(rng.uniform(0.35, 0.85)),
+            lens_blur_px=float(rng.uniform(0.5, 1.15)),
             defocus_px=float(rng.uniform(0.1, 0.5)),
             focus_mm=float(rng.uniform(400, 480)),
             shake_px=float(rng.choice([0.0, rng.uniform(0, 1.5)], p=[0.7, 0.3])),
             shake_rad=float(rng.uniform(0, np.pi)),
-            shot_noise=float(rng.uniform(0.002, 0.02)),
-            read_noise=float(rng.uniform(0.001, 0.006)),
+            shot_noise=float(rng.uniform(0.001, 0.008)),
+            read_noise=float(rng.uniform(0.001, 0.004)),
             bayer=bool(rng.random() < 0.7),
             vignetting=float(rng.uniform(0, 0.35)),
             dirt=float(rng.choice([0.0, rng.uniform(0, 0.25)], p=[0.7, 0.3])),

@@ -1,14 +1,14 @@
 """Fast synthetic images and results that need neither ray tracing nor networks.
 
 Positions match the rendered orchard, and sizes have the camera's typical errors. Fruitlets are
-painted as spheres, with depth and object IDs for occlusion. A hundred sketches take seconds, so a
+painted as spheres with a stalk and a calyx, with depth and object IDs for occlusion. A hundred sketches take seconds, so a
 new user can explore a whole season.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 import cv2
@@ -19,7 +19,8 @@ from fieldcam.simulator.capture import compute_camera_pose, get_calibration, mak
 from fieldcam.simulator.materials import tag_image
 from fieldcam.simulator.meshes import F32, I32
 from fieldcam.simulator.plan import BlockPlan, FruitletPlan
-from fieldcam.simulator.scene import lay_out_cluster
+from fieldcam.simulator.render import CameraPose
+from fieldcam.simulator.scene import SceneFruitlet, lay_out_cluster
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -55,7 +56,8 @@ MIN_DETECTED_FRACTION, MIN_SIZED_FRACTION = 0.12, 0.45
 _CLOUD_POINTS = 60
 
 
-_SKIN, _LEAF, _DARK = (np.array(rgb, np.float32) for rgb in ((150, 186, 92), (58, 92, 40), 14))
+_SKIN, _LEAF, _DARK = (np.array(rgb, np.float32) for rgb in ((150, 172, 124), (58, 92, 40), 14))
+_STALK, _SEPAL, _ANTHER = (110, 132, 80), (150, 160, 140), (205, 120, 70)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -64,6 +66,8 @@ class Ball:
 
     center_mm: F32
     diameter_mm: float
+    strokes: tuple[tuple[F32, float, tuple[int, int, int]], ...] = ()
+    """The (N, 3) path from the center, the width in mm and the color of its stalk and calyx parts."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -89,6 +93,11 @@ def paint(
     depth = np.full(shape, BACKGROUND_MM, np.float32)
     seen = np.full(shape, NO_BALL, np.int32)
     _paint_card(canvas, depth, camera, corners_mm, tag_id)
+    for ball in balls:
+        for path_mm, width_mm, color in ball.strokes:
+            path = np.rint(16 * camera.project(ball.center_mm + path_mm)).astype(np.int32)
+            width = max(round(width_mm * camera.px_per_mm(float(ball.center_mm[2]))), 1)
+            cv2.polylines(canvas, [path], False, color, width, shift=4)
     for index, ball in enumerate(balls):
         _paint_ball(canvas, depth, seen, camera, index, ball)
     return PaintedView(np.clip(canvas, 0, 255).astype(np.uint8), depth, seen)
@@ -209,12 +218,12 @@ def _sketch_visit(
     hung = lay_out_cluster(plan, visit.day)
     pose = compute_camera_pose(plan, hung.tag_center_mm, visit.day, 0, camera)
     small = downsample_calibration(camera)
-    balls = [Ball(pose.apply(each.center_mm), each.diameter_mm) for each in hung.fruitlets]
+    balls = [_make_ball(each, pose) for each in hung.fruitlets]
     tag_mm, tag_rotation = pose.apply(hung.tag_center_mm), pose.rotation @ hung.tag_rotation
     corners = card_corners_mm(tag_mm, tag_rotation)
     aside = np.array([camera.baseline_mm, 0, 0], np.float32)
     left = paint(balls, corners, visit.tag_id, small, plan.seed)
-    others = [Ball(ball.center_mm - aside, ball.diameter_mm) for ball in balls]
+    others = [replace(ball, center_mm=ball.center_mm - aside) for ball in balls]
     right = paint(others, corners - aside, visit.tag_id, small, plan.seed)
     rng = np.random.default_rng([plan.seed, 8, visit.day])
     detected = _detect_balls(balls, left, small, rng)
@@ -232,6 +241,28 @@ def _sketch_visit(
     raw = make_raw_pair((left.image, right.image), visit.day, cluster_index, 0)
     fruit = tuple(plan.fruitlets[hung.fruitlets[index].id] for index in detected)
     return ClusterSketch(raw, dump_result(result), fruit), len(fruitlets)
+
+
+def _make_ball(fruitlet: SceneFruitlet, pose: CameraPose) -> Ball:
+    """Reduce a fruitlet to a sphere, with strokes for its stalk, neck, sepals and stamens."""
+    anatomy, axis = fruitlet.anatomy, pose.rotation @ fruitlet.axis
+    top, across = axis * anatomy.top_mm, np.cross(axis, (0, 0, 1))
+    lean = anatomy.sepal_lean_rad + anatomy.sepal_curl_rad / 2
+    tips = (
+        top + anatomy.sepal_mm * (axis * np.cos(lean) + side * across * np.sin(lean))
+        for side in (-1, 1)
+    )
+    spur = pose.rotation @ -fruitlet.center_mm
+    strokes = (
+        ([spur, -axis * anatomy.base_mm, 0 * axis], 2 * anatomy.stalk_radius_mm, _STALK),
+        ([top, top + 0.6 * anatomy.sepal_mm * axis], anatomy.neck_radius_mm, _ANTHER),
+        ([0 * axis, top - axis * anatomy.neck_radius_mm], 1.6 * anatomy.neck_radius_mm, _SEPAL),
+        ([next(tips), top, next(tips)], 1.0, _SEPAL),
+    )
+    arrays = tuple(
+        (np.array(path, np.float32), width_mm, color) for path, width_mm, color in strokes
+    )
+    return Ball(pose.apply(fruitlet.center_mm), fruitlet.diameter_mm, arrays)
 
 
 def _detect_balls(

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-from fieldcam.simulator.meshes import F32, MeshPart
+from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.types import BoolMask, FloatMap, Mask
 
@@ -29,9 +29,13 @@ class TrueFruitlet:
     box_px: tuple[float, float, float, float]
     """The box of the visible part, or of the whole silhouette if nothing is visible."""
     visible: Mask
+    """The part of `whole` that shows this fruitlet, including any of its own calyx."""
     whole: Mask
+    """The silhouette of the body's core, whose minor axis is the diameter."""
     whole_area_px: int
     """The area of the whole silhouette, including any part outside the image."""
+    skin_area_px: int
+    """The area of `visible` in which the calyx does not hide the body."""
 
     @property
     def range_mm(self) -> float:
@@ -40,8 +44,8 @@ class TrueFruitlet:
 
     @property
     def visible_fraction(self) -> float:
-        """The fraction of its silhouette that is visible in the left image."""
-        return self.visible.area_px / max(self.whole_area_px, 1)
+        """The fraction of its silhouette in which the left image shows its body."""
+        return self.skin_area_px / max(self.whole_area_px, 1)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -120,18 +124,17 @@ def _compare_disparities(
 
 def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, ...]:
     """Return all fruitlets whose silhouette overlaps the left view."""
-    soup = renderer.soup
     known = []
     for index, fruitlet in enumerate(renderer.scene.fruitlets):
-        own = (soup.fruitlet == index) & (soup.part == MeshPart.FRUIT)
-        vertices = soup.vertices_mm[np.unique(soup.triangles[own])]
-        if len(vertices) == 0 or vertices[:, 2].min() < 50:
+        vertices = renderer.pose.apply(fruitlet.core_mm)
+        if vertices[:, 2].min() < 50:
             continue
         outline = _outline_px(renderer, vertices)
         whole = _fill_polygon(outline, view)
         if whole is None:
             continue
-        window = view.fruitlet[whole.region.slices_in(view.region)] == index
+        in_view = whole.region.slices_in(view.region)
+        window = whole.window & (view.fruitlet[in_view] == index)
         visible = Mask(whole.x0, whole.y0, window)
         center = renderer.pose.apply(fruitlet.center_mm)
         x, y = renderer.calibration.project(center)
@@ -146,6 +149,7 @@ def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, 
                 visible=visible,
                 whole=whole,
                 whole_area_px=round(float(cv2.contourArea(outline))),
+                skin_area_px=int((window & view.is_skin[in_view]).sum()),
             )
         )
     return tuple(known)

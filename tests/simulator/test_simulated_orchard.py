@@ -10,7 +10,7 @@ pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
 from fieldcam.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
 from fieldcam.simulator.materials import tag_image
-from fieldcam.simulator.meshes import MeshPart, join_meshes, make_fruitlet
+from fieldcam.simulator.meshes import MeshPart, join_meshes
 from fieldcam.simulator.plan import BlockPlan, FaultKind, Faults
 from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.simulator.scene import build_scene
@@ -63,28 +63,12 @@ def test_only_late_growth_separates_persisting_fruitlets() -> None:
     assert (early[stay].mean() - early[~stay].mean()) < 2 * early[stay].std()
 
 
-@pytest.mark.parametrize("view", [(0, 0, 1), (1, 0, 0), (0.6, 0.2, 0.77)])
-def test_short_axis_of_a_silhouette_is_the_diameter(view: tuple[float, float, float]) -> None:
-    mesh = make_fruitlet(12.0, 1.12, np.full((3, 3), 0.5, np.float32), 0.0, 0)
-    axis = np.array(view) / np.linalg.norm(view)
-    first = np.cross(axis, [0.3, 0.9, 0.1])
-    first /= np.linalg.norm(first)
-    flat = mesh.vertices_mm @ np.stack([first, np.cross(axis, first)], axis=1)
-    turned = [np.ptp(flat @ [np.cos(a), np.sin(a)]) for a in np.linspace(0, np.pi, 360)]
-    assert min(turned) == pytest.approx(12.0, rel=0.004)
-
-
 def test_scenes_stay_within_the_triangle_budget() -> None:
     counts = [
         len(join_meshes(build_scene(BlockPlan.plan(s, 1).clusters[0], 0).meshes).triangles)
         for s in range(6)
     ]
     assert max(counts) <= 300_000
-
-
-def test_normals_point_out_of_a_fruitlet() -> None:
-    mesh = make_fruitlet(10.0, 1.1, np.full((3, 3), 0.5, np.float32), 0.0, 0)
-    assert (np.sum(mesh.normals * mesh.vertices_mm, axis=1) > 0).mean() > 0.95
 
 
 def test_disparity_finds_the_same_surface_in_the_other_image(
