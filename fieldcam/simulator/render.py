@@ -167,11 +167,11 @@ class SceneLight:
         thin = np.where(part == MeshPart.LEAF, np.float32(0.35), np.float32(0))
         lights = [*self.lamps_mm, *([self.sun.position_mm] if self.sun else [])]
         # Hair scatters light at grazing angles, so a fruitlet's rim is not black.
-        wrap = np.where(part <= MeshPart.STEM, np.float32(0.25), np.float32(0))
+        falloff = np.where(part <= MeshPart.STEM, np.float32(0.7), np.float32(1))
         for lamp in lights:
             path = normalize(lamp - points_mm)
             cosine = np.einsum("ij,ij->i", outward, path)
-            lit = np.where(cosine > 0, cosine + wrap * (1 - cosine), -thin * cosine)
+            lit = np.where(cosine > 0, np.abs(cosine) ** falloff, -thin * cosine)
             lit *= self._irradiance(caster, lamp, points_mm, lit > 0)
             diffuse += lit[:, None] * self.lamp_color
             glossy = np.flatnonzero((gloss > 0) & (cosine > 0) & (lit > 0))
