@@ -9,7 +9,7 @@ disparity.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
@@ -164,6 +164,9 @@ class StereoPair:
 
 MIN_PX_PER_MM = 2.7
 """The coarsest usable resolution. At 1.8, rendered sizes are 1 mm off and 20% are missing."""
+BRIGHT_GRAY = 80
+MIN_GAMMA = 0.5
+"""A stronger curve would turn the noise in a black background into texture."""
 CLUSTER_FIELD_MM = 180.0
 """The side of a square around a tag that holds its cluster."""
 MIN_RANGE_BASELINES = 2.5
@@ -293,6 +296,13 @@ class Region:
         """The height in pixels."""
         return self.y1 - self.y0
 
+    @classmethod
+    def around(cls, points_px: Iterable[tuple[float, float]], margin_px: float) -> Region:
+        """Return the bounding box of x, y points with a margin, which may exceed the image."""
+        xs, ys = zip(*points_px, strict=True)
+        tight = cls(round(min(xs)), round(min(ys)), round(max(xs)), round(max(ys)))
+        return tight.expand(round(margin_px))
+
     @property
     def slices(self) -> tuple[slice, slice]:
         """Row and column slices for indexing an array."""
@@ -361,6 +371,11 @@ class Mask:
         shown[shared.slices_in(region)] = self.window[shared.slices_in(self.region)]
         return shown
 
+    def covers(self, point_px: tuple[float, float]) -> bool:
+        """Return whether the pixel nearest to an x, y position belongs to the mask."""
+        x, y = round(point_px[0]), round(point_px[1])
+        return bool(self.crop_to(Region(x, y, x + 1, y + 1)).any())
+
     def count_overlap_px(self, other: Mask) -> int:
         """Count the pixels that two masks of the same image have in common."""
         shared = self.region.intersect(other.region)
@@ -415,6 +430,21 @@ class DisparityWindow:
         shared = wanted.intersect(self.region)
         found[shared.slices_in(wanted)] = self.disparity_px[shared.slices_in(self.region)]
         return found
+
+
+def brighten(image: ImageU8, whole: ImageU8 | None = None) -> ImageU8:
+    """Lift the shadows of a dark (H, W, 3) or (H, W) image, and return others unchanged.
+
+    A gamma curve moves the median gray level toward `BRIGHT_GRAY`. Unlike a gain, it does not
+    saturate the card or the fruit, which a flash makes much brighter than the leaves. If
+    the image is a part of a `whole` photo, that photo's median decides.
+    """
+    median = max(float(np.median((image if whole is None else whole)[::4, ::4])), 1.0)
+    if median >= BRIGHT_GRAY:
+        return image
+    gamma = max(math.log(BRIGHT_GRAY / 255) / math.log(median / 255), MIN_GAMMA)
+    table = np.round(255 * np.linspace(0, 1, 256) ** gamma).astype(np.uint8)
+    return table[image]
 
 
 def as_rgb(image: ImageU8) -> ImageU8:

@@ -36,6 +36,7 @@ from export.data.segmentation.coco import CocoSample
 from export.data.segmentation.crops import F32, Box, compute_tight_box
 from export.data.segmentation.labels import LabeledImage, load_labeled_images
 from export.data.segmentation.yolo import try_read_image
+from export.models.pretrained import IMAGENET_MEAN, IMAGENET_SD, load_pretrained
 from export.train.resume import handle_stop_signals
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, parse_positive_count
@@ -60,7 +61,6 @@ MIN_BOX_IOU = 0.65
 """Hand-drawn boxes are loose, but a mask with less overlap is a fragment or another object."""
 MIN_FILL = 0.55
 """The minimum fraction of its own bounding box that a mask covers. An ellipse covers 0.79."""
-_IMAGENET_MEAN, _IMAGENET_SD = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
 
 Predict = Callable[[ImageU8, F32], tuple[F32, F32]]
 """A function from a (1024, 1024, 3) RGB sheet and (N, 4) boxes to (N, M, M) mask logits that
@@ -119,27 +119,11 @@ def load_teacher(name: str) -> Predict:
     Raises:
         InputError: If the model cannot be downloaded or its files are incomplete.
     """
-    from transformers import Sam2Model
-    from transformers.utils import logging
-
-    logging.set_verbosity_error()  # type: ignore[no-untyped-call]
-    logging.disable_progress_bar()  # type: ignore[no-untyped-call]
-    try:
-        loaded: Any = Sam2Model.from_pretrained(name, output_loading_info=True)
-    except Exception as error:  # The hub client and the weights reader raise unrelated types.
-        raise InputError(
-            f"Cannot load the teacher {name}: {str(error).strip().partition(chr(10))[0]}",
-            "Check the network connection and the free disk space, then run the command again."
-            " If a download was damaged, delete the model from the Hugging Face cache. Without a"
-            " network, give a folder with a copy of the model as --teacher.",
-        ) from error
-    model, report = loaded
-    if report["missing_keys"]:
-        raise InputError(f"{name} is not a complete SAM 2 model.", f"Use --teacher {TEACHER}.")
+    model = load_pretrained("Sam2Model", name, "--teacher")
 
     @torch.inference_mode()
     def predict(sheet: ImageU8, boxes: F32) -> tuple[F32, F32]:
-        pixels = torch.from_numpy(((sheet - _IMAGENET_MEAN) / np.array(_IMAGENET_SD)).astype("f4"))
+        pixels = torch.from_numpy(((sheet - IMAGENET_MEAN) / np.array(IMAGENET_SD)).astype("f4"))
         output = model(
             pixel_values=pixels.permute(2, 0, 1)[None],
             input_boxes=torch.from_numpy(boxes)[None],
