@@ -20,7 +20,7 @@ from fieldcam.report.drawing import (
     to_point,
 )
 from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, ReasonCode, Status, TagPose
-from fieldcam.types.images import as_rgb
+from fieldcam.types.images import as_rgb, brighten
 from fieldcam.vision.outline import trace_pixel_outline
 
 NEIGHBOR_COLORS: tuple[Color, ...] = ((86, 180, 233), (204, 121, 167), (213, 94, 0), (0, 158, 115))
@@ -60,7 +60,7 @@ def draw_overlay(left: ImageU8, result: AnalysisResult, footnote: str) -> ImageU
 
     `footnote` is the notice about the networks, from `Models.notice`.
     """
-    return _Overlay(left, result).draw(footnote)
+    return _Overlay(brighten(left), result).draw(footnote)
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,6 +34,9 @@ FAR_PX = 50.0
 NEIGHBORS_PX = 2
 """The margin around a mask that the filters use. More distant pixels belong to other surfaces."""
 Community = tuple[int, ...]
+HANGING_MM = 20.0
+"""The distance from a tag's center up to the top edge of its card."""
+SINGLE_FACTOR = 1.4
 TARGET_CAP_MM = 150.0
 """The maximum distance from the tag to the target cluster."""
 
@@ -293,10 +296,17 @@ def tag_distance_mm(members: Floats, tag: Floats) -> float:
     """Return the distance from a (3,) tag position to a group of (N, 3) fruitlets.
 
     This is the mean of the distances to the centroid and to the nearest member. The first alone
-    favors small communities, and the second a neighboring cluster's outlier.
+    favors small communities, and the second a neighboring cluster's outlier. A
+    single fruitlet counts as farther away, because it is more often a stray than a whole cluster.
     """
     nearest = np.linalg.norm(members - tag, axis=1).min()
-    return float(nearest + np.linalg.norm(members.mean(axis=0) - tag)) / 2
+    distance_mm = float(nearest + np.linalg.norm(members.mean(axis=0) - tag)) / 2
+    return distance_mm * (SINGLE_FACTOR if len(members) == 1 else 1)
+
+
+def get_hanging_point_mm(tag_mm: Sequence[float]) -> tuple[float, float, float]:
+    """Return where a card is tied on, given its tag's center. Its cluster is near that point."""
+    return tag_mm[0], tag_mm[1] - HANGING_MM, tag_mm[2]
 
 
 def _find_communities(

@@ -71,6 +71,8 @@ MIN_SLOPE = 2.0
 CLIPPED = 250
 LIT = 100
 """A gray level that flash-lit surfaces reach in a good image and a night sky does not."""
+CARD_SIDES = 1.6
+"""The distance, in tag sides, by which a card may extend beyond its tag."""
 WHITE_QUANTILE = 0.95
 MIN_CONTRAST = 15
 """The minimum gray level range of an image that is not blank."""
@@ -220,7 +222,7 @@ class Quality:
     right_white_ratio: float
     """The white level of the whole right image divided by that of the left."""
     clipped_fraction: float
-    """The fraction of saturated pixels on the fruitlets, or on all lit areas if there are none."""
+    """The fraction of saturated pixels on the fruitlets, or else on lit areas but the card."""
     tag_blur_px: float | None
     """Standard deviation of the blur across the tag's edges, in its worst direction."""
     edge_blur_px: float | None
@@ -374,14 +376,18 @@ def measure_quality(
     # Fruit far behind the target is dark even when the flash works.
     target = tuple(f for f in fruitlets if f.in_target)
     lit = _fruit_pixels(left, target) if target else fruit
+    # A flash often saturates the white card, which does no harm.
+    is_lit = around >= LIT
+    if tag is not None:
+        corners = np.array(tag.corners_px)
+        card = Region.around(corners.tolist(), CARD_SIDES * np.ptp(corners, axis=0).max())
+        is_lit[card.intersect(evaluated).slices_in(evaluated)] = False
     tag_blur = None if tag is None else measure_tag_blur_px(left, tag)
     return Quality(
         fruit_brightness=None if lit is None else float(np.median(lit)),
         white_level=measure_white_level(around),
         right_white_ratio=measure_white_level(right) / max(measure_white_level(left), 1.0),
-        clipped_fraction=measure_clipped_fraction(
-            around[around >= LIT] if fruit is None else fruit
-        ),
+        clipped_fraction=measure_clipped_fraction(around[is_lit] if lit is None else lit),
         tag_blur_px=tag_blur,
         edge_blur_px=_measure_region_blur_px(around) if tag_blur is None else None,
         depth_fraction=_measure_depth_fraction(window, fruitlets),

@@ -37,9 +37,10 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.vision.clustering import tag_distance_mm
+from fieldcam.types.results import PointPx
+from fieldcam.vision.backbone import USUAL_PX_PER_MM
+from fieldcam.vision.clustering import get_hanging_point_mm, tag_distance_mm
 from fieldcam.vision.quality import Evidence, PatchMatches, Quality
-from fieldcam.vision.segmentation import PointPx
 
 Finding = tuple[Status, Reason]
 REACH_MM = 45.0
@@ -67,7 +68,9 @@ MIN_FOUND = 0.4
 SWAPPED_FRACTION = 0.7
 MISPAIRED_SPREAD_PX = 4.0
 DRIFT_TEXT = "The cameras have shifted. Recalibrate with `fieldcam calibrate`."
-MIN_FRUIT_BRIGHTNESS = 50.0
+MIN_FRUIT_BRIGHTNESS = 30.0
+"""The gray level below which noise spoils the outlines. In real flash photos, fruit has 72 to 183.
+"""
 MIN_WHITE_LEVEL = 50.0
 """Applies if no fruitlet was detected."""
 MIN_RIGHT_WHITE_RATIO = 0.5
@@ -75,8 +78,7 @@ MAX_CLIPPED = 0.1
 MAX_CLIPPED_AROUND = 0.3
 """Applies if no fruitlet was detected."""
 MAX_TAG_BLUR_PX = 2.1
-USUAL_PX_PER_MM = 3.9
-"""The resolution at which `MAX_TAG_BLUR_PX` was set. A closer cluster tolerates more pixels."""
+"""The limit at `USUAL_PX_PER_MM`. A closer cluster tolerates more pixels."""
 MAX_EDGE_BLUR_PX = 2.2
 MIN_DEPTH = 0.4
 BORDER_MM = 5.0
@@ -143,7 +145,7 @@ def _cluster_distances_mm(evidence: Evidence) -> dict[int, float]:
     for fruitlet in evidence.fruitlets:
         if fruitlet.cluster is not None and fruitlet.centroid_mm is not None:
             members[fruitlet.cluster].append(fruitlet.centroid_mm)
-    tag_mm = np.array(evidence.tag.translation_mm)
+    tag_mm = np.array(get_hanging_point_mm(evidence.tag.translation_mm))
     return {k: tag_distance_mm(np.array(places), tag_mm) for k, places in members.items()}
 
 
@@ -479,8 +481,12 @@ def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
     tag_border_mm = TAG_BORDER_MM if sized else EMPTY_TAG_BORDER_MM
     if _border_gap_px(evidence, tag, (x, y, x, y)) < tag_border_mm * px_per_mm:
         return True
+    # Fruit that only the left camera sees has no depth, so it joins no cluster. One such detection
+    # may be a stray, and does not outweigh a cluster that is in full view.
     nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
-    return any(_border_gap_px(evidence, tag, f.box_px) < BORDER_MM * px_per_mm for f in nearby)
+    cut = [f for f in nearby if _border_gap_px(evidence, tag, f.box_px) < BORDER_MM * px_per_mm]
+    is_stray = len(cut) == 1 and sized and not cut[0].in_target
+    return bool(cut) and not is_stray
 
 
 def _count_without_depth(evidence: Evidence, tag: TagPose) -> int:

@@ -176,3 +176,12 @@ def test_dark_background_fruit_does_not_make_the_image_dark() -> None:
     fruitlets = (make_fruitlet((318.0, 118.0)), *behind)
     quality = measure_quality(StereoPair(gray, gray), region, make_tag(), window, fruitlets)
     assert quality.fruit_brightness == 150
+
+
+def test_saturated_card_is_not_overexposure() -> None:
+    gray, tag = np.full((1080, 1440), 40, np.uint8), make_tag()
+    x, y = map(round, tag.center_px)
+    gray[y - 75 : y + 220, x - 75 : x + 75] = 255
+    region = Region(360, 100, 1080, 900)
+    window = DisparityWindow(region, np.full((800, 720), 234.0, np.float32))
+    assert measure_quality(StereoPair(gray, gray), region, tag, window, ()).clipped_fraction == 0

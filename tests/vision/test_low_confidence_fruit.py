@@ -7,6 +7,7 @@ import pytest
 from support.factories.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet, make_tag
 
 from fieldcam.types import FIRST_UNTAGGED_ID, DisparityWindow, Expectation, Flag, ReasonCode, Status
+from fieldcam.vision.clustering import get_hanging_point_mm
 from fieldcam.vision.verdict import find_uncertain_spots
 
 BESIDE = (880.0, 610.0)
@@ -96,7 +97,7 @@ def test_equally_near_cluster_requires_confirmation(
 ) -> None:
     tag = make_tag()
     assert tag.translation_mm is not None
-    x, y, z = tag.translation_mm
+    x, y, z = get_hanging_point_mm(tag.translation_mm)
     own = replace(make_fruitlet(), centroid_mm=(x + own_mm, y, z))
     other = replace(make_fruitlet(FAR_ASIDE, in_target=False), cluster=1)
     other = replace(other, centroid_mm=(x - other_mm, y, z))

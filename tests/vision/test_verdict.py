@@ -1,5 +1,6 @@
 """Verdicts on exposure, sharpness, tags, stereo alignment and fruit."""
 
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -31,7 +32,7 @@ def test_a_good_pair_is_accepted() -> None:
 
 
 CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
-    ("dark fruit", {"fruit_brightness": 35.0}, Status.RETAKE, {"too_dark"}),
+    ("dark fruit", {"fruit_brightness": 23.0}, Status.RETAKE, {"too_dark"}),
     ("dim fruit", {"fruit_brightness": 65.0}, Status.ACCEPT, set()),
     ("one eye dark", {"right_white_ratio": 0.2}, Status.RETAKE, {"too_dark"}),
     (
@@ -254,3 +255,15 @@ def test_calibration_drift_hides_no_other_reason(
     drifted = evidence(right_tag=in_right(make_tag(), rows_px=1.5), **changes)
     assert judged(drifted).status is status
     assert codes(drifted) >= {"calibration_drift", code}
+
+
+@pytest.mark.parametrize(("strays", "wanted"), [(1, set()), (2, {"cut_by_border"})])
+def test_one_stray_detection_at_the_border_needs_no_retake(strays: int, wanted: set[str]) -> None:
+    tag = make_tag((CAMERA.width_px - 1 - CAMERA.cx_px) / CAMERA.px_per_mm(440.0) - 50)
+    cluster = [make_fruitlet((tag.center_px[0] - 60, y)) for y in (400, 440, 480)]
+    stray = replace(make_fruitlet((1425, 540), (Flag.CUT_BY_BORDER,), False), cluster=None)
+    assert codes(evidence(tag=tag, fruitlets=(*cluster, *[stray] * strays))) == wanted
+
+
+def test_dim_but_measurable_fruit_is_accepted() -> None:
+    assert codes(evidence(fruit_brightness=40.0, white_level=35.0)) == set()
