@@ -6,6 +6,7 @@ measured.
 
 import argparse
 import json
+import signal
 import sys
 import zlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -37,6 +38,9 @@ def run_command(command: Callable[[], None]) -> int:
         with catch_warnings():
             simplefilter("ignore")  # PyTorch emits many warnings meant for its own developers
             command()
+    except KeyboardInterrupt:
+        sys.stderr.write("Stopped. Run the same command to resume.\n")
+        return 128 + signal.SIGINT
     except FieldcamError as error:
         return _report_error(error)
     except OSError as error:  # from the temporary folder, where graphs are tested
@@ -124,3 +128,9 @@ def format_comparison(
         for metric, value in after.items()
     ]
     return "\n".join(format_table(rows, "<>>")) + "\n"
+
+
+def format_markdown_table(header: Sequence[str], *rows: Sequence[object]) -> str:
+    """Format a table whose first column is left-aligned and whose others are right-aligned."""
+    lines = (header, ["---", *["---:"] * (len(header) - 1)], *rows)
+    return "".join(f"| {' | '.join(map(str, line))} |\n" for line in lines)

@@ -121,12 +121,12 @@ def time_networks(side_by_side: bool, task: Task) -> Times:
     """Time both networks, either in sequence on all threads or in parallel on one each."""
     threads = 1 if side_by_side else task.threads
     models, images = find_models(shipped=task.precision.folder), task.load_pair().images
-    outlines = OnnxModel(models.segmentation.path, segmentation.SIGNATURE, threads)
+    outlines = segmentation.Segmenter.from_model(models.segmentation, threads)
     depth = OnnxModel(models.stereo.path, raft.SIGNATURE, threads)
     square = resize_image(images.left[:, : len(images.left)], (SQUARE_PX, SQUARE_PX))
     small = to_network_input(resize_image(square, (STEREO_PX, STEREO_PX)))[None]
     work = (
-        lambda: outlines.run({"image": to_network_input(square)}),
+        lambda: outlines.network.run(outlines.make_inputs(square)),
         lambda: depth.run({"left": small, "right": small}),
     )
     times = Times(note=f", {task.precision}")
@@ -202,7 +202,9 @@ def time_onnx(stage: str, task: Task) -> Times:
         model = OnnxModel(task.network, raft.SIGNATURE, task.threads)
         inputs = {"left": _pad_input(images.left), "right": _pad_input(images.right)}
     else:
-        model = OnnxModel(task.network, segmentation.SIGNATURE, task.threads)
+        model = OnnxModel(
+            task.network, segmentation.get_signature(has_backbone=False), task.threads
+        )
         size = tuple(round(side * task.scale) for side in TORCHVISION_PX)
         inputs = {"image": to_network_input(resize_image(images.left, (size[0], size[1])))}
     start = perf_counter()

@@ -112,7 +112,7 @@ def measure_agreement(graph: StockGraph, path: Path, images: Sequence[Tensor]) -
     """Compare PyTorch with onnxruntime on (3, H, W) images."""
     heads = graph.model.roi_heads
     total = Agreement()
-    for image, actual in zip(images, run_exported(path, images), strict=True):
+    for image, actual in zip(images, run_exported(graph, path, images), strict=True):
         source = [values.numpy() for values in graph(image)]
         scores = source[1]
         full = len(scores) == heads.detections_per_img

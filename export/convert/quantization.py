@@ -37,10 +37,8 @@ DAMPING = 0.02
 """A fraction of the inputs' mean square, so that unobserved directions still have a cost."""
 LAYERS = ("Conv", "Gemm")
 FLOAT_NODES = (
-    "/masks/",
     "/mask_head/",
     "/mask_predictor/",
-    "/backbone/conv1/",
     "blocks.0/",
     "/rpn/",
     "/box_predictor/",
@@ -106,7 +104,7 @@ def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
         )
         quantized = onnx.load(nearest)
     _apply_gptq(quantized, exact, inputs)
-    _store_as_float16(quantized.graph)
+    store_as_float16(quantized.graph)
     write_durably(path, quantized.SerializeToString())
 
 
@@ -143,7 +141,7 @@ def _iter_activations(
         yield dict(zip(names, session.run(list(names), each), strict=True))
 
 
-def _store_as_float16(graph: onnx.GraphProto) -> None:
+def store_as_float16(graph: onnx.GraphProto) -> None:
     """Store float32 kernels as float16; onnxruntime casts them back once, on loading."""
     kernels = {node.input[1] for node in graph.node if node.op_type in LAYERS}
     for tensor in graph.initializer:

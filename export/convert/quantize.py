@@ -1,9 +1,9 @@
 """Quantize the networks to int8, for CPUs with fast 8-bit arithmetic.
 
-`python -m export quantize models_onnx --out models_onnx/int8` calibrates every network in a folder
-on the rendered tuning pairs and writes it with a separate manifest. The mask branch and its finest
-features stay in float32 because sizes depend on them, as do the small layers that output boxes and
-scores. Weights use 7 bits, so that CPUs without VNNI give the same results.
+`python -m export quantize models_onnx --out models_onnx/int8` calibrates the networks in a folder
+on the rendered tuning pairs and writes them with a separate manifest. fieldcam's own Mask R-CNN is
+skipped, because its backbone already has eight bits. In an imported one, the mask head stays in
+float32 because sizes depend on it. Weights use 7 bits, so that CPUs without VNNI agree.
 """
 
 import argparse
@@ -46,9 +46,9 @@ class Recorder:
 def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
     """Size the rendered pairs and return the inputs that each network received."""
     masks, stereo = models.segmentation, models.stereo
-    mask_recorder = Recorder(OnnxModel(masks.path, segmentation.SIGNATURE))
+    segmenter = segmentation.Segmenter.from_model(masks)
+    segmenter.network = mask_recorder = Recorder(segmenter.network)
     stereo_recorder = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))
-    segmenter = segmentation.Segmenter(mask_recorder, masks.score_threshold, masks.scale)
     matcher = raft.RaftMatcher(
         stereo_recorder, stereo.search_px, stereo.multiple, stereo.scale, stereo.offset_px
     )
@@ -79,7 +79,7 @@ def _quantize_folder(options: argparse.Namespace) -> None:
     folders = list(iter_pair_folders(TUNING))
     inputs = record_inputs(models, folders[:: len(folders) // CALIBRATION_PAIRS])
     options.out.mkdir(parents=True, exist_ok=True)
-    for model in models.files:
+    for model in (models.stereo,) if models.segmentation.backbone_sha256 else models.files:
         path = options.out / model.path.name
         quantize(model.path, inputs[model.role], path)
         metadata = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}

@@ -4,7 +4,8 @@ Run `python -m export convert-segmentation CHECKPOINT --out models_onnx`.
 
 The graph takes `image` (3, H, W), RGB 0..255, of any size and returns `boxes` (N, 4), `scores`
 (N,), `mask_boxes` (N, 4) and `mask_logits` (N, C, M, M). Boxes use pixel-edge coordinates: pixel i
-spans i to i + 1. The optional input `extra_boxes` (K, 4) adds K rows to the end of each output.
+spans i to i + 1. fieldcam's own graph also takes the backbone's `features` (C, h, w). Its optional
+input `extra_boxes` (K, 4) adds K rows to the end of each output.
 
 For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`.
 """
@@ -12,10 +13,13 @@ For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`
 import argparse
 import json
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
+import cv2
 import numpy as np
 import numpy.typing as npt
 import onnx
@@ -23,25 +27,28 @@ import torch
 from onnx.numpy_helper import from_array
 from torch import Tensor, nn
 
-from export.common import run_command
+from export.common import WEIGHTS, install_network, run_command
 from export.convert.manifest import update_manifest
-from export.data.segmentation.clusters import draw_window
-from export.models.checkpoints import get_inherited_metadata
-from export.models.mask_rcnn import FruitletMaskRCNN
-from export.train.segmentation_state import load_weights
-from fieldcam.vision.onnx_session import OnnxModel
-from fieldcam.vision.segmentation import EXTRA_BOXES, MIN_FAINT_SCORE, SIGNATURE
+from export.convert.quantization import store_as_float16
+from export.data.render_windows import render_close_up, render_scene_windows
+from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
+from fieldcam.errors import InputError
+from fieldcam.vision.backbone import Backbone
+from fieldcam.vision.model_registry import BACKBONE_PATH, get_sidecar_path, hash_file
+from fieldcam.vision.onnx_session import OnnxModel, to_network_input
+from fieldcam.vision.segmentation import EXTRA_BOXES, MIN_FAINT_SCORE, get_signature
 
+BUNDLED_WEIGHTS = WEIGHTS / "segmentation.safetensors"
 OPSET = 17
-SCORE_THRESHOLD = 0.8
-"""On 48 rendered tuning pairs, 99% of clearly visible target fruitlets score above this."""
+SCORE_THRESHOLD = 0.9
+"""Lower scores on the real frames are mostly those of leaves and buds."""
 OUTPUTS = ("boxes", "scores", "mask_boxes", "mask_logits")
 CERTAINTY = ("visible_fractions", "width_sds")
 """Additional outputs of fieldcam's own network, each of shape (N,)."""
-TRACE_SIZE = (224, 256)
 PARITY_SIZES = ((224, 256), (512, 512), (301, 415))
 BOX_TOLERANCE_PX = 0.02
-LOGIT_TOLERANCE = 0.02
+LOGIT_TOLERANCE = 0.1
+"""Kernels are rounded to float16 after batch normalization is folded in."""
 
 Outputs = tuple[Tensor, ...]
 
@@ -52,8 +59,15 @@ class Graph(nn.Module):
     channels: int
     """The number of mask channels."""
     outputs: tuple[str, ...]
-    accepts_boxes = False
-    """Whether `forward` takes extra boxes as a second argument."""
+    backbone: Backbone | None = None
+    """The source of the `features` that `forward` takes along with extra boxes, if it does."""
+
+    def make_inputs(self, image: Tensor) -> dict[str, Tensor]:
+        """Return the graph's required inputs for a (3, H, W) RGB 0..255 image."""
+        if self.backbone is None:
+            return {"image": image}
+        features = self.backbone.encode(image.permute(1, 2, 0).to(torch.uint8).numpy())
+        return {"image": image, "features": torch.from_numpy(features)}
 
 
 class FruitletGraph(Graph):
@@ -61,33 +75,31 @@ class FruitletGraph(Graph):
 
     channels = 2
     outputs = (*OUTPUTS, *CERTAINTY)
-    accepts_boxes = True
 
     def __init__(self, model: FruitletMaskRCNN) -> None:
         super().__init__()
         self.model = model
+        self.backbone = Backbone.from_file(BACKBONE_PATH)
         # Skip the masks of detections that fieldcam would ignore.
-        model.box_heads.score_thresh = MIN_FAINT_SCORE
+        model.detector.box_heads.score_thresh = MIN_FAINT_SCORE
 
-    def forward(self, image: Tensor, extra_boxes: Tensor | None = None) -> Outputs:
+    def forward(
+        self, image: Tensor, features: Tensor, extra_boxes: Tensor | None = None
+    ) -> Outputs:
         """Return boxes, scores, mask boxes, mask logits and certainty for one image."""
-        detections = self.model.detect(image, extra_boxes)
-        certainty = detections.visible_fractions, detections.width_sds
-        return (
-            detections.boxes,
-            detections.scores,
-            detections.mask_boxes,
-            detections.mask_logits,
-            *certainty,
+        outputs: Outputs = self.model(
+            image, features, torch.zeros(0, 4) if extra_boxes is None else extra_boxes
         )
+        return outputs
 
 
 def write_onnx(graph: Graph, path: Path) -> None:
     """Trace and save the graph, with dynamic height, width and detection count."""
     graph.eval()
-    inputs = {"image": torch.rand(3, *TRACE_SIZE) * 255}
+    inputs = graph.make_inputs(draw_parity_images()[0])
     axes = {"image": {1: "height", 2: "width"}, **{name: {0: "n"} for name in graph.outputs}}
-    if graph.accepts_boxes:
+    if graph.backbone is not None:
+        axes["features"] = {1: "rows", 2: "columns"}
         inputs[EXTRA_BOXES] = torch.tensor([[20.0, 30.0, 60.0, 70.0], [90.0, 50.0, 200.0, 170.0]])
         axes[EXTRA_BOXES] = {0: "k"}
     torch.onnx.export(
@@ -100,18 +112,23 @@ def write_onnx(graph: Graph, path: Path) -> None:
         opset_version=OPSET,
         dynamo=False,
     )
-    if graph.accepts_boxes:
+    if graph.backbone is not None:
         # In ONNX, an initializer with the name of an input is that input's default value.
         model = onnx.load(path)
         model.graph.initializer.append(from_array(np.zeros((0, 4), np.float32), EXTRA_BOXES))
+        store_as_float16(model.graph)
         onnx.save(model, path)
     onnx.checker.check_model(str(path))
 
 
-def run_exported(path: Path, images: Iterable[Tensor]) -> Iterator[list[npt.NDArray[np.float32]]]:
-    """Run the ONNX file as fieldcam does and yield the outputs for each (3, H, W) image."""
-    network = OnnxModel(path, SIGNATURE)
-    return (list(network.run({"image": image.numpy()}).values()) for image in images)
+def run_exported(
+    graph: Graph, path: Path, images: Iterable[Tensor]
+) -> Iterator[list[npt.NDArray[np.float32]]]:
+    """Run a graph's ONNX file as fieldcam does and yield the outputs for each (3, H, W) image."""
+    network = OnnxModel(path, get_signature(has_backbone=graph.backbone is not None))
+    for image in images:
+        inputs = {name: each.numpy() for name, each in graph.make_inputs(image).items()}
+        yield list(network.run(inputs).values())
 
 
 @torch.no_grad()
@@ -119,10 +136,12 @@ def measure_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[s
     """Return the largest differences between PyTorch and onnxruntime on the images."""
     measures = ("boxes_px", "scores", "boxes_px", "logits", "certainty", "certainty")
     worst = dict.fromkeys(measures[: len(graph.outputs)], 0.0)
-    for image, actual in zip(images, run_exported(path, images), strict=True):
-        expected = [v.numpy() for v in graph(image)]
+    for image, actual in zip(images, run_exported(graph, path, images), strict=True):
+        expected = [v.numpy() for v in graph(**graph.make_inputs(image))]
         if expected[0].shape != actual[0].shape:
-            raise ValueError(f"PyTorch found {len(expected[0])} fruitlets, ONNX {len(actual[0])}")
+            raise InputError(
+                f"PyTorch found {len(expected[0])} fruitlets, but ONNX {len(actual[0])}."
+            )
         for name, one, other in zip(measures, expected, actual, strict=False):
             if len(one):
                 worst[name] = max(worst[name], float(np.abs(one - other).max()))
@@ -130,32 +149,50 @@ def measure_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[s
 
 
 def check_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str, float]:
-    """Return the largest differences, raising ValueError if they exceed rounding error."""
+    """Return the largest differences, raising InputError if they exceed rounding error."""
     worst = measure_parity(graph, path, images)
     if worst["boxes_px"] > BOX_TOLERANCE_PX or worst["logits"] > LOGIT_TOLERANCE:
-        raise ValueError(f"the ONNX graph differs from PyTorch: {worst}")
+        raise InputError(f"The ONNX graph differs too much from the PyTorch network: {worst}.")
     return worst
 
 
-def draw_parity_images() -> list[Tensor]:
-    """Draw synthetic test images of several sizes."""
-    images = []
-    for seed, (height, width) in enumerate(PARITY_SIZES):
-        drawn = draw_window(np.random.default_rng(seed), max(height, width)).image[:height, :width]
-        images.append(torch.from_numpy(drawn.transpose(2, 0, 1).astype(np.float32)))
-    return images
+@cache
+def draw_parity_images() -> tuple[Tensor, ...]:
+    """Render (3, H, W) test images of several sizes."""
+    windows = render_scene_windows(1, False, render_close_up)
+    images = (
+        cv2.resize(w["left"], size[::-1]) for w, size in zip(windows, PARITY_SIZES, strict=True)
+    )
+    return tuple(torch.from_numpy(to_network_input(np.asarray(each, np.uint8))) for each in images)
 
 
-def build_manifest_entry(graph: Graph, metadata: dict[str, Any]) -> dict[str, Any]:
+def build_manifest_entry(graph: Graph, metadata: Mapping[str, Any]) -> dict[str, Any]:
     """Build the manifest entry that describes the graph."""
+    backbone = {} if graph.backbone is None else {"backbone_sha256": hash_file(BACKBONE_PATH)}
     return {
         "input": {"name": "image", "layout": "CHW", "color": "RGB", "range": [0, 255]},
         "box_origin": "pixel edge: pixel i covers i to i + 1",
         "mask_channels": ["visible", "whole"][: graph.channels],
         "score_threshold": SCORE_THRESHOLD,
-        "accepts_boxes": graph.accepts_boxes,
+        **backbone,
         **metadata,
     }
+
+
+def export_network(model: FruitletMaskRCNN, metadata: Mapping[str, Any], out: Path) -> Path:
+    """Write a model's ONNX file with a sidecar and a manifest entry, and return the file's path.
+
+    `metadata` is that of the model's weights, which includes the calibration of its masks.
+    """
+    graph = FruitletGraph(model.half().float())
+    with TemporaryDirectory() as folder:
+        built = Path(folder) / "segmentation.onnx"
+        write_onnx(graph, built)
+        check_parity(graph, built, draw_parity_images())
+        entry = build_manifest_entry(graph, metadata)
+        path = install_network(built, out, entry)
+    update_manifest(path, "segmentation", entry)
+    return path
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -165,23 +202,22 @@ def main(argv: list[str] | None = None) -> int:
     )
     parser.add_argument("checkpoint", type=Path)
     parser.add_argument("--out", type=Path, required=True, help="folder that holds the manifest")
-    parser.add_argument("--name", default="segmentation.onnx")
-    parser.add_argument("--about", type=Path, help="JSON file to merge into the manifest entry")
+    parser.add_argument(
+        "--about",
+        type=Path,
+        help="JSON file to merge into the metadata of the weights and the manifest",
+    )
     return run_command(lambda: _export(parser.parse_args(argv)))
 
 
 def _export(options: argparse.Namespace) -> None:
     model, metadata = load_weights(options.checkpoint)
-    graph = FruitletGraph(model)
-    options.out.mkdir(parents=True, exist_ok=True)
-    path = options.out / options.name
-    write_onnx(graph, path)
-    worst = check_parity(graph, path, draw_parity_images())
-    metadata |= get_inherited_metadata("segmentation", metadata)
     if options.about:
         metadata |= json.loads(options.about.read_text("utf-8"))
-    update_manifest(path, "segmentation", build_manifest_entry(graph, metadata))
-    sys.stderr.write(f"{path}: differs from PyTorch by at most {worst}\n")
+        save_weights(model, metadata, options.checkpoint)
+    path = export_network(model, metadata, options.out)
+    get_sidecar_path(path).unlink()
+    sys.stderr.write(f"{path}: matches PyTorch\n")
 
 
 if __name__ == "__main__":

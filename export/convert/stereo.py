@@ -19,7 +19,6 @@ from torch import Tensor, nn
 from export.common import run_command
 from export.convert.manifest import update_manifest
 from export.data.stereo.dataset import SEARCH_PX, SHRINK
-from export.models.checkpoints import get_inherited_metadata
 from export.models.raft import RaftConfig, RaftStereo
 from export.train.stereo_state import load_network
 from fieldcam.errors import FieldcamError
@@ -138,7 +137,7 @@ def _export(options: argparse.Namespace) -> None:
     options.out.mkdir(parents=True, exist_ok=True)
     path, min_confidence = options.out / options.name, options.least_confidence
     parity = export_onnx(network, options.iterations, path, min_confidence)
-    metadata |= get_inherited_metadata("stereo", metadata) | {"least_confidence": min_confidence}
+    metadata |= {"least_confidence": min_confidence}
     if options.about:
         metadata |= json.loads(options.about.read_text("utf-8"))
     entry = build_manifest_entry(network.config, options.iterations, parity, metadata)
@@ -154,9 +153,7 @@ def _build_parser() -> argparse.ArgumentParser:
     parser.add_argument("--iterations", type=int, default=6)
     parser.add_argument("--least-confidence", type=float, default=0.0,
                         help="minimum confidence logit for a disparity to be used")  # fmt: skip
-    parser.add_argument(
-        "--about", type=Path, help="JSON file with the training recipe, data and measured quality"
-    )
+    parser.add_argument("--about", type=Path, help="JSON file to merge into the manifest entry")
     return parser
 
 

@@ -1,7 +1,7 @@
 """Domain randomization: training scenes with appearances that the orchard simulator lacks.
 
-Variations include crowded clusters; leaf-colored fruit; smooth, round fruit of any color; sunlight in
-addition to the flash; fingers that hold leaves aside; leaves pressed against fruit; blushed and
+Variations include crowded clusters; leaf-colored fruit; smooth, round fruit of any color; sunlight
+in addition to the flash; fingers that hold leaves aside; leaves pressed against fruit; blushed and
 russeted skin; buds, dried petals and stubs of bark; and dirty cards, some of them behind the fruit.
 """
 
@@ -162,9 +162,8 @@ def _make_debris(scene: Scene, rng: np.random.Generator) -> Mesh:
     if rng.random() < 0.5:
         color = jitter_color(rng, rng.choice([style.anther, style.sepal, style.leaf]), 0.3)
         length_mm = rng.uniform(5, 16)
-        petal = shapes.make_leaf(
-            length_mm, length_mm * 0.6, *rng.uniform(0.5, (3, 1.2)), 0.2, color
-        )
+        bend_rad, fold_rad = rng.uniform(0.5, (3, 1.2))
+        petal = shapes.make_leaf(length_mm, length_mm * 0.6, bend_rad, fold_rad, 0.2, color)
         return petal.transform(np.linalg.qr(rng.normal(size=(3, 3)))[0].astype(np.float32), at_mm)
     path = shapes.make_arc(at_mm, at_mm + rng.normal(0, 9, 3).astype(np.float32), 1.0, 10)
     radii_mm = rng.uniform(1.2, 2.8) * np.linspace(1, 0.02, 10) ** 0.6 * rng.lognormal(0, 0.15, 10)

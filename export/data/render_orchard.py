@@ -37,9 +37,10 @@ from fieldcam.simulator.render import Renderer
 from fieldcam.types import ImageU8
 
 DAYS = (0.0, 2.0, 4.0)
-TUNING, VALIDATION = Path("export/.cache/tuning"), Path("export/.cache/validation")
-DAYLIGHT_TUNING = Path("export/.cache/tuning-daylight")
-DAYLIGHT_VALIDATION = Path("export/.cache/validation-daylight")
+PAIRS = Path("export/.cache/pairs-2")
+"""The cache of rendered pairs. Its number changes with the simulator, so no old pair is reused."""
+TUNING, VALIDATION = PAIRS / "tuning", PAIRS / "validation"
+DAYLIGHT_TUNING, DAYLIGHT_VALIDATION = PAIRS / "tuning-daylight", PAIRS / "validation-daylight"
 STANDARD_SETS = {
     TUNING: (6_000_001, 8, 6, False),
     VALIDATION: (7_000_001, 7, 9, False),
@@ -145,6 +146,7 @@ def _fruitlet_to_dict(fruitlet: TrueFruitlet) -> dict[str, object]:
         "visible_fraction": fruitlet.visible_fraction,
         "center_px": fruitlet.center_px,
         "box_px": fruitlet.box_px,
+        "edges_px": fruitlet.edges_px,
         "range_mm": fruitlet.range_mm,
         "visible_px": fruitlet.visible.area_px,
     }

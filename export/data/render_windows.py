@@ -92,7 +92,9 @@ def render_close_up(rng: np.random.Generator, renderer: Renderer, shot: RandomEx
     target_mm = [each.center_mm for each in renderer.scene.fruitlets if each.in_target]
     center_px, _ = _choose_focus(rng, renderer)
     if target_mm and rng.random() < 0.85:
-        center_px = camera.project(renderer.pose.apply(np.mean(target_mm, axis=0))) + (0, 30)
+        center_px = camera.project(renderer.pose.apply(np.mean(target_mm, axis=0))) + np.array(
+            [0, 30]
+        )
     region = _make_square_region(center_px + rng.uniform(-50, 50, 2), CLOSE_SIDE_PX, camera)
     left = renderer.view(0.0, region)
     principal_px = (camera.cx_px - region.x0, camera.cy_px - region.y0)

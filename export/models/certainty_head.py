@@ -64,7 +64,7 @@ def compute_certainty_loss(
     Args:
         certainty: (N, 2) output of the head. The loss is 0 if N is 0.
         logits: (N, 2, M, M) logits of the visible and amodal masks.
-        targets: (N, 2, M, M) true visible and amodal masks.
+        targets: (N, 2, M, M) true masks of the visible skin and of the whole fruitlet.
         inside: (N, 1 or 2, M, M), 0 outside the image or where a mask is unknown. Fruitlets with
             any such cell are ignored.
         overflow: (N,) fraction of each fruitlet outside its window, which counts as width error.

@@ -21,10 +21,8 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import save
 from torch import Tensor, nn
 
-from export.common import WEIGHTS
 from fieldcam.errors import InputError
 from fieldcam.io.atomic import write_durably
-from fieldcam.vision.model_registry import MANIFEST_NAME, Precision
 
 Model = TypeVar("Model", bound=nn.Module)
 STATE_DICT_KEYS = ("model", "state_dict", "model_state_dict")
@@ -45,13 +43,6 @@ MAGIC_PREFIXES = (b"PK", pickle.PROTO)
 """The magic bytes of a checkpoint: a zip archive, or a pickle in the legacy format."""
 LEGACY_MAGIC = torch.serialization.MAGIC_NUMBER.to_bytes(10, "little")
 """The magic number near the start of a legacy PyTorch pickle."""
-INHERITED_KEYS = ("edge_bias_px", "uncertainty", "max_width_sd", "least_confidence", "attribution")
-"""Manifest keys that fine-tuned weights inherit: uncertainty settings and data attribution."""
-BUNDLED_ONLY_KEYS = ("command", "data", "validation", "tests", "max_faint_width_sd")
-"""Manifest keys that fine-tuned weights do not inherit.
-
-A fine-tuned detector was trained on the user's fruit, so its low scores are taken as final.
-"""
 
 
 class WeightsError(InputError):
@@ -245,17 +236,3 @@ def _make_format_error(path: Path) -> WeightsError:
         f"{path} is not a PyTorch checkpoint, or it is truncated.",
         "Compare its size with the original's.",
     )
-
-
-def get_inherited_metadata(role: str, metadata: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the entries of the bundled manifest that also apply to the given weights.
-
-    Weights that descend from the bundled network inherit `INHERITED_KEYS`. The bundled weights
-    themselves also keep `BUNDLED_ONLY_KEYS`. Unrelated weights inherit nothing.
-    """
-    bundled = load_tensors(WEIGHTS / f"{role}.safetensors")[2]
-    names = (*INHERITED_KEYS, *BUNDLED_ONLY_KEYS) if metadata == bundled else INHERITED_KEYS
-    while metadata and metadata != bundled:
-        metadata = metadata.get("recipe", {}).get("started_from")
-    entry = json.loads((Precision.FLOAT32.folder / MANIFEST_NAME).read_bytes())[role]
-    return {name: entry[name] for name in names if metadata and name in entry}

@@ -18,7 +18,6 @@ from torch.nn import functional as F
 from torchvision.models.resnet import BasicBlock
 from torchvision.ops import roi_align
 
-from export.models.backbone import CENTER_PX, STRIDES
 from export.models.certainty_head import CertaintyHead, compute_minor_axes
 
 EDGE_SIGMA_CELLS = 0.6
@@ -33,8 +32,8 @@ BLUR_RADIUS = 2
 POSITION_CHANNELS = 3
 LOGIT_GAIN = 4.0
 """Without this gain, normalized features need thousands of steps to give confident logits."""
-MIN_CONTRAST = 0.05
-"""Three gray levels, which keeps the noise in a flat box from being amplified."""
+MIN_CONTRAST = 3.0
+"""In gray levels. It keeps the noise in a flat box from being amplified."""
 
 
 def expand_boxes(boxes: Tensor, factor: float) -> Tensor:
@@ -146,9 +145,9 @@ class MaskShape:
     """Channels at full, half, quarter and eighth resolution."""
 
 
-def _conv_bn_relu(inputs: int, outputs: int, stride: int = 1, side: int = 3) -> nn.Sequential:
+def _conv_bn_relu(inputs: int, outputs: int, stride: int = 1) -> nn.Sequential:
     return nn.Sequential(
-        nn.Conv2d(inputs, outputs, side, stride, side // 2, bias=False),
+        nn.Conv2d(inputs, outputs, 3, stride, 1, bias=False),
         nn.BatchNorm2d(outputs),
         nn.ReLU(inplace=True),
     )
@@ -170,22 +169,20 @@ class _Up(nn.Module):
 class MaskBranch(nn.Module):
     """A head that predicts two masks per box: visible (channel 0) and amodal (channel 1).
 
-    It is a U-Net (Ronneberger et al. 2015) on the box's own pixels, joined at quarter resolution by
-    the finest pyramid level. Each cell's receptive field covers the whole box, so a faint or
-    occluded outline is completed from the rest of it. Pixels are sampled in proportion to the box,
-    so edges look the same on small and large fruitlets.
+    It is a U-Net (Ronneberger et al. 2015) on the box's own pixels. Each cell's receptive field
+    covers the whole box, so a faint or occluded outline is completed from the rest of it. Pixels
+    are sampled in proportion to the box, so edges look the same on small and large fruitlets.
     """
 
     places: Tensor
 
-    def __init__(self, feature_width: int, shape: MaskShape) -> None:
+    def __init__(self, shape: MaskShape) -> None:
         super().__init__()
         self.shape = shape
         full, half, quarter, eighth = shape.widths
         self.at_full = _conv_bn_relu(3 + POSITION_CHANNELS, full)
         self.to_half = nn.Sequential(_conv_bn_relu(full, half, 2), _conv_bn_relu(half, half))
         self.to_quarter = _conv_bn_relu(half, quarter, 2)
-        self.meaning = _conv_bn_relu(feature_width, quarter, side=1)
         self.at_quarter = BasicBlock(quarter, quarter)
         self.to_eighth = nn.Sequential(
             _conv_bn_relu(quarter, eighth, 2),
@@ -199,22 +196,18 @@ class MaskBranch(nn.Module):
             "places", make_position_channels(shape.cells, shape.growth), persistent=False
         )
 
-    def forward(
-        self, pixels: Tensor, features: Tensor, windows: list[Tensor]
-    ) -> tuple[Tensor, Tensor]:
+    def forward(self, images: Tensor, windows: list[Tensor]) -> tuple[Tensor, Tensor]:
         """Return (N, 2, cells, cells) logits and (N, 2) certainty for all windows.
 
-        `pixels` is (B, 3, H, W), normalized, and `features` is (B, width, H/4, W/4).
+        `images` is (B, 3, H, W) RGB from 0 to 255.
         """
-        rois, cells = as_rois(windows), self.shape.cells
-        shifted = torch.cat([rois[:, :1], rois[:, 1:] - CENTER_PX], dim=1)
-        meaning = roi_align(features, shifted, cells // 4, 1.0 / STRIDES[0], 1, aligned=False)
-        crops = _normalize_crops(roi_align(pixels, rois, cells, 1.0, 2, aligned=True))
+        pixels = roi_align(images, as_rois(windows), self.shape.cells, 1.0, 2, aligned=True)
+        crops = _normalize_crops(pixels)
         full = self.at_full(
             torch.cat([crops, self.places.expand(crops.shape[0], -1, -1, -1)], dim=1)
         )
         half = self.to_half(full)
-        quarter = self.at_quarter(self.to_quarter(half) + self.meaning(meaning))
+        quarter = self.at_quarter(self.to_quarter(half))
         decoded = self.to_eighth(quarter)
         for up, finer in zip(self.up, (quarter, half, full), strict=True):
             decoded = up(decoded, finer)

@@ -28,7 +28,6 @@ from export.data.stereo.custom_dataset import (
 )
 from export.data.stereo.custom_pairs import CustomPair, find_custom_pairs
 from export.data.stereo.dataset import SHRINK, to_batch
-from export.models.checkpoints import get_inherited_metadata
 from export.models.raft import RaftStereo
 from export.train.stereo_loss import warp_right_to_left
 from export.train.stereo_state import load_network
@@ -168,14 +167,11 @@ def load_custom_source(options: argparse.Namespace) -> CustomPairSource:
 
 def _export_network(config: StereoConfig, network: RaftStereo, metadata: dict[str, Any]) -> str:
     """Write the ONNX file and its sidecar, and return a hint on how to install them."""
-    inherited_metadata = get_inherited_metadata("stereo", metadata)
     with TemporaryDirectory() as folder:
         built = Path(folder) / "stereo.onnx"
-        min_confidence = float(inherited_metadata.get("least_confidence", 0.0))
+        min_confidence = float(metadata.get("least_confidence", 0.0))
         parity = export_onnx(network, config.iterations, built, min_confidence)
-        entry = build_manifest_entry(
-            network.config, config.iterations, parity, metadata | inherited_metadata
-        )
+        entry = build_manifest_entry(network.config, config.iterations, parity, metadata)
         target = install_network(built, config.out, entry)
     sys.stderr.write(f"{target}: differs from PyTorch by at most {parity:.1g} px\n")
     return f"To use it, run: fieldcam models add stereo {target}"

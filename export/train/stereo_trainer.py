@@ -67,7 +67,6 @@ class StereoConfig:
             "minutes": self.minutes,
             "rate": self.rate,
             "iterations": self.iterations,
-            "started_from": load_network(self.start)[1] if self.start else None,
         }
 
 
@@ -177,7 +176,9 @@ class StereoTrainer:
                 | self._pairs.to_metadata()
                 | {"batches": progress.batches}
             )
-            metadata = {"recipe": config, "quality": validation.quality}
+            # The initial weights pass on their attribution and their confidence limit.
+            inherited = load_network(self.config.start)[1] if self.config.start else {}
+            metadata = inherited | {"recipe": config, "quality": validation.quality}
             save_network(self.state.average, metadata, self.weights)
             progress.best, progress.since_best = validation.objective, 0
         else:

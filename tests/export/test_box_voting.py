@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from export.models.mask_rcnn import vote_boxes
+from export.models.detector import vote_boxes
 
 pytestmark = pytest.mark.export
 

@@ -7,34 +7,25 @@ from typing import Any
 import cv2
 import numpy as np
 import pytest
-import torch
 from pycocotools import mask as coco_mask
 
 from export.common import record_split
 from export.data.segmentation import crops as windows
 from export.data.segmentation.coco import CocoSample
 from export.data.segmentation.labels import has_masks, load_labeled_images, split_images
-from export.models.checkpoints import get_inherited_metadata
-from export.models.mask_branch import MaskShape
-from export.models.mask_rcnn import Detections, FruitletMaskRCNN, NetworkShape
-from export.train import segmentation_finetune, stereo
+from export.evaluate.boxes import BoxScore
+from export.train import stereo
 from export.train.segmentation import main
-from export.train.segmentation_metrics import CocoScores, score_windows
-from export.train.segmentation_state import load_weights, save_weights
+from export.train.segmentation_metrics import Scores, score_segmenter
 from fieldcam.errors import InputError
-from fieldcam.vision.model_registry import NetworkRole, describe_model
+from fieldcam.vision.model_registry import NetworkRole, describe_model, find_models
+from fieldcam.vision.onnx_session import Arrays
+from fieldcam.vision.segmentation import Segmenter
 
 pytestmark = pytest.mark.export
 
 SIDE = 96
 SQUARE = [10.0, 20.0, 40.0, 20.0, 40.0, 50.0, 10.0, 50.0]
-SHAPE = NetworkShape(
-    widths=(8, 8, 8, 8),
-    pyramid=8,
-    box_hidden=16,
-    proposals=20,
-    mask=MaskShape(cells=16, widths=(8, 8, 8, 8)),
-)
 
 
 def write_test_image(path: Path) -> Path:
@@ -194,58 +185,39 @@ def test_round_mask_counts_as_the_whole_fruitlet(cut: float, whole: bool) -> Non
     assert windows.infer_amodal_mask(seen).any() == whole
 
 
-class PerfectDetector:
-    """A detector that finds one square at its exact position."""
+class SquareNetwork:
+    """A network that finds one square at its exact position."""
 
-    def detect(self, _image: torch.Tensor) -> Detections:
-        box = torch.tensor([[10.0, 20.0, 40.0, 50.0]])
-        logits = torch.full((1, 2, 8, 8), 5.0)
-        one = torch.ones(1)
-        return Detections(box, one * 0.9, box, logits, one, one)
+    def run(self, inputs: Arrays) -> dict[str, Any]:
+        box, logits = np.array([[10.0, 20.0, 40.0, 50.0]]), np.full((1, 2, 8, 8), 5.0)
+        return {"boxes": box, "scores": np.array([0.9]), "mask_boxes": box, "mask_logits": logits}
 
 
-def test_scores_are_split_by_size(tmp_path: Path) -> None:
-    small = label(segmentation=None, bbox=[60, 60, 10, 10])
-    picture = read(coco(tmp_path, label(), small)).read()
-    scores = score_windows(PerfectDetector(), [picture, None])  # type: ignore[arg-type]
-    assert scores.boxes["all"] == pytest.approx(0.5, abs=0.01)
-    assert scores.boxes["small"] == pytest.approx(0.5, abs=0.01)
-    assert scores.boxes["medium"] is None
-    assert (scores.masks["all"], scores.precision, scores.recall) == (1.0, 1.0, 0.5)
+def test_scores_count_boxes_and_compare_masks(tmp_path: Path) -> None:
+    missed = label(segmentation=None, bbox=[60, 60, 10, 10])
+    window = read(coco(tmp_path, label(), missed)).read()
+    scores = score_segmenter(Segmenter(SquareNetwork(), 0.5), [window, None])
+    assert (scores.boxes, scores.errors) == (BoxScore(found=1, true=2, matched=1), 1)
     assert scores.mask_iou == pytest.approx(1.0, abs=0.01)
 
 
 @pytest.mark.parametrize("masked", [True, False])
-def test_first_training_produces_an_installable_network(
-    capsys: pytest.CaptureFixture[str],
-    monkeypatch: pytest.MonkeyPatch,
-    tmp_path: Path,
-    masked: bool,
+def test_fine_tuning_produces_an_installable_network_with_the_same_calibration(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, masked: bool
 ) -> None:
-    monkeypatch.setattr(segmentation_finetune, "COOLING_STEPS", 1)
-    monkeypatch.setattr(
-        segmentation_finetune, "draw_parity_images", lambda: [torch.rand(3, 96, 96) * 255]
-    )
-    torch.manual_seed(2)
-    start, out = tmp_path / "start.safetensors", tmp_path / "out"
-    save_weights(FruitletMaskRCNN(SHAPE), {}, start)
-    labels = yolo(tmp_path / "labels")
+    labels, out = yolo(tmp_path / "labels"), tmp_path / "out"
     if masked:
         labels = coco(tmp_path / "labels", label(), label(image_id=2))
-    small = ["--minutes", "0.0001", "--folds", "2", "--batch", "1", "--crop", "64"]
-    done = main([str(labels), "--out", str(out), "--start", str(start), *small])
-    printed = capsys.readouterr()
-    assert done == 0 and "fieldcam models add segmentation" in printed.out
-    assert ("boxes, then masks" in printed.err) == masked
+    small = ["--folds", "2", "--crops", "4", "--detector-steps", "2", "--mask-steps", "2"]
+    command = [str(labels), "--out", str(out), *small]
+    assert main(command) == 0 and "fieldcam models add segmentation" in capsys.readouterr().out
+    assert (out / "masks.pt").exists() == masked
     model = describe_model(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
-    assert model.metadata["recipe"]["stages"] == (["boxes", "masks"] if masked else ["boxes"])
-    assert model.metadata["held_back"]["precision"] >= 0
-    again = [str(labels), "--out", str(out), "--start", str(start), *small]
-    assert main([*again, "--fold", "2"]) == 2
-    assert "a different validation split" in capsys.readouterr().err
-    pretrained = (out / "model.safetensors").read_bytes()
-    assert main(again) == 0 and "has already finished" in capsys.readouterr().err
-    assert (out / "model.safetensors").read_bytes() == pretrained
+    assert model.metadata["uncertainty"] == find_models().segmentation.metadata["uncertainty"]
+    assert main([*command, "--fold", "2"]) == 2
+    assert "different run" in capsys.readouterr().err
+    trained = (out / "model.safetensors").read_bytes()
+    assert main(command) == 0 and (out / "model.safetensors").read_bytes() == trained
 
 
 def test_run_without_images_is_rejected(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
@@ -258,7 +230,7 @@ def test_fresh_network_cannot_train_on_boxes_alone(
 ) -> None:
     labels = yolo(tmp_path)
     assert main([str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]) == 2
-    assert "Masks cannot be learned from boxes alone" in capsys.readouterr().err
+    assert "needs masks" in capsys.readouterr().err
     assert not (tmp_path / "out").exists() and has_masks(load_labeled_images(labels)[0]) is False
 
 
@@ -323,7 +295,7 @@ def test_run_resumes_only_with_the_same_fold(tmp_path: Path) -> None:
         record_split(checkpoint, ["a", "c"], ["b"])
 
 
-@pytest.mark.parametrize("said", ["--batch=0", "--crop=0", "--threads=0", "--rate=-1", "--seed=-1"])
+@pytest.mark.parametrize("said", ["--batch=0", "--threads=0", "--rate=-1", "--seed=-1"])
 def test_invalid_numbers_are_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, said: str
 ) -> None:
@@ -332,44 +304,21 @@ def test_invalid_numbers_are_rejected(
         assert said.partition("=")[0] in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("precision", "said"), [(0.75, "less well"), (0.8, "To use it, run")])
-def test_worse_network_is_not_recommended(precision: float, said: str) -> None:
-    before, after = (CocoScores({"all": each}, {}, None, 1, 1) for each in (0.77, precision))
-    assert said in segmentation_finetune.format_advice(before, after)
-
-
 @pytest.mark.parametrize(
-    ("iou", "recall", "said"),
+    ("found", "matched", "mask_iou", "is_better"),
     [
-        (0.9, 0, "no fruit"),
-        (0.9, 0.6, "detects fruit less well"),
-        (0.8, 0.7, "masks are less accurate"),
+        (9, 8, 0.9, True),
+        (8, 7, 0.9, False),
+        (14, 9, 0.9, False),
+        (9, 9, 0.8, False),
+        (0, 0, None, False),
     ],
 )
-def test_average_precision_alone_does_not_recommend(iou: float, recall: float, said: str) -> None:
-    before = CocoScores({"all": 0.7}, {}, 0.9, 0.9, 0.7)
-    assert said in segmentation_finetune.format_advice(
-        before, CocoScores({"all": 0.8}, {}, iou, 0.9, recall)
-    )
-
-
-def test_fine_tuned_shipped_network_keeps_its_calibration(tmp_path: Path) -> None:
-    path, shipped = (
-        tmp_path / "lab.safetensors",
-        load_weights(segmentation_finetune.BUNDLED_WEIGHTS)[1],
-    )
-    for start in (shipped, None):
-        save_weights(FruitletMaskRCNN(SHAPE), {"recipe": {"started_from": start}}, path)
-        assert ("uncertainty" in get_inherited_metadata("segmentation", load_weights(path)[1])) == (
-            start is shipped
-        )
-
-
-def test_only_the_bundled_network_counts_faint_detections() -> None:
-    bundled = load_weights(segmentation_finetune.BUNDLED_WEIGHTS)[1]
-    fine_tuned = {"recipe": {"started_from": bundled}}
-    assert "max_faint_width_sd" in get_inherited_metadata("segmentation", bundled)
-    assert "max_faint_width_sd" not in get_inherited_metadata("segmentation", fine_tuned)
+def test_better_network_has_fewer_errors_and_no_worse_masks(
+    found: int, matched: int, mask_iou: float | None, is_better: bool
+) -> None:
+    before = Scores(BoxScore(found=8, true=10, matched=7), 0.9)
+    assert Scores(BoxScore(found, 10, matched), mask_iou).is_better_than(before) == is_better
 
 
 def test_leaves_do_not_replace_an_empty_fruit_class(tmp_path: Path) -> None:

@@ -34,15 +34,16 @@ def test_unknown_mask_gives_no_width_loss() -> None:
 
 def test_receptive_field_spans_the_outline() -> None:
     torch.manual_seed(0)
-    features = torch.rand(1, 8, 16, 16, requires_grad=True)
-    logits, _ = MaskBranch(8, MaskShape()).eval()(torch.rand(1, 3, 64, 64), features, WINDOW)
-    (seen,) = torch.autograd.grad(logits[0, 1, CELLS // 2, 8], features)
-    assert seen[..., 13:].any()
+    branch, pixels = MaskBranch(MaskShape()).eval(), torch.rand(1, 3, 64, 64) * 255
+    # Swapping two rows at the far side leaves the crop's mean and contrast as they were.
+    changed = pixels.clone()
+    changed[..., [30, 31], 52:] = pixels[..., [31, 30], 52:]
+    before, after = (branch(each, WINDOW)[0][0, 1, CELLS // 2, 8] for each in (pixels, changed))
+    assert before != after
 
 
 def test_color_cast_does_not_move_edges() -> None:
-    branch = MaskBranch(8, MaskShape()).eval()
-    pixels, features = torch.rand(1, 3, 64, 64), torch.rand(1, 8, 16, 16)
-    cast = pixels + torch.tensor([0.5, -1.0, 0.2])[:, None, None]
-    plain, tinted = (branch(each, features, WINDOW)[0] for each in (pixels, cast))
+    branch, pixels = MaskBranch(MaskShape()).eval(), torch.rand(1, 3, 64, 64) * 150
+    cast = pixels + torch.tensor([30.0, 0.0, 70.0])[:, None, None]
+    plain, tinted = (branch(each, WINDOW)[0] for each in (pixels, cast))
     assert torch.allclose(plain, tinted, atol=1e-4)

@@ -1,4 +1,4 @@
-"""INT8 networks give the same detections as FP32 networks."""
+"""INT8 networks give the same results as FP32 networks."""
 
 from pathlib import Path
 
@@ -6,30 +6,26 @@ import numpy as np
 import pytest
 
 from export.convert.quantization import MAX_STEPS, compute_second_moments, quantize, round_gptq
-from export.data.segmentation.clusters import draw_window
+from export.convert.segmentation import draw_parity_images
 from fieldcam.vision.model_registry import Precision, find_models
-from fieldcam.vision.onnx_session import OnnxModel, to_network_input
-from fieldcam.vision.segmentation import SIGNATURE, Segmenter
+from fieldcam.vision.onnx_session import OnnxModel
+from fieldcam.vision.stereo import SIGNATURE
 
 pytestmark = pytest.mark.export
 
 
-def test_a_quantized_network_finds_the_same_fruit(tmp_path: Path) -> None:
-    windows = [draw_window(np.random.default_rng(seed)).image for seed in range(3)]
-    first = find_models(named=Precision.FLOAT32.folder).segmentation
+def test_quantized_stereo_network_finds_the_same_disparity(tmp_path: Path) -> None:
+    images = [each.numpy()[None, :, :224, :224] for each in draw_parity_images()]
+    inputs = [{"left": each, "right": np.roll(each, -6, axis=3)} for each in images]
+    exact, rough = find_models(named=Precision.FLOAT32.folder).stereo.path, tmp_path / "int8.onnx"
 
-    quantize(first.path, [{"image": to_network_input(w)} for w in windows], tmp_path / "int8.onnx")
+    quantize(exact, inputs, rough)
 
-    exact, rough = (
-        Segmenter(OnnxModel(path, SIGNATURE), 0.9) for path in (first.path, tmp_path / "int8.onnx")
-    )
-    found = [(exact.segment(w).instances, rough.segment(w).instances) for w in windows]
-    assert sum(len(fruit) for fruit, _ in found) > 3
-    for before, after in found:
-        middles = np.array([instance.visible.center_px for instance in after])
-        gaps = [np.hypot(*(middles - i.visible.center_px).T).min() for i in before]
-        assert np.median(gaps) < 0.5
-    assert (tmp_path / "int8.onnx").stat().st_size < 0.31 * first.path.stat().st_size
+    for each in inputs:
+        before, after = (OnnxModel(p, SIGNATURE).run(each)["disparity"] for p in (exact, rough))
+        assert np.median(before) == pytest.approx(6, abs=0.3)
+        assert np.median(np.abs(after - before)) < 0.15
+    assert rough.stat().st_size < 0.4 * exact.stat().st_size
 
 
 def test_rounding_errors_cancel_for_correlated_inputs() -> None:

@@ -6,8 +6,9 @@ import cv2
 import numpy as np
 import pytest
 
-from export.data.segmentation import compositing, dataset, yolo
+from export.data.segmentation import compositing, yolo
 from export.data.segmentation import crops as windows
+from export.train.segmentation_trainer import make_target
 from fieldcam.types import BoolMask
 
 pytestmark = pytest.mark.export
@@ -88,18 +89,6 @@ def test_empty_labels_are_reported_as_no_fruit(
     assert "1 image without boxes as background (first: a_1.png)" in capsys.readouterr().err
 
 
-def test_tiles_of_one_photograph_stay_together(tmp_path: Path) -> None:
-    for photograph in range(40):
-        for part in range(2):
-            _tile(tmp_path, f"DSC_{photograph}_{part}", side=8)
-    tiles = yolo.read_tiles(tmp_path)
-    photographs = {
-        (tile.path.stem.rsplit("_", 1)[0], yolo.is_held_out(tile.path)) for tile in tiles
-    }
-    assert len(photographs) == 40
-    assert 0 < sum(held_back for _, held_back in photographs) < 20
-
-
 @pytest.mark.parametrize("turns", range(4))
 @pytest.mark.parametrize("flip", [False, True])
 def test_boxes_rotate_with_the_pixels(turns: int, flip: bool) -> None:
@@ -126,7 +115,7 @@ def test_mostly_cropped_box_is_excluded_from_the_loss() -> None:
     sample = windows.cut_crop(window, windows.CropTransform(50, 50, 50, 50, 0, False), 50)
     assert sample.certain == 1
     assert sample.boxes.tolist() == [[10, 10, 40, 40], [0, 0, 40, 40]]
-    _, target = dataset.as_tensors(sample)
+    target = make_target(sample)
     assert target["labels"].tolist() == [1, -1]
 
 
@@ -162,15 +151,9 @@ def test_rendered_foreground_has_whole_fruit_and_occluders(tmp_path: Path) -> No
     disparity[0] = np.nan
     whole = np.packbits(np.stack([labels == 1, labels == 2]), axis=-1)
     path = tmp_path / "1.npz"
-    np.savez(
-        path, left=np.zeros((32, 32, 3), np.uint8), labels=labels, whole=whole, disparity=disparity
-    )
-    seen = set()
-    for seed in range(20):
+    left, is_calyx = np.zeros((32, 32, 3), np.uint8), 0 * whole[0]
+    np.savez(path, left=left, labels=labels, whole=whole, is_calyx=is_calyx, disparity=disparity)
+    for seed in range(5):
         _, front = compositing.read_foreground(path, np.random.default_rng(seed))
-        assert front[10:14].all()
-        assert front[labels == 1].all()
-        assert not front[0].any()
-        assert not front[16].any()
-        seen.add(bool(front[labels == 2].all()))
-    assert seen == {True, False}
+        assert front[10:14].all() and front[labels > 0].all()
+        assert not front[0].any() and not front[16].any()

@@ -1,4 +1,4 @@
-"""Training crops keep masks, boxes and pixels aligned, and synthetic truth is exact."""
+"""Training crops keep masks, boxes and pixels aligned."""
 
 from pathlib import Path
 
@@ -6,8 +6,9 @@ import numpy as np
 import pytest
 from shards import write_shard
 
-from export.data.segmentation import augment, clusters, dataset, sprites
+from export.data.segmentation import augment, dataset
 from export.data.segmentation import crops as windows
+from export.train.segmentation_trainer import make_target
 
 pytestmark = pytest.mark.export
 
@@ -47,7 +48,7 @@ def test_scale_matches_the_placement() -> None:
 
 
 @pytest.mark.parametrize(
-    ("hidden_below", "expected"), [(0, [False, False]), (92, [False, False]), (102, [False, True])]
+    ("hidden_below", "expected"), [(0, [False, False]), (86, [False, False]), (102, [False, True])]
 )
 def test_barely_visible_fruitlets_are_ignored_and_last(
     hidden_below: int, expected: list[bool]
@@ -62,9 +63,9 @@ def test_barely_visible_fruitlets_are_ignored_and_last(
         200,
     )
     assert (np.arange(len(sample.boxes)) >= sample.certain).tolist() == expected
-    _, target = dataset.as_tensors(sample)
+    target = make_target(sample)
     assert target["labels"].tolist() == [-1 if e else 1 for e in expected]
-    assert len(target["masks"]) == expected.count(False)
+    assert len(sample.masks) == expected.count(False)
 
 
 def test_fruitlets_outside_the_crop_are_excluded() -> None:
@@ -75,7 +76,7 @@ def test_fruitlets_outside_the_crop_are_excluded() -> None:
 def test_crops_contain_their_focus() -> None:
     window = _window()
     rng = np.random.default_rng(0)
-    settings = windows.CropSettings(size_px=64)
+    settings = windows.CropSettings(64, 0.7, 1.45)
     with_fruit = 0
     for _ in range(60):
         where = windows.sample_transform(window, settings, rng)
@@ -94,31 +95,17 @@ def test_lighting_augmentation_changes_only_color() -> None:
     assert any(not np.array_equal(c, image) for c in changed)
 
 
-@pytest.mark.parametrize("radius", [8.0, 23.7, 55.2])
-def test_synthetic_outline_is_exact(radius: float) -> None:
-    turn = np.linspace(0, 2 * np.pi, 300, endpoint=False)
-    points = np.stack([np.cos(turn), np.sin(turn)], axis=1) * radius + (80.3, 91.8)
-    x, y, alpha = sprites.fill_outline(points.astype(np.float32))
-    rows, columns = np.mgrid[0 : alpha.shape[0], 0 : alpha.shape[1]]
-    assert np.sqrt(alpha.sum() / np.pi) == pytest.approx(radius, abs=0.03)
-    assert (columns * alpha).sum() / alpha.sum() + x == pytest.approx(80.3, abs=0.03)
-    assert (rows * alpha).sum() / alpha.sum() + y == pytest.approx(91.8, abs=0.03)
+def test_crops_depend_only_on_the_generator(tmp_path: Path) -> None:
+    source = dataset.make_rendered_source([write_shard(tmp_path, seed) for seed in range(3)])
+    settings = windows.CropSettings(96, 0.7, 1.45)
+    one, same, other = (
+        source.draw_crop(settings, np.random.default_rng(n)).image for n in (1, 1, 2)
+    )
+    assert np.array_equal(one, same) and not np.array_equal(one, other)
 
 
-def test_synthetic_visible_pixels_lie_inside_their_outline() -> None:
-    for seed in (0, 1, 2):
-        window = clusters.draw_window(np.random.default_rng(seed))
-        for index, whole in enumerate(window.whole, start=1):
-            assert not np.any((window.labels == index) & ~whole)
-
-
-def test_stream_is_reproducible_from_any_sample(tmp_path: Path) -> None:
-    for seed in range(3):
-        write_shard(tmp_path, seed)
-    sources = dataset.Sources(rendered=(tmp_path,))
-    settings = windows.CropSettings(size_px=96)
-    first = iter(dataset.CropStream(sources, settings, 3, 0))
-    images = [next(first)[0] for _ in range(4)]
-    later = iter(dataset.CropStream(sources, settings, 3, 2))
-    assert bool((next(later)[0] == images[2]).all())
-    assert bool((next(later)[0] == images[3]).all())
+def test_calyx_belongs_to_the_visible_mask_but_not_to_the_skin(tmp_path: Path) -> None:
+    window = windows.read_window(write_shard(tmp_path, 0))
+    sample = windows.cut_crop(window, windows.CropTransform(0, 0, 128, 128, 0, False), 128)
+    areas = sample.masks.sum(axis=(2, 3))
+    assert (areas / areas[:, 1:2]).ravel() == pytest.approx([1, 1, 0.5, 1, 1, 1], abs=0.03)

@@ -1,6 +1,7 @@
-"""The stages of training, ignored fruitlets, resuming and the exported graph."""
+"""Training the detector and the mask branch, ignored fruitlets, resuming and the exported graph."""
 
 import json
+import signal
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,257 +9,140 @@ import numpy as np
 import pytest
 import torch
 from shards import write_shard
+from tiny_segmentation import SHAPE
 
 from export.convert import segmentation as conversion
-from export.data.segmentation import dataset
-from export.data.segmentation.crops import CropSettings
-from export.models import mask_rcnn as ignore
-from export.models import mask_rcnn as network
-from export.models.mask_branch import MaskShape
-from export.train import segmentation, segmentation_state
-from export.train import segmentation_trainer as train
-from fieldcam.errors import InputError, StorageError
+from export.convert.backbone import main as convert_backbone
+from export.data.segmentation.dataset import Source, make_rendered_source
+from export.models.checkpoints import WeightsError
+from export.models.detector import overlaps_ignored
+from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
+from export.train import segmentation
+from export.train.segmentation_trainer import (
+    WARMUP_STEPS,
+    Schedule,
+    cache_crops,
+    train_detector,
+    train_masks,
+)
+from fieldcam.errors import InputError
+from fieldcam.vision.backbone import Backbone
+from fieldcam.vision.model_registry import BACKBONE_PATH, find_models
 from fieldcam.vision.onnx_session import OnnxModel
-from fieldcam.vision.segmentation import SIGNATURE
+from fieldcam.vision.segmentation import get_signature
 
 pytestmark = pytest.mark.export
-
-SHAPE = network.NetworkShape(
-    widths=(8, 8, 8, 8),
-    pyramid=8,
-    box_hidden=16,
-    proposals=20,
-    mask=MaskShape(cells=16, widths=(8, 8, 8, 8)),
-)
+BACKBONE = Backbone.from_file(BACKBONE_PATH)
+SHORT = Schedule(steps=4, rate=1e-2, batch=3)
 
 
-@pytest.fixture(scope="module")
-def shards(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("drawn")
-    for part, seeds in (("train", (5, 9)), ("val", (12,))):
-        (folder / part).mkdir()
-        for seed in seeds:
-            write_shard(folder / part, seed)
-    return folder
+@pytest.fixture
+def source(tmp_path: Path) -> Source:
+    return make_rendered_source([write_shard(tmp_path, seed) for seed in (5, 9)])
 
 
-def _recipe(shards: Path, out: Path) -> train.SegmentationConfig:
-    return train.SegmentationConfig(
-        sources=dataset.Sources(rendered=(shards / "train",)),
-        validation=dataset.Sources(rendered=(shards / "val",)),
-        out=out,
-        batch=2,
-        threads=1,
-        crop=CropSettings(size_px=96),
-        shape=SHAPE,
-    )
+def make_model() -> FruitletMaskRCNN:
+    torch.manual_seed(3)
+    return FruitletMaskRCNN(SHAPE).eval()
 
 
-def _weights(module: torch.nn.Module) -> dict[str, torch.Tensor]:
-    return {name: value.clone() for name, value in module.state_dict().items()}
+def is_same(one: torch.nn.Module, other: torch.nn.Module) -> bool:
+    return all(torch.equal(v, other.state_dict()[k]) for k, v in one.state_dict().items())
 
 
-def _same(module: torch.nn.Module, before: dict[str, torch.Tensor]) -> bool:
-    return all(torch.equal(v, before[k]) for k, v in module.state_dict().items())
-
-
-def _batch() -> dataset.Batch:
-    masks = torch.zeros(2, 2, 96, 96, dtype=torch.uint8)
-    masks[0, :, 20:50, 10:45] = 255
-    masks[1, :, 40:80, 50:90] = 255
-    boxes = torch.tensor([[10.0, 20.0, 45.0, 50.0], [50.0, 40.0, 90.0, 80.0]])
-    target = {"boxes": boxes, "labels": torch.ones(2, dtype=torch.int64), "masks": masks}
-    return torch.randint(0, 255, (2, 3, 96, 96), dtype=torch.uint8), [target, target]
-
-
-def test_run_survives_unwritable_weights(shards: Path, tmp_path: Path) -> None:
-    recipe = replace(
-        _recipe(shards, tmp_path), held_minutes=(0, 0, 0), cooling_steps=2, measure_every_s=0,
-        stages=(network.Stage.BOXES,),
-    )  # fmt: skip
-    blocked = tmp_path / "model.safetensors"
-    blocked.mkdir()
-    with pytest.raises(StorageError):
-        train.train_until_stopped(recipe)
-    blocked.rmdir()
-    assert train.SegmentationTrainer(recipe).finished
-    train.train_until_stopped(recipe)
-    assert segmentation_state.load_weights(blocked)[1]["progress"]["step"] == 3
-
-
-@pytest.mark.parametrize("option", ["--real", "--rendered"])
+@pytest.mark.parametrize("option", [[], ["--rendered"], ["--frames"]])
 def test_mistyped_folder_is_reported(
-    tmp_path: Path, option: str, capsys: pytest.CaptureFixture[str]
+    tmp_path: Path, option: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert segmentation.main([option, "nowhere", "--out", str(tmp_path)]) != 0
+    assert segmentation.main([*option, "nowhere", "--out", str(tmp_path)]) == 2
     assert "nowhere" in capsys.readouterr().err
 
 
-def test_training_and_cropping_fail_without_images(tmp_path: Path) -> None:
-    recipe = _recipe(tmp_path, tmp_path)
-    with pytest.raises(InputError, match="Stage 1"):
-        train.train_until_stopped(recipe)
-    assert not list(dataset.CropStream(recipe.sources, recipe.crop, 1, 0))
+def test_vanished_images_are_an_input_error(source: Source, tmp_path: Path) -> None:
+    for path in tmp_path.glob("*.npz"):
+        path.unlink()
+    with pytest.raises(InputError):
+        train_masks(make_model(), [(source, 1.0)], SHORT, tmp_path)
 
 
-def test_boxes_are_learned_without_masks(shards: Path, tmp_path: Path) -> None:
-    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    masks, boxes = _weights(run.model.masks), _weights(run.model.box_heads)
-    losses = run.step(_batch())
-    assert "loss_mask" not in losses
-    assert _same(run.model.masks, masks)
-    assert not _same(run.model.box_heads, boxes)
+def test_each_part_trains_without_changing_the_other(source: Source, tmp_path: Path) -> None:
+    start, boxes, masks = make_model(), make_model(), make_model()
+    train_detector(boxes, [(cache_crops(source, 3, BACKBONE, tmp_path), 1.0)], SHORT, tmp_path)
+    train_masks(masks, [(source, 1.0)], SHORT, tmp_path)
+    assert is_same(boxes.masks, start.masks) and not is_same(boxes.detector, start.detector)
+    assert is_same(masks.detector, start.detector) and not is_same(masks.masks, start.masks)
 
 
-def test_small_dataset_trains_only_the_heads(shards: Path, tmp_path: Path) -> None:
-    run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), keep_features=True))
-    heads = _weights(run.model.box_heads)
-    kept = {name: _weights(getattr(run.model, name)) for name in ("backbone", "masks")}
-    run.step(_batch())
-    assert not _same(run.model.box_heads, heads)
-    assert all(_same(getattr(run.model, name), before) for name, before in kept.items())
+def test_features_are_computed_once_unless_their_file_is_damaged(
+    source: Source, tmp_path: Path
+) -> None:
+    first = cache_crops(source, 3, BACKBONE, tmp_path)
+    cached = cache_crops(source, 3, Backbone.from_file(tmp_path / "missing.onnx"), tmp_path)
+    (file,) = tmp_path.glob("*.pt")
+    file.write_bytes(file.read_bytes()[:1000])
+    for other in (cached, cache_crops(source, 3, BACKBONE, tmp_path)):
+        assert len(other) == 3 and all(
+            torch.equal(a[0], b[0]) for a, b in zip(first, other, strict=True)
+        )
 
 
-def test_occluded_label_regions_give_no_loss() -> None:
-    torch.manual_seed(4)
-    model = network.FruitletMaskRCNN(SHAPE)
-    images, targets = train.as_floats(_batch())
-    for target in targets:
-        target["masks"][:, 1] = 0.0
-    loss = sum(model.compute_losses(images, targets, network.Stage.MASKS).values())
-    torch.as_tensor(loss).backward()  # type: ignore[no-untyped-call]
-    taught = model.masks.out.weight.grad
-    assert taught is not None
-    visible, whole = taught.abs().sum(dim=(1, 2, 3))
+def test_interrupted_run_resumes_to_the_same_weights(source: Source, tmp_path: Path) -> None:
+    whole, resumed, drawn = make_model(), make_model(), []
+    train_masks(whole, [(source, 1.0)], SHORT, tmp_path / "whole")
+
+    def draw_and_interrupt(rng: np.random.Generator) -> object:
+        drawn.append(True)
+        if len(drawn) == SHORT.batch + 1:
+            signal.raise_signal(signal.SIGINT)
+        return source.draw_window(rng)
+
+    stopping = replace(source, draw_window=draw_and_interrupt)  # type: ignore[arg-type]
+    with pytest.raises(KeyboardInterrupt):
+        train_masks(make_model(), [(stopping, 1.0)], SHORT, tmp_path)
+    train_masks(resumed, [(stopping, 1.0)], SHORT, tmp_path)
+    assert is_same(resumed, whole) and len(drawn) == SHORT.steps * SHORT.batch
+    for model, schedule in ((whole, SHORT), (make_model(), replace(SHORT, seed=2))):
+        with pytest.raises(WeightsError):
+            train_masks(model, [(source, 1.0)], schedule, tmp_path)
+
+
+def test_unwritable_checkpoint_is_reported_and_the_run_continues(
+    source: Source, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "gone").write_text("a file")
+    model = make_model()
+    train_masks(model, [(source, 1.0)], SHORT, tmp_path / "gone")
+    assert "The checkpoint could not be written" in capsys.readouterr().err
+    assert not is_same(model, make_model())
+
+
+def test_learning_rate_warms_up_holds_and_decays() -> None:
+    rates = [Schedule(1000, 2.0).compute_rate(step) for step in (0, WARMUP_STEPS, 600, 999)]
+    assert rates == pytest.approx([2 / WARMUP_STEPS, 2.0, 1.0, 0.0], abs=0.01)
+
+
+def test_unknown_amodal_mask_gives_no_loss() -> None:
+    model = make_model().train()
+    masks = torch.zeros(2, 3, 96, 96)
+    masks[0, ::2, 20:50, 10:45] = masks[1, ::2, 40:80, 50:90] = 1
+    boxes = torch.tensor([[10.0, 20.0, 45.0, 50.0], [50.0, 40.0, 90.0, 80.0]])
+    losses = model.compute_mask_losses(
+        torch.rand(1, 3, 96, 96) * 255, [{"boxes": boxes, "masks": masks}]
+    )
+    (gradient,) = torch.autograd.grad(torch.stack([*losses.values()]).sum(), model.masks.out.weight)
+    visible, whole = gradient.abs().sum(dim=(1, 2, 3))
     assert visible > 0 and whole == 0
 
 
-def test_mask_stage_trains_boxes_at_a_low_rate(shards: Path, tmp_path: Path) -> None:
-    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    run.start_stage(network.Stage.ALL)
-    masks, features = _weights(run.model.masks), _weights(run.model.backbone)
-    losses = run.step(_batch())
-    assert losses["loss_mask"] > 0
-    assert not _same(run.model.masks, masks)
-    after = _weights(run.model.backbone)
-    assert torch.equal(after["conv1.weight"], features["conv1.weight"])
-    assert not _same(run.model.backbone, features)
-    rates = {id(p): group["lr"] for group in run.optimizer.param_groups for p in group["params"]}
-    fast, slow = (
-        {rates[id(p)] for p in part.parameters()} for part in (run.model.masks, run.model.box_heads)
-    )
-    assert max(slow) == pytest.approx(train.SLOW_RATE_FRACTION * min(fast))
-
-
-def test_mask_only_stage_freezes_everything_else(shards: Path, tmp_path: Path) -> None:
-    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    run.start_stage(network.Stage.MASKS)
-    parts = {name: _weights(getattr(run.model, name)) for name in ("backbone", "rpn", "box_heads")}
-    masks = _weights(run.model.masks)
-    assert set(run.step(_batch())) == {
-        "loss_mask",
-        "loss_width",
-        "loss_certainty",
-        "loss_background",
-    }
-    assert all(_same(getattr(run.model, name), before) for name, before in parts.items())
-    assert not _same(run.model.masks, masks)
-
-
-def _trained(run: train.SegmentationTrainer, steps: int) -> None:
-    """Train up to this step on separate images."""
-    stream = run.stream()
-    while run.progress.step < steps:
-        run.step(next(stream))
-    run.save()
-
-
-def test_run_resumes_where_it_stopped(shards: Path, tmp_path: Path) -> None:
-    first = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    _trained(first, 3)
-    again = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    assert again.progress.step == 3
-    assert again.progress.samples == 6
-    assert _same(again.model, _weights(first.model))
-    assert _same(again.average, _weights(first.average))
-    old, new = first.optimizer.state_dict(), again.optimizer.state_dict()
-    assert len(new["state"]) == len(old["state"]) > 0
-    _trained(again, 5)
-    assert again.progress.samples == 10
-    again.validate()
-    (line,) = map(json.loads, (tmp_path / "log.jsonl").read_text().splitlines())
-    assert line["quality"]["rendered"]["recall"] >= 0
-
-
-@pytest.mark.parametrize(
-    ("step", "cooling_from", "share"),
-    [(0, None, 0.01), (99, None, 1.0), (5000, None, 1.0), (1100, 1000, 0.8), (1500, 1000, 0.01)],
-)
-def test_learning_rate_warms_up_holds_and_decays(
-    step: int, cooling_from: int | None, share: float
-) -> None:
-    progress = segmentation_state.Progress(step_in_stage=step, cooling_from_step=cooling_from)
-    assert train.compute_rate_factor(progress, 500) == pytest.approx(share)
-
-
-def test_learning_rate_decays_when_validation_plateaus(shards: Path, tmp_path: Path) -> None:
-    run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), patience=2))
-    for figure in (0.5, 0.6, 0.58, 0.0):
-        run.record_validation(figure)
-        assert run.progress.cooling_from_step is None
-    run.progress.step_in_stage = 700
-    run.record_validation(0.59)
-    assert run.progress.cooling_from_step == 700
-    assert run.progress.best == 0.6
-
-
-def test_stage_ends_after_its_learning_rate_decays(shards: Path, tmp_path: Path) -> None:
-    recipe = replace(_recipe(shards, tmp_path), cooling_steps=2)
-    run = train.SegmentationTrainer(recipe)
-    run.progress.cooling_from_step = 0
-    run.progress.best = 0.7
-    run.step(_batch())
-    run.advance_stage()
-    assert run.progress.stage == 1
-    run.step(_batch())
-    run.advance_stage()
-    assert (run.progress.stage, run.progress.step_in_stage, run.progress.step) == (2, 0, 2)
-    assert run.progress.best < 0
-    for finished in (False, True):
-        run.progress.cooling_from_step = 0
-        run.progress.step_in_stage = 2
-        run.advance_stage()
-        assert run.finished == finished
-
-
-def test_fine_tuning_keeps_the_normalization_statistics(shards: Path, tmp_path: Path) -> None:
-    start = tmp_path / "start.safetensors"
-    segmentation_state.save_weights(network.FruitletMaskRCNN(SHAPE), {}, start)
-    run = train.SegmentationTrainer(replace(_recipe(shards, tmp_path), start=start))
-    before = {k: v.clone() for k, v in run.model.named_buffers()}
-    run.step(_batch())
-    assert all(torch.equal(v, before[k]) for k, v in run.model.named_buffers())
-
-
-def test_photographs_with_boxes_alone_train_no_masks(shards: Path, tmp_path: Path) -> None:
-    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    run.start_stage(network.Stage.ALL)
-    images, targets = _batch()
-    boxed = [{**t, "masks": t["masks"][:0]} for t in targets]
-    losses = run.step((images, boxed))
-    assert losses["loss_mask"] == 0
-    assert losses["loss_classifier"] > 0
-
-
 def test_anchors_on_ignored_fruitlets_are_not_penalized() -> None:
-    model = network.FruitletMaskRCNN(SHAPE)
+    detector = make_model().detector
     anchors = torch.tensor(
         [[10.0, 10, 40, 40], [60, 60, 90, 90], [62, 62, 88, 88], [100, 0, 130, 30]]
     )
     target = {"boxes": anchors[:2], "labels": torch.tensor([1, -1])}
-    labels, _ = model.rpn.assign_targets_to_anchors([anchors], [target])
+    labels, _ = detector.rpn.assign_targets_to_anchors([anchors], [target])
     assert labels[0].tolist() == [1.0, -1.0, -1.0, 0.0]
-    matched, classes = model.box_heads.assign_targets_to_proposals(
+    matched, classes = detector.box_heads.assign_targets_to_proposals(
         [anchors], [target["boxes"]], [target["labels"]]
     )
     assert classes[0].tolist() == [1, -1, -1, 0]
@@ -266,109 +150,85 @@ def test_anchors_on_ignored_fruitlets_are_not_penalized() -> None:
 
 
 def test_an_image_with_ignored_fruitlets_only_trains() -> None:
-    model = network.FruitletMaskRCNN(SHAPE)
+    model = make_model().train()
     target = {
         "boxes": torch.tensor([[10.0, 10, 40, 40]]),
         "labels": torch.tensor([-1]),
-        "masks": torch.zeros(0, 2, 96, 96),
+        "masks": torch.zeros(0, 3, 96, 96),
     }
-    losses = model.compute_losses(torch.rand(1, 3, 96, 96) * 255, [target], network.Stage.ALL)
+    losses = model.detector.compute_losses(torch.rand(1, SHAPE.detector.features, 6, 6), [target])
     assert all(bool(torch.isfinite(loss)) for loss in losses.values())
-    assert float(losses["loss_mask"]) == 0.0
+    assert model.compute_mask_losses(torch.rand(1, 3, 96, 96), [target]) == {}
 
 
 def test_ignored_boxes_also_apply_to_boxes_inside_them() -> None:
     boxes = torch.tensor([[2.0, 2, 6, 6], [50, 50, 60, 60]])
     ignored = torch.tensor([[0.0, 0, 40, 40]])
-    assert ignore.overlaps_ignored(boxes, ignored).tolist() == [True, False]
-    assert ignore.overlaps_ignored(boxes, ignored[:0]).tolist() == [False, False]
+    assert overlaps_ignored(boxes, ignored).tolist() == [True, False]
+    assert overlaps_ignored(boxes, ignored[:0]).tolist() == [False, False]
 
 
 @pytest.fixture(scope="module")
-def graph() -> conversion.FruitletGraph:
-    torch.manual_seed(3)
-    return conversion.FruitletGraph(network.FruitletMaskRCNN(SHAPE).eval())
-
-
-def _images(*sizes: tuple[int, int]) -> list[torch.Tensor]:
-    torch.manual_seed(0)
-    return [torch.rand(3, *size) * 255 for size in sizes]
-
-
-def test_onnx_agrees_on_every_size(graph: conversion.FruitletGraph, tmp_path: Path) -> None:
-    path = tmp_path / "s.onnx"
+def exported(tmp_path_factory: pytest.TempPathFactory) -> tuple[conversion.FruitletGraph, Path]:
+    graph = conversion.FruitletGraph(load_weights(conversion.BUNDLED_WEIGHTS)[0])
+    path = tmp_path_factory.mktemp("graph") / "segmentation.onnx"
     conversion.write_onnx(graph, path)
-    worst = conversion.check_parity(graph, path, _images((128, 128), (97, 161), (33, 40)))
-    assert worst["boxes_px"] < 0.01
-    (found,) = conversion.run_exported(path, _images((128, 128)))
-    assert len(found[0]) > 0
-    assert found[3].shape == (len(found[0]), 2, 16, 16)
-    sides = found[0][:, 2:] - found[0][:, :2]
-    grown = found[2][:, 2:] - found[2][:, :2]
-    assert np.allclose(grown, sides * SHAPE.mask.growth, atol=1e-3)
+    return graph, path
 
 
-def test_onnx_appends_extra_boxes(graph: conversion.FruitletGraph, tmp_path: Path) -> None:
-    path, (image,) = tmp_path / "s.onnx", _images((97, 161))
-    conversion.write_onnx(graph, path)
-    boxes = torch.tensor([[5.0, 6.0, 40.0, 44.0], [-8.0, 30.0, 90.0, 120.0], [70, 9, 92, 31]])
-    (plain,) = conversion.run_exported(path, [image])
-    inputs = {"image": image.numpy(), "extra_boxes": boxes.numpy()}
-    extended = OnnxModel(path, SIGNATURE).run(inputs).values()
-    with torch.no_grad():
-        expected = graph(image, boxes)
-    for before, after, wanted in zip(plain, extended, expected, strict=True):
-        assert np.allclose(after[:-3], before, atol=1e-4)
-        assert np.allclose(after[-3:], wanted[-3:].numpy(), atol=0.02)
-
-
-def test_onnx_without_detections(tmp_path: Path) -> None:
-    model = network.FruitletMaskRCNN(SHAPE).eval()
-    with torch.no_grad():
-        model.box_heads.box_predictor.cls_score.bias.copy_(torch.tensor([30.0, -30.0]))
-    path = tmp_path / "s.onnx"
-    conversion.write_onnx(conversion.FruitletGraph(model), path)
-    (found,) = conversion.run_exported(path, _images((64, 96)))
-    assert [v.shape for v in found] == [(0, 4), (0,), (0, 4), (0, 2, 16, 16), (0,), (0,)]
-
-
-def test_manifest_keeps_the_other_role(
-    graph: conversion.FruitletGraph, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_bundled_file_agrees_with_the_bundled_weights_on_every_size(
+    exported: tuple[conversion.FruitletGraph, Path],
 ) -> None:
-    # On synthetic fruit, an untrained network's scores tie within rounding error.
-    monkeypatch.setattr(conversion, "draw_parity_images", lambda: _images((128, 128)))
+    graph, images = exported[0], conversion.draw_parity_images()
+    for path in (exported[1], find_models().segmentation.path):
+        assert conversion.check_parity(graph, path, images)["boxes_px"] < 0.01
+    assert all(len(found[0]) for found in conversion.run_exported(graph, exported[1], images))
+
+
+def test_onnx_appends_extra_boxes(exported: tuple[conversion.FruitletGraph, Path]) -> None:
+    (graph, path), image = exported, conversion.draw_parity_images()[2]
+    boxes = torch.tensor([[5.0, 6.0, 40.0, 44.0], [-8.0, 30.0, 90.0, 120.0], [70, 9, 92, 31]])
+    (plain,) = conversion.run_exported(graph, path, [image])
+    inputs = graph.make_inputs(image) | {"extra_boxes": boxes}
+    network = OnnxModel(path, get_signature(has_backbone=True))
+    extended = network.run({name: each.numpy() for name, each in inputs.items()})
+    assert np.allclose(extended["boxes"][-3:], boxes, atol=1e-3)
+    with torch.no_grad():
+        expected = graph(**inputs)
+    for before, after, wanted in zip(plain, extended.values(), expected, strict=True):
+        assert np.allclose(after[:-3], before, atol=1e-3)
+        assert np.allclose(after[-3:], wanted[-3:].numpy(), atol=conversion.LOGIT_TOLERANCE)
+
+
+def test_onnx_without_detections(exported: tuple[conversion.FruitletGraph, Path]) -> None:
+    (found,) = conversion.run_exported(*exported, [torch.full((3, 33, 96), 90.0)])
+    assert [v.shape for v in found] == [(0, 4), (0,), (0, 4), (0, 2, 56, 56), (0,), (0,)]
+
+
+def test_manifest_keeps_the_other_role_and_the_calibration(tmp_path: Path) -> None:
     (tmp_path / "manifest.json").write_text('{"schema": 1, "stereo": {"file": "x.onnx"}}')
-    weights = tmp_path / "model.safetensors"
-    segmentation_state.save_weights(graph.model, {"quality": {"recall": 0.5}}, weights)
-    assert conversion.main([str(weights), "--out", str(tmp_path)]) == 0
+    (tmp_path / "about.json").write_text('{"edge_bias_px": 0.5}')
+    weights, (model, metadata) = (
+        tmp_path / "model.safetensors",
+        load_weights(conversion.BUNDLED_WEIGHTS),
+    )
+    save_weights(model, metadata, weights)
+    about = ["--about", str(tmp_path / "about.json")]
+    assert conversion.main([str(weights), "--out", str(tmp_path), *about]) == 0
     manifest = json.loads((tmp_path / "manifest.json").read_text())
     assert manifest["stereo"] == {"file": "x.onnx"}
-    assert manifest["segmentation"]["quality"] == {"recall": 0.5}
-    assert len(manifest["segmentation"]["sha256"]) == 64
-
-
-def test_unwritable_checkpoint_is_reported_and_run_continues(
-    shards: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    run = train.SegmentationTrainer(_recipe(shards, tmp_path))
-    (tmp_path / "gone").write_text("a file")
-    run.checkpoint = tmp_path / "gone" / "last.pt"
-    run.save()
-    assert "The checkpoint could not be written" in capsys.readouterr().err
-    run.step(_batch())
-    assert run.progress.step == 1
-
-
-def test_shipped_weights_can_be_fine_tuned(shards: Path, tmp_path: Path) -> None:
-    start = Path(__file__).parents[2] / "export" / "weights" / "segmentation.safetensors"
-    run = train.SegmentationTrainer(
-        replace(
-            _recipe(shards, tmp_path),
-            start=start,
-            stages=(network.Stage.ALL, network.Stage.MASKS),
-        )
+    assert (
+        manifest["segmentation"]["uncertainty"]
+        == find_models().segmentation.metadata["uncertainty"]
     )
-    before = _weights(run.model.backbone)
-    losses = run.step(_batch())
-    assert all(np.isfinite(loss) for loss in losses.values())
-    assert not _same(run.model.backbone, before)
+    assert (
+        manifest["segmentation"]["edge_bias_px"] == load_weights(weights)[1]["edge_bias_px"] == 0.5
+    )
+
+
+def test_backbone_that_cannot_be_downloaded_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
+    assert convert_backbone(["--out", str(tmp_path), "--model", "nobody/nothing"]) == 2
+    assert "network" in capsys.readouterr().err and not list(tmp_path.iterdir())

@@ -53,7 +53,9 @@ def test_detections_match_detectron2(
     assert "matches PyTorch, " in capsys.readouterr().out
     added = add_model(NetworkRole.SEGMENTATION, tmp_path / "segmentation.onnx", tmp_path / "data")
     assert (added.metadata["score_threshold"], added.metadata["scale"]) == (0.4, 1.0)
-    (found,) = networks.run_exported(added.path, [torch.from_numpy(make_test_image(160, 224))])
+    (found,) = networks.run_exported(
+        networks.Graph(), added.path, [torch.from_numpy(make_test_image(160, 224))]
+    )
     found[3] = found[3][:, :, 1:-1, 1:-1]
     source = detectron2_found(1)
     assert len(found[0]) == len(source[0])

@@ -10,7 +10,7 @@ import pytest
 
 from export.data.segmentation import teacher
 from export.data.segmentation.crops import F32
-from export.data.segmentation.labels import get_teacher, has_masks, load_labeled_images
+from export.data.segmentation.labels import has_masks, load_labeled_images
 from fieldcam.errors import InputError, StorageError
 from fieldcam.types import BoolMask, ImageU8
 
@@ -71,7 +71,6 @@ def count_masks(out: Path) -> int:
 def test_masks_land_on_their_fruit_and_training_can_read_them(labels: Path) -> None:
     images = load_labeled_images(make_masks(labels, RedTeacher()))
     assert len(images) == 5 and all(map(has_masks, images))
-    assert get_teacher(images) == {"model": teacher.TEACHER, "license": "Apache-2.0"}
     window = images[0].read()
     assert window is not None and not len(window.boxes)
     for number, center in enumerate(CENTERS, 1):

@@ -116,11 +116,11 @@ def _compress_jpeg(image: ImageU8, rng: np.random.Generator) -> ImageU8:
 def jitter(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU8:
     """Apply random lighting and camera effects to a crop."""
     for fraction, change in (
-        (0.35, lambda i, r: tint_fruit(i, fruit, r)),
+        (0.2, lambda i, r: tint_fruit(i, fruit, r)),
         (0.25, _add_dappled_light),
         (0.2, _add_hard_shadow),
         (0.85, _adjust_tone),
-        (0.2, _soften),
+        (0.3, _soften),
         (0.35, _add_noise),
         (0.25, _sharpen),
         (0.3, _compress_jpeg),

@@ -9,7 +9,7 @@ import math
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -66,7 +66,6 @@ class CocoFile(msgspec.Struct, frozen=True):
     images: list[CocoImage]
     annotations: list[CocoAnnotation]
     categories: list[CocoCategory] = msgspec.field(default_factory=list)
-    info: Any = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,8 +79,6 @@ class CocoSample:
     """Boxes of fruit that has no mask."""
     unknown: tuple[Box, ...]
     """Ignore regions, which are neither fruit nor background."""
-    teacher: Mapping[str, str] | None = None
-    """The model that drew the masks and its license, or None if people drew them."""
 
     def read(self) -> Window | None:
         """Load the image with its labels, or warn and return None if it cannot be decoded."""
@@ -110,7 +107,6 @@ class CocoReader:
     def read(self, path: Path) -> Iterator[CocoSample]:
         """Yield the labeled images of one file, raising InputError if it is not valid COCO."""
         content = _load_coco(path)
-        teacher = content.info.get("teacher") if isinstance(content.info, dict) else None
         classes = self._select_classes(path, content)
         labels: dict[int | str, list[CocoAnnotation]] = {}
         for each in content.annotations:
@@ -134,7 +130,7 @@ class CocoReader:
                         "Keep only one of these files in the folder.",
                     )
                 sample = self._make_sample(found, labels.get(image.id, []), *size)
-                yield replace(sample, teacher=teacher)
+                yield sample
         for absent in labels.keys() - {image.id for image in content.images}:
             self.skipped["label", "for an image that the COCO file does not list"] += len(
                 labels[absent]

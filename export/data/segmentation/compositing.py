@@ -12,8 +12,8 @@ import numpy as np
 from export.data.segmentation.crops import F32, CropTransform, Window, get_all_boxes, read_window
 from fieldcam.types import BoolMask, ImageU8
 
-BEHIND_PX = (1.0, 25.0)
-"""How far behind the farthest fruit the foreground extends, in disparity (2 to 50 mm)."""
+BEHIND_PX = (5.0, 25.0)
+"""How far behind the farthest fruit the foreground extends, in disparity (10 to 50 mm)."""
 EDGE_SIGMA_PX = 0.7
 GAINS = (0.15, 2.0)
 MAX_COVERED_FRACTION = 0.2
@@ -21,10 +21,7 @@ MAX_COVERED_FRACTION = 0.2
 
 
 def read_foreground(path: Path, rng: np.random.Generator) -> tuple[Window, BoolMask]:
-    """Read a rendered shard and its (H, W) foreground mask.
-
-    A randomly chosen fruit sets the depth limit of the foreground.
-    """
+    """Read a rendered shard and its (H, W) foreground mask, which includes all its fruit."""
     window = read_window(path)
     labels = window.labels
     with np.load(path) as shard:
@@ -35,11 +32,9 @@ def read_foreground(path: Path, rng: np.random.Generator) -> tuple[Window, BoolM
     ]
     if not any(np.isfinite(ranges)):
         return window, np.zeros(labels.shape, bool)
-    farthest = float(rng.choice([r for r in ranges if np.isfinite(r)]))
+    farthest = min(r for r in ranges if np.isfinite(r))
     foreground = np.nan_to_num(disparity, nan=-np.inf) > farthest - rng.uniform(*BEHIND_PX)
-    for k, fruit_px in enumerate(ranges, start=1):
-        foreground[labels == k] = fruit_px >= farthest
-    return window, foreground
+    return window, foreground | (labels > 0)
 
 
 def paste(
@@ -49,19 +44,19 @@ def paste(
     alpha = cv2.GaussianBlur(foreground.astype(np.float32), (0, 0), EDGE_SIGMA_PX)[..., None]
     behind = _match_brightness(background.image, window.image[foreground], rng)
     image = window.image * alpha + behind * (1 - alpha)
-    labels = np.where(foreground, window.labels, 0).astype(np.uint8)
-    boxes, unknown = remove_covered_labels(background, foreground)
+    boxes, unknown = _remove_covered_labels(background, foreground)
     return Window(
         np.clip(image, 0, 255).astype(np.uint8),
-        labels,
+        window.labels,
         window.whole,
         boxes,
         unknown,
         background.min_labeled_px,
+        window.is_calyx,
     )
 
 
-def remove_covered_labels(background: Window, foreground: BoolMask) -> tuple[F32, F32]:
+def _remove_covered_labels(background: Window, foreground: BoolMask) -> tuple[F32, F32]:
     """Return the (N, 4) fruit boxes and ignore regions of a photo after a foreground covers it."""
     boxes, partly = _split_by_coverage(background.boxes, foreground)
     return boxes, np.concatenate([partly, *_split_by_coverage(background.unknown, foreground)])

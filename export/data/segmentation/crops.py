@@ -21,16 +21,20 @@ F32 = npt.NDArray[np.float32]
 Box = tuple[float, float, float, float]
 """x0, y0, x1, y1."""
 
-MIN_VISIBLE_PX = 25.0
-MIN_VISIBLE_FRACTION = 0.15
-MIN_BOX_AREA_PX = 150.0
+MIN_VISIBLE_PX = 50.0
+MIN_VISIBLE_FRACTION = 0.25
+MIN_BOX_AREA_PX = 300.0
 """A smaller box becomes an ignore region, because its fruit can't be told from a speck of leaf."""
+MAX_BOX_ASPECT = 1.7
+"""A more elongated box holds a sliver of a fruit, which would teach the detector to see leaves."""
 MIN_BOX_FRACTION = 0.45
 """A box with less than this fraction inside the crop becomes an ignore region."""
 ELLIPSE_IOU = 0.94
 """A mask with at least this IoU with its moment ellipse is considered unoccluded."""
 DISTANT_FRACTION = 0.55
 """In a photo, fruit narrower than this fraction of the median labeled one counts as distant."""
+TURN_CHANCES = (0.7, 0.1, 0.1, 0.1)
+"""The chances of 0 to 3 quarter turns. Most fruitlets point upward."""
 ON_FRUIT_FRACTION = 0.85
 """The fraction of crops that are positioned on a fruit."""
 
@@ -56,8 +60,8 @@ class Window:
     """(U, 4) ignore regions, which may or may not be fruit."""
     min_labeled_px: float = 0.0
     """The width below which fruit may lack a label, because it hangs on a more distant tree."""
-    min_visible_fraction: float = MIN_VISIBLE_FRACTION
-    """A fruit with less of its amodal mask in view is ignored: neither fruit nor background."""
+    is_calyx: BoolMask | None = None
+    """(H, W) mask of the labeled pixels in which a calyx hides the skin, if any are known."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -66,13 +70,11 @@ class Sample:
 
     image: ImageU8
     masks: ImageU8
-    """(K, 2, H, W) visible and amodal masks, 0 to 255, for the first K boxes."""
+    """(K, 3, H, W) masks from 0 to 255 for the first K boxes: visible, amodal and visible skin."""
     boxes: F32
     """(N, 4) boxes around the visible parts, with ignored boxes last."""
     certain: int
     """The number of boxes that are fruit. The rest are excluded from the loss."""
-    occluded: ImageU8
-    """(J, 2, H, W) masks of mostly occluded fruitlets, for the first J ignored boxes."""
     min_labeled_px: float = 0.0
     """The width below which fruit may lack a label, in the crop's pixels."""
 
@@ -81,19 +83,20 @@ class Sample:
 class CropSettings:
     """The size and scale range of training crops."""
 
-    size_px: int = 320
-    min_scale: float = 0.7
-    max_scale: float = 1.45
+    size_px: int
+    min_scale: float
+    max_scale: float
 
 
 def read_window(path: Path) -> Window:
     """Read a rendered shard, loading only the arrays that are needed."""
     with np.load(path) as shard:
-        image = shard["left"]
-        labels = shard["labels"]
-        packed = shard["whole"]
-    whole = np.unpackbits(packed, axis=-1, count=labels.shape[1]).astype(bool)
-    return Window(image, labels, whole)
+        image, labels = shard["left"], shard["labels"]
+        whole, is_calyx = (
+            np.unpackbits(shard[name], axis=-1, count=labels.shape[1]).astype(bool)
+            for name in ("whole", "is_calyx")
+        )
+    return Window(image, labels, whole, is_calyx=is_calyx)
 
 
 def make_photo_window(
@@ -198,7 +201,7 @@ def sample_transform(
         y=_sample_start(y, side, height, rng),
         side=side,
         out=min(round(side * scale), settings.size_px),
-        turns=int(rng.integers(0, 4)),
+        turns=int(rng.choice(4, p=TURN_CHANCES)),
         flip=bool(rng.integers(0, 2)),
     )
 
@@ -222,7 +225,7 @@ def cut_crop(window: Window, transform: CropTransform, size_px: int, fill: int =
     boxes = [_mask_boxes(kept), certain, _mask_boxes(occluded), uncertain, unknown]
     min_labeled_px = window.min_labeled_px * transform.out / transform.side
     count = len(kept) + len(certain)
-    return Sample(image, kept, np.concatenate(boxes), count, occluded, min_labeled_px)
+    return Sample(image, kept, np.concatenate(boxes), count, min_labeled_px)
 
 
 def _crop_masks(window: Window, transform: CropTransform, size_px: int) -> tuple[ImageU8, ImageU8]:
@@ -230,8 +233,10 @@ def _crop_masks(window: Window, transform: CropTransform, size_px: int) -> tuple
     kept: list[ImageU8] = []
     occluded: list[ImageU8] = []
     zoom = (transform.out / transform.side) ** 2
+    is_skin = np.True_ if window.is_calyx is None else ~window.is_calyx
     for index, whole in enumerate(window.whole, start=1):
-        visible = transform.apply_to_image((window.labels == index).astype(np.uint8) * 255)
+        is_own = window.labels == index
+        visible = transform.apply_to_image(is_own.astype(np.uint8) * 255)
         area = float(visible.sum()) / 255.0
         if visible.max() <= 127:
             continue
@@ -240,18 +245,12 @@ def _crop_masks(window: Window, transform: CropTransform, size_px: int) -> tuple
             if whole.any()
             else infer_amodal_mask(visible)
         )
-        pair = np.stack([_pad(visible, size_px, 0), _pad(outline, size_px, 0)])
-        is_kept = is_visible_enough(area, float(whole.sum()) * zoom, window.min_visible_fraction)
-        (kept if is_kept else occluded).append(pair)
-    nothing = np.zeros((0, 2, size_px, size_px), np.uint8)
+        skin = transform.apply_to_image((is_own & is_skin).astype(np.uint8) * 255)
+        masks = np.stack([_pad(each, size_px, 0) for each in (visible, outline, skin)])
+        is_kept = area >= max(MIN_VISIBLE_PX, MIN_VISIBLE_FRACTION * whole.sum() * zoom)
+        (kept if is_kept else occluded).append(masks)
+    nothing = np.zeros((0, 3, size_px, size_px), np.uint8)
     return np.stack(kept) if kept else nothing, np.stack(occluded) if occluded else nothing
-
-
-def is_visible_enough(
-    visible_px: float, whole_px: float, min_fraction: float = MIN_VISIBLE_FRACTION
-) -> bool:
-    """Return whether a fruitlet should be detected; `whole_px` is 0 if unknown."""
-    return visible_px >= MIN_VISIBLE_PX and visible_px >= min_fraction * whole_px
 
 
 def infer_amodal_mask(visible: ImageU8) -> ImageU8:
@@ -281,4 +280,6 @@ def _clip_boxes(boxes: F32, side: int, min_fraction: float = MIN_BOX_FRACTION) -
     area = np.prod(inside[:, 2:] - inside[:, :2], axis=1)
     before = np.prod(boxes[:, 2:] - boxes[:, :2], axis=1).clip(1e-6)
     enough = (area >= MIN_BOX_AREA_PX) & (area >= min_fraction * before)
+    sides = inside[:, 2:] - inside[:, :2]
+    enough &= sides.max(axis=1) <= MAX_BOX_ASPECT * sides.min(axis=1)
     return inside[enough], inside[~enough & (area > 0)]

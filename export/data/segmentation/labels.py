@@ -4,7 +4,7 @@ YOLO images are under an `images` folder, and their labels have the same names u
 """
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from export.common import split_fold
@@ -55,13 +55,6 @@ def has_fruit(image: LabeledImage) -> bool:
 def has_masks(image: LabeledImage) -> bool:
     """Return whether the image has any fruitlet mask."""
     return isinstance(image, CocoSample) and bool(image.masks)
-
-
-def get_teacher(images: Sequence[LabeledImage]) -> Mapping[str, str] | None:
-    """Return the name and license of the model that drew the images' masks, if one did."""
-    return next(
-        (each.teacher for each in images if isinstance(each, CocoSample) and each.teacher), None
-    )
 
 
 def split_images(

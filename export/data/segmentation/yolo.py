@@ -5,7 +5,6 @@ visible part of a fruit. Unusable tiles are reported and skipped.
 """
 
 import sys
-import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,8 +17,6 @@ from fieldcam._util.text import format_count
 from fieldcam.types import ImageU8
 
 IMAGE_SUFFIXES = {".jpg", ".jpeg", ".png"}
-HOLD_OUT_EVERY = 12
-"""One photo in this many is held out for validation."""
 SLIVER_FRACTION = 0.01
 """A thinner box is a fruit cut off by the tile's border, and becomes an ignore region."""
 MAX_FRACTION = 1.5
@@ -49,14 +46,6 @@ class Tile:
             np.clip(to_box_array(each) * size, 0, size) for each in (self.boxes, self.unknown)
         )
         return make_photo_window(image, np.zeros((height, width), np.uint8), boxes, unknown)
-
-
-def is_held_out(path: Path) -> bool:
-    """Return whether an image is in the validation split, with all other tiles of its photo.
-
-    Tiles of one photo have names that differ only after the last underscore.
-    """
-    return zlib.crc32(path.stem.rsplit("_", 1)[0].encode()) % HOLD_OUT_EVERY == 0
 
 
 def try_read_image(path: Path) -> ImageU8 | None:

@@ -1,14 +1,14 @@
-"""Pasted clusters have exact labels, and unlabeled distant fruit is not learned as background."""
+"""What the losses ignore or reject: distant fruit, other clusters and boxes without fruit."""
 
-import cv2
 import numpy as np
 import pytest
 import torch
 
-from export.data.segmentation import clusters, crops, sprites
+from export.data.segmentation import clusters, crops
 from export.models.certainty_head import compute_background_loss
+from export.models.detector import may_be_unlabeled, overlaps_ignored
 from export.models.mask_branch import compute_overflow, make_soft_targets
-from export.models.mask_rcnn import may_be_unlabeled
+from fieldcam.types import BoolMask
 
 pytestmark = pytest.mark.export
 
@@ -22,36 +22,6 @@ def photo_with_masks() -> crops.Window:
     image = np.where((whole | half)[..., None], (200, 0, 200), (0, 120, 0)).astype(np.uint8)
     labels = (whole + 2 * half).astype(np.uint8)
     return crops.make_photo_window(image, labels, crops.to_box_array(), crops.to_box_array(), 2)
-
-
-def test_only_whole_fruit_is_cut_out_and_without_background() -> None:
-    (skin,) = clusters.cut_skins([photo_with_masks(), None])
-    y, x = np.mgrid[: sprites.SKIN_PX, : sprites.SKIN_PX] - (sprites.SKIN_PX - 1) / 2
-    assert skin[np.hypot(x, y) <= sprites.SKIN_PX / 2][:, 1].max() < 30
-
-
-def test_pasted_fruit_is_often_split_by_stalks_but_keeps_one_outline() -> None:
-    split = total = 0
-    for seed in range(12):
-        window = clusters.draw_window(np.random.default_rng(seed))
-        for label, whole in enumerate(window.whole, 1):
-            visible = (window.labels == label).astype(np.uint8)
-            assert cv2.connectedComponents(whole.astype(np.uint8))[0] == 2
-            split += cv2.connectedComponents(visible)[0] > 2
-            total += 1
-    assert total > 30 and split > 0.2 * total
-
-
-def test_covered_boxes_of_the_photo_stop_being_labels() -> None:
-    grid = [(x, y, x + 20.0, y + 20.0) for x in range(0, 140, 20) for y in range(0, 140, 20)]
-    gray = np.full((SIDE_PX, SIDE_PX, 3), 90, np.uint8)
-    photo = crops.make_photo_window(
-        gray, gray[..., 0] * 0, crops.to_box_array(grid), crops.to_box_array()
-    )
-    pasted = clusters.paste_clusters(photo, (), np.random.default_rng(1))
-    assert 0 < len(pasted.boxes) < len(grid) and len(pasted.unknown)
-    for x0, y0, x1, y1 in pasted.boxes.astype(int):
-        assert (pasted.labels[y0:y1, x0:x1] > 0).mean() <= 0.2
 
 
 def test_small_unlabeled_boxes_in_a_photo_are_unknown() -> None:
@@ -81,3 +51,37 @@ def test_certainty_is_penalized_on_background() -> None:
     assert compute_background_loss(confident, 1) > 3
     assert compute_background_loss(uncertain, 1) < 0.01
     assert compute_background_loss(confident[:0], 1) == 0
+
+
+def cut_dotted_cluster(px_per_mm: float, streaks: BoolMask | None = None) -> clusters.ClusterPhoto:
+    """Cut a cluster of one white 10 mm square out of a textured photo."""
+    image = np.random.default_rng(0).integers(0, 100, (1080, 1440, 3), np.uint8)
+    end = 500 + round(10 * px_per_mm)
+    image[500:end, 500:end] = 255
+    boxes_px = np.array([[500.0, 500, end, end]])
+    return clusters.cut_cluster(image, boxes_px, np.zeros((0, 2)), px_per_mm, streaks)
+
+
+@pytest.mark.parametrize("px_per_mm", [3.0, 7.0])
+def test_cluster_photo_has_the_usual_scale_and_unknown_surroundings(px_per_mm: float) -> None:
+    window = cut_dotted_cluster(px_per_mm).window
+    rows, columns = np.nonzero(window.image[..., 0] > 170)
+    seen = columns.min(), rows.min(), columns.max() + 1, rows.max() + 1
+    assert window.boxes[0] == pytest.approx(seen, abs=1) and seen[2] - seen[0] == pytest.approx(
+        39, abs=1
+    )
+    beside, neighbor = (torch.from_numpy(window.boxes) + shift for shift in (50, 160))
+    assert not overlaps_ignored(beside, torch.from_numpy(window.unknown))
+    assert overlaps_ignored(neighbor, torch.from_numpy(window.unknown))
+
+
+def test_decoy_streaks_appear_at_varying_positions() -> None:
+    streaks = np.zeros((1080, 1440), bool)
+    streaks[520:523] = True
+    photo = cut_dotted_cluster(3.9, streaks)
+    source, rows = clusters.make_cluster_source([photo]), set()
+    for seed in range(5):
+        window = source.draw_window(np.random.default_rng(seed))
+        assert window is not None
+        rows.add(np.flatnonzero((window.image != photo.window.image).any(axis=(1, 2)))[0])
+    assert len(rows) == 5
