@@ -59,6 +59,7 @@ nav:
       - explanation/method.md
       - explanation/accuracy.md
       - explanation/sizing-errors.md
+      - explanation/model-card.md
       - explanation/forecast-accuracy.md
       - explanation/durability.md
   - Development:

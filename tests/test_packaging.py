@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[1]
 @pytest.mark.parametrize("precision", Precision)
 def test_the_shipped_networks_are_intact(precision: Precision) -> None:
     models = find_models(shipped=precision.folder)
-    assert {model.path.parent for model in models.files} == {precision.folder}
+    assert [model.path.parent for model in models.files] == [BUNDLED_FOLDER, precision.folder]
     for model in models.files:
         verify_model(model)
 

@@ -95,13 +95,6 @@ class CalibratedCamera:
         """Rectify a pair, unless it is already rectified."""
         return pair if self.rectifier is None else self.rectifier.rectify(pair)
 
-    def rectify_left(self, pair: StereoPair) -> ImageU8:
-        """Return the left image of `rectify`, in half the time."""
-        if self.rectifier is None:
-            return pair.left
-        image = pair.right if self.rectifier.rig.is_swapped else pair.left
-        return _remap(image, self.rectifier.left_maps)
-
 
 def load_calibrated_camera(
     source: Calibration | Path, size_px: tuple[int, int] | None = None, is_raw: bool | None = None

@@ -7,6 +7,10 @@ from enum import StrEnum
 
 from fieldcam.types.images import Calibration, DisparityWindow, Ellipse, FloatMap, Mask, Points
 
+PointPx = tuple[float, float]
+"""An x, y position in the rectified left image."""
+SpanPx = tuple[float, float, float, float]
+"""The x1, y1, x2, y2 of two opposite edges of a fruitlet in that image."""
 RESULT_SCHEMA_VERSION = 1
 """Increment this whenever the serialized format of `AnalysisResult` changes."""
 TAG_SIZE_MM = 27.95
@@ -128,8 +132,6 @@ class Instance:
     width_sd: float | None = None
     """The relative standard deviation of the amodal mask's width, or None if it is not predicted.
     """
-    is_manual: bool = False
-    """Whether the user pointed at the fruitlet, so that its score does not matter."""
     is_detected: bool = True
     """False if the score is below the threshold, or if the fruitlet was added from a point."""
 
@@ -145,7 +147,7 @@ class Flag(StrEnum):
     UNCERTAIN = "uncertain"
     """The fruitlet has a low score or was added from a point, and its outline is too uncertain."""
     MANUAL = "manual"
-    """The user pointed at this fruitlet."""
+    """The user pointed at this fruitlet, or marked its edges."""
 
     @property
     def label(self) -> str:
@@ -182,10 +184,14 @@ class Fruitlet:
     """The standard deviation of the diameter, or None if it is unavailable."""
 
 
-def find_manual_fruitlet(
-    fruitlets: Iterable[Fruitlet], point_px: tuple[float, float]
-) -> Fruitlet | None:
-    """Return the fruitlet that was measured from a point, or None if there was no fruit there."""
+def get_center_px(at_px: PointPx | SpanPx) -> PointPx:
+    """Return a point itself, or the point halfway between the edges of a span."""
+    return (at_px[0] + at_px[-2]) / 2, (at_px[1] + at_px[-1]) / 2
+
+
+def find_manual_fruitlet(fruitlets: Iterable[Fruitlet], at_px: PointPx | SpanPx) -> Fruitlet | None:
+    """Return the fruitlet that was measured at a point or span, or None if there was no fruit."""
+    point_px = get_center_px(at_px)
 
     def distance_px(fruitlet: Fruitlet) -> float:
         return math.dist(fruitlet.center_px, point_px)

@@ -70,7 +70,7 @@ def measure_balls(
         if find_manual_fruitlet(found, point_px) is not None:
             continue
         with suppress(InputError, ModelError):  # There is no depth, or the network is a custom one.
-            new = pipeline.measure_point(pair.left, result, point_px)
+            new = pipeline.measure_at(pair, result, point_px)
             if new is not None and not any(new.mask.iou(each.mask) > 0.3 for each in found):
                 found.append(new)
     sizes = [

@@ -23,6 +23,8 @@ from fieldcam.types.results import Uncertainty
 MANIFEST_NAME = "manifest.json"
 MANIFEST_SCHEMA = 1
 BUNDLED_FOLDER = Path(__file__).parents[1] / "models_onnx"
+BACKBONE_PATH = BUNDLED_FOLDER / "backbone.onnx"
+"""The frozen backbone that the bundled segmentation network and its adapted versions share."""
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"
 BUNDLED_NETWORKS_NOTICE = (
     "The bundled networks have not yet been checked against calipers on real fruitlets."
@@ -66,7 +68,7 @@ class ModelFile:
     """The file's SHA-256 in lowercase hexadecimal."""
     origin: Origin
     metadata: Mapping[str, Any]
-    """The whole manifest entry, including the training setup, seeds, data and measured accuracy."""
+    """The whole manifest entry, including the attribution of the training data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +76,7 @@ class SegmentationModel(ModelFile):
     """A Mask R-CNN graph."""
 
     score_threshold: float
-    """Detections with a lower score are faint, and count only if their outline is certain."""
+    """Detections with a lower score are faint, and join no cluster."""
     scale: float
     """Input pixels per image pixel."""
     edge_bias_px: float
@@ -82,10 +84,13 @@ class SegmentationModel(ModelFile):
     max_width_sd: float
     """The largest predicted relative width error of a detection that may join a cluster."""
     uncertainty: Uncertainty
-    accepts_boxes: bool = False
-    """Whether the graph can outline boxes that it is given, which measuring from a point needs."""
+    backbone_sha256: str | None = None
+    """The hash of the backbone whose features the graph takes, or None if it includes its own.
+
+    Only such a graph can outline boxes that it is given, which measuring from a point needs.
+    """
     max_faint_width_sd: float = 0.0
-    """The largest predicted relative width error of a faint detection that counts as a fruitlet."""
+    """The largest predicted relative width error of a faint detection that is sized."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,10 +166,16 @@ def find_models(
 
 def verify_model(model: ModelFile) -> None:
     """Raise ModelError unless the file's SHA-256 matches its manifest."""
-    if _hash_file(model.path) != model.sha256:
+    if hash_file(model.path) != model.sha256:
         raise ModelError(
             f"The SHA-256 of {model.path} does not match the {model.role} network in its manifest.",
             "Reinstall fieldcam, or add the file again with `fieldcam models add`.",
+        )
+    expected = model.backbone_sha256 if isinstance(model, SegmentationModel) else None
+    if expected is not None and hash_file(BACKBONE_PATH) != expected:
+        raise ModelError(
+            f"{BACKBONE_PATH} is not the backbone that {model.path.name} was trained with.",
+            "Reinstall fieldcam. If this is a custom network, train it again.",
         )
 
 
@@ -178,12 +189,18 @@ def add_model(
     that it replaces.
     """
     added, content = describe_model(role, source, data, shipped), _read(source)
-    folder = models_folder(data)
     write_durably(added.path, content)
-    manifest = _read_manifest(folder) if (folder / MANIFEST_NAME).exists() else {}
-    manifest |= {"schema": MANIFEST_SCHEMA, str(role): dict(added.metadata)}
-    write_durably(folder / MANIFEST_NAME, json.dumps(manifest, indent=2).encode() + b"\n")
+    set_custom_entry(data, role, added.metadata)
     return added
+
+
+def set_custom_entry(data: Path, role: NetworkRole, entry: Mapping[str, Any] | None) -> None:
+    """Select a file in DATA/models by its manifest entry, or for None the bundled network."""
+    folder = models_folder(data)
+    manifest = _read_manifest(folder) if (folder / MANIFEST_NAME).exists() else {}
+    manifest.pop(role, None)
+    manifest |= {"schema": MANIFEST_SCHEMA} | ({} if entry is None else {str(role): dict(entry)})
+    write_durably(folder / MANIFEST_NAME, json.dumps(manifest, indent=2).encode() + b"\n")
 
 
 def describe_model(
@@ -192,7 +209,7 @@ def describe_model(
     """Return the entry that `add_model` would create, without writing anything."""
     if not _read(source):
         raise InputError(f"{source} is empty.", "Specify an ONNX file.")
-    digest = _hash_file(source)
+    digest = hash_file(source)
     target = models_folder(data) / f"{role}-{digest[:12]}.onnx"
     metadata = _read_sidecar(source) or _inherit_settings(role, data, shipped)
     metadata |= {"file": target.name, "sha256": digest, "added_from": source.name}
@@ -248,11 +265,17 @@ def _load_model_folder(folder: Path) -> dict[NetworkRole, ModelFile]:
 def _load_entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
     """Return the networks in a folder's manifest by role, or raise ModelError."""
     manifest = _read_manifest(folder)
-    return {
+    entries = {
         role: _parse_entry(folder, role, manifest[role], origin)
         for role in NetworkRole
         if role in manifest
     }
+    # The segmentation network has one precision: its backbone is 8-bit, and its heads are small.
+    return (
+        _load_entries(BUNDLED_FOLDER, origin) | entries
+        if folder == Precision.INT8.folder
+        else entries
+    )
 
 
 def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Origin) -> ModelFile:
@@ -288,6 +311,7 @@ def _read_manifest(folder: Path) -> dict[str, Any]:
 def _parse_segmentation(model: ModelFile) -> SegmentationModel:
     """Read a segmentation network's parameters from its metadata, or raise ModelError."""
     threshold = _get_positive(model, "score_threshold")
+    backbone = model.metadata.get("backbone_sha256")
     faint_sd = _require_finite(
         model, "max_faint_width_sd", model.metadata.get("max_faint_width_sd", 0.0)
     )
@@ -312,7 +336,7 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
         max_width_sd=_get_positive(model, "max_width_sd", default=math.inf),
         max_faint_width_sd=faint_sd,
         uncertainty=_parse_uncertainty(model),
-        accepts_boxes=model.metadata.get("accepts_boxes") is True,
+        backbone_sha256=str(backbone).lower() if backbone else None,
     )
 
 
@@ -368,7 +392,7 @@ def _require_finite(model: ModelFile, name: str, value: object) -> float:
     return float(value)
 
 
-def _hash_file(path: Path) -> str:
+def hash_file(path: Path) -> str:
     """Return a model file's SHA-256 in hexadecimal, raising ModelError if unreadable."""
     try:
         with path.open("rb") as stream:

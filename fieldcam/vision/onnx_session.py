@@ -27,6 +27,8 @@ from fieldcam.types.images import as_rgb
 
 THREADS = 2
 """The number of cores on the field laptop. More threads than cores slow down every run."""
+FEATURES = "features"
+"""The name of the only input that is not an RGB image."""
 FLOAT32 = "tensor(float)"
 """onnxruntime's name for the float32 type."""
 Arrays = Mapping[str, npt.NDArray[Any]]
@@ -55,7 +57,9 @@ class Signature:
             shape = [str(side) for side in each.shape]
             # A symbolic or unknown dimension matches any size.
             fits = len(shape) == len(wanted) and (
-                shape[self.channel_axis] == "3" or not shape[self.channel_axis].isdecimal()
+                shape[self.channel_axis] == "3"
+                or not shape[self.channel_axis].isdecimal()
+                or each.name == FEATURES
             )
             if each.type != FLOAT32 or not fits:
                 return (

@@ -1,7 +1,7 @@
 """The analysis pipeline, from a rectified stereo pair to an `AnalysisResult`.
 
-The networks run only on a region around the tag, and within the disparity range that its distance
-allows.
+The detector searches only a region around the tag. Stereo matching runs only around the detections,
+and within the disparity range that the tag's distance allows.
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ from fieldcam.types import (
     AnalysisResult,
     Calibration,
     DisparityWindow,
+    Ellipse,
     Expectation,
     Flag,
     Fruitlet,
-    ImageU8,
     Instance,
+    Mask,
     Matcher,
     Method,
     ReasonCode,
@@ -37,7 +38,8 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.images import CLUSTER_FIELD_MM, check_size
+from fieldcam.types.images import CLUSTER_FIELD_MM, MIN_PX_PER_MM, check_size
+from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.vision.clustering import (
     PAPER_CLOUDS,
     PAPER_CLUSTERS,
@@ -49,20 +51,21 @@ from fieldcam.vision.clustering import (
     compute_cloud,
     find_clusters,
     find_target_cluster,
+    get_hanging_point_mm,
     merge_split_clusters,
     reclaim_fruitlets,
 )
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.quality import Evidence, measure_quality
-from fieldcam.vision.segmentation import (
-    MAX_COVERED,
-    POINT_REACH_PX,
-    PointPx,
-    Segmentation,
-    Segmenter,
-    get_point_region,
+from fieldcam.vision.segmentation import MAX_COVERED, Segmentation, Segmenter
+from fieldcam.vision.sizing import (
+    SizedOutline,
+    SizingParameters,
+    Surface,
+    size_by_paper,
+    size_fruitlet,
+    size_span,
 )
-from fieldcam.vision.sizing import SizedOutline, SizingParameters, size_by_paper, size_fruitlet
 from fieldcam.vision.stereo import (
     RaftMatcher,
     SgbmMatcher,
@@ -89,49 +92,43 @@ MIN_SIDE_PX = 256
 SEARCH_FRACTION = 1 / 11
 """The disparity search radius around the tag's disparity, as a fraction of the square's side.
 
-With this value the stereo network sees every square at 352 px, whatever its range. Run time and
-memory use are then constant, and fruitlets appear at the size used in training.
+With this value the stereo network sees fruitlets at the size used in training, whatever their
+range.
 """
+EXTRA_HEIGHT_MM = 22.0
+"""The height that is added above the square, because cards hang below their clusters."""
+STEREO_MARGIN_MM = 30.0
+"""The margin around the detections in which depth shows whether a missing fruitlet is occluded."""
+MIN_SPAN_PX = 8.0
+SPAN_DEPTH_FRACTION = 0.7
+"""The central part of a span that gives its depth. The rim may show the background."""
 SHIFT_FRACTION = 1 / 3
 """How far a second pass moves toward the square's edge: 30 mm, which keeps the other side in view.
 """
-MAX_FAINT_SIZE_RATIO = 1.5
-"""A faint detection this much wider than the detected fruit next to it is usually a round leaf."""
 INVALID_STEREO_REASONS = {ReasonCode.SWAPPED_CAMERAS, ReasonCode.MISPAIRED}
 """Verdict reasons that make the disparity meaningless."""
 
 
 def get_tag_region(tag: TagPose, calibration: Calibration, width_px: int, height_px: int) -> Region:
-    """Return a 180 mm square around the tag at its range, clipped to the image.
-
-    Before clipping, the sides are multiples of 32 px to suit the networks.
-    """
-    range_mm = tag.range_mm
+    """Return the region that reaches 112 mm above a tag and 90 mm to its other sides, clipped."""
+    whole, range_mm = Region.whole(width_px, height_px), tag.range_mm
     if range_mm is None:
-        return Region.whole(width_px, height_px)
-    return _make_square(tag.center_px, range_mm, calibration, Region.whole(width_px, height_px))
+        return whole
+    square = Region.around([tag.center_px], _side_px(range_mm, calibration) / 2)
+    top = square.y0 - round(EXTRA_HEIGHT_MM * calibration.px_per_mm(range_mm))
+    return replace(square, y0=top).intersect(whole)
 
 
 def get_center_region(calibration: Calibration, width_px: int, height_px: int) -> Region:
     """Return the central square for an untagged capture, sized for the best working range."""
-    whole = Region.whole(width_px, height_px)
-    return _make_square(
-        (width_px / 2, height_px / 2), calibration.working_range.best.near_mm, calibration, whole
-    )
+    side_px = _side_px(calibration.working_range.best.near_mm, calibration)
+    square = Region.around([(width_px / 2, height_px / 2)], side_px / 2)
+    return square.intersect(Region.whole(width_px, height_px))
 
 
 def compute_search_radius_px(range_mm: float, calibration: Calibration) -> float:
     """Return the disparity search radius around a tag at this range."""
     return SEARCH_FRACTION * _side_px(range_mm, calibration)
-
-
-def _make_square(
-    center_px: tuple[float, float], range_mm: float, calibration: Calibration, whole: Region
-) -> Region:
-    """Return the search square around a point at a given depth, clipped to `whole`."""
-    half = _side_px(range_mm, calibration) // 2
-    x, y = round(center_px[0]), round(center_px[1])
-    return Region(x - half, y - half, x + half, y + half).intersect(whole)
 
 
 def _side_px(range_mm: float, calibration: Calibration) -> int:
@@ -150,8 +147,8 @@ class AnalysisTask:
     settings: Settings
     center_px: tuple[float, float] | None = None
     """The center of the search region, if it differs from the tag's."""
-    points_px: tuple[PointPx, ...] = ()
-    """Positions in the left image at which the user sees fruit."""
+    manual_px: tuple[PointPx | SpanPx, ...] = ()
+    """The points at which the user sees fruit, and the spans between edges that the user marked."""
 
     @property
     def searches_whole_image(self) -> bool:
@@ -170,16 +167,11 @@ class AnalysisTask:
         anchor = replace(tag, center_px=self.center_px or tag.center_px)
         return get_tag_region(anchor, self.calibration, *size_px)
 
-    def widen_to_points(self, tag: TagPose | None) -> Self:
-        """Return a task that searches the whole image if a point is not well inside the region."""
-        region, whole = self.select_region(tag), Region.whole(*self.pair.size_px)
-        needed = (
-            get_point_region(each).expand(-POINT_REACH_PX // 2).intersect(whole)
-            for each in self.points_px
-        )
-        if all(each.intersect(region) == each for each in needed):
-            return self
-        return replace(self, settings=replace(self.settings, whole_image=True))
+    def estimate_px_per_mm(self, tag: TagPose | None) -> float:
+        """Return the resolution at the tag's range, or else at the range that operators aim for."""
+        best = self.calibration.working_range.best
+        range_mm = (tag and tag.range_mm) or best.interpolate_mm(0.5)
+        return max(self.calibration.px_per_mm(range_mm), MIN_PX_PER_MM)
 
     def plan_second_pass(self, first: AnalysisResult) -> Self | None:
         """Return a task with a shifted search region if target fruitlets were cut off.
@@ -199,7 +191,7 @@ class AnalysisTask:
     def compute_disparity(
         self, matcher: StereoMatcher, tag: TagPose | None, instances: Sequence[Instance]
     ) -> DisparityWindow:
-        """Compute the region's disparity, or a coarse map if the cluster's range is unknown."""
+        """Compute the disparity around the detections, or a coarse map if there is no range."""
         bound = compute_max_disparity(self.calibration)
         range_mm = None if tag is None else tag.range_mm
         likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
@@ -213,7 +205,37 @@ class AnalysisTask:
                 else coarse
             )
         near = matcher.with_search_range(compute_search_radius_px(range_mm, self.calibration))
-        return match_region(self.pair, self.select_region(tag), likely_px, near)
+        return match_region(self.pair, self._select_stereo_region(tag, instances), likely_px, near)
+
+    def compute_local_disparity(
+        self,
+        matcher: StereoMatcher,
+        tag: TagPose | None,
+        known: DisparityWindow,
+        at_px: PointPx | SpanPx,
+    ) -> DisparityWindow:
+        """Compute the disparity around a point or span, which the `known` map may not cover."""
+        center_px, px_per_mm = get_center_px(at_px), self.estimate_px_per_mm(tag)
+        margin_px = STEREO_MARGIN_MM * px_per_mm + math.dist(at_px[:2], center_px)
+        region = Region.around([center_px], margin_px).intersect(Region.whole(*self.pair.size_px))
+        range_mm = None if tag is None or self.searches_whole_image else tag.range_mm
+        if range_mm is None:
+            guesses = known.crop_to(Region.around([center_px], 2 * px_per_mm)), known.disparity_px
+            seen = next((each for each in guesses if np.isfinite(each).any()), None)
+            if seen is None:
+                return DisparityWindow(region, known.crop_to(region))
+            range_mm = self.calibration.range_mm(float(np.nanmedian(seen)))
+        near = matcher.with_search_range(compute_search_radius_px(range_mm, self.calibration))
+        return match_region(self.pair, region, round(self.calibration.disparity_px(range_mm)), near)
+
+    def _select_stereo_region(self, tag: TagPose | None, instances: Sequence[Instance]) -> Region:
+        """Return the part of the search region that holds the detections, or all if none."""
+        searched = self.select_region(tag)
+        corners = [each.box_px[k : k + 2] for each in instances for k in (0, 2)]
+        if not corners:
+            return searched
+        margin_px = STEREO_MARGIN_MM * self.estimate_px_per_mm(tag)
+        return Region.around(((x, y) for x, y in corners), margin_px).intersect(searched)
 
     def distance_from_center_px(self, instances: Sequence[Instance]) -> float:
         """Return the distance from the image center to the centroid of the given instances."""
@@ -235,7 +257,9 @@ class AnalysisTask:
                     self.calibration.working_range.best.near_mm, self.calibration
                 )  # As for the region.
                 near = matcher.with_search_range(search)
-                return match_region(self.pair, self.select_region(None), offset_px, near)
+                return match_region(
+                    self.pair, self._select_stereo_region(None, instances), offset_px, near
+                )
         return coarse
 
 
@@ -253,7 +277,7 @@ def make_fruitlet(
     cluster = next((k for k, group in enumerate(groups) if index in group), None)
     return Fruitlet(
         id=index,
-        in_target=index in target or instance.is_manual,
+        in_target=index in target,
         diameter_mm=size.diameter_mm,
         center_px=center,
         box_px=instance.box_px,
@@ -261,7 +285,7 @@ def make_fruitlet(
         disparity_px=size.disparity_px,
         range_mm=None if size.disparity_px is None else calibration.range_mm(size.disparity_px),
         visible_fraction=size.visible_fraction,
-        flags=(*size.flags, Flag.MANUAL) if instance.is_manual else size.flags,
+        flags=size.flags,
         mask=instance.visible,
         outline=size.outline,
         cluster=cluster,
@@ -341,28 +365,28 @@ class Pipeline:
         calibration: Calibration,
         expectation: Expectation | None = None,
         settings: Settings | None = None,
-        points_px: Sequence[PointPx] = (),
+        manual_px: Sequence[PointPx | SpanPx] = (),
     ) -> AnalysisResult:
         """Size the fruitlets of the target cluster in a rectified pair, and judge the capture.
 
-        The fruit at each of `points_px`, x and y in the left image, is measured too, even if the
-        detector missed it. It gets `Flag.MANUAL` and joins the target cluster. A point without
-        fruit adds nothing.
+        The fruit at each point or span of `manual_px` is measured too, as by `measure_at`. It
+        replaces any detection at its center. A point without fruit adds nothing.
 
         Raises:
-            InputError: If a point is outside the image.
+            InputError: If a point or span is outside the image, or a span cannot be measured.
             ModelError: If there are points and the network cannot measure from a point.
             PairMismatchError: If either image does not have the calibration's size.
             CalibrationError: If the calibration cannot describe a stereo camera.
         """
         _check_calibration(pair, calibration)
-        _check_points(points_px, pair.size_px)
+        for at_px in manual_px:
+            _check_position(at_px, pair.size_px)
         task = AnalysisTask(
             pair,
             calibration,
             expectation or Expectation(),
             settings or Settings(),
-            points_px=tuple(points_px),
+            manual_px=tuple(manual_px),
         )
         timer = _StageTimer()
         with timer.stage("total"):
@@ -370,41 +394,58 @@ class Pipeline:
             retry = task.plan_second_pass(first)
             return first if retry is None else self._run_stages(retry, timer)
 
-    def measure_point(
-        self, left: ImageU8, result: AnalysisResult, point_px: PointPx
+    def measure_at(
+        self, pair: StereoPair, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Fruitlet | None:
-        """Outline and size the fruit at a point of a pair that was already analyzed.
+        """Measure the fruit at a point, or between two marked edges, in an analyzed pair.
 
-        The result's disparity is reused, so this takes a fraction of the time of `analyze`.
+        At a point, the network outlines the fruit even if the detector missed it. A span needs only
+        stereo depth. Either takes a fraction of the time of `analyze`.
 
         Args:
-            left: The rectified (H, W, 3) or (H, W) left image.
+            pair: The rectified pair.
             result: The pair's analysis result.
-            point_px: The x and y of the fruit in that image.
+            at_px: A point or span in the left image.
 
         Returns:
-            The fruitlet with `Flag.MANUAL`, or None if there is no fruit at the point. A detection
-            at the point is returned instead if it has a size or the new outline is another fruit.
+            The fruitlet, in the target cluster and with `Flag.MANUAL`, or None if there is no fruit
+            at the point. A detection at the point is returned instead if it has a size.
 
         Raises:
-            InputError: If the point is outside the image, or the pair has no valid depth there.
+            InputError: If the position is outside the image, if the pair has no valid depth, or if
+                a span is too short or has no depth.
             ModelError: If the network cannot measure from a point.
         """
-        _check_points([point_px], result.calibration.size_px)
-        window, calibration = _require_depth(result, point_px), result.calibration
-        x, y = round(point_px[0]), round(point_px[1])
-        pixel = Region(x, y, x + 1, y + 1)
-        detected = next((each for each in result.fruitlets if each.mask.crop_to(pixel).any()), None)
-        is_sized = detected is not None and detected.diameter_mm is not None
-        new = None if is_sized else self._segmenter.outline_at(left, point_px)
-        if detected is not None and (new is None or not _is_mostly_inside(detected, new)):
-            flags = tuple(dict.fromkeys((*detected.flags, Flag.MANUAL)))
-            return replace(detected, in_target=True, cluster=None, flags=flags)
-        if new is None:
-            return None
+        _check_position(at_px, pair.size_px)
+        codes = (each.code for each in result.verdict.reasons)
+        if result.window is None or not INVALID_STEREO_REASONS.isdisjoint(codes):
+            raise InputError("This photo has no reliable depth.", "Retake it.")
+        task = AnalysisTask(pair, result.calibration, result.expectation, result.settings)
+        return self._measure_manually(task, result.tag, result.window, result.fruitlets, at_px)
+
+    def _measure_manually(
+        self,
+        task: AnalysisTask,
+        tag: TagPose | None,
+        known: DisparityWindow,
+        fruitlets: Sequence[Fruitlet],
+        at_px: PointPx | SpanPx,
+    ) -> Fruitlet | None:
+        """Implement `measure_at`, given the `known` disparity and the pair's other fruitlets."""
+        matcher, calibration = self._matchers[task.settings.stereo], task.calibration
+        if len(at_px) == 4:
+            window = task.compute_local_disparity(matcher, tag, known, at_px)
+            return _measure_span(at_px, window, calibration, self.parameters)
+        detected = next((each for each in fruitlets if each.mask.covers(at_px)), None)
+        if detected is not None and detected.diameter_mm is not None:
+            return _as_manual(detected)
+        new = self._segmenter.outline_at(task.pair.left, at_px, task.estimate_px_per_mm(tag))
+        if new is None or (detected is not None and not _is_mostly_inside(detected, new)):
+            return detected and _as_manual(detected)
+        window = task.compute_local_disparity(matcher, tag, known, at_px)
         others = [
             Instance(each.box_px, each.score, each.mask, each.mask.window.astype(np.float32), None)
-            for each in result.fruitlets
+            for each in fruitlets
             if each.mask.area_px and not _is_mostly_inside(each, new)
         ]
         clouds = [
@@ -412,8 +453,8 @@ class Pipeline:
             for each in (new, *others)
         ]
         observed = build_observations([new, *others], clouds, window, calibration)[:1]
-        (size,) = self.compute_sizes(observed, result.settings.method)
-        return make_fruitlet(len(result.fruitlets), new, clouds[0], size, calibration, (), ())
+        (size,) = self.compute_sizes(observed, task.settings.method)
+        return _as_manual(make_fruitlet(0, new, clouds[0], size, calibration, (), ()))
 
     def _run_stages(self, task: AnalysisTask, timer: _StageTimer) -> AnalysisResult:
         """Run one analysis pass, from tag detection to fruitlet sizes and the verdict."""
@@ -423,21 +464,24 @@ class Pipeline:
             tags = () if untagged else self._read_tags(pair.left, calibration, settings.tag_size_mm)
             tag = choose_tag(tags, task.expectation.tag_id, pair.size_px)
             right_tag = find_in_right(self._read_tags, pair.right, tag, calibration)
-        task = task.widen_to_points(tag)
-        settings, region = task.settings, task.select_region(tag)
+        region = task.select_region(tag)
         with timer.stage("segmentation"):
-            segmented = self._segmenter.segment(pair.left, region)
-            for point_px in task.points_px:
-                segmented = self._segmenter.add_point(pair.left, segmented, point_px)
+            segmented = self._segmenter.segment(pair.left, region, task.estimate_px_per_mm(tag))
         with timer.stage("stereo"):
             window = task.compute_disparity(
                 self._matchers[settings.stereo], tag, segmented.instances
             )
         fruitlets = self._measure_fruitlets(task, tag, segmented.instances, window, timer)
+        for at_px in task.manual_px:
+            if manual := self._measure_manually(task, tag, window, fruitlets, at_px):
+                fruitlets = _insert_manual(fruitlets, manual)
+        faint_px = tuple(
+            at for at in segmented.faint_px if not any(f.mask.covers(at) for f in fruitlets)
+        )
         with timer.stage("judge"):
             quality = measure_quality(pair, region, tag, window, fruitlets)
             evidence = Evidence(
-                tag, right_tag, tags, task.expectation, fruitlets, segmented.faint_px, window,
+                tag, right_tag, tags, task.expectation, fruitlets, faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 "" if tags or untagged else detect_other_family(pair.left), pair.other_camera,
                 pair.has_flash,
@@ -450,7 +494,7 @@ class Pipeline:
             fruitlets=discard_invalid_depth(fruitlets, verdict),
             verdict=verdict,
             window=window,
-            faint_px=segmented.faint_px,
+            faint_px=faint_px,
             unsure_px=unsure_px,
             tag_size_error=evidence.tag_size_error,
             calibration=calibration,
@@ -483,7 +527,14 @@ class Pipeline:
                 build_observations(instances, clouds, window, calibration), method
             )
         with timer.stage("clustering"):
-            placed = list(_select_cluster_candidates(instances, clouds, sizes, parameters))
+            # A faint detection is only offered to the operator, because it is often a round leaf.
+            placed = [
+                (index, cloud.centroid_mm)
+                for index, (each, cloud) in enumerate(zip(instances, clouds, strict=True))
+                if cloud.centroid_mm is not None
+                and each.is_detected
+                and (each.width_sd or 0.0) <= parameters.max_width_sd
+            ]
             groups, target = _cluster_fruitlets(task, tag, instances, placed, parameters)
         return tuple(
             make_fruitlet(k, instance, cloud, size, calibration, groups, target)
@@ -522,9 +573,9 @@ def _check_calibration(pair: StereoPair, calibration: Calibration) -> None:
         )
 
 
-def _check_points(points_px: Sequence[PointPx], size_px: tuple[int, int]) -> None:
+def _check_position(at_px: PointPx | SpanPx, size_px: tuple[int, int]) -> None:
     width, height = size_px
-    for x, y in points_px:
+    for x, y in (at_px[:2], at_px[-2:]):
         if not (0 <= x <= width - 1 and 0 <= y <= height - 1):
             raise InputError(
                 f"The point {x:g},{y:g} is outside the image of {width} x {height} pixels.",
@@ -532,52 +583,56 @@ def _check_points(points_px: Sequence[PointPx], size_px: tuple[int, int]) -> Non
             )
 
 
-def _require_depth(result: AnalysisResult, point_px: PointPx) -> DisparityWindow:
-    """Return a result's disparity, or raise InputError if it cannot give a size at a point."""
-    is_valid = INVALID_STEREO_REASONS.isdisjoint(each.code for each in result.verdict.reasons)
-    has_range = result.tag is not None or result.expectation.untagged
-    if result.window is None or not is_valid or not has_range:
-        raise InputError("This photo has no reliable depth.", "Retake it.")
-    region = result.window.region
-    if not (region.x0 <= point_px[0] < region.x1 and region.y0 <= point_px[1] < region.y1):
-        raise InputError("That spot is too far from the cluster to be measured.")
-    return result.window
+def _measure_span(
+    span_px: SpanPx, window: DisparityWindow, calibration: Calibration, parameters: Parameters
+) -> Fruitlet:
+    """Build the fruitlet between two marked edges, or raise InputError if it has no size."""
+    (x, y), width_px = get_center_px(span_px), math.dist(span_px[:2], span_px[2:])
+    if width_px < MIN_SPAN_PX:
+        raise InputError(
+            f"The two edges are only {width_px:.0f} px apart.",
+            "Mark opposite edges of the fruitlet.",
+        )
+    region = Region.around([(x, y)], width_px / 2 + 1).intersect(window.region)
+    rows, columns = np.mgrid[region.slices]
+    radii = np.hypot(columns - x, rows - y) / (width_px / 2)
+    mask, inner = (Mask(region.x0, region.y0, radii <= each) for each in (1, SPAN_DEPTH_FRACTION))
+    surface = Surface.from_mask(inner, window)
+    size = size_span(span_px, surface, calibration)
+    cloud = compute_cloud(mask, window, calibration, parameters.clouds)
+    if size is None or cloud.centroid_mm is None:
+        raise InputError(
+            f"There is no reliable depth between the edges at {x:.0f},{y:.0f}.",
+            "Both cameras must see the fruitlet. Check the marks, or retake the photo.",
+        )
+    if not parameters.sizing.min_diameter_mm <= size[0] <= parameters.sizing.max_diameter_mm:
+        raise InputError(
+            f"The two edges are {size[0]:.1f} mm apart.", "Mark opposite edges of one fruitlet."
+        )
+    box_px = (x - width_px / 2, y - width_px / 2, x + width_px / 2, y + width_px / 2)
+    instance = Instance(box_px, 1.0, mask, mask.window.astype(np.float32), None)
+    sized = SizedOutline(
+        *size, Ellipse((x, y), width_px, width_px, 0.0), surface.median_px, 1.0, ()
+    )
+    return _as_manual(make_fruitlet(0, instance, cloud, sized, calibration, (), ()))
+
+
+def _as_manual(fruitlet: Fruitlet) -> Fruitlet:
+    flags = tuple(dict.fromkeys((*fruitlet.flags, Flag.MANUAL)))
+    cluster = fruitlet.cluster if fruitlet.in_target else None
+    return replace(fruitlet, in_target=True, cluster=cluster, flags=flags)
+
+
+def _insert_manual(fruitlets: Sequence[Fruitlet], manual: Fruitlet) -> tuple[Fruitlet, ...]:
+    """Put a manual fruitlet in place of the one at its center, or else after the others."""
+    is_same = (each.mask is manual.mask or each.mask.covers(manual.center_px) for each in fruitlets)
+    index = next((k for k, same in enumerate(is_same) if same), len(fruitlets))
+    return (*fruitlets[:index], replace(manual, id=index), *fruitlets[index + 1 :])
 
 
 def _is_mostly_inside(fruitlet: Fruitlet, outlined: Instance) -> bool:
     """Return whether a detection is the same fruit as a new outline, or a part of it."""
     return fruitlet.mask.count_overlap_px(outlined.visible) > MAX_COVERED * fruitlet.mask.area_px
-
-
-def _select_cluster_candidates(
-    instances: Sequence[Instance],
-    clouds: Sequence[FruitletCloud],
-    sizes: Sequence[SizedOutline],
-    parameters: Parameters,
-) -> Iterator[tuple[int, tuple[float, float, float]]]:
-    """Yield the index and centroid in mm of each instance credible enough to join a cluster.
-
-    A faint detection needs a size, and one that fits the detected fruit next to it.
-    """
-    located = [
-        (index, cloud.centroid_mm, size.diameter_mm)
-        for index, (cloud, size) in enumerate(zip(clouds, sizes, strict=True))
-        if cloud.centroid_mm is not None
-    ]
-    detected = [
-        (at_mm, size_mm) for k, at_mm, size_mm in located if size_mm and instances[k].is_detected
-    ]
-    reach_mm = parameters.clustering.tau2_mm
-    for index, centroid_mm, diameter_mm in located:
-        instance = instances[index]
-        near_mm = (
-            size_mm for at_mm, size_mm in detected if math.dist(at_mm, centroid_mm) <= reach_mm
-        )
-        limit_mm = MAX_FAINT_SIZE_RATIO * max(near_mm, default=math.inf)
-        has_fruit_size = diameter_mm is not None and diameter_mm <= limit_mm
-        has_outline = (instance.width_sd or 0.0) <= parameters.max_width_sd
-        if has_outline and (instance.is_detected or instance.is_manual or has_fruit_size):
-            yield index, centroid_mm
 
 
 def _cluster_fruitlets(
@@ -604,7 +659,9 @@ def _cluster_fruitlets(
         members = ([instances[placed[i][0]] for i in group] for group in found)
         best = int(np.argmin([task.distance_from_center_px(each) for each in members]))
     elif tag is not None and tag.translation_mm is not None:
-        best = find_target_cluster(found, centroids, tag.translation_mm)
+        is_paper, tag_mm = task.settings.method is Method.PAPER, tag.translation_mm
+        anchor_mm = tag_mm if is_paper else get_hanging_point_mm(tag_mm)
+        best = find_target_cluster(found, centroids, anchor_mm)
     if best is not None and task.settings.method is not Method.PAPER:
         found = reclaim_fruitlets(found, best, centroids, parameters.clustering.reclaim_mm)
     groups = [tuple(placed[i][0] for i in group) for group in found]

@@ -3,10 +3,11 @@
 The graph outputs each mask as logits on a small grid spread evenly over `mask_box`. The logits are
 resampled only onto the mask's own window, never onto a full-size image.
 
-The mask head copes with unfamiliar fruit better than the detector does, which is used in two ways.
-A faint detection, whose score is below the threshold, counts as a fruitlet if its outline is
-certain. To outline fruit that was missed entirely, fieldcam's own graph takes optional
-`extra_boxes`, (K, 4) in its input's pixels, and appends their masks to its outputs.
+The mask branch copes with unfamiliar fruit better than the detector does, which is used in two
+ways. A faint detection, whose score is below the threshold, is sized if its outline is certain, so
+that the operator can add it to the cluster. To outline fruit that was missed entirely, fieldcam's
+own graph takes optional `extra_boxes`, (K, 4) in its input's pixels, and appends their masks to its
+outputs.
 """
 
 from __future__ import annotations
@@ -22,17 +23,20 @@ import numpy.typing as npt
 
 from fieldcam.errors import ModelError
 from fieldcam.types import FloatMap, Floats, ImageU8, Instance, Mask, Region
-from fieldcam.vision.model_registry import SegmentationModel
-from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
-
-PointPx = tuple[float, float]
-"""An x, y position in image pixels."""
-SIGNATURE = Signature(
-    frozenset({"image"}),
-    frozenset({"boxes", "scores", "mask_boxes", "mask_logits"}),
-    channel_axis=0,
+from fieldcam.types.results import PointPx
+from fieldcam.vision.backbone import USUAL_PX_PER_MM, Backbone
+from fieldcam.vision.model_registry import BACKBONE_PATH, SegmentationModel
+from fieldcam.vision.onnx_session import (
+    FEATURES,
+    THREADS,
+    Arrays,
+    Network,
+    OnnxModel,
+    Signature,
+    to_network_input,
 )
-MIN_FAINT_SCORE = 0.2
+
+MIN_FAINT_SCORE = 0.5
 """The minimum score of a faint detection."""
 MIN_AREA_PX = 30
 """Smaller visible masks are specks, about 1.4 mm across at working distance."""
@@ -43,21 +47,15 @@ MIN_FRUIT_VISIBLE = 0.6
 MAX_FRUIT_SIDE_PX = 110
 """A larger outline (30 mm at working distance) with a low score is assumed to be a leaf."""
 EXTRA_BOXES = "extra_boxes"
-POINT_BOX_SIDES_PX = (22, 30, 41, 56, 76, 104)
-"""The squares that are tried around a point, for fruit of about 5 to 30 mm at working distance."""
-POINT_REFINEMENTS = 3
-POINT_REACH_PX = 112
+POINT_BOX_SIDES_MM = (5.5, 7.5, 10.5, 14.5, 19.5, 27.0)
+"""The sides of the squares that are tried around a point."""
+POINT_REFINEMENTS = 2
+POINT_REACH_MM = 45.0
 """Half the side of the region that the network sees around a point."""
-MAX_POINT_WIDTH_SD = 0.05
-"""The predicted relative width error above which an outline is not that of a fruit."""
-MIN_POINT_SCORE = 0.02
-"""The detector misses some fruit, but it gives leaves an even lower score."""
-SURE_POINT_SCORE = 0.7
-"""From this score on, a point is on fruit even if much of the fruit is hidden.
-
-With these limits, 6 of 400 random points beside the fruit gave an outline, on the tuning renders
-and validation photos.
-"""
+MAX_POINT_WIDTH_SD = 0.06
+"""The predicted relative width error above which an outline at a point is not that of a fruit."""
+MIN_POINT_SCORE = 0.3
+"""Some leaves and buds have a certain outline too, but they get a lower score."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -71,19 +69,22 @@ class Detections:
 
 
 class Segmentation(Protocol):
-    """A fruitlet detector."""
+    """A fruitlet detector. `px_per_mm` is an image's resolution at the range of the fruit."""
 
-    def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
-        """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
+    def segment(self, image: ImageU8, region: Region, px_per_mm: float) -> Detections:
+        """Detect fruitlets in a region of an (H, W, 3) or (H, W) image."""
         ...
 
-    def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
-        """Mark or add the fruitlet at a point, if there is one."""
-        ...
-
-    def outline_at(self, image: ImageU8, point_px: PointPx) -> Instance | None:
+    def outline_at(self, image: ImageU8, point_px: PointPx, px_per_mm: float) -> Instance | None:
         """Outline the fruit at a point, or return None if there is none."""
         ...
+
+
+def get_signature(has_backbone: bool) -> Signature:
+    """Return the signature of a graph that takes the backbone's features, or only the image."""
+    inputs = {"image", FEATURES} if has_backbone else {"image"}
+    outputs = {"boxes", "scores", "mask_boxes", "mask_logits"}
+    return Signature(frozenset(inputs), frozenset(outputs), channel_axis=0)
 
 
 class Segmenter:
@@ -94,70 +95,37 @@ class Segmenter:
         network: Network,
         score_threshold: float,
         scale: float = 1.0,
-        accepts_boxes: bool = False,
+        backbone: Backbone | None = None,
         max_faint_width_sd: float = 0.0,
     ) -> None:
-        self._network, self._score_threshold, self._scale = network, score_threshold, scale
-        self._accepts_boxes, self._max_faint_width_sd = accepts_boxes, max_faint_width_sd
+        self.network, self._score_threshold, self._scale = network, score_threshold, scale
+        self._backbone, self._max_faint_width_sd = backbone, max_faint_width_sd
 
     @classmethod
-    def from_model(cls, model: SegmentationModel) -> Self:
+    def from_model(cls, model: SegmentationModel, threads: int = THREADS) -> Self:
         """Create a segmenter from a model file and its manifest entry."""
-        network = OnnxModel(model.path, SIGNATURE)
+        has_backbone = model.backbone_sha256 is not None
         return cls(
-            network,
+            OnnxModel(model.path, get_signature(has_backbone), threads),
             model.score_threshold,
             model.scale,
-            model.accepts_boxes,
+            Backbone.from_file(BACKBONE_PATH, threads) if has_backbone else None,
             model.max_faint_width_sd,
         )
 
-    def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
+    def segment(
+        self, image: ImageU8, region: Region | None = None, px_per_mm: float = USUAL_PX_PER_MM
+    ) -> Detections:
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
-        raw = self._run(image, region)
+        raw = self._run(self.make_inputs(image[region.slices], px_per_mm), region)
         found = decode_instances(raw, region, self._score_threshold, self._max_faint_width_sd)
         return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
-    def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
-        """Mark the fruitlet at a point as manual, outlining it first if it was not detected.
-
-        A detection at the point keeps its outline unless the new one is clearly more certain and
-        includes no other detection.
-
-        Args:
-            image: The (H, W, 3) or (H, W) image.
-            found: The detections so far.
-            point_px: A position inside the image.
-
-        Returns:
-            The updated detections, which are unchanged if there is no fruit at the point.
-
-        Raises:
-            ModelError: If the network cannot outline boxes that it is given.
-        """
-        instances = list(found.instances)
-        new = self.outline_at(image, point_px)
-        under = [
-            k for k, each in enumerate(instances) if _covers(each, point_px, visible_only=True)
-        ]
-        spanned = [k for k, each in enumerate(instances) if new and _is_same_fruit(each, new)]
-        if under or spanned:
-            index = (under or spanned)[0]
-            old = instances.pop(index)
-            if new and spanned == [index] and _is_better_outline(new, old):
-                old = _clip_to_others(replace(new, is_detected=old.is_detected), instances)
-            instances.insert(index, replace(old, is_manual=True))
-        elif new is not None:
-            instances.append(_clip_to_others(new, instances))
-        else:
-            return found
-        manual = [each for each in instances if each.is_manual]
-        faint_px = tuple(at for at in found.faint_px if not _is_inside_any(*at, manual))
-        return Detections(tuple(instances), faint_px)
-
-    def outline_at(self, image: ImageU8, point_px: PointPx) -> Instance | None:
+    def outline_at(
+        self, image: ImageU8, point_px: PointPx, px_per_mm: float = USUAL_PX_PER_MM
+    ) -> Instance | None:
         """Outline the fruit at a point without the detector, or return None if there is none.
 
         The fruit's size is unknown, so squares of several sizes are tried. Each is refined by
@@ -166,17 +134,18 @@ class Segmenter:
         Raises:
             ModelError: If the network cannot outline boxes that it is given.
         """
-        if not self._accepts_boxes:
+        if self._backbone is None:
             raise ModelError(
                 "This segmentation network cannot measure from a point.",
                 "Use the bundled network, or one made with `python -m export train-segmentation`.",
             )
         whole = Region.whole(image.shape[1], image.shape[0])
-        region = get_point_region(point_px).intersect(whole)
-        halves = np.array(POINT_BOX_SIDES_PX)[:, None] / 2 * (-1, -1, 1, 1)
+        region = Region.around([point_px], POINT_REACH_MM * px_per_mm).intersect(whole)
+        inputs = self.make_inputs(image[region.slices], px_per_mm)
+        halves = np.array(POINT_BOX_SIDES_MM)[:, None] * px_per_mm / 2 * (-1, -1, 1, 1)
         boxes_px, candidates = np.tile(point_px, 2) + 0.5 + halves, []
         for _ in range(POINT_REFINEMENTS + 1):
-            raw = self._run(image, region, boxes_px)
+            raw = self._run(inputs, region, boxes_px)
             indices = range(len(raw.scores) - len(boxes_px), len(raw.scores))
             decoded = (_decode_instance(raw, index, region) for index in indices)
             candidates = [each for each in decoded if each and each.visible.area_px >= MIN_AREA_PX]
@@ -184,22 +153,34 @@ class Segmenter:
                 return None
             tight = (each.visible.tight.region for each in candidates)
             boxes_px = np.unique([(box.x0, box.y0, box.x1, box.y1) for box in tight], axis=0)
-        fruit = [each for each in candidates if _is_fruit(each) and _covers(each, point_px)]
+        fruit = [
+            each
+            for each in candidates
+            if each.score >= MIN_POINT_SCORE
+            and _has_fruit_outline(each, MAX_POINT_WIDTH_SD)
+            and _covers(each, point_px)
+        ]
         best = min(fruit, key=lambda each: each.width_sd or 0.0, default=None)
-        return best and replace(best, is_manual=True, is_detected=False)
+        return best and replace(best, is_detected=False)
 
-    def _run(self, image: ImageU8, region: Region, boxes_px: Floats | None = None) -> RawInstances:
-        """Run the graph on a region of the image, with optional (K, 4) extra boxes to outline."""
-        crop = image[region.slices]
+    def make_inputs(self, crop: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> Arrays:
+        """Return the graph's inputs for an (H, W, 3) or (H, W) image."""
+        features = (
+            {} if self._backbone is None else {FEATURES: self._backbone.encode(crop, px_per_mm)}
+        )
         if self._scale != 1.0:
-            size = (round(region.width * self._scale), round(region.height * self._scale))
+            size = (round(crop.shape[1] * self._scale), round(crop.shape[0] * self._scale))
             crop = np.asarray(cv2.resize(crop, size, interpolation=cv2.INTER_AREA), np.uint8)
-        grow = np.array([region.width / crop.shape[1], region.height / crop.shape[0]] * 2)
+        return {"image": to_network_input(crop), **features}
+
+    def _run(self, inputs: Arrays, region: Region, boxes_px: Floats | None = None) -> RawInstances:
+        """Run the graph on the inputs of a region, with optional (K, 4) extra boxes to outline."""
+        _, height, width = inputs["image"].shape
+        grow = np.array([region.width / width, region.height / height] * 2)
         shift = np.array([region.x0, region.y0] * 2)
-        inputs = {"image": to_network_input(crop)}
         if boxes_px is not None:
-            inputs[EXTRA_BOXES] = ((boxes_px - shift) / grow).astype(np.float32)
-        output = self._network.run(inputs)
+            inputs = {**inputs, EXTRA_BOXES: ((boxes_px - shift) / grow).astype(np.float32)}
+        output = self.network.run(inputs)
         return RawInstances(
             boxes_px=output["boxes"] * grow + shift,
             scores=output["scores"],
@@ -208,19 +189,6 @@ class Segmenter:
             seen_fractions=output.get("visible_fractions"),
             width_sds=output.get("width_sds"),
         )
-
-
-def get_point_region(point_px: PointPx) -> Region:
-    """Return the square in which the fruit at a point is outlined. It may exceed the image."""
-    x, y = round(point_px[0]), round(point_px[1])
-    return Region(x, y, x, y).expand(POINT_REACH_PX)
-
-
-def _is_fruit(candidate: Instance) -> bool:
-    """Return whether an outline around a point looks like a fruit rather than foliage."""
-    return candidate.score >= SURE_POINT_SCORE or (
-        candidate.score >= MIN_POINT_SCORE and _has_fruit_outline(candidate, MAX_POINT_WIDTH_SD)
-    )
 
 
 def _has_fruit_outline(candidate: Instance, max_width_sd: float) -> bool:
@@ -233,30 +201,16 @@ def _has_fruit_outline(candidate: Instance, max_width_sd: float) -> bool:
     )
 
 
-def _covers(instance: Instance, point_px: PointPx, visible_only: bool = False) -> bool:
-    """Return whether a point is on a fruitlet, by default including its occluded part."""
-    logits = instance.whole_logits
-    if visible_only or logits is None:
-        logits = instance.visible_logits
-    column, row = round(point_px[0]) - instance.visible.x0, round(point_px[1]) - instance.visible.y0
-    height, width = logits.shape
-    return 0 <= row < height and 0 <= column < width and bool(logits[row, column] > 0)
+def _covers(instance: Instance, point_px: PointPx) -> bool:
+    """Return whether a point is on a fruitlet, including its occluded part."""
+    logits = instance.visible_logits if instance.whole_logits is None else instance.whole_logits
+    return replace(instance.visible, window=logits > 0).covers(point_px)
 
 
 def _is_same_fruit(one: Instance, other: Instance) -> bool:
     """Return whether the smaller of two visible masks lies largely inside the other."""
     smaller_px = min(one.visible.area_px, other.visible.area_px)
     return one.visible.count_overlap_px(other.visible) > MAX_COVERED * smaller_px
-
-
-def _is_better_outline(new: Instance, old: Instance) -> bool:
-    """Return whether a new outline is clearly more certain than a detection not yet pointed at."""
-    return not old.is_manual and (new.width_sd or 0.0) < 0.8 * (old.width_sd or 0.0)
-
-
-def _clip_to_others(new: Instance, others: Sequence[Instance]) -> Instance:
-    """Clip a new mask where it overlaps the others, whose sizes must stay the same."""
-    return resolve_overlaps([*others, new])[-1]
 
 
 @dataclass(frozen=True, slots=True, eq=False)

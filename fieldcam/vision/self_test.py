@@ -10,7 +10,7 @@ from fieldcam.errors import ModelError
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, StereoPair
 from fieldcam.types.images import as_rgb
 from fieldcam.vision import segmentation, stereo
-from fieldcam.vision.model_registry import ModelFile, NetworkRole, StereoModel
+from fieldcam.vision.model_registry import ModelFile, SegmentationModel, StereoModel
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 
 TAG_ID = 17
@@ -59,16 +59,16 @@ def try_network(model: ModelFile, pair: StereoPair) -> None:
 
 def _try_crop(model: ModelFile, left: ImageU8, right: ImageU8) -> None:
     """Run a segmentation or stereo network on test images; raise ModelError if it fails."""
-    if model.role is NetworkRole.SEGMENTATION:
+    if isinstance(model, SegmentationModel):
         _try_segmentation(model, left)
     elif isinstance(model, StereoModel):
         _try_stereo(model, left, right)
 
 
-def _try_segmentation(model: ModelFile, image: ImageU8) -> None:
+def _try_segmentation(model: SegmentationModel, image: ImageU8) -> None:
     """Run a segmentation network once, raising ModelError if its outputs are invalid."""
-    network = OnnxModel(model.path, segmentation.SIGNATURE)
-    output = network.run({"image": to_network_input(image)})
+    segmenter = segmentation.Segmenter.from_model(model)
+    output = segmenter.network.run(segmenter.make_inputs(image))
     found = len(output["boxes"]) if output["boxes"].ndim else 0
     _check_outputs(
         model,

@@ -1,8 +1,9 @@
 """Fruitlet diameters from masks and disparity (paper Section III-F).
 
-A fruitlet is assumed to be slightly prolate, so the minor axis of its silhouette is its equatorial
-diameter from any direction. The default method fits only unoccluded edges, with subpixel accuracy.
-A fruitlet that cannot be measured reliably gets a flag instead of a size. The paper's formula,
+The network outlines the core of a fruitlet: the prolate spheroid that fills its body, without the
+neck, the calyx or the taper toward the stalk. The minor axis of that silhouette is the diameter
+from any direction. The default method fits only unoccluded edges, with subpixel accuracy. A
+fruitlet that cannot be measured reliably gets a flag instead of a size. The paper's formula,
 baseline * minor / disparity, is also available.
 
 The silhouette is where the viewing cone touches the fruitlet. For a sphere of radius R at distance
@@ -23,7 +24,7 @@ its minor axis is measured.
 The ellipse fit is robust to a partial outline.
 The ellipse is the set of points p with |L (p - c)| = 1, where L is symmetric. Its five parameters
 are fitted by Gauss-Newton on first-order geometric distances, with reweighting to suppress
-outliers. A weak shape prior reflects that fruitlets are only slightly prolate, and the network's
+outliers. A weak shape prior reflects that the core is only moderately prolate, and the network's
 prediction of the occluded arc has a low weight. Both matter only if the visible arc is short.
 """
 
@@ -31,15 +32,24 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Self
 
 import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.types import BoolMask, Calibration, Ellipse, Flag, Floats, Instance
-from fieldcam.types.results import Uncertainty
+from fieldcam.types import (
+    BoolMask,
+    Calibration,
+    DisparityWindow,
+    Ellipse,
+    Flag,
+    Floats,
+    Instance,
+    Mask,
+)
+from fieldcam.types.results import SpanPx, Uncertainty, get_center_px
 from fieldcam.vision.outline import (
     Observation,
     Outline,
@@ -61,6 +71,10 @@ MIN_PIXELS = 20
 """The minimum number of pixels with depth needed for a size."""
 MAX_PIXELS = 1500
 """Subsampling a surface to this many pixels does not change its medians."""
+MARK_SD_PX = 0.8
+"""The error with which a person marks one edge on an enlarged photo."""
+SPAN_DEPTH_SD = 0.012
+"""The relative error that stereo depth and the calibration add to a span."""
 NO_POINTS: Floats = np.zeros((0, 2))
 
 
@@ -73,7 +87,7 @@ class FitParameters:
     """The standard deviation of the predicted occluded arc, as a fraction of the width."""
     correlation_px: float = 8.0
     """Outline points closer than this have correlated errors."""
-    shape_sd: float = 0.05
+    shape_sd: float = 0.1
     """The prior standard deviation of (major - minor) / (major + minor)."""
 
 
@@ -310,18 +324,19 @@ class SizingParameters:
 
     They are sized only if the network predicts its own width error, which reveals such outlines.
     """
-    max_sd_mm: float = 0.5
+    max_sd_mm: float = 0.6
     """A diameter with a larger standard deviation is not reported, except on large fruit."""
-    allowed_sd_fraction: float = 0.05
+    allowed_sd_fraction: float = 0.06
     """A standard deviation within this fraction of the diameter is acceptable on large fruit."""
     max_sd_fraction: float = 0.12
-    max_undetected_sd_fraction: float = 0.04
+    max_undetected_sd_fraction: float = 0.06
     """The limit for a fruitlet that has a low score or was added from a point."""
     min_coverage: float = 0.35
-    min_visible_fraction: float = 0.35
+    min_visible_fraction: float = 0.55
+    """With less of its body in view, such as behind its calyx, a fruitlet is only counted."""
     max_residual_px: float = 1.0
     max_residual_fraction: float = 0.03
-    min_axis_ratio: float = 0.65
+    min_axis_ratio: float = 0.55
     max_depth_spread_mm: float = 6.0
     max_depth_spread_fraction: float = 0.25
     """A spread within this fraction of the diameter is acceptable on large fruit."""
@@ -342,9 +357,15 @@ class Surface:
     @classmethod
     def from_observation(cls, observed: Observation) -> Self:
         """Sample the image positions and disparities of pixels known to lie on the fruitlet."""
-        mask = observed.instance.visible
-        values = observed.window.crop_to(mask.region)
-        rows, columns = np.nonzero(observed.known & np.isfinite(values))
+        return cls.from_mask(
+            replace(observed.instance.visible, window=observed.known), observed.window
+        )
+
+    @classmethod
+    def from_mask(cls, mask: Mask, window: DisparityWindow) -> Self:
+        """Sample the image positions and disparities of a mask's pixels that have depth."""
+        values = window.crop_to(mask.region)
+        rows, columns = np.nonzero(mask.window & np.isfinite(values))
         step = len(rows) // MAX_PIXELS + 1
         rows, columns = rows[::step], columns[::step]
         points = np.stack([columns + mask.x0, rows + mask.y0], axis=1).astype(np.float64)
@@ -455,6 +476,31 @@ def size_fruitlet(
             problems.append(Flag.UNCERTAIN)
     flags = tuple(dict.fromkeys(problems))
     return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)
+
+
+def size_span(
+    span_px: SpanPx, surface: Surface, calibration: Calibration
+) -> tuple[float, float] | None:
+    """Return the diameter and its standard deviation in mm from two marked edges.
+
+    The rays through the marks touch the fruitlet, so half the angle between them is the viewing
+    cone's. The result is None if the `surface` between the marks has too few pixels with depth.
+    """
+    if surface.median_px is None:
+        return None
+    ends_px = np.reshape(span_px, (2, 2)).astype(np.float64)
+    rays = calibration.back_project(ends_px, np.ones(2))
+    lengths = np.linalg.norm(rays, axis=1)
+    sine = float(np.linalg.norm(rays[0] / lengths[0] - rays[1] / lengths[1])) / 2
+    width_px = math.dist(*ends_px)
+    s = np.linalg.norm(surface.points_px - get_center_px(span_px), axis=1) / (width_px / 2)
+    ahead = np.sqrt(np.maximum(1 - s**2, 0.0))
+    distances_mm = calibration.range_mm(surface.disparity_px) * lengths.mean()
+    diameters_mm = 2 * distances_mm * sine / (1 - ahead * sine)
+    diameter_mm = float(np.median(diameters_mm))
+    spread_mm = 1.4826 * float(np.median(np.abs(diameters_mm - diameter_mm)))
+    relative_sd = math.hypot(math.sqrt(2) * MARK_SD_PX / width_px, SPAN_DEPTH_SD)
+    return diameter_mm, math.hypot(relative_sd * diameter_mm, spread_mm)
 
 
 def _visible_fraction(instance: Instance, outline_area_px: float) -> float:

@@ -12,7 +12,7 @@ from ramp_network import RampNetwork
 from support.factories.evidence import make_tag
 from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 
-from fieldcam.errors import CalibrationError, PairMismatchError
+from fieldcam.errors import CalibrationError, InputError, PairMismatchError
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     AnalysisResult,
@@ -32,10 +32,9 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.results import Uncertainty
+from fieldcam.types.results import SpanPx
 from fieldcam.vision.pipeline import Pipeline, compute_search_radius_px, get_tag_region
-from fieldcam.vision.segmentation import Detections, PointPx
-from fieldcam.vision.sizing import SizingParameters
+from fieldcam.vision.segmentation import Detections
 from fieldcam.vision.stereo import RaftMatcher, match_region
 
 tag_pose = partial(make_tag, camera=CAMERA)
@@ -80,8 +79,7 @@ class FakeSegmenter:
     drawn: SyntheticScene
     region: Region | None = None
 
-    def segment(self, image: ImageU8, region: Region | None = None) -> Detections:
-        assert region is not None
+    def segment(self, image: ImageU8, region: Region, px_per_mm: float) -> Detections:
         self.region = region
         inside = []
         for instance in self.drawn.instances:
@@ -90,11 +88,8 @@ class FakeSegmenter:
                 inside.append(instance)
         return Detections(tuple(inside), ((12.0, 34.5),))
 
-    def outline_at(self, image: ImageU8, point_px: tuple[float, float]) -> None:
+    def outline_at(self, image: ImageU8, point_px: tuple[float, float], px_per_mm: float) -> None:
         return None
-
-    def add_point(self, image: ImageU8, found: Detections, point_px: PointPx) -> Detections:
-        return found
 
 
 @dataclass
@@ -173,23 +168,36 @@ def test_result_records_its_provenance() -> None:
     assert parts <= reading.timing_ms["total"]
     assert reading.models == {"stereo": "ab"}
     assert reading.software_version
-    assert reading.window is not None
-    assert reading.window.region == get_tag_region(tag_pose(), CAMERA, 1440, 1080)
 
 
-def test_the_region_is_180_mm_wide_around_the_tag_and_clipped() -> None:
-    region = get_tag_region(tag_pose(), CAMERA, 1440, 1080)
-    assert region.width == region.height
-    assert 180 <= region.width * 440 / CAMERA.focal_px < 190
-    assert region.width % 32 == 0
+@pytest.mark.parametrize("offset_mm", [(0, -100), (0, 80), (80, 0), (-80, 0)])
+def test_cluster_is_found_above_below_and_beside_its_tag(offset_mm: tuple[int, int]) -> None:
+    (fruitlet,) = analyze_scene([Fruit((*offset_mm, 440.0), 9.0)]).target
+    assert fruitlet.diameter_mm == pytest.approx(9.0, abs=0.15)
+
+
+def test_cluster_above_its_card_wins_over_a_stray_and_a_cluster_below() -> None:
+    above = [Fruit((x, -75.0, 440.0), 8.0) for x in (-30.0, -15.0, 0.0)]
+    below = [Fruit((x, 65.0, 440.0), 8.0) for x in (-12.0, 12.0)]
+    result = analyze_scene([*above, Fruit((48.0, -20.0, 440.0), 8.0), *below])
+    assert [each.in_target for each in result.fruitlets] == [True] * 3 + [False] * 3
+
+
+def test_the_region_is_clipped_to_the_image() -> None:
     corner = get_tag_region(tag_pose(-150.0, -110.0), CAMERA, 1440, 1080)
     assert (corner.x0, corner.y0) == (0, 0)
+
+
+def test_stereo_runs_only_around_the_detections() -> None:
+    window, searched = analyze_scene(NEAR).window, get_tag_region(tag_pose(), CAMERA, 1440, 1080)
+    assert window is not None
+    assert window.region.width * window.region.height < 0.3 * searched.width * searched.height
 
 
 @pytest.mark.parametrize("range_mm", [350.0, 441.0, 900.0])
 def test_raft_input_size_is_independent_of_range(range_mm: float) -> None:
     region = get_tag_region(tag_pose(z_mm=range_mm), CAMERA, 1440, 1080)
-    assert region.width == region.height
+    region = replace(region, y0=region.y1 - region.width)
     network = RampNetwork(slope=0.0, base=0.0)
     matcher = RaftMatcher(network, network_search_px=32, multiple=16)
     match_region(
@@ -321,25 +329,16 @@ def test_detection_without_a_reliable_outline_joins_no_cluster(
     assert len(reading.unsure_px) == len(NEAR) - in_target
 
 
-@pytest.mark.parametrize(
-    ("diameter_mm", "width_sd", "joins"),
-    [(11.0, 0.02, True), (24.0, 0.02, False), (11.0, 0.045, False)],
-)
-def test_faint_detection_joins_a_cluster_only_with_the_size_of_a_fruitlet(
-    diameter_mm: float, width_sd: float, joins: bool
-) -> None:
-    large = replace(FAR[0], diameter_mm=20.0)
-    drawn = draw([replace(NEAR[0], diameter_mm=diameter_mm), *NEAR[1:], large])
-    instances = tuple(
-        replace(each, is_detected=False, width_sd=width_sd) if index == 0 else each
-        for each, index in zip(drawn.instances, drawn.indices, strict=True)
-    )
-    pipeline, _ = opened(replace(drawn, instances=instances))
-    sizing = SizingParameters(uncertainty=Uncertainty(0.0, 1.0, 0.0, 0.0))
-    pipeline.parameters = replace(pipeline.parameters, sizing=sizing)
+def test_faint_detection_is_sized_but_joins_the_cluster_only_when_pointed_at() -> None:
+    drawn = draw(NEAR)
+    first, *others = drawn.instances
+    pipeline, _ = opened(replace(drawn, instances=(replace(first, is_detected=False), *others)))
     result = pipeline.analyze(coordinate_pair(), CAMERA)
-    assert len(result.target) == len(NEAR) - (not joins)
-    assert len(result.unsure_px) == (not joins)
+    faint = result.fruitlets[0]
+    assert faint.diameter_mm is not None and not faint.in_target
+    assert result.unsure_px == (faint.center_px,)
+    added = pipeline.measure_at(coordinate_pair(), result, faint.center_px)
+    assert added is not None and (added.in_target, added.diameter_mm) == (True, faint.diameter_mm)
 
 
 @pytest.mark.parametrize("size_px", [(720, 540), (2880, 2160), (1080, 1440), (1440, 1079)])
@@ -375,3 +374,48 @@ def test_pair_from_another_camera_is_not_accepted() -> None:
     pipeline, _ = opened(draw(NEAR))
     reading = pipeline.analyze(replace(coordinate_pair(), other_camera=True), CAMERA)
     assert [reason.code for reason in reading.verdict.reasons] == [ReasonCode.OTHER_CAMERA]
+
+
+def get_edges(fruit: Fruit) -> SpanPx:
+    """Return the image positions at which two rays touch the top and bottom of a sphere."""
+    center, radius = np.array(fruit.center_mm), fruit.diameter_mm / 2
+    across = np.cross(center, (1, 0, 0))
+    across *= radius / np.linalg.norm(across) / np.sqrt(1 - radius**2 / (center @ center))
+    x1, y1, x2, y2 = CAMERA.project(np.array([center - across, center + across])).ravel().tolist()
+    return x1, y1, x2, y2
+
+
+@pytest.mark.parametrize("center_mm", [(20.0, -40.0, 430.0), (140.0, 110.0, 470.0)])
+@pytest.mark.parametrize("diameter_mm", [5.0, 14.0])
+def test_span_measures_a_missed_fruitlet_anywhere_in_the_image(
+    center_mm: tuple[float, float, float], diameter_mm: float
+) -> None:
+    missed = Fruit(center_mm, diameter_mm)
+    drawn, pair = draw([*NEAR, missed]), coordinate_pair()
+    pipeline, _ = opened(replace(drawn, instances=drawn.instances[: len(NEAR)]))
+    plain = pipeline.analyze(pair, CAMERA)
+    spanned = pipeline.analyze(pair, CAMERA, manual_px=[get_edges(missed)])
+    assert (len(plain.target), len(spanned.target)) == (4, 5)
+    for found in (spanned.target[-1], pipeline.measure_at(pair, plain, get_edges(missed))):
+        assert found is not None and found.in_target and found.flags == (Flag.MANUAL,)
+        assert found.diameter_mm == pytest.approx(diameter_mm, abs=0.03)
+        assert 0.2 < (found.sd_mm or 0) < 0.4
+
+
+def test_span_replaces_the_outline_at_its_center() -> None:
+    pipeline, _ = opened(draw(NEAR))
+    narrower = get_edges(replace(NEAR[3], diameter_mm=8.0))
+    result = pipeline.analyze(coordinate_pair(), CAMERA, manual_px=[narrower, narrower])
+    assert [each.id for each in result.target] == [0, 1, 2, 3]
+    assert result.target[3].diameter_mm == pytest.approx(8.0, abs=0.05)
+
+
+@pytest.mark.parametrize(
+    "span_px",
+    [(700, 500, 1500, 500), (-1, 500, 30, 500), (700, 500, 703, 500), (300, 200, 330, 200)],
+    ids=["right of the image", "left of the image", "too short", "no depth"],
+)
+def test_unusable_span_is_an_input_error(span_px: SpanPx) -> None:
+    pipeline, _ = opened(draw(NEAR, wall_mm=900.0))
+    with pytest.raises(InputError):
+        pipeline.analyze(coordinate_pair(), CAMERA, manual_px=[span_px])

@@ -7,12 +7,23 @@ import pytest
 
 from fieldcam.errors import InputError, ModelError
 from fieldcam.simulator import BlockPlan, SimulatedCapture, TrueFruitlet, render_capture
-from fieldcam.types import AnalysisResult, Expectation, Flag, Matcher, Method, Settings, Status
-from fieldcam.types.results import find_manual_fruitlet
+from fieldcam.types import (
+    AnalysisResult,
+    Expectation,
+    Flag,
+    Matcher,
+    Method,
+    Region,
+    Settings,
+    Status,
+    Verdict,
+)
+from fieldcam.types.results import PointPx, find_manual_fruitlet
 from fieldcam.types.serialization import dump_result, load_result, parse_result
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import AnalysisTask, Pipeline
-from fieldcam.vision.segmentation import PointPx
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.segmentation import Segmenter
+from fieldcam.vision.verdict import SWAPPED
 
 pytestmark = pytest.mark.integration
 
@@ -56,9 +67,9 @@ def click_near(fruit: TrueFruitlet) -> PointPx:
     return fruit.center_px[0] + off_px, fruit.center_px[1] - off_px
 
 
-def test_certain_outlines_count_although_all_scores_are_low(capture: SimulatedCapture) -> None:
+def test_certain_outlines_are_sized_although_all_scores_are_low(capture: SimulatedCapture) -> None:
     result = analyze(open_with_low_scores(), capture, [])
-    assert sorted(each.diameter_mm or 0.0 for each in result.target) == pytest.approx(
+    assert sorted(each.diameter_mm or 0.0 for each in result.fruitlets) == pytest.approx(
         sorted(each.diameter_mm for each in capture.truth.target), rel=0.05
     )
 
@@ -83,18 +94,17 @@ def test_missed_fruit_is_measured_and_counted(blind: Pipeline, capture: Simulate
     assert Flag.MANUAL in dump_result(result) and parse_result(dump_result(result))
 
 
-def test_point_in_an_analyzed_pair_is_measured_with_its_stored_depth(
-    blind: Pipeline, capture: SimulatedCapture
-) -> None:
-    result, left = load_result(dump_result(analyze(blind, capture, []))), capture.pair.left
+def test_point_in_an_analyzed_pair_is_measured(blind: Pipeline, capture: SimulatedCapture) -> None:
+    result, pair = load_result(dump_result(analyze(blind, capture, []))), capture.pair
     for fruit in capture.truth.target:
-        measured = blind.measure_point(left, result, click_near(fruit))
+        measured = blind.measure_at(pair, result, click_near(fruit))
         assert measured is not None and measured.in_target and measured.flags == (Flag.MANUAL,)
         assert measured.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.05)
-    assert blind.measure_point(left, result, (770, 570)) is None
-    for without_depth, point_px in ((result, (5, 5)), (replace(result, tag=None), (770, 570))):
+    assert blind.measure_at(pair, result, (770, 570)) is None
+    swapped = replace(result, verdict=Verdict(Status.RETAKE, (SWAPPED[1],)))
+    for unusable, point_px in ((result, (-5, 5)), (swapped, (770, 570))):
         with pytest.raises(InputError):
-            blind.measure_point(left, without_depth, point_px)
+            blind.measure_at(pair, unusable, point_px)
 
 
 def test_points_on_leaves_stalks_and_background_add_nothing(
@@ -141,21 +151,21 @@ def test_papers_method_does_not_size_an_uncertain_point(
     assert fruitlet.diameter_mm is None and Flag.UNCERTAIN in fruitlet.flags
 
 
-def test_point_far_from_the_tag_widens_the_search(
-    pipeline: Pipeline, capture: SimulatedCapture
+def test_point_far_from_the_tag_is_measured_without_searching_the_whole_image(
+    blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    tag = analyze(pipeline, capture, []).tag
-    task = AnalysisTask(
-        capture.pair, capture.calibration, Expectation(9), Settings(stereo=Matcher.SGBM)
+    monkeypatch.setattr(
+        "fieldcam.vision.pipeline.get_tag_region", lambda *_: Region(0, 0, 300, 300)
     )
-    near = replace(task, points_px=(capture.truth.target[0].center_px,))
-    far = replace(task, points_px=((1400.0, 30.0),))
-    assert not near.widen_to_points(tag).searches_whole_image
-    assert far.widen_to_points(tag).searches_whole_image
+    fruit = capture.truth.target[0]
+    result = analyze(blind, capture, [fruit.center_px])
+    assert [each.diameter_mm for each in result.target] == pytest.approx(
+        [fruit.diameter_mm], rel=0.05
+    )
+    assert not result.settings.whole_image
 
 
 def test_network_without_extra_boxes_says_so(capture: SimulatedCapture) -> None:
-    models = find_models()
-    custom = replace(models, segmentation=replace(models.segmentation, accepts_boxes=False))
+    imported = Segmenter(Segmenter.from_model(find_models().segmentation).network, 0.5)
     with pytest.raises(ModelError, match="from a point"):
-        analyze(Pipeline.from_models(custom), capture, [(700.0, 700.0)])
+        imported.outline_at(capture.pair.left, (700.0, 700.0))

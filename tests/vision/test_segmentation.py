@@ -10,16 +10,16 @@ import numpy.typing as npt
 import pytest
 
 from fieldcam.errors import ModelError
-from fieldcam.types import Instance, Region
+from fieldcam.types import Region
+from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.segmentation import (
     EXTRA_BOXES,
-    SIGNATURE,
-    Detections,
     RawInstances,
     Segmenter,
     decode_instances,
     find_faint_centers,
+    get_signature,
     is_cut,
     resample,
 )
@@ -157,9 +157,9 @@ def with_certainty(made: RawInstances, seen: float = 0.9, width_sd: float = 0.02
 
 
 def test_faint_detection_with_a_certain_outline_is_a_fruitlet() -> None:
-    made = with_certainty(raw((140, 60, 15, 0.3), (60, 60, 20, 0.9)))
+    made = with_certainty(raw((140, 60, 15, 0.6), (60, 60, 20, 0.9)))
     found = decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04)
-    assert [(each.score, each.is_detected) for each in found] == [(0.9, True), (0.3, False)]
+    assert [(each.score, each.is_detected) for each in found] == [(0.9, True), (0.6, False)]
     assert find_faint_centers(made, found, 0.8) == ()
     assert len(decode_instances(made, IMAGE, 0.8)) == 1
 
@@ -167,11 +167,11 @@ def test_faint_detection_with_a_certain_outline_is_a_fruitlet() -> None:
 @pytest.mark.parametrize(
     "made",
     [
-        pytest.param(with_certainty(raw((90, 80, 15, 0.3)), width_sd=0.05), id="uncertain"),
-        pytest.param(with_certainty(raw((90, 80, 15, 0.3)), seen=0.4), id="mostly hidden"),
+        pytest.param(with_certainty(raw((90, 80, 15, 0.6)), width_sd=0.05), id="uncertain"),
+        pytest.param(with_certainty(raw((90, 80, 15, 0.6)), seen=0.4), id="mostly hidden"),
         pytest.param(with_certainty(raw((90, 80, 15, 0.1))), id="very low score"),
-        pytest.param(with_certainty(raw((90, 80, 65, 0.3))), id="as large as a leaf"),
-        pytest.param(raw((90, 80, 15, 0.3)), id="no certainty head"),
+        pytest.param(with_certainty(raw((90, 80, 65, 0.6))), id="as large as a leaf"),
+        pytest.param(raw((90, 80, 15, 0.6)), id="no certainty head"),
     ],
 )
 def test_other_faint_detections_are_not_fruitlets(made: RawInstances) -> None:
@@ -179,7 +179,7 @@ def test_other_faint_detections_are_not_fruitlets(made: RawInstances) -> None:
 
 
 def test_faint_outline_around_a_fruitlet_is_not_a_second_one() -> None:
-    made = with_certainty(raw((60, 60, 15, 0.9), (66, 60, 28, 0.3)))
+    made = with_certainty(raw((60, 60, 15, 0.9), (66, 60, 28, 0.6)))
     (found,) = decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04)
     assert found.visible.area_px == pytest.approx(np.pi * 15**2, rel=0.02)
 
@@ -190,7 +190,9 @@ def test_missing_or_corrupt_network_is_reported(tmp_path: Path, content: bytes |
     if content is not None:
         path.write_bytes(content)
     with pytest.raises(ModelError, match=r"segmentation\.onnx") as raised:
-        OnnxModel(path, SIGNATURE).run({"image": np.zeros((3, 20, 20), np.float32)})
+        OnnxModel(path, get_signature(has_backbone=False)).run(
+            {"image": np.zeros((3, 20, 20), np.float32)}
+        )
     assert raised.value.hint
 
 
@@ -216,45 +218,23 @@ class DiscNetwork:
         }
 
 
+class BlankNetwork:
+    def run(self, inputs: Arrays) -> dict[str, npt.NDArray[np.float64]]:
+        return {"features": np.zeros_like(inputs["image"][:, ::14, ::14])}
+
+
 @pytest.mark.parametrize(
     ("network", "is_fruit"),
     [
-        (DiscNetwork(0.1, 0.03, 50), True),
-        (DiscNetwork(0.9, 0.2, 50), True),
-        (DiscNetwork(0.6, 0.075, 90), False),
-        (DiscNetwork(0.2, 0.055, 50), False),
-        (DiscNetwork(0.2, 0.04, 120), False),
+        (DiscNetwork(0.4, 0.03, 50), True),
+        (DiscNetwork(0.1, 0.03, 50), False),
+        (DiscNetwork(0.99, 0.075, 50), False),
+        (DiscNetwork(0.4, 0.04, 120), False),
     ],
 )
-def test_point_needs_a_high_score_or_a_small_certain_outline(
+def test_point_needs_a_fair_score_and_a_small_certain_outline(
     network: DiscNetwork, is_fruit: bool
 ) -> None:
-    segmenter = Segmenter(network, 0.8, accepts_boxes=True)
+    segmenter = Segmenter(network, 0.8, backbone=Backbone(BlankNetwork()))
     found = segmenter.outline_at(np.zeros((400, 400, 3), np.uint8), (200, 200))
     assert (found is not None) == is_fruit
-
-
-def click(made: RawInstances, point_px: tuple[float, float]) -> tuple[Instance, ...]:
-    """Click on uncertain detections, with a network that is sure of a disc around the point."""
-    before = Detections(
-        decode_instances(with_certainty(made, width_sd=0.06), Region.whole(400, 400), 0.8), ()
-    )
-    segmenter = Segmenter(DiscNetwork(0.1, 0.02, 80), 0.8, accepts_boxes=True)
-    return segmenter.add_point(np.zeros((400, 400, 3), np.uint8), before, point_px).instances
-
-
-def test_outline_that_spans_two_detections_replaces_neither() -> None:
-    neighbor, clicked = click(raw((175, 200, 12, 0.99), (202, 200, 12, 0.9)), (200, 200))
-    assert (neighbor.is_manual, clicked.is_manual) == (False, True)
-    for each in (neighbor, clicked):
-        assert each.visible.area_px == pytest.approx(np.pi * 12**2, rel=0.05)
-
-
-def test_better_outline_replaces_a_detection_and_stays_detected() -> None:
-    (clicked,) = click(raw((202, 200, 20, 0.9)), (200, 200))
-    assert (clicked.width_sd, clicked.is_manual, clicked.is_detected) == (0.02, True, True)
-
-
-def test_fruit_added_by_a_click_is_not_detected() -> None:
-    other, clicked = click(raw((100, 100, 20, 0.9)), (200, 200))
-    assert (other.is_manual, clicked.is_manual, clicked.is_detected) == (False, True, False)

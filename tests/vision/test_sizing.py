@@ -178,14 +178,11 @@ def test_predicted_width_error_decides_instead_of_the_score(
 
 
 @pytest.mark.parametrize(("is_detected", "flags"), [(True, ()), (False, (Flag.UNCERTAIN,))])
-@pytest.mark.parametrize("is_manual", [False, True])
 def test_only_undetected_fruit_has_a_stricter_error_limit(
-    is_manual: bool, is_detected: bool, flags: tuple[Flag]
+    is_detected: bool, flags: tuple[Flag]
 ) -> None:
     (observed,) = observed_in(draw([Fruit((0.0, 0.0, 440.0), 12.0)]))
-    instance = replace(
-        observed.instance, width_sd=0.045, is_manual=is_manual, is_detected=is_detected
-    )
+    instance = replace(observed.instance, width_sd=0.045, is_detected=is_detected)
     parameters = SizingParameters(uncertainty=Uncertainty(0.0, 1.0, 0.0, 0.0))
     assert size_fruitlet(replace(observed, instance=instance), parameters).flags == flags
 
