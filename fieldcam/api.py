@@ -74,6 +74,8 @@ class SizeResult:
     """One sentence on what the networks were trained on."""
     points_px: tuple[tuple[float, float], ...] = ()
     """The points that were given to `size`."""
+    spans_px: tuple[tuple[float, float, float, float], ...] = ()
+    """The spans that were given to `size`."""
 
     @property
     def verdict(self) -> Verdict:
@@ -93,11 +95,16 @@ class SizeResult:
         """The fruitlet at each of the given points, or None where there is no fruit."""
         return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.points_px)
 
+    @property
+    def fruitlets_at_spans(self) -> tuple[Fruitlet | None, ...]:
+        """The fruitlet between the edges of each of the given spans."""
+        return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.spans_px)
+
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
         from fieldcam.report.documents.result import result_document
 
-        return _to_plain(result_document(self.analysis, self.points_px))
+        return _to_plain(result_document(self.analysis, self.points_px, self.spans_px))
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet, with the pair's tag and verdict, for a data frame."""
@@ -142,6 +149,7 @@ def size(
     stereo: str = "raft",
     whole_image: bool = False,
     points: Iterable[Sequence[float]] = (),
+    spans: Iterable[Sequence[float]] = (),
     tag_size_mm: float = TAG_SIZE_MM,
     models: StrPath | None = None,
     data: StrPath | None = None,
@@ -166,8 +174,12 @@ def size(
         whole_image: Search the whole image instead of the region around the tag.
         points: (x, y) pixels of the rectified left image at which to measure fruit that the
             detector may miss. Such a fruitlet has the flag "manual" and joins the cluster. It has
-            no diameter if its predicted error exceeds 4%. A point on a leaf adds nothing; see
+            no diameter if its predicted error exceeds 6%. A point on a leaf adds nothing; see
             `SizeResult.fruitlets_at_points`.
+        spans: (x1, y1, x2, y2) pixels of two opposite edges of a fruitlet, across its axis. It is
+            measured from the stereo depth between them, without the segmentation network. It has
+            the flag "manual", joins the cluster, and replaces any outline at its center; see
+            `SizeResult.fruitlets_at_spans`.
         tag_size_mm: The side length of the tag's black square.
         models: A folder with custom networks and their manifest.
         data: The data folder whose custom networks are used, if it has any. By default it is
@@ -177,7 +189,8 @@ def size(
         The result, whatever its verdict. Check `verdict.status` before using the sizes.
 
     Raises:
-        InputError: If an argument, an image, the calibration or a network cannot be used.
+        InputError: If an argument, an image, the calibration or a network cannot be used, or if a
+            span has no depth.
 
     Examples:
         >>> import fieldcam
@@ -211,7 +224,9 @@ def size(
         bool(whole_image),
         _check_positive("tag_size_mm", tag_size_mm),
     )
-    points_px = _check_points(points)
+    points_px = tuple((x, y) for x, y in _check_positions("points", points, (720, 540)))
+    span_rows = _check_positions("spans", spans, (700, 540, 735, 545))
+    spans_px = tuple((x1, y1, x2, y2) for x1, y1, x2, y2 in span_rows)
     if side_by_side != (right is None):
         raise InputError(
             "A side-by-side frame has no right image."
@@ -224,8 +239,10 @@ def size(
         find_data_path(None if data is None else _check_path("data", data)),
         named=None if models is None else _check_path("models", models),
     )
-    analysis = _load_pipeline(networks).analyze(pair, camera, expectation, settings, points_px)
-    return SizeResult(analysis, pair.left, networks.notice, points_px)
+    analysis = _load_pipeline(networks).analyze(
+        pair, camera, expectation, settings, (*points_px, *spans_px)
+    )
+    return SizeResult(analysis, pair.left, networks.notice, points_px, spans_px)
 
 
 @dataclass(frozen=True, slots=True)
@@ -700,17 +717,20 @@ def _check_positive(name: str, value: object) -> float:
     return float(value)
 
 
-def _check_points(points: Iterable[Sequence[float]]) -> tuple[tuple[float, float], ...]:
+def _check_positions(
+    name: str, positions: Iterable[Sequence[float]], example: tuple[int, ...]
+) -> list[list[float]]:
+    """Return rows of finite numbers as long as `example`, or raise InputError naming `name`."""
     try:
-        checked = np.array(list(points), np.float64)
+        checked = np.array(list(positions), np.float64)
     except (TypeError, ValueError):
         checked = np.array([math.nan])
-    if len(checked) and (checked.shape[1:] != (2,) or not np.isfinite(checked).all()):
+    if len(checked) and (checked.shape[1:] != (len(example),) or not np.isfinite(checked).all()):
         raise InputError(
-            f"points must be a list of (x, y) pairs, not {points!r}.",
-            "For one point, pass points=[(720, 540)].",
+            f"{name} must be a list of tuples of {len(example)} numbers, not {positions!r}.",
+            f"For one, pass {name}=[{example}].",
         )
-    return tuple((x, y) for x, y in checked.tolist())
+    return [list(row) for row in checked.tolist()]
 
 
 def _check_optional(name: str, value: object) -> float | None:

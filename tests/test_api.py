@@ -124,6 +124,23 @@ def test_points_match_the_command(capsys: Capture) -> None:
 
 
 @pytest.mark.usefixtures("samples")
+def test_spans_match_the_command_and_the_outline(capsys: Capture) -> None:
+    fruit = max(fieldcam.size(*PAIR).analysis.target, key=lambda f: f.visible_fraction)
+    assert fruit.outline is not None
+    span = fruit.outline.points_px(4)[1::2].ravel().tolist()
+    result = fieldcam.size(*PAIR, spans=[span])
+    (spanned,) = result.fruitlets_at_spans
+    assert spanned is not None and (spanned.id, spanned.flags) == (fruit.id, ("manual",))
+    assert spanned.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.02)
+    command = "size", *PAIR[:2], "--calibration", PAIR[2], "--json", "--span"
+    printed = json.loads(run(capsys, *command, ",".join(map(str, span)))[1])
+    assert printed["fruitlets"] == result.to_dict()["fruitlets"]
+    assert printed["spans"] == [{"span_px": span, "fruitlet": fruit.id}]
+    for invalid in ("1,2", "1,2,3,x", "700,500,1440,500"):
+        assert run(capsys, *command, invalid)[0] == 2
+
+
+@pytest.mark.usefixtures("samples")
 @pytest.mark.parametrize(
     "points", [(700, 500), [(1, 2, 3)], "700,500", 7, [(float("nan"), 1)], [(1440, 5)], [(5, -1)]]
 )

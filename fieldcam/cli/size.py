@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import math
+from functools import partial
 from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -91,25 +92,34 @@ def register_size(commands: Subparsers[Parser]) -> None:
     )
     size.add_argument(
         "--point",
-        type=_parse_point,
+        type=partial(_parse_position, example="720,540"),
         action="append",
         default=[],
         metavar="X,Y",
-        help="also measure the fruit at this pixel of the rectified left image; can be repeated."
-        " A point far from the tag implies --whole-image",
+        help="also measure the fruit at this pixel of the rectified left image; can be repeated",
+    )
+    size.add_argument(
+        "--span",
+        type=partial(_parse_position, example="700,540,735,545"),
+        action="append",
+        default=[],
+        metavar="X1,Y1,X2,Y2",
+        help="also measure the fruit whose two edges are at these pixels, from stereo depth alone;"
+        " can be repeated",
     )
     size.add_argument("--overlay", type=Path, metavar="PNG", help="write an image of the result")
     add_json(size)
 
 
-def _parse_point(text: str) -> tuple[float, float]:
+def _parse_position(text: str, example: str) -> tuple[float, ...]:
+    """Parse as many comma-separated numbers as the `example` has."""
     try:
-        x, y = map(float, text.split(","))
+        numbers = tuple(map(float, text.split(",")))
     except ValueError:
-        x = y = math.nan
-    if not math.isfinite(x + y):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a pixel position such as 720,540")
-    return x, y
+        numbers = ()
+    if len(numbers) != len(example.split(",")) or not math.isfinite(sum(numbers)):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a pixel position such as {example}")
+    return numbers
 
 
 def _run_size(arguments: argparse.Namespace) -> None:
@@ -134,6 +144,7 @@ def _run_size(arguments: argparse.Namespace) -> None:
         stereo=arguments.stereo,
         whole_image=arguments.whole_image,
         points=arguments.point,
+        spans=arguments.span,
         tag_size_mm=resolve_tag_size(arguments),
         models=arguments.models,
         data=arguments.data,

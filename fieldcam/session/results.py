@@ -9,7 +9,7 @@ from typing import Protocol
 
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.session.actions.context import learn_cluster, require_result
-from fieldcam.session.actions.fruit import add_fruitlet
+from fieldcam.session.actions.fruit import add_fruitlet, add_spanned_fruitlet
 from fieldcam.session.aiming import PreviewDetector
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError
@@ -23,6 +23,7 @@ from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.store.store import Store
 from fieldcam.types import Action, AnalysisResult, EntryId, Expectation, SavedCapture
 from fieldcam.types.events import AnalysisFailed, Done, Listener, Refused, VerdictReady
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
 
@@ -60,10 +61,10 @@ class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
     def is_responsive(self) -> bool:
         """Whether the worker is answering within its deadline."""
 
-    def measure_point(
-        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    def measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Future[EncodedResult]:
-        """Return a future for `result` reduced to the fruitlet at a point, if there is one."""
+        """Return a future for `result` reduced to the fruitlet at a point or span, if any."""
 
     def restart(self) -> None:
         """Restart the worker."""
@@ -223,8 +224,8 @@ class AnalysisQueue:
         saved = SavedCapture(shown.id, shown.left, shown.right, self.view.store.database_path)
         self.submit(saved, expected, urgent=True)
 
-    def measure_point(self, capture: EntryId, point_px: tuple[float, float]) -> None:
-        """Have the worker measure the fruit at a point, which is then added to the capture.
+    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
+        """Have the worker measure the fruit at a point or span, which is then added to the capture.
 
         Raises:
             CommandRefusedError: If the capture has no result.
@@ -234,19 +235,24 @@ class AnalysisQueue:
         saved = find_saved_capture(database, capture)
         assert saved is not None  # It has a result.
         attached = None if self.calibration is None else self.calibration.attach_to(saved)
-        self.analysis.measure_point(attached or saved, result, point_px).add_done_callback(
-            lambda done: self.post(partial(self._handle_point, capture, done))
+        self.analysis.measure_at(attached or saved, result, at_px).add_done_callback(
+            lambda done: self.post(
+                partial(self._handle_measurement, capture, len(at_px) == 4, done)
+            )
         )
 
-    def _handle_point(self, capture: EntryId, done: Future[EncodedResult]) -> None:
-        """Store the fruitlet that the worker found at a point, or report why there is none."""
+    def _handle_measurement(
+        self, capture: EntryId, is_span: bool, done: Future[EncodedResult]
+    ) -> None:
+        """Store the fruitlet that the worker measured, or report why there is none."""
         try:
             found = next(iter(done.result().decode().fruitlets), None)
         except FieldcamError as error:
             self.notify(Refused(str(error)))
             return
         try:
-            self.notify(Done(self.view.store.transact(add_fruitlet, self.view, capture, found)))
+            add = add_spanned_fruitlet if is_span else add_fruitlet
+            self.notify(Done(self.view.store.transact(add, self.view, capture, found)))
         except CommandRefusedError as refusal:
             self.notify(Refused(refusal.message, refusal.alternative))
 

@@ -161,8 +161,8 @@ class LiveWalk:
             case c.SecondView():
                 self._check_shutter()
                 return self._fire(plan_second_view(self._view))
-            case c.MeasureAt(capture, point_px):
-                self._results.measure_point(capture, point_px)
+            case c.MeasureAt(capture, at_px):
+                self._results.measure_at(capture, at_px)
                 return ""
             case c.RestartAnalysis():
                 self._analysis.restart()

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from fieldcam.types import Answer, EntryId, FruitletRef, MatchAnnotation
+from fieldcam.types.results import PointPx, SpanPx
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,11 +34,10 @@ class Refresh:
 
 @dataclass(frozen=True, slots=True)
 class MeasureAt:
-    """Measure the fruit at a point of a capture from any visit, and add it to the cluster."""
+    """Measure the fruit at a point or span of any visit's capture, and add it to the cluster."""
 
     capture: EntryId
-    point_px: tuple[float, float]
-    """The x and y in the rectified left image."""
+    at_px: PointPx | SpanPx
 
 
 @dataclass(frozen=True, slots=True)

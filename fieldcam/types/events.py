@@ -22,6 +22,8 @@ class Alternative(Enum):
     RETAKE_OR_SET_TAG = auto()
     UNDO_ANSWER = auto()
     UNDO_DECISION = auto()
+    MARK_EDGES = auto()
+    """Measure a fruitlet from its two edges on the Photo screen."""
     ASSIGN_TREES = auto()
     """Plan a route that assigns each tag to a tree."""
 

@@ -24,12 +24,12 @@ from fieldcam.types import (
     Calibration,
     Expectation,
     Fruitlet,
-    ImageU8,
     PixelFormat,
     SavedCapture,
     Settings,
     StereoPair,
 )
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import PreviewTags, WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
@@ -58,11 +58,11 @@ class VisionBackend:
         """Analyze a saved stereo pair, given the expected tag and fruitlet count."""
         return self.analyzer.analyze(saved, expectation)
 
-    def measure_point(
-        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    def measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Fruitlet | None:
-        """Measure the fruit at a point of an analyzed capture. See `Pipeline.measure_point`."""
-        return self._pipeline.measure_point(self.analyzer.load_left(saved), result, point_px)
+        """Measure the fruit at a point or span of a capture, as `Pipeline.measure_at` does."""
+        return self._pipeline.measure_at(self.analyzer.load_pair(saved), result, at_px)
 
     def find_tags(
         self, image: Path, downsample: int, calibration: Path | None = None
@@ -160,10 +160,10 @@ class CaptureAnalyzer:
             camera.rectify(pair), camera.calibration, expectation, settings
         )
 
-    def load_left(self, saved: SavedCapture) -> ImageU8:
-        """Load the rectified left image of a saved pair."""
+    def load_pair(self, saved: SavedCapture) -> StereoPair:
+        """Load and rectify a saved pair."""
         pair = demosaic_pair(read_capture(saved).decode_pair(decode_stored))
-        return self._get_camera(saved.calibration, pair.size_px).rectify_left(pair)
+        return self._get_camera(saved.calibration, pair.size_px).rectify(pair)
 
     def _get_settings(self, tag_size_mm: float | None) -> Settings:
         """Return the analysis settings, with the tag size replaced unless it is None."""

@@ -23,6 +23,7 @@ from fieldcam.types import (
     SavedCapture,
     WorkingRange,
 )
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import (
     EncodedResult,
     TagSchema,
@@ -49,16 +50,15 @@ class Analyze:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class MeasurePoint:
-    """A request to measure the fruit at a point of a pair that was already analyzed.
+class MeasureManually:
+    """A request to measure the fruit at a point or span of a pair that was already analyzed.
 
     The reply is the result reduced to that one fruitlet, or to none if there is no fruit there.
     """
 
     saved: SavedCapture
     result: AnalysisResult
-    point_px: tuple[float, float]
-    """The x and y in the rectified left image."""
+    at_px: PointPx | SpanPx
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +78,7 @@ class Ping:
     """A health check."""
 
 
-Request = WarmUp | Analyze | MeasurePoint | FindTags | Ping
+Request = WarmUp | Analyze | MeasureManually | FindTags | Ping
 Answer = AnalysisResult | PreviewTags | FieldcamError | None
 """The outcomes of `Analyze`, of `FindTags`, of a failed request, and of `WarmUp` or `Ping`."""
 Reply = EncodedResult | PreviewTags | FieldcamError | None
@@ -168,10 +168,10 @@ class Backend(Protocol):
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         """Analyze a saved capture, given the expected tag and fruitlet count."""
 
-    def measure_point(
-        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    def measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Fruitlet | None:
-        """Measure the fruit at a point of an analyzed capture, or return None if there is none."""
+        """Measure the fruit at a point or span of a capture, or return None if there is none."""
 
     def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> PreviewTags:
         """Detect the tags in a preview image."""
@@ -208,8 +208,8 @@ class Service:
                 self._get_backend().warm_up()
             case Analyze(saved, expectation):
                 return self._get_backend().analyze(saved, expectation)
-            case MeasurePoint(saved, result, point_px):
-                found = self._get_backend().measure_point(saved, result, point_px)
+            case MeasureManually(saved, result, at_px):
+                found = self._get_backend().measure_at(saved, result, at_px)
                 return replace(result, fruitlets=() if found is None else (found,), window=None)
             case FindTags(image, downsample, calibration):
                 return self._get_backend().find_tags(image, downsample, calibration)

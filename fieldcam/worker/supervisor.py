@@ -24,6 +24,7 @@ from fieldcam._util.subprocesses import (
 )
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import (
     AnalysisState,
@@ -35,7 +36,7 @@ from fieldcam.types.state import (
 from fieldcam.worker.protocol import (
     Analyze,
     FindTags,
-    MeasurePoint,
+    MeasureManually,
     Ping,
     Reply,
     Request,
@@ -44,7 +45,7 @@ from fieldcam.worker.protocol import (
 )
 
 Listener = Callable[[AnalysisStatus], None]
-Asked = TypeVar("Asked", Analyze | MeasurePoint, FindTags)
+Asked = TypeVar("Asked", Analyze | MeasureManually, FindTags)
 Outcome = TypeVar("Outcome", EncodedResult, PreviewTags)
 WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
@@ -77,7 +78,7 @@ class Job(Generic[Asked, Outcome]):
             self.future.set_result(outcome)
 
 
-PairJob = Job[Analyze | MeasurePoint, EncodedResult]
+PairJob = Job[Analyze | MeasureManually, EncodedResult]
 PreviewJob = Job[FindTags, PreviewTags]
 
 
@@ -342,11 +343,11 @@ class Supervisor:
         self._queue.submit(pair, urgent, again)
         return pair.future
 
-    def measure_point(
-        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    def measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Future[EncodedResult]:
-        """Queue a `MeasurePoint` request ahead of all pairs, and return a future for its reply."""
-        pair = PairJob(MeasurePoint(saved, result, point_px))
+        """Queue a `MeasureManually` request ahead of all pairs, and return its future."""
+        pair = PairJob(MeasureManually(saved, result, at_px))
         self._queue.submit(pair, urgent=True, again=False)
         return pair.future
 

@@ -22,7 +22,7 @@ class Quick:
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         return make_walk_result(expectation.tag_id or 0)
 
-    def measure_point(self, *_: object) -> None:
+    def measure_at(self, *_: object) -> None:
         return None
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:

@@ -19,7 +19,7 @@ from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.rows.fruit import ManualFruitlet
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, Flag, Fruitlet
-from fieldcam.types.commands import Accept, MeasureAt, SwitchTarget, UndoLast
+from fieldcam.types.commands import Accept, MeasureAt, SwitchTarget, UndoFruit, UndoLast
 from fieldcam.types.events import Done, Refused
 from fieldcam.types.state import WalkState
 
@@ -89,6 +89,24 @@ def test_pointed_fruitlet_stays_when_the_target_changes(walk: WalkHarness) -> No
     point(walk, capture, POINTED, Done)
     walk.after(SwitchTarget(), Done)
     assert get_sizes(walk.store, capture) == (8.25,)
+
+
+@pytest.mark.parametrize(
+    ("x_px", "sizes_mm"),
+    [(131.0, (8.25, 9, 11)), (138.0, (8.25, 9, 11)), (300.0, (8.25, 9, 10, 11))],
+    ids=["same center", "one of two in an outline", "elsewhere"],
+)
+def test_span_replaces_the_outline_at_its_center_and_can_be_undone(
+    walk: WalkHarness, x_px: float, sizes_mm: tuple[float, ...]
+) -> None:
+    capture = shoot(walk)
+    spanned = made_fruitlet(0, (x_px, 100.0), 8.25, cluster=None, flags=(Flag.MANUAL,), sd_mm=0.3)
+    walk.analysis.outcomes.append(make_analysis_result([spanned]))
+    shown = walk.after(MeasureAt(capture, (x_px - 9, 100, x_px + 9, 100)), Done)[1].shown
+    assert shown is not None and shown.record.result is not None
+    assert shown.record.result.sizes_mm == sizes_mm
+    walk.after(UndoFruit(11), Done)
+    assert get_sizes(walk.store, capture) == (9, 10, 11)
 
 
 def test_uncertain_outline_is_counted_without_a_size(walk: WalkHarness) -> None:

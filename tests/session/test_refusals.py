@@ -38,6 +38,9 @@ SENTENCES = {
         "These tags are not assigned to trees."
         " Press E for Setup, then choose Route to import a CSV file."
     ),
+    ("No fruit was found there.", Alternative.MARK_EDGES): (
+        "No fruit was found there. On the Photo screen, press E to mark its edges."
+    ),
     ("The note is empty.", None): "The note is empty.",
 }
 

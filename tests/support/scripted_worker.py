@@ -13,6 +13,7 @@ import numpy as np
 
 from fieldcam.errors import ImageReadError, ModelError
 from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture
+from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.types.serialization import dump_result
 from fieldcam.types.state import PreviewTags, WorkerConfig
 from fieldcam.worker.main import serve
@@ -110,11 +111,11 @@ class Scripted:
         DEEDS[saved.key.partition(" ")[0]]()
         return make_analysis_result([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
 
-    def measure_point(
-        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    def measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Fruitlet | None:
         DEEDS[saved.key.partition(" ")[0]]()
-        return made_fruitlet(0, point_px)
+        return made_fruitlet(0, get_center_px(at_px))
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:
         """Does what the file's first word says and then sees one tag, whose id is `shrunk`."""

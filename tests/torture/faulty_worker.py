@@ -38,7 +38,7 @@ class Treacherous:
         DEEDS[fault_of(saved, self.one_in)]()
         return make_walk_result(expectation.tag_id or 0)
 
-    def measure_point(self, *_: object) -> None:
+    def measure_at(self, *_: object) -> None:
         return None
 
     def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:

@@ -6,13 +6,14 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from support.factories.results import made_fruitlet
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session.view import WalkView
 from fieldcam.tui.widgets.basic import KeyButton
 from fieldcam.tui.widgets.capture_view import CaptureView
-from fieldcam.tui.widgets.sketch import ZoomSketch
+from fieldcam.tui.widgets.sketch import ZoomSketch, list_weak_detections
 from fieldcam.types import Answer
 from fieldcam.types.commands import (
     EnterCaliper,
@@ -30,7 +31,7 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
         made = StoredWalk(store)
         made.accept(made.visit(), 11)
         visit = made.visit(4)
-        made.read(made.take(visit, 11).key, 11)
+        made.read(made.take(visit, 11).key, 11, other_mm=8.0)
         yield replace(WalkView(store, visit).build_state(), free_bytes=72 * 10**9)
 
 
@@ -52,8 +53,40 @@ def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> N
     assert state.shown is not None
     assert moved == MeasureAt(state.shown.id, (232.5, 112.5))
     assert weak == MeasureAt(state.shown.id, (300.0, 100.0))
-    assert isinstance(clicked, MeasureAt) and clicked.point_px == pytest.approx((300, 100), abs=4)
+    assert isinstance(clicked, MeasureAt) and clicked.at_px == pytest.approx((300, 100), abs=4)
     assert undo == UndoFruit(11)
+
+
+def test_edges_are_marked_by_keys_or_clicks_and_can_be_canceled(state: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.press("z", "e", "enter", "escape", "e", *["left"] * 9, "enter")
+        assert (
+            get_zoom(driven).edge_px == (211, 100) and not get_zoom(driven).paint((78, 40)).labels
+        )
+        await driven.press(*["right"] * 18, "down", "enter", "e")
+        view = driven.app.screen.query_one(CaptureView)
+        for column in (-5, 5):
+            await driven.pilot.click(view, offset=(view.size.width // 2 + column, 5))
+        await driven.press("escape")
+        assert driven.text.startswith(" Walk")
+
+    by_keys, by_clicks = drive(SMALL, script).walk.asked
+    assert state.shown is not None and by_keys == MeasureAt(state.shown.id, (211, 100, 229, 101))
+    assert isinstance(by_clicks, MeasureAt) and len(by_clicks.at_px) == 4
+    x1, y1, x2, y2 = by_clicks.at_px
+    assert y1 == y2 and (x1 + x2) / 2 == pytest.approx(229, abs=3) and x2 - x1 > 20
+
+
+def test_tab_offers_only_sized_fruitlets_near_the_cluster(state: WalkState) -> None:
+    shown = state.shown
+    assert shown is not None and shown.result is not None
+    near = made_fruitlet(50, (400.0, 100.0), in_target=False)
+    far = replace(near, id=51, center_px=(450.0, 100.0), centroid_mm=(0.0, 0.0, 600.0))
+    unsized = replace(near, id=52, center_px=(500.0, 100.0), diameter_mm=None)
+    fruitlets = (*shown.result.target, near, far, unsized)
+    result = replace(shown.result, fruitlets=fruitlets, faint_px=((550.0, 100.0),))
+    assert list_weak_detections(replace(shown, result=result)) == [near.center_px]
 
 
 def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:

@@ -29,6 +29,7 @@ from fieldcam.tui.widgets.sketch import (
     choose_crop,
     downscale,
     render_capture,
+    render_photo,
     to_preview_rgb,
 )
 from fieldcam.types import (
@@ -161,16 +162,25 @@ def test_each_pixel_format_has_correct_colors(pixel_format: PixelFormat) -> None
     assert (to_preview_rgb(image, pixel_format) == (red, green, blue)).all()
 
 
+def test_dark_photo_is_brightened_alike_in_every_crop(tmp_path: Path) -> None:
+    shown = shown_with(tmp_path, make_walk_result(12), pixel_format=PixelFormat.MONO8)
+    image = np.full((480, 640), 40, np.uint8)
+    image[:50, :100] = 200
+    shown.left.write_bytes(encode_raw(image))
+    dark, mixed = (render_photo(shown, Crop(x0, 0, 1), (120, 40)) for x0 in (300, 0))
+    assert (dark == 80).all() and (mixed[:, -1] == 80).all() and (mixed[:, 0] < 255).all()
+
+
 def test_thumbnail_shows_target_and_outlines(tmp_path: Path) -> None:
     reading = make_walk_result(12)
     shown = shown_with(tmp_path, reading, struck=(1,), pixel_format=PixelFormat.MONO8)
-    shown.left.write_bytes(encode_raw(np.full((480, 640), 40, np.uint8)))
+    shown.left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
     small = render_capture(shown, (200, 60), None, Crop(60, 70, 1))
     for fruitlet in reading.target:
         row, column = round(fruitlet.center_px[1] - 70), round(fruitlet.center_px[0] - 60)
         color = EXCLUDED if fruitlet.id == 1 else OUTLINE
         assert color in map(tuple, small[row, column + 9 : column + 12])
-        assert (small[row, column - 7 : column + 8] == 40).all()
+        assert (small[row, column - 7 : column + 8] == 90).all()
 
 
 @pytest.mark.parametrize("size", [(38, 18), (70, 50)])
@@ -178,7 +188,7 @@ def test_labels_are_beside_the_fruit_and_the_close_up_is_bare(
     tmp_path: Path, size: tuple[int, int]
 ) -> None:
     shown = shown_with(tmp_path, make_walk_result(12, 3), pixel_format=PixelFormat.MONO8)
-    shown.left.write_bytes(encode_raw(np.full((480, 640), 40, np.uint8)))
+    shown.left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
     assert shown.record.result is not None
     refs = [FruitletRef(shown.record.result.id, n) for n in range(3)]
     sketch = CaptureSketch(shown.with_numbers(dict(zip(refs, (3, 2, 1), strict=True))), chosen=0)
@@ -186,7 +196,7 @@ def test_labels_are_beside_the_fruit_and_the_close_up_is_bare(
     beside = [label for label in painted.labels if label.ref is not None]
     assert [(label.ref, label.text) for label in beside] == list(zip(refs, "321", strict=True))
     assert all(sketch.find_at(label.x, label.y, size) not in refs for label in beside)
-    assert (painted.image[:, -size[0] // 3 :] == 40).all()
+    assert (painted.image[:, -size[0] // 3 :] == 90).all()
 
 
 @pytest.mark.parametrize("pixel_format", BAYER_CELLS)
@@ -205,9 +215,11 @@ def test_photo_is_rectified_like_the_image_that_was_analyzed(tmp_path: Path) -> 
     shown = shown_with(tmp_path, pixel_format=PixelFormat.RGB8)
     shown.left.write_bytes(encode_raw(raw))
     region = Region(20, 20, 120, 100)
-    expected = load_calibrated_camera(calibration, (672, 376)).rectify_left(StereoPair(raw, raw))[
-        region.slices
-    ]
+    expected = (
+        load_calibrated_camera(calibration, (672, 376))
+        .rectify(StereoPair(raw, raw))
+        .left[region.slices]
+    )
     found = load_rectified_region(replace(shown, calibration=calibration), region)
     assert np.abs(found.astype(int) - expected).max() <= 1
     assert np.abs(found.astype(int) - raw[region.slices]).max() > 3

@@ -6,28 +6,34 @@ from msgspec import to_builtins
 
 from fieldcam.io.output import Json, round_all, round_optional
 from fieldcam.types import AnalysisResult, Fruitlet, TagPose
-from fieldcam.types.results import find_manual_fruitlet
+from fieldcam.types.results import PointPx, SpanPx, find_manual_fruitlet
 
 
-def result_document(result: AnalysisResult, points_px: Sequence[tuple[float, float]] = ()) -> Json:
+def result_document(
+    result: AnalysisResult, points_px: Sequence[PointPx] = (), spans_px: Sequence[SpanPx] = ()
+) -> Json:
     """Return an analysis result as JSON, rounded to meaningful precision.
 
     Pixel coordinates refer to the rectified left image. If `points_px` were measured, the key
-    `points` gives the ID of the fruitlet at each, or null if there is no fruit.
+    `points` gives the ID of the fruitlet at each, or null if there is no fruit. The key `spans`
+    does the same for `spans_px`.
     """
-    points = [_point_report(result, each) for each in points_px]
+    manual = {
+        "points": [_manual_report(result, "point_px", each) for each in points_px],
+        "spans": [_manual_report(result, "span_px", each) for each in spans_px],
+    }
     return {
         "tag": None if result.tag is None else _tag_report(result.tag),
         "verdict": to_builtins(result.verdict),
         "fruitlets": [_fruitlet_report(fruitlet) for fruitlet in result.fruitlets],
         "timing_ms": {stage: round(float(ms), 1) for stage, ms in result.timing_ms.items()},
         "models": dict(result.models),
-    } | ({"points": points} if points else {})
+    } | {key: reports for key, reports in manual.items() if reports}
 
 
-def _point_report(result: AnalysisResult, point_px: tuple[float, float]) -> Json:
-    fruitlet = find_manual_fruitlet(result.fruitlets, point_px)
-    return {"point_px": list(point_px), "fruitlet": None if fruitlet is None else fruitlet.id}
+def _manual_report(result: AnalysisResult, key: str, at_px: PointPx | SpanPx) -> Json:
+    fruitlet = find_manual_fruitlet(result.fruitlets, at_px)
+    return {key: list(at_px), "fruitlet": None if fruitlet is None else fruitlet.id}
 
 
 def _tag_report(tag: TagPose) -> Json:

@@ -7,7 +7,7 @@ from fieldcam._util.text import format_sd
 from fieldcam.session.actions.context import check_diameter, find_number, require_result
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.view import WalkView
-from fieldcam.store.captures import fetch_packed_result
+from fieldcam.store.captures import fetch_packed_result, fetch_result
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import find_capture_of_result
 from fieldcam.store.queries.measurements import (
@@ -28,6 +28,7 @@ from fieldcam.types import (
     normalize_fruit_name,
 )
 from fieldcam.types.commands import NameFruit
+from fieldcam.types.events import Alternative
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_NAME_CHARS = 20
@@ -119,7 +120,7 @@ def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> st
     the cluster a new fruitlet or a new size.
     """
     if found is None:
-        raise CommandRefusedError("No fruit was found there. Point at the center of a fruitlet.")
+        raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
     database, (_, summary) = view.store.database, require_result(view, capture)
     row = ManualFruitlet.from_fruitlet(capture, count_manual_fruitlets(database, capture), found)
     counted = {seen.id for seen in summary.target if seen.living}
@@ -135,9 +136,39 @@ def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> st
         return f"Added a fruitlet of {found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}."
     reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
     if same:
-        raise CommandRefusedError(f"That fruitlet is counted, but has no size because {reason}.")
+        raise CommandRefusedError(
+            f"That fruitlet has no size because {reason}.", Alternative.MARK_EDGES
+        )
     view.store.append(row)
     return f"Added a fruitlet without a size, because {reason}."
+
+
+def add_spanned_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> str:
+    """Add the fruitlet that was measured between two edges; return a status message.
+
+    It replaces any outline that covers its center, which corrects two fruitlets outlined as one.
+    """
+    assert found is not None and found.diameter_mm is not None  # A span gives a size or an error.
+    database, (_, summary) = view.store.database, require_result(view, capture)
+    row = ManualFruitlet.from_fruitlet(capture, count_manual_fruitlets(database, capture), found)
+    counted = {seen.id for seen in summary.target if seen.living}
+    replaced = [
+        each
+        for each in fetch_result(database, summary.id).fruitlets
+        if each.id in counted
+        and (row.is_same_fruit(each.center_px) or each.mask.covers(found.center_px))
+    ]
+    # The row itself replaces only an outline with nearly the same center.
+    struck_out = (
+        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, summary.id, each.id)
+        for each in replaced
+        if not row.is_same_fruit(each.center_px)
+    )
+    view.store.append(row, *struck_out)
+    size = f"{found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}"
+    if replaced:
+        return f"Replaced the outline: {size}. If it held two fruitlets, mark the other too."
+    return f"Added a fruitlet of {size}."
 
 
 def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed: bool) -> str:

@@ -26,9 +26,11 @@ from fieldcam.types.state import DisplayedCapture, WalkState
 
 HEIGHTS_PX = (720, 360, 200, 110, 60)
 """The height of the visible part at each zoom level. A fruitlet is 20 to 80 pixels wide."""
-FIRST_LEVEL = 2
+FIRST_LEVEL, EDGE_LEVEL = 2, 3
 STEPS_PER_HEIGHT = 16
 """The number of key presses that move the crosshair across the visible height."""
+EDGE_STEP_PX = 1.0
+"""The step while edges are marked. One pixel is about a quarter of a millimeter."""
 
 
 class PhotoScreen(Page):
@@ -38,22 +40,24 @@ class PhotoScreen(Page):
     TITLE = "Photo"
     about = (
         "Zoom in to check the sharpness. To add a missed fruitlet, click it, or put\nthe"
-        " crosshair on it and press Enter."
+        " crosshair on it and press Enter. If that fails, or if an outline is wrong,\n"
+        "press E and mark the fruitlet's two edges at its widest point."
     )
-    DATA_ACTIONS = frozenset({"measure", "undo"})
+    DATA_ACTIONS = frozenset({"measure", "mark_edges", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,z", "app.pop_screen", "Back", tooltip="Back"),
+        Binding("escape,z", "back", "Back", tooltip="Back"),
         Binding("left", "move(-1, 0)", "Move", key_display="←↑↓→", tooltip="Move the crosshair"),
         Binding("right", "move(1, 0)", "Right", show=False),
         Binding("up", "move(0, -1)", "Up", show=False),
         Binding("down", "move(0, 1)", "Down", show=False),
         Binding("enter", "measure", "Measure", key_display="enter", tooltip="Measure this fruit"),
+        Binding("e", "mark_edges", "Edges", tooltip="Measure between two edges"),
         Binding("tab", "next_weak", "Next ?", tooltip="Next possible fruitlet"),
         Binding("plus,equals_sign", "zoom(1)", "Zoom", key_display="+-", tooltip="Zoom in or out"),
         Binding("minus", "zoom(-1)", "Zoom out", show=False),
-        Binding("o", "toggle_overlay", "Outlines", tooltip="Hide or show the outlines"),
         Binding("u", "undo", "Undo", tooltip="Undo the last added fruitlet"),
         # These do not fit in the footer.
+        Binding("o", "toggle_overlay", "Outlines", show=False, tooltip="Hide or show the outlines"),
         Binding("v", "app.cluster", "Cluster", show=False),
         Binding("b", "app.block", "Block", show=False),
         Binding("i", "app.device", "Device", show=False),
@@ -67,6 +71,8 @@ class PhotoScreen(Page):
         self._shown, self._center_px = shown, center_px
         self._level, self._has_overlay = FIRST_LEVEL, True
         self._loaded_state: WalkState | None = None
+        self._edges_px: list[Point] | None = None
+        """The edges that were marked so far, or None if none are being marked."""
 
     def body(self) -> ComposeResult:
         """Yield the photo and the lines below it."""
@@ -86,11 +92,29 @@ class PhotoScreen(Page):
         """Move the crosshair by one step, staying inside the image."""
         assert self._shown.result is not None
         step_px, (x, y) = HEIGHTS_PX[self._level] / STEPS_PER_HEIGHT, self._center_px
+        if self._edges_px is not None:
+            step_px = EDGE_STEP_PX
         width, height = self._shown.result.calibration.size_px
         self._center_px = (
             min(max(x + dx * step_px, 0), width - 1),
             min(max(y + dy * step_px, 0), height - 1),
         )
+        self._redraw()
+
+    def action_back(self) -> None:
+        """Stop marking edges, or else close the screen."""
+        if self._edges_px is None:
+            self.app.pop_screen()
+        else:
+            self.action_mark_edges()
+
+    def action_mark_edges(self) -> None:
+        """Zoom in and start marking a fruitlet's two edges, or stop without measuring."""
+        if self._edges_px is None:
+            self._edges_px, self._level = [], max(self._level, EDGE_LEVEL)
+        else:
+            self._edges_px = None
+        self.show_notice(Notice(""))
         self._redraw()
 
     def action_zoom(self, by: int) -> None:
@@ -106,7 +130,9 @@ class PhotoScreen(Page):
     def action_next_weak(self) -> None:
         """Move the crosshair to the next weak detection."""
         if not (spots := list_weak_detections(self._shown)):
-            self.show_notice(Notice("Nothing else in this photo looks like a fruitlet."))
+            self.show_notice(
+                Notice("No other fruitlet was found. Press E to mark the edges of one.")
+            )
             return
         index = (spots.index(self._center_px) + 1) % len(spots) if self._center_px in spots else 0
         self._center_px, self._has_overlay = spots[index], True
@@ -116,11 +142,11 @@ class PhotoScreen(Page):
         self._redraw()
 
     def action_measure(self) -> None:
-        """Measure the fruit under the crosshair."""
+        """Measure the fruit under the crosshair, or mark an edge there."""
         self._measure(self._center_px)
 
     def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
-        """Measure the fruit that was clicked."""
+        """Measure the fruit that was clicked, or mark an edge there."""
         self._measure(event.point_px)
 
     def action_undo(self) -> None:
@@ -129,9 +155,14 @@ class PhotoScreen(Page):
             self.walk.submit(UndoFruit(tag_id))
 
     def _measure(self, point_px: Point) -> None:
-        self._has_overlay = True
-        self.show_notice(Notice("Measuring …"))
-        self.walk.submit(MeasureAt(self._shown.id, point_px))
+        if self._edges_px == []:
+            self._edges_px.append(point_px)
+        else:
+            at_px = (*self._edges_px[0], *point_px) if self._edges_px else point_px
+            self._edges_px, self._has_overlay = None, True
+            self.show_notice(Notice("Measuring …"))
+            self.walk.submit(MeasureAt(self._shown.id, at_px))
+        self._redraw()
 
     def _set_capture(self, state: WalkState, shown: DisplayedCapture | None) -> None:
         self._loaded_state = state
@@ -140,16 +171,23 @@ class PhotoScreen(Page):
             self._redraw()
 
     def _redraw(self) -> None:
-        sketch = ZoomSketch(
-            self._shown, self._center_px, HEIGHTS_PX[self._level], self._has_overlay
-        )
-        self.query_one(CaptureView).draw(sketch)
-        record = self._shown.record
-        self.query_one("#hint", PlainText).update(
-            f"{cluster_name(record.tag_id).capitalize()}, {record.day:%d %b}:"
-            f" {format_count(self._shown.living or 0, 'fruitlet')}."
-            " Click a missed one, or aim and press Enter."
-        )
+        record, edges_px = self._shown.record, self._edges_px
+        self.query_one(CaptureView).draw(
+            ZoomSketch(
+                self._shown, self._center_px, HEIGHTS_PX[self._level], self._has_overlay,
+                edge_px=edges_px[0] if edges_px else None, is_marking=edges_px is not None,
+            )
+        )  # fmt: skip
+        if edges_px is None:
+            hint = (
+                f"{cluster_name(record.tag_id).capitalize()}, {record.day:%d %b}:"
+                f" {format_count(self._shown.living or 0, 'fruitlet')}."
+                " Click a missed one, or aim and press Enter."
+            )
+        else:
+            edge = "the opposite edge" if edges_px else "one edge at the widest point"
+            hint = f"Click {edge}, or aim and press Enter. Esc cancels."
+        self.query_one("#hint", PlainText).update(hint)
 
 
 def open_photo(page: Page, shown: DisplayedCapture | None, chosen: int | None) -> None:

@@ -111,6 +111,7 @@ def _format_alternative(alternative: Alternative) -> str:
             f"Press {get_key_label('U')} on the Walk screen to undo the last mark"
         ),
         Alternative.UNDO_DECISION: f"Press {get_key_label('U')} on the Walk screen to undo that",
+        Alternative.MARK_EDGES: "On the Photo screen, press E to mark its edges",
         Alternative.ASSIGN_TREES: (
             f"Press {get_key_label('E')} for Setup, then choose Route to import a CSV file"
         ),

@@ -26,7 +26,7 @@ from fieldcam.types import (
     PixelFormat,
     Region,
 )
-from fieldcam.types.images import BAYER_CELLS, as_rgb
+from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.state import DisplayedCapture
 
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
@@ -57,6 +57,8 @@ MIN_OUTLINED = 7
 CLOSE_UP_FRACTION = 0.42
 """The fraction of the width that the close-up of the selected fruitlet takes."""
 CLOSE_UP_MARGIN = 1.5
+MAX_GAP_MM = 60.0
+"""A fruitlet that is farther than this from all members of a cluster is on another spur."""
 SPOT_RADIUS_PX = 18.0
 """The radius of the ring around a weak detection, about that of a 10 mm fruitlet."""
 
@@ -72,6 +74,8 @@ def render_photo(shown: DisplayedCapture, frame: Crop, size: Size) -> ImageU8:
     left, top = frame.x0 - x0, frame.y0 - y0
     right, bottom = left + size[0] * frame.px_per_cell, top + size[1] * frame.px_per_cell
     part = load_rectified_region(shown, Region(x0, y0, x0 + ceil(right), y0 + ceil(bottom)))
+    # The whole photo sets the brightness, so that it does not change as the view moves.
+    part = brighten(part, load_raw_view(shown))
     method = Image.Resampling.BOX if frame.px_per_cell > 2 else Image.Resampling.BICUBIC
     return np.array(Image.fromarray(part).resize(size, method, (left, top, right, bottom)))
 
@@ -79,7 +83,8 @@ def render_photo(shown: DisplayedCapture, frame: Crop, size: Size) -> ImageU8:
 def render_whole_photo(shown: DisplayedCapture, size: Size) -> ImageU8:
     """Render a capture's whole raw left image, which is faster than `render_photo`."""
     image = to_preview_rgb(load_raw_view(shown), shown.record.pixel_format)
-    return downscale(image, choose_crop((image.shape[1], image.shape[0]), size), size)
+    small = downscale(image, choose_crop((image.shape[1], image.shape[0]), size), size)
+    return brighten(small, image)
 
 
 def render_capture(
@@ -388,15 +393,27 @@ class ZoomSketch:
     height_px: float
     """The height of the part that is shown, in image pixels."""
     has_overlay: bool = True
+    edge_px: Point | None = None
+    """The first edge that was marked, from which a line leads to the crosshair."""
+    is_marking: bool = False
+    """Whether edges are being marked, which outlines and labels would hide."""
 
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
-        return self.shown.record.result, self.center_px, self.height_px, self.has_overlay
+        view = self.center_px, self.height_px, self.has_overlay, self.edge_px, self.is_marking
+        return self.shown.record.result, view
 
     def paint(self, size: Size, label_size: float = 1.0) -> Painted:
         """Paint the photo, and unless they are hidden, the outlines, labels and crosshair."""
         frame = self._get_crop(size)
+        if self.is_marking:
+            image = render_photo(self.shown, frame, size)
+            if self.edge_px is not None:
+                ends = frame.to_sketch(self.edge_px), frame.to_sketch(self.center_px)
+                draw_line(image, *ends, QUESTIONED, dash=round(2 * label_size))
+            _draw_crosshair(image, round(label_size))
+            return Painted(image)
         if not self.has_overlay:
             return Painted(render_photo(self.shown, frame, size))
         image = render_capture(self.shown, size, None, frame)
@@ -427,19 +444,23 @@ def _draw_crosshair(image: ImageU8, unit: int) -> None:
 
 
 def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
-    """Return the centers of possible fruitlets outside the target cluster, nearest to it first."""
+    """Return the centers of possible members of the target cluster, nearest to it first.
+
+    Only detections that have a size are listed, so pointing at one always measures it.
+    """
     if (result := shown.result) is None:
         return []
-    target = [get_outline(each) for each in get_target_fruitlets(shown)]
-    ids = {seen.id for seen in shown.target}
-    others = (each.center_px for each in result.fruitlets if each.id not in ids)
-    center = get_cluster_center(shown)
-    found: list[Point] = []
-    for spot in sorted((*others, *result.faint_px), key=lambda spot: dist(spot, center)):
-        known = (*target, *map(_make_ring, found))
-        if all(dist(spot, each.center_px) > each.minor_px / 2 for each in known):
-            found.append(spot)
-    return found
+    ids, center = {seen.id for seen in shown.target}, get_cluster_center(shown)
+    members_mm = [each.centroid_mm for each in get_target_fruitlets(shown) if each.centroid_mm]
+    spots = (
+        each.center_px
+        for each in result.fruitlets
+        if each.id not in ids
+        and each.diameter_mm is not None
+        and each.centroid_mm is not None
+        and min((dist(each.centroid_mm, at) for at in members_mm), default=0) < MAX_GAP_MM
+    )
+    return sorted(spots, key=lambda spot: dist(spot, center))
 
 
 def get_cluster_center(shown: DisplayedCapture) -> Point:

@@ -31,6 +31,7 @@ from fieldcam.types import (
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.commands import Command, Shoot
 from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewTags, WalkState
 from support.factories.cues import seen
@@ -133,8 +134,8 @@ class ScriptedAnalysis:
             future.set_result(encoded(outcome))
         return future
 
-    def measure_point(
-        self, saved: SavedCapture, result: AnalysisResult, point_px: tuple[float, float]
+    def measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Future[EncodedResult]:
         return self.submit(saved, result.expectation)
 

@@ -86,13 +86,15 @@ class StoredWalk:
         raw = raw_pair(next(self._seeds))
         return self.store.save(raw, visit=visit, tag_expected=tag_id, view=view)
 
-    def read(self, capture: EntryId, tag_read: int, fruitlets: int = 5) -> EntryId:
+    def read(
+        self, capture: EntryId, tag_read: int, fruitlets: int = 5, other_mm: float | None = None
+    ) -> EntryId:
         """Store a result with a target of `fruitlets` fruitlets and another cluster of three."""
         target = [
             made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n, cluster=0) for n in range(fruitlets)
         ]
         others = [
-            made_fruitlet(fruitlets + n, (300.0, 100.0), None, in_target=False, cluster=1)
+            made_fruitlet(fruitlets + n, (300.0, 100.0), other_mm, in_target=False, cluster=1)
             for n in range(3)
         ]
         reading = make_analysis_result([*target, *others], tag=replace(TAG, id=tag_read))
