@@ -11,12 +11,10 @@ COMMANDS = {
     ),
     "render-windows": ("data.render_windows", "render training windows of the simulated orchard"),
     "make-masks": ("data.segmentation.teacher", "turn box labels into masks with SAM 2.1"),
-    "init-weights": (
-        "train.init_weights",
-        "build initial segmentation weights from pretrained features",
-    ),
+    "adapt": ("train.adapt", "adapt the detector to the photos of a data folder"),
     "train-segmentation": ("train.segmentation", "train or fine-tune Mask R-CNN"),
     "train-stereo": ("train.stereo", "train or fine-tune RAFT-Stereo"),
+    "convert-backbone": ("convert.backbone", "download DINOv2 and convert it to the backbone"),
     "convert-segmentation": (
         "convert.segmentation",
         "convert a train-segmentation checkpoint to ONNX",
@@ -32,6 +30,7 @@ COMMANDS = {
     ),
     "quantize": ("convert.quantize", "quantize the networks to int8"),
     "evaluate-accuracy": ("evaluate.accuracy", "write the accuracy page, with real photos first"),
+    "evaluate-frames": ("evaluate.frames", "count the fruitlets measured in real frames"),
     "evaluate-cameras": ("evaluate.cameras", "compare the supported cameras on rendered pairs"),
     "evaluate-sizes": ("evaluate.sizes", "measure sizing accuracy on held-out rendered pairs"),
     "evaluate-stages": ("evaluate.stages", "measure mask and disparity quality"),

@@ -1,0 +1,194 @@
+"""Adapt the detector to an orchard, from the clusters that the operator confirmed or corrected.
+
+`python -m export adapt --data DIR` trains the detector on the accepted photos of most clusters and
+tests it on the others. If it makes fewer errors than the network in use, it is installed in the
+data folder, and all stored photos are analyzed again, so that the change cannot look like growth.
+The mask branch, which decides the sizes, is not trained.
+
+An interrupted run continues when it is started again. `--undo` returns to the previous network.
+"""
+
+import argparse
+import json
+import shutil
+import sys
+from collections import defaultdict
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import torch
+from platformdirs import user_cache_path
+from sqlite_utils import Database
+
+from export.common import format_comparison, run_command, split_fold
+from export.convert.segmentation import BUNDLED_WEIGHTS, export_network
+from export.data.segmentation.clusters import ClusterPhoto, cut_cluster, make_cluster_source
+from export.models.mask_rcnn import load_weights
+from export.train.segmentation_metrics import score_segmenter, score_windows
+from export.train.segmentation_trainer import Schedule, cache_crops, train_detector
+from fieldcam._util.text import format_count
+from fieldcam.cli.arguments import Parser, parse_positive_count
+from fieldcam.cli.main import main as run_fieldcam
+from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
+from fieldcam.dataset.images import load_rectified_left
+from fieldcam.errors import FieldcamError, InputError, StorageError
+from fieldcam.io.atomic import write_durably
+from fieldcam.store.folder import resolve_data_path
+from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.read_only import run_query
+from fieldcam.types import CaptureRecord
+from fieldcam.vision.backbone import Backbone
+from fieldcam.vision.model_registry import (
+    BACKBONE_PATH,
+    NetworkRole,
+    Origin,
+    SegmentationModel,
+    add_model,
+    find_models,
+    models_folder,
+    set_custom_entry,
+)
+from fieldcam.vision.segmentation import Segmenter
+
+FOLDS = 4
+"""One cluster in this many is held out, with all its photos."""
+MIN_CLUSTERS = 12
+MIN_GAIN = 2
+"""The new network must avoid this many errors, because one fewer may be chance."""
+CROPS_PER_PHOTO, MAX_CROPS = 15, 1000
+RATE = 3e-4
+PREVIOUS_NAME = "before-adapt.json"
+"""The file that holds the replaced network's manifest entry, or null for the bundled network."""
+PENDING_NAME = "reprocess-pending"
+"""A file that exists from a change of the network until the stored photos are analyzed with it."""
+
+
+def load_clusters(database: Database) -> dict[str, list[ClusterPhoto]]:
+    """Return the usable accepted photos of each cluster, reporting unreadable ones on stderr."""
+    clusters = defaultdict(list)
+    for block in list_blocks(database):
+        for record in list_accepted_captures(database, block.id):
+            try:
+                photo = _load_photo(database, record)
+            except FieldcamError as error:
+                sys.stderr.write(f"Skipped tag {record.tag_id} on {record.day}: {error.message}\n")
+                continue
+            if photo is not None:
+                clusters[f"{block.id} {record.tag_id}"].append(photo)
+    return clusters
+
+
+def _load_photo(database: Database, record: CaptureRecord) -> ClusterPhoto | None:
+    """Return a capture's cluster as the operator left it, or None if its labels are incomplete."""
+    result = load_reviewed_capture(database, record).result
+    ranges_mm = [each.range_mm for each in result.target if each.range_mm is not None]
+    # A fruitlet that was added with calipers has no position, and would be learned as background.
+    if not ranges_mm or not result.models or (record.result and record.result.by_hand_mm):
+        return None
+    others = [each.box_px for each in result.fruitlets if not each.in_target]
+    return cut_cluster(
+        load_rectified_left(database, record.id, result.calibration),
+        np.array([each.box_px for each in result.target]),
+        np.reshape(result.tag.corners_px if result.tag else (), (-1, 2)),
+        result.calibration.px_per_mm(float(np.median(ranges_mm))),
+        unknown_px=np.reshape(others, (-1, 4)),
+    )
+
+
+def adapt(data: Path, steps: int, threads: int) -> None:
+    """Train and test a detector on a data folder's photos, and install it if it is better.
+
+    Raises:
+        InputError: If the folder has too few clusters with accepted photos.
+    """
+    clusters = run_query(data, load_clusters)
+    if len(clusters) < MIN_CLUSTERS:
+        raise InputError(
+            f"{data} has accepted photos of {format_count(len(clusters), 'cluster')}, but adapting"
+            f" needs {MIN_CLUSTERS}.",
+            "Photograph more clusters, add the missed fruitlets, and strike out the false ones.",
+        )
+    train, held_out = (
+        [photo for name in names for photo in clusters[name]]
+        for names in split_fold(list(clusters), str, FOLDS, 1)
+    )
+    sys.stderr.write(
+        f"Training on {format_count(len(train), 'photo')}, with {len(held_out)} held out.\n"
+    )
+    torch.set_num_threads(threads)
+    source, backbone = make_cluster_source(train), Backbone.from_file(BACKBONE_PATH, threads)
+    work = user_cache_path("fieldcam") / "adapt" / f"{source.fingerprint}-{steps}"
+    crops = cache_crops(source, min(CROPS_PER_PHOTO * len(train), MAX_CROPS), backbone, work)
+    model, metadata = load_weights(BUNDLED_WEIGHTS)
+    train_detector(model, [(crops, 1.0)], Schedule(steps, RATE), work)
+    current, windows = find_models(data).segmentation, [each.window for each in held_out]
+    before = score_segmenter(Segmenter.from_model(current), windows)
+    after = score_windows(model, backbone, windows)
+    sys.stdout.write(format_comparison("photos", before.by_label, after.by_label))
+    sys.stdout.write(f"Missed and false fruitlets: {before.errors} before, {after.errors} after.\n")
+    if after.errors <= before.errors - MIN_GAIN:
+        _install(data, current, export_network(model, metadata, work))
+    else:
+        sys.stdout.write("The new network is not clearly better, so nothing was changed.\n")
+    shutil.rmtree(work)
+
+
+def _install(data: Path, current: SegmentationModel, network: Path) -> None:
+    folder = models_folder(data)
+    previous = dict(current.metadata) if current.origin is Origin.USER else None
+    write_durably(folder / PREVIOUS_NAME, json.dumps(previous).encode())
+    write_durably(folder / PENDING_NAME, b"")
+    add_model(NetworkRole.SEGMENTATION, network, data)
+    sys.stdout.write("Installed the new network. To remove it, run this command with --undo.\n")
+
+
+def undo(data: Path) -> None:
+    """Return to the network that was in use before the last adaptation.
+
+    Raises:
+        InputError: If there is no adaptation to undo.
+    """
+    folder = models_folder(data)
+    try:
+        previous = json.loads((folder / PREVIOUS_NAME).read_bytes())
+    except (OSError, ValueError) as error:
+        raise InputError(
+            f"{data} has no adaptation to undo.", "`fieldcam models list` shows the network in use."
+        ) from error
+    write_durably(folder / PENDING_NAME, b"")
+    set_custom_entry(data, NetworkRole.SEGMENTATION, previous)
+    (folder / PREVIOUS_NAME).unlink()
+    sys.stdout.write("The previous network is in use again.\n")
+
+
+def _run(options: argparse.Namespace) -> None:
+    data = resolve_data_path(options.data)
+    pending = models_folder(data) / PENDING_NAME
+    if options.undo and (not pending.exists() or (pending.parent / PREVIOUS_NAME).exists()):
+        undo(data)
+    elif not pending.exists():
+        adapt(data, options.steps, options.threads)
+    if pending.exists():
+        if run_fieldcam(["--data", str(data), "reprocess", "--use"]):
+            raise StorageError(
+                "The stored photos are not yet analyzed with the network in use.",
+                "Run the same command again before you compare visits.",
+            )
+        pending.unlink()
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Adapt the network or undo that, and return the exit status."""
+    parser = Parser(
+        prog="python -m export adapt",
+        description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument("--data", type=Path, metavar="DIR", help="the data folder")
+    parser.add_argument("--undo", action="store_true", help="return to the previous network")
+    parser.add_argument(
+        "--steps", type=parse_positive_count, default=300, help="training steps (default: 300)"
+    )
+    parser.add_argument("--threads", type=parse_positive_count, default=2, help="CPU threads")
+    return run_command(lambda: _run(parser.parse_args(argv)))

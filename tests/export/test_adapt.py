@@ -1,0 +1,90 @@
+"""Adapting the detector to a data folder: the test before installing, reprocessing and undoing."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from export.train import adapt
+from fieldcam.cli.main import main as fieldcam
+from fieldcam.store.read_only import run_query
+from fieldcam.vision.model_registry import (
+    NetworkRole,
+    Origin,
+    add_model,
+    find_models,
+    get_sidecar_path,
+)
+
+pytestmark = pytest.mark.export
+CLUSTERS = 5
+
+
+@pytest.fixture(scope="module")
+def walked(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("walked") / "data"
+    demo = ["demo", "--headless", "--clusters", str(CLUSTERS), "--days", "0"]
+    assert fieldcam(["--data", str(folder), *demo]) == 0
+    return folder
+
+
+@pytest.fixture
+def data(walked: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setattr(adapt, "MIN_CLUSTERS", CLUSTERS)
+    monkeypatch.setattr(adapt, "MAX_CROPS", 8)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    return Path(shutil.copytree(walked, tmp_path / "data"))
+
+
+def run(data: Path, *options: str) -> int:
+    return adapt.main(["--data", str(data), "--steps", "2", *options])
+
+
+def get_networks_in_results(data: Path) -> set[str]:
+    sql = "SELECT models FROM result JOIN current_capture ON current_capture.result = result.id"
+    rows = run_query(data, lambda database: list(database.query(sql)))
+    return {json.loads(row["models"])["segmentation"] for row in rows}
+
+
+def install_blind_network(data: Path) -> str:
+    """Install the bundled network with a threshold that no score reaches; return its hash."""
+    bundled = find_models().segmentation
+    copy = Path(shutil.copy(bundled.path, data.parent))
+    get_sidecar_path(copy).write_text(
+        json.dumps({**bundled.metadata, "score_threshold": 1 - 1e-9, "scale": 0.02})
+    )
+    return add_model(NetworkRole.SEGMENTATION, copy, data).sha256
+
+
+def test_network_that_is_not_better_is_not_installed(data: Path) -> None:
+    assert run(data) == 0
+    assert find_models(data).segmentation.origin is Origin.SHIPPED
+    assert run(data, "--undo") == 2
+
+
+def test_better_network_is_installed_for_all_visits_and_can_be_undone(
+    data: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    previous = install_blind_network(data)
+    with monkeypatch.context() as interrupted:
+        interrupted.setattr(adapt, "run_fieldcam", lambda _: 130)
+        assert run(data) != 0
+    adapted = find_models(data).segmentation.sha256
+    assert adapted != previous and get_networks_in_results(data) == {previous}
+    assert run(data) == 0
+    assert get_networks_in_results(data) == {adapted} == {find_models(data).segmentation.sha256}
+    assert run(data, "--undo") == 0
+    assert get_networks_in_results(data) == {previous} == {find_models(data).segmentation.sha256}
+    assert run(data, "--undo") == 2
+
+
+def test_too_few_clusters_are_an_input_error(
+    walked: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(walked) == 2
+    assert f"needs {adapt.MIN_CLUSTERS}" in capsys.readouterr().err
+
+
+def test_missing_data_folder_is_reported_and_not_created(tmp_path: Path) -> None:
+    assert run(tmp_path / "nowhere") in (2, 4) and not (tmp_path / "nowhere").exists()
