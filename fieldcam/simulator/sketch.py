@@ -1,8 +1,8 @@
 """Fast synthetic images and results that need neither ray tracing nor networks.
 
 Positions match the rendered orchard, and sizes have the camera's typical errors. Fruitlets are
-painted as spheres with a stalk and a calyx, with depth and object IDs for occlusion. A hundred sketches take seconds, so a
-new user can explore a whole season.
+painted as spheres with a stalk and a calyx, with depth and object IDs for occlusion. A hundred
+sketches take seconds, so a new user can explore a whole season.
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class Ball:
     center_mm: F32
     diameter_mm: float
     strokes: tuple[tuple[F32, float, tuple[int, int, int]], ...] = ()
-    """The (N, 3) path from the center, the width in mm and the color of its stalk and calyx parts."""
+    """The stalk and calyx as lines: an (N, 3) path from the center, a width in mm and a color."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
