@@ -1,9 +1,10 @@
 """Write the accuracy page: results on real photos first, then on rendered pairs.
 
 `python -m export evaluate-accuracy --real REAL --calipered APPLES --out PAGE.md` measures
-the networks that `fieldcam size` would use, end to end. REAL holds the folders `tomato_green` and
-`apples_green`. APPLES is a copy of github.com/ECOPOM/Positioning_MetroAgriFor2024, which states no
-license, so you must download it yourself. A data set that is not given is reported as not measured.
+the networks that `fieldcam size` would use, end to end. REAL holds the folders `fruitlets`,
+`tomato_green` and `apples_green`. APPLES is a copy of
+github.com/ECOPOM/Positioning_MetroAgriFor2024, which states no license, so you must download it
+yourself. A data set that is not given is reported as not measured.
 
 Missing rendered pairs are rendered first and cached, which takes about 20 minutes.
 """
@@ -11,47 +12,69 @@ Missing rendered pairs are rendered first and cached, which takes about 20 minut
 import argparse
 import sys
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
 
-from export.common import run_command
+from export.common import format_markdown_table, run_command
 from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pair_folders
-from export.evaluate import boxes, out_of_distribution, photos, sizes
+from export.data.rendered import RenderedPair, read_truth
+from export.evaluate import boxes, frames, out_of_distribution, photos, sizes
 from export.evaluate.ablation import analyze_pair
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.errors import InputError
 from fieldcam.io.atomic import write_durably
 from fieldcam.io.images import read_image
+from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.types import Settings
 from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.segmentation import Segmenter
 
 GROSS_ERROR = 0.15
+SIZE_CLASSES_MM = ((5, 12), (4, 7), (7, 9), (9, 12), (12, 22))
 OUT_OF_DISTRIBUTION_CLUSTERS = 19
 INTRODUCTION = """\
 # Accuracy
 
 <!-- Written by `make accuracy`. Do not edit. -->
 
-**No real apple fruitlet has been measured with fieldcam yet.** No public data set has stereo
-images of fruitlets with their sizes. This page therefore reports the nearest real substitutes, and
-then rendered fruitlets, whose sizes are exact. Expect the real figures, not the rendered ones, in
-your orchard, and compare with calipers using `fieldcam evaluate`.
+**We have no caliper readings and no real stereo pairs of fruitlets.** This page starts with the
+only real fruitlets that we have, in eight single frames. It continues with other real fruit, and
+ends with rendered fruitlets, whose sizes are exact. Expect the real figures, not the rendered ones,
+in your orchard, and compare with calipers using `fieldcam evaluate`.
 
-The networks were trained on none of these images. MAE is the mean absolute error, and sd is the
+Two public data sets would allow a better test, but we could not obtain them. "Apple Fruitlet Sizing
+2026" (Mendeley Data, k45nnfjydt) is described as stereo pairs with calibration and caliper
+readings. Checola et al. 2025 (Zenodo 14844598) has RGB-D videos and 1,054 caliper readings.
+
+MAE is the mean absolute error, and sd is the
 standard deviation that fieldcam states with each size. If that is honest, about 68% of the errors
 are within 1 sd and 95% within 1.96 sd. [Sizing errors](sizing-errors.md) explains them.
+"""
+FRAMES = """\
+## Real fruitlets
+
+Flash frames of three tagged clusters from the paper's camera (Freeman and Kantor, arXiv
+2503.03200). Each is laid on a plane, so this tests the search region, detection, outlines and the
+verdict, but not depth. The labeled widths were read by eye and are good to about 6%.
+
+The bundled detector was trained on these frames, so its column proves little. The second column
+tests each tag with a detector that was trained on the other two, which is the figure for the same
+camera and orchard. **The first column is the best guide to another orchard.** It is still
+optimistic, because the simulator was modeled on these frames, and we looked at them while choosing
+the training data and the thresholds. The mask branch, which decides the widths, was never trained
+on them.
 """
 TOMATOES = """\
 ### Green tomatoes
 
-Clearly visible green tomatoes on the plant, with hand-drawn outlines. They are small and green, and
-have sepals and crossing stalks, as fruitlets do. The networks have never seen a tomato. Each photo
-is laid on a plane, so this tests detection and outlines but not depth. The errors include those of
-the hand-drawn outlines. These photos also guided the training and the rule for faint detections.
-A click is up to 10% of the fruit's width off its center.
+Clearly visible green tomatoes on the plant, with hand-drawn outlines. They stand in for older,
+round fruitlets. The networks have never seen a tomato. Each photo is laid on a plane, so this tests
+detection and outlines but not depth. The errors include those of the hand-drawn outlines. These
+photos guided earlier versions, and we checked them during this one. A click is up to 10% of the
+fruit's width off its center.
 """
 CALIPERED = """\
 ### Apples measured with calipers
@@ -74,9 +97,8 @@ RENDERED = """\
 Clusters from fieldcam's own simulator, with seeds that were not used for training. The
 networks were trained on other scenes from this simulator, so these figures are optimistic. The
 daylight pairs have no flash, and have the noise, motion blur, sharpening and JPEG compression of a
-cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. Two
-leaves in the flash pairs prompted the size limit for faint detections. Nothing else was
-tuned on them.
+cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. The last
+row is for `--span` with exact marks on those fruitlets.
 """
 UNFAMILIAR = """\
 ### Unfamiliar fruit and light
@@ -84,12 +106,6 @@ UNFAMILIAR = """\
 These renders differ from all training data on purpose. They test whether the verdict notices when
 the networks fail. A false ACCEPT is one with less than half of the visible cluster found.
 """
-
-
-def format_markdown_table(header: Sequence[str], *rows: Sequence[object]) -> str:
-    """Format a table whose first column is left-aligned and whose others are right-aligned."""
-    lines = (header, ["---", *["---:"] * (len(header) - 1)], *rows)
-    return "".join(f"| {' | '.join(map(str, line))} |\n" for line in lines)
 
 
 def format_comparisons(rows: dict[str, Sequence[photos.Comparison]]) -> str:
@@ -150,12 +166,9 @@ def evaluate_boxes(models: Models, folder: Path) -> str:
 
 def evaluate_rendered(pipeline: Pipeline, sets: dict[str, Path]) -> str:
     """Return the table of sizing errors, with one column per labeled folder of rendered pairs."""
-    columns = [
-        sizes.compute_metrics(
-            [analyze_pair(pipeline, f, Settings()) for f in iter_pair_folders(path)]
-        )
-        for path in sets.values()
-    ]
+    folders = [list(iter_pair_folders(path)) for path in sets.values()]
+    outcomes = [[analyze_pair(pipeline, folder, Settings()) for folder in each] for each in folders]
+    columns = [sizes.compute_metrics(each) for each in outcomes]
     rows = {
         "pairs": "{0.pairs}",
         "sizes": "{0.sizes}",
@@ -169,12 +182,62 @@ def evaluate_rendered(pipeline: Pipeline, sets: dict[str, Path]) -> str:
         "false fruit in the cluster": "{0.false_positive_fraction:.1%}",
         "pairs with RETAKE": "{0.retake_fraction:.0%}",
     }
-    lines = ([label, *map(cell.format, columns)] for label, cell in rows.items())
-    return format_markdown_table(["", *sets], *lines)
+    lines = [[label, *map(cell.format, columns)] for label, cell in rows.items()]
+    for low_mm, high_mm in SIZE_CLASSES_MM:
+        cells = (format_size_class(each, low_mm, high_mm) for each in outcomes)
+        lines.append([f"{low_mm}–{high_mm} mm: measured, MAE, bias", *cells])
+    cells = (evaluate_spans(pipeline, each) for each in folders)
+    return format_markdown_table(["", *sets], *lines, ["marked edges: measured, MAE, bias", *cells])
+
+
+def format_errors(errors_mm: Sequence[float], measured: Sequence[bool]) -> str:
+    """Format how many clearly visible fruitlets were measured, the MAE and the bias."""
+    if not errors_mm:
+        return f"0 of {len(measured)}"
+    mae_mm, bias_mm = np.abs(errors_mm).mean(), np.mean(errors_mm)
+    return f"{sum(measured)} of {len(measured)}, {mae_mm:.2f}, {bias_mm:+.2f} mm"
+
+
+def format_size_class(outcomes: Sequence[sizes.Outcome], low_mm: float, high_mm: float) -> str:
+    """Format the errors of the fruitlets whose true diameter is in a range."""
+    errors_mm, measured = [], []
+    for outcome in outcomes:
+        for index, true in enumerate(outcome.truth["fruitlets"]):
+            if true["in_target"] and low_mm <= true["diameter_mm"] < high_mm:
+                error_mm = outcome.errors_mm.get(index)
+                errors_mm += [] if error_mm is None else [error_mm]
+                measured += (
+                    [error_mm is not None] if true["visible_fraction"] >= WELL_VISIBLE else []
+                )
+    return format_errors(errors_mm, measured)
+
+
+def evaluate_spans(pipeline: Pipeline, folders: Sequence[Path]) -> str:
+    """Format the errors of the clearly visible fruitlets when their exact edges are marked."""
+    errors_mm, measured = [], []
+    for folder in folders:
+        pair = RenderedPair.load(folder)
+        result = pipeline.analyze(pair.images, pair.calibration)
+        for true in read_truth(folder)["fruitlets"]:
+            if true["in_target"] and true["visible_fraction"] >= WELL_VISIBLE:
+                found = None
+                with suppress(InputError):
+                    found = pipeline.measure_at(pair.images, result, tuple(true["edges_px"]))
+                measured.append(found is not None)
+                errors_mm += [found.diameter_mm - true["diameter_mm"]] if found else []
+    return format_errors(errors_mm, measured)
+
+
+def evaluate_frames(pipeline: Pipeline, folder: Path, runs: Path | None) -> str:
+    """Return the table for the real frames, with the held-out training `runs` if they are given."""
+    held_out = {} if runs is None else frames.measure_held_out(runs, folder)
+    return frames.format_frame_table(
+        held_out | {"bundled": list(frames.measure_frames(pipeline, folder))}
+    )
 
 
 def iter_sections(
-    models: Models, real: Path | None, calipered: Path | None, clusters: int
+    models: Models, real: Path | None, runs: Path | None, calipered: Path | None, clusters: int
 ) -> Iterator[str]:
     """Measure everything, and yield the page's paragraphs and tables in order.
 
@@ -182,9 +245,11 @@ def iter_sections(
     """
     pipeline = Pipeline.from_models(models)
     hashes = ", ".join(f"{role} `{digest[:12]}`" for role, digest in models.hashes.items())
-    yield from (INTRODUCTION, f"Networks: {hashes}.\n", "## Real photos\n", TOMATOES)
+    yield from (INTRODUCTION, f"Networks: {hashes}.\n", FRAMES)
     missing = "Not measured, because `--{}` was not given.\n".format
-    with_clicks = models.segmentation.accepts_boxes
+    yield evaluate_frames(pipeline, real / "fruitlets", runs) if real else missing("real")
+    yield from ("## Other real fruit\n", TOMATOES)
+    with_clicks = models.segmentation.backbone_sha256 is not None
     yield evaluate_widths(pipeline, real / "tomato_green", with_clicks) if real else missing("real")
     yield CALIPERED
     if calipered:
@@ -209,7 +274,8 @@ def main(argv: list[str] | None = None) -> int:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--real", type=Path, help="folder with tomato_green and apples_green")
+    parser.add_argument("--real", type=Path, help="folder with the real photos")
+    parser.add_argument("--runs", type=Path, help="folder of training runs that omit real frames")
     parser.add_argument("--calipered", type=Path, help="folder with the calipered apples")
     parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
     parser.add_argument(
@@ -223,7 +289,11 @@ def main(argv: list[str] | None = None) -> int:
     def run() -> None:
         options, sections = parser.parse_args(argv), []
         for section in iter_sections(
-            find_models(named=options.models), options.real, options.calipered, options.clusters
+            find_models(named=options.models),
+            options.real,
+            options.runs,
+            options.calipered,
+            options.clusters,
         ):
             print(section, file=sys.stderr if options.out else sys.stdout, flush=True)
             sections.append(section)

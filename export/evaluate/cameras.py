@@ -6,8 +6,7 @@ This prints the table of docs/how-to/choose-a-camera.md. It takes about five min
 import argparse
 from dataclasses import replace
 
-from export.common import run_command
-from export.evaluate.accuracy import format_markdown_table
+from export.common import format_markdown_table, run_command
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.report.scoring import score_capture, summarize_scores
 from fieldcam.simulator import BlockPlan, get_calibration, render_capture

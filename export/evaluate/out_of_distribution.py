@@ -15,7 +15,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from export.data.render_orchard import RenderJob, write_capture
+from export.data.render_orchard import PAIRS, RenderJob, write_capture
 from export.evaluate.sizes import Outcome, measure
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture
@@ -25,7 +25,7 @@ from fieldcam.simulator.meshes import F32, Mesh, MeshPart
 from fieldcam.simulator.render import Renderer, SceneLight
 from fieldcam.simulator.scene import Scene
 
-CACHE = Path("export/.cache/out-of-distribution")
+CACHE = PAIRS / "out-of-distribution"
 SEED = 8_500_001
 MIN_RECALL = 0.5
 """The recall of clearly visible target fruitlets below which ACCEPT is wrong."""

@@ -1,6 +1,6 @@
 """Measure fruit in single real photos, end to end, against reference outlines or calipers.
 
-No public data set has stereo pairs of fruitlets, so each photo is turned into a pair. A photo with
+We have no real stereo pairs of fruit, so each photo is turned into a pair. A photo with
 reference outlines is laid on a plane, which tests detection and outlines but not depth. A photo
 with a depth map is warped into a right image.
 """
@@ -134,7 +134,7 @@ def iter_planar_scenes(references: Iterable[Reference], root: Path) -> Iterator[
         plane = np.full((max(crop.height, 320), width + PLANE_DISPARITY_PX, 3), 25, np.uint8)
         on_plane = plane[: crop.height, PLANE_DISPARITY_PX : PLANE_DISPARITY_PX + crop.width]
         on_plane[:] = photo[crop.slices]
-        pair = _add_noise(plane[:, :width], plane[:, PLANE_DISPARITY_PX:])
+        pair = add_noise(plane[:, :width], plane[:, PLANE_DISPARITY_PX:])
         center = PLANE_DISPARITY_PX + crop.width / 2, crop.height / 2
         shift = np.tile((PLANE_DISPARITY_PX - crop.x0, -crop.y0), 2)
         moved = (Reference(name, tuple(each.box + shift), each.minor_px) for each in fruit)
@@ -216,10 +216,10 @@ def _warp_by_depth(color: Path, depth: Path) -> tuple[StereoPair, Calibration]:
     y, x = np.mgrid[:height, :width].astype(np.float32)
     right = np.asarray(cv2.remap(left, x + in_right, y, cv2.INTER_LINEAR), np.uint8)
     right[in_right == 0] = 0
-    return _add_noise(left, right), calibration
+    return add_noise(left, right), calibration
 
 
-def _add_noise(left: ImageU8, right: ImageU8) -> StereoPair:
+def add_noise(left: ImageU8, right: ImageU8) -> StereoPair:
     """Give each image its own faint sensor noise, as two real cameras have."""
     rng = np.random.default_rng(0)
     noisy = (

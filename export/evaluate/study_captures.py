@@ -39,7 +39,7 @@ from fieldcam.types import (
 from fieldcam.types.images import CLUSTER_FIELD_MM
 from fieldcam.types.serialization import dump_result
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.pipeline import EXTRA_HEIGHT_MM, Pipeline
 
 MARGIN_PX = 64
 """Allows for error in the detected tag position and the wider crop of the right image."""
@@ -76,12 +76,13 @@ def _find_render_regions(renderer: Renderer) -> tuple[Region, Region]:
     c = renderer.calibration
     tag_mm = renderer.pose.apply(renderer.scene.tag_center_mm)
     half = CLUSTER_FIELD_MM / 2 * c.px_per_mm(float(tag_mm[2])) + MARGIN_PX
+    above = EXTRA_HEIGHT_MM * c.px_per_mm(float(tag_mm[2]))
     column, row = c.project(tag_mm)
     shift = c.disparity_px(float(tag_mm[2]))
 
     def around(center: float) -> Region:
         x0, x1 = (int(np.clip(center + s * half, 0, c.width_px)) for s in (-1, 1))
-        y0, y1 = (int(np.clip(row + s * half, 0, c.height_px)) for s in (-1, 1))
+        y0, y1 = (int(np.clip(row + each, 0, c.height_px)) for each in (-half - above, half))
         return Region(x0, y0, x1, y1)
 
     return around(column), around(column - shift)

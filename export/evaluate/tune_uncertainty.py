@@ -1,9 +1,8 @@
-"""Fit the size uncertainty model to the true errors on rendered pairs and real photos.
+"""Fit the size uncertainty model to the true errors on rendered pairs.
 
-`python -m export tune-uncertainty --real MASKS` sizes the fruitlets of the flash and daylight
-tuning pairs with the quality limits disabled. MASKS is the output of `make-masks`, of which the
-fully visible fruit in the validation split is used. The command fits `Uncertainty` by maximum
-likelihood, and prints its parameters and the coverage of the intervals for each source.
+`python -m export tune-uncertainty` sizes the fruitlets of the flash and daylight tuning pairs with
+the quality limits disabled. It fits `Uncertainty` by maximum likelihood, and prints its parameters
+and the coverage of the intervals for each source.
 """
 
 import argparse
@@ -19,11 +18,7 @@ from scipy.optimize import minimize
 
 from export.common import run_command
 from export.data.render_orchard import DAYLIGHT_TUNING, TUNING, iter_pair_folders
-from export.data.segmentation.crops import compute_tight_box, infer_amodal_mask
-from export.data.segmentation.yolo import is_held_out
 from export.evaluate.ablation import ObservedPipeline, analyze_pair
-from export.evaluate.photos import Reference, iter_planar_scenes
-from fieldcam.errors import InputError
 from fieldcam.types import Settings
 from fieldcam.types.results import Uncertainty
 from fieldcam.vision.model_registry import find_models
@@ -70,46 +65,6 @@ def collect_errors(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Error
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
         rows += _measure_pair(pipeline, folder, parameters)
-    return Errors(*np.array(rows).T)
-
-
-def list_validation_references(masks: Path) -> Iterator[Reference]:
-    """Yield the fully visible fruit of the validation split in the output of `make-masks`."""
-    from export.data.segmentation.labels import load_labeled_images  # needs the export extra
-
-    for photo in load_labeled_images(masks):
-        if not is_held_out(photo.path) or (window := photo.read()) is None:
-            continue
-        for label in range(1, len(window.whole) + 1):
-            mask = (window.labels == label).astype(np.uint8) * 255
-            if mask.any() and infer_amodal_mask(mask).any():
-                variances = np.linalg.eigvalsh(np.cov(np.nonzero(mask)))
-                minor_px = 4 * float(np.sqrt(variances[0]))
-                yield Reference(str(photo.path.resolve()), compute_tight_box(mask), minor_px)
-
-
-def collect_photo_errors(pipeline: ObservedPipeline, references: Sequence[Reference]) -> Errors:
-    """Collect the differences from the reference outlines of real fruit, as sizes on a plane."""
-    rows, limited = [], pipeline.parameters
-    pipeline.parameters = replace(limited, sizing=disable_limits(limited.sizing))
-    for scene in iter_planar_scenes(references, Path()):
-        for each in scene.measure(pipeline):
-            if (found := each.fruitlet) and found.diameter_mm and each.error is not None:
-                error_mm = found.diameter_mm * each.error / (1 + each.error)
-                width_sd = pipeline.observed[found.id].instance.width_sd or 0.0
-                rows.append(
-                    (
-                        error_mm,
-                        found.diameter_mm,
-                        found.sd_mm,
-                        width_sd,
-                        found.visible_fraction,
-                        1.0,
-                    )
-                )
-    pipeline.parameters = limited
-    if not rows:
-        raise InputError("No fruit of the validation split was sized.", "Make more masks.")
     return Errors(*np.array(rows).T)
 
 
@@ -177,9 +132,6 @@ def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
 def _tune(options: argparse.Namespace) -> None:
     pipeline = ObservedPipeline.from_models(find_models(named=options.models))
     sources = {f: collect_errors(pipeline, list(iter_pair_folders(f))) for f in options.folder}
-    if options.real:
-        references = list(list_validation_references(options.real))
-        sources[options.real] = collect_photo_errors(pipeline, references)
     fit = fit_uncertainty(list(sources.values()))
     lines = [json.dumps(asdict(fit))]
     for folder, errors in sources.items():
@@ -191,6 +143,5 @@ def main() -> int:
     """Fit the model, print the report and return the exit status."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING, DAYLIGHT_TUNING])
-    parser.add_argument("--real", type=Path, metavar="MASKS", help="the output of make-masks")
     parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
     return run_command(lambda: _tune(parser.parse_args()))

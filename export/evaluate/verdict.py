@@ -14,13 +14,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from functools import lru_cache
 from multiprocessing import get_context
-from pathlib import Path
 from typing import Any
 
 import cv2
 import numpy as np
 
-from export.data.render_orchard import DAYS, RenderJob, write_capture
+from export.data.render_orchard import DAYS, PAIRS, RenderJob, write_capture
 from export.data.rendered import RenderedPair, read_truth
 from fieldcam.simulator import BlockPlan, FaultKind, Faults, SimulatedCapture
 from fieldcam.simulator.capture import (
@@ -37,7 +36,7 @@ from fieldcam.types import AnalysisResult, Expectation, ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
-CACHE = Path("export/.cache/verdict")
+CACHE = PAIRS / "verdict"
 SEED = 8_000_101
 TAG_IN_VIEW_FILE = "tag_in_view.json"
 SAME_CENTER_PX = 15.0

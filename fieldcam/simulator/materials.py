@@ -141,13 +141,13 @@ def paint_card(tag_id: int) -> F32:
     font = cv2.FontFace("sans")
     origin = (width // 2 - 16 * len(str(tag_id)), round(1.35 * width))
     cv2.putText(card, str(tag_id), origin, (25, 25, 35), font, 54)
-    strokes = np.cumsum(rng.normal((5, 0), (7, 9), (12, 2)), axis=0) + (0.3 * width, 1.7 * width)
+    strokes = np.cumsum(rng.normal((5, 0), (7, 9), (12, 2)), axis=0) + np.array([0.3, 1.7]) * width
     cv2.polylines(card, [strokes.astype(np.int32)], False, (190, 30, 60), 3, cv2.LINE_AA)
     for _ in range(int(rng.integers(0, 3))):
         center = (rng.uniform((0.12, 1.1), (0.88, 1.8)) * width).astype(int).tolist()
         radius, color = round(rng.uniform(2.5, 4.5) * _CARD_PX_PER_MM), rng.choice(_STICKERS)
         cv2.circle(card, center, radius, (255 * color).tolist(), -1, cv2.LINE_AA)
-    ink = card.astype(np.float32) / 255
+    ink = np.asarray(card / 255, np.float32)
     on_card = slice((width - len(tag)) // 2, (width + len(tag)) // 2)
     ink[on_card, on_card] = tag[..., None]
     return ink

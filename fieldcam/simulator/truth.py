@@ -1,5 +1,6 @@
 """The ground truth of a simulated capture."""
 
+import math
 from dataclasses import dataclass
 
 import cv2
@@ -8,6 +9,7 @@ import numpy as np
 from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.render import CameraView, Renderer
 from fieldcam.types import BoolMask, FloatMap, Mask
+from fieldcam.types.results import SpanPx
 
 SAME_PX = 0.5
 """Disparities that differ by less belong to one surface."""
@@ -36,6 +38,8 @@ class TrueFruitlet:
     """The area of the whole silhouette, including any part outside the image."""
     skin_area_px: int
     """The area of `visible` in which the calyx does not hide the body."""
+    edges_px: SpanPx
+    """The ends of the silhouette's minor axis, which an exact operator would mark."""
 
     @property
     def range_mm(self) -> float:
@@ -150,6 +154,7 @@ def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, 
                 whole=whole,
                 whole_area_px=round(float(cv2.contourArea(outline))),
                 skin_area_px=int((window & view.is_skin[in_view]).sum()),
+                edges_px=_find_edges_px(outline),
             )
         )
     return tuple(known)
@@ -159,6 +164,13 @@ def _outline_px(renderer: Renderer, vertices_mm: F32) -> F32:
     """Return the (N, 2) silhouette polygon of a convex object in the left image."""
     projected = renderer.calibration.project(vertices_mm).astype(np.float32)
     return np.asarray(cv2.convexHull(projected).reshape(-1, 2), np.float32)
+
+
+def _find_edges_px(outline: F32) -> SpanPx:
+    """Return the ends of the minor axis of an elliptical (N, 2) outline."""
+    (x, y), (minor_px, _), degrees = cv2.fitEllipse(outline)
+    dx, dy = (minor_px / 2 * each(math.radians(degrees)) for each in (math.cos, math.sin))
+    return x - dx, y - dy, x + dx, y + dy
 
 
 def _fill_polygon(outline: F32, view: CameraView) -> Mask | None:

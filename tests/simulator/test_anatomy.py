@@ -1,4 +1,4 @@
-"""Simulated fruitlets have the proportions of real ones, and a diameter that calipers would read."""
+"""Simulated fruitlets have the proportions of real ones, and the diameter that calipers read."""
 
 import numpy as np
 import pytest
