@@ -122,6 +122,7 @@ def measure_frames(
             points = [each.center_px for each in frame.fruitlets if each.clear]
             result = pipeline.analyze(pair, FRAME_CAMERA)
             if overlays is not None:
+                overlays.mkdir(parents=True, exist_ok=True)
                 write_png(overlays / name, draw_overlay(pair.left, result, name))
             yield FrameOutcome(
                 frame, result, pipeline.analyze(pair, FRAME_CAMERA, manual_px=points)
