@@ -46,7 +46,8 @@ Finding = tuple[Status, Reason]
 REACH_MM = 45.0
 """The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
 DEPTH_REACH_MM = 35.0
-MAX_UNCERTAIN_RATIO = 0.5
+MAX_UNSIZED_FRACTION = 0.5
+MAX_UNCERTAIN_RATIO = 1 / 3
 """The number of uncertain spots per target fruitlet above which the operator is asked."""
 AROUND_PX = 4
 MIN_DISTANCE_RATIO = 1.25
@@ -170,10 +171,10 @@ def _find_unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
     """Return the target's fruitlets whose missing size suggests a detection problem.
 
     These are the ones with a bad outline, or all unsized ones if their share exceeds
-    `MAX_UNCERTAIN_RATIO`.
+    `MAX_UNSIZED_FRACTION`.
     """
     without = [f for f in target if f.diameter_mm is None]
-    if len(without) > MAX_UNCERTAIN_RATIO * len(target):
+    if len(without) > MAX_UNSIZED_FRACTION * len(target):
         return without
     return [f for f in without if Flag.BAD_OUTLINE in f.flags]
 

@@ -24,6 +24,13 @@ def test_confidently_detected_cluster_is_accepted() -> None:
     assert judged(evidence()).status is Status.ACCEPT
 
 
+def test_one_weak_detection_with_two_fruitlets_requires_confirmation() -> None:
+    two = evidence(
+        faint_px=(BESIDE,), fruitlets=evidence().fruitlets[:2], expectation=Expectation()
+    )
+    assert [reason.code for reason in judged(two).reasons] == [ReasonCode.UNCERTAIN_FRUIT]
+
+
 def test_one_weak_detection_with_three_fruitlets_is_accepted() -> None:
     assert judged(evidence(faint_px=(BESIDE,))).status is Status.ACCEPT
 
