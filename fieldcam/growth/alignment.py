@@ -41,23 +41,23 @@ class MatchModel:
 
     still_sd_mm: float = 2.0
     """The per-axis position error within a cluster on the same day, mostly from depth."""
-    bent_sd_mm: float = 3.8
+    bent_sd_mm: float = 4.8
     """The same error on different days, when stems bend and fruitlets push each other aside."""
-    rotation_sd_rad: float = 0.35
+    rotation_sd_rad: float = 0.45
     """The cluster's apparent rotation about each axis, from both the camera and the spur."""
     swing_sd_mm: float = 15.0
     """The per-axis movement of the cluster's center relative to its tag."""
-    spread_per_day: float = 0.045
+    spread_per_day: float = 0.032
     """The relative daily growth of the distances between fruitlet centers."""
     spread_sd_per_day: float = 0.03
     rate_mm_per_day: float = 0.45
     rate_sd_mm_per_day: float = 0.35
     size_sd_mm: float = 0.3
     """The floor on a size's standard deviation, because the worst errors go undetected."""
-    reach_mm: float = 60.0
-    """The side of the cube that contains a cluster's fruitlets."""
+    reach_mm: float = 110.0
+    """The side of the cube in which an unrelated detection may lie."""
     size_range_mm: float = 8.0
-    seen_fraction: float = 0.85
+    seen_fraction: float = 0.9
     """The fraction of one capture's fruitlets that the other also shows."""
 
     def position_sd_mm(self, days: float) -> float:

@@ -23,9 +23,9 @@ NEIGHBOR_ID = -1
 SPUR_ROTATION_RAD = 0.31
 """The spur's rotation between visits. This and the following constants are standard deviations."""
 SHIFT_MM = 6.0
-STEM_RAD = 0.11
+STEM_RAD = 0.08
 """The rotation of each individual stem."""
-SAG_SD = 0.2
+SAG_SD = 0.1
 TAG_SWING_RAD = 0.3
 TAG_SHIFT_MM = 8.0
 MAX_TAG_TILT_RAD = (0.6, 1.05, 0.7)
