@@ -197,7 +197,7 @@ def size(
         >>> result = fieldcam.size("left.png", "right.png", calibration="camera.yml")
         >>> print(result.verdict.status)
         accept
-        >>> round(max(each.diameter_mm for each in result.fruitlets if each.in_target))
+        >>> round(max(each.diameter_mm or 0 for each in result.fruitlets if each.in_target))
         12
         >>> result.overlay().dtype
         dtype('uint8')
@@ -599,7 +599,7 @@ def open(path: StrPath | None = None) -> DataFolder:
         ...     data.blocks
         ...     data.block("Hollow").forecast()
         (<Block 'Hollow'>,)
-        <Forecast on_target, set 31%, 110 fruit/tree>
+        <Forecast on_target, set 30%, 110 fruit/tree>
     """
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only

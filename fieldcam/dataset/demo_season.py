@@ -25,13 +25,22 @@ from fieldcam.simulator.sketch import (
 )
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.queries.blocks import get_trees
-from fieldcam.store.rows.annotations import Decision, Note, TagCorrection
+from fieldcam.store.rows.annotations import Decision, FruitletMark, Note, TagCorrection
 from fieldcam.store.rows.base import Moment, Row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store, open_store
-from fieldcam.types import Action, DataKind, EntryId, PlannedRoute, PlannedStop, Setting, SizeSource
+from fieldcam.types import (
+    Action,
+    DataKind,
+    EntryId,
+    MarkKind,
+    PlannedRoute,
+    PlannedStop,
+    Setting,
+    SizeSource,
+)
 from fieldcam.types.serialization import parse_result
 
 BLOCK = Block("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
@@ -161,6 +170,11 @@ class _SeasonWriter:
         rows: list[Row] = []
         if not (last and taken.cluster == season.UNDECIDED):
             rows.append(Decision(capture, Action.ACCEPT))
+            # The operator counts the fruitlets that fell since the previous visit.
+            since, day = season.DAYS[max(taken.visit - 1, 0)], season.DAYS[taken.visit]
+            fruitlets = self._plan.clusters[taken.cluster].fruitlets
+            if fallen := sum(since < each.falls_on_day <= day for each in fruitlets):
+                rows.append(FruitletMark.on_cluster(MarkKind.FALLEN, visit, tag_id, count=fallen))
         if last and taken.cluster in season.FROST_CHECKED_CLUSTERS:
             rows.append(Note(FROST_NOTE, capture))
         if taken.cluster in CHECKED and taken.visit in (0, len(season.DAYS) - 1):

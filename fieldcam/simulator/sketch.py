@@ -53,6 +53,7 @@ DOWNSAMPLE = 4
 """The downsampling factor of a sketch relative to the camera."""
 MIN_DETECTED_FRACTION, MIN_SIZED_FRACTION = 0.12, 0.45
 """The visible fractions needed for a fruitlet to be detected and to be sized."""
+MAX_VIEWS = 6
 _CLOUD_POINTS = 60
 
 
@@ -216,13 +217,22 @@ def _sketch_visit(
     """
     plan, camera = block.clusters[cluster_index], get_calibration(block)
     hung = lay_out_cluster(plan, visit.day)
-    pose = compute_camera_pose(plan, hung.tag_center_mm, visit.day, 0, camera)
-    small = downsample_calibration(camera)
-    balls = [_make_ball(each, pose) for each in hung.fruitlets]
-    tag_mm, tag_rotation = pose.apply(hung.tag_center_mm), pose.rotation @ hung.tag_rotation
-    corners = card_corners_mm(tag_mm, tag_rotation)
+    small, views = downsample_calibration(camera), []
+    # Like an operator, look from another side if a fruitlet is hidden.
+    for view in range(MAX_VIEWS):
+        pose = compute_camera_pose(plan, hung.tag_center_mm, visit.day, view, camera)
+        balls = [_make_ball(each, pose) for each in hung.fruitlets]
+        tag_mm, tag_rotation = pose.apply(hung.tag_center_mm), pose.rotation @ hung.tag_rotation
+        corners = card_corners_mm(tag_mm, tag_rotation)
+        left = paint(balls, corners, visit.tag_id, small, plan.seed)
+        fractions = (
+            (left.ball == k).sum() / _whole_px(ball, small) for k, ball in enumerate(balls)
+        )
+        views.append((min(fractions, default=1.0), balls, tag_mm, tag_rotation, corners, left))
+        if views[-1][0] >= MIN_SIZED_FRACTION:
+            break
+    _, balls, tag_mm, tag_rotation, corners, left = max(views, key=lambda each: each[0])
     aside = np.array([camera.baseline_mm, 0, 0], np.float32)
-    left = paint(balls, corners, visit.tag_id, small, plan.seed)
     others = [replace(ball, center_mm=ball.center_mm - aside) for ball in balls]
     right = paint(others, corners - aside, visit.tag_id, small, plan.seed)
     rng = np.random.default_rng([plan.seed, 8, visit.day])
