@@ -8,6 +8,7 @@ detector must then be trained again.
 from __future__ import annotations
 
 import argparse
+import math
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -52,7 +53,7 @@ class BackboneGraph(nn.Module):
         mean, sd = (torch.tensor(each)[:, None, None] for each in (IMAGENET_MEAN, IMAGENET_SD))
         patches = self.embeddings.patch_embeddings.projection(((image - mean) / sd)[None])
         learned, width = self.embeddings.position_embeddings, self.embeddings.config.hidden_size
-        side = self.embeddings.config.image_size // PATCH_PX
+        side = math.isqrt(int(learned.shape[1]) - 1)
         # DINOv2 resizes its positions bicubically, which takes onnxruntime a fifth of the time.
         positions = learned[0, 1:].T.reshape(1, width, side, side)
         patches = patches + F.interpolate(positions, patches.shape[2:], mode="bilinear")
