@@ -163,7 +163,10 @@ def draw_parity_images() -> tuple[Tensor, ...]:
     images = (
         cv2.resize(w["left"], size[::-1]) for w, size in zip(windows, PARITY_SIZES, strict=True)
     )
-    return tuple(torch.from_numpy(to_network_input(np.asarray(each, np.uint8))) for each in images)
+    # Boxes in a saturated area have equal scores, and each runtime breaks such ties differently.
+    rng = np.random.default_rng(0)
+    noisy = (0.95 * each + rng.uniform(0, 12, each.shape) for each in images)
+    return tuple(torch.from_numpy(to_network_input(each.astype(np.uint8))) for each in noisy)
 
 
 def build_manifest_entry(graph: Graph, metadata: Mapping[str, Any]) -> dict[str, Any]:
