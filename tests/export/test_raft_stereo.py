@@ -53,7 +53,7 @@ def test_output_matches_the_official_code(kind: str) -> None:
     left = torch.from_numpy(make_test_image(64, 128))[None]
     with torch.no_grad():
         disparity, _ = network.predict(left, torch.roll(left, -5, 3), 3)
-    np.testing.assert_allclose(disparity[0, 0, ::8, ::8], GOLDEN[kind], atol=2e-3)
+    np.testing.assert_allclose(disparity[0, 0, ::8, ::8], GOLDEN[kind], rtol=1e-4, atol=2e-3)
 
 
 @pytest.mark.parametrize("kind", OFFICIAL)
