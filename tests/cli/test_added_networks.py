@@ -1,12 +1,13 @@
 """A network that would break sizing is rejected before it replaces a working one."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.model_registry import ModelFile, find_models, get_sidecar_path
 
 Capture = pytest.CaptureFixture[str]
 GOLDEN = Path(__file__).parents[1] / "golden"
@@ -18,6 +19,10 @@ def get_rejection(capsys: Capture, data: Path, role: str, file: Path) -> str:
     said = capsys.readouterr().err
     assert len(said.splitlines()) == 1
     return said
+
+
+def write_sidecar(file: Path, model: ModelFile) -> None:
+    get_sidecar_path(file).write_text(json.dumps(dict(model.metadata)))
 
 
 @pytest.mark.parametrize(
@@ -37,9 +42,10 @@ def test_network_with_wrong_outputs_is_rejected(
 @pytest.mark.parametrize("role", ["segmentation", "stereo"])
 def test_external_weights_are_reported(capsys: Capture, tmp_path: Path, role: str) -> None:
     onnx = pytest.importorskip("onnx")
-    shipped = {str(model.role): model.path for model in find_models().files}[role]
+    shipped = {str(model.role): model for model in find_models().files}[role]
     file = tmp_path / "mine.onnx"
-    onnx.save(onnx.load(shipped), file, save_as_external_data=True, location="mine.data")
+    onnx.save(onnx.load(shipped.path), file, save_as_external_data=True, location="mine.data")
+    write_sidecar(file, shipped)
     assert (tmp_path / "mine.data").exists()
     assert "weights in separate files" in get_rejection(capsys, tmp_path / "data", role, file)
 
@@ -52,6 +58,7 @@ def test_fixed_input_size_is_reported(capsys: Capture, tmp_path: Path) -> None:
     height.dim_value, width.dim_value = 540, 720
     file = tmp_path / "mine.onnx"
     onnx.save(model, file)
+    write_sidecar(file, find_models().segmentation)
     assert "process an image of this size" in get_rejection(
         capsys, tmp_path / "data", "segmentation", file
     )

@@ -27,7 +27,7 @@ def test_equal_seeds_give_equal_scenes() -> None:
 def test_fruit_is_up_to_20_mm_and_crowded() -> None:
     plans = [randomization.sample_cluster_plan(seed) for seed in range(60)]
     sizes = [f.first_diameter_mm for plan in plans for f in plan.fruitlets]
-    assert 5 <= min(sizes) < 7
+    assert 4 <= min(sizes) < 5
     assert 19 < max(sizes) <= 20
     assert max(len(plan.fruitlets) for plan in plans) == 10
 
@@ -64,6 +64,6 @@ def test_out_of_distribution_window_has_ground_truth() -> None:
 def test_close_up_fruit_lies_within_its_amodal_outline() -> None:
     window = next(render_scene_windows(500_003, True, render_close_up))
     labels, whole = window["labels"], np.unpackbits(window["whole"], axis=-1).astype(bool)
-    assert window["left"].shape == (*labels.shape, 3) == (208, 208, 3)
+    assert window["left"].shape == (*labels.shape, 3) == (352, 352, 3)
     assert labels.any()
     assert all(outline[labels == k].all() for k, outline in enumerate(whole, 1))
