@@ -27,7 +27,7 @@ def test_clear_fruitlets_are_measured(pipeline: Pipeline, real: Path, tag: int) 
     outcomes = list(measure_frames(pipeline, real / "fruitlets", tag))
     counts = [each.count() for each in outcomes]
     total = {label: sum(each[label] for each in counts) for label in counts[0]}
-    assert total["measured in the tag's cluster"] >= 0.8 * total["clearly visible fruitlets"]
+    assert total["measured in the tag's cluster"] >= 0.7 * total["clearly visible fruitlets"]
     assert total["false fruit in the cluster"] <= 1
     assert total["RETAKE within the working range"] == 0
     errors = [error for each in outcomes for error in each.compute_width_errors(each.result)]

@@ -181,8 +181,8 @@ def test_predicted_width_error_decides_instead_of_the_score(
 def test_only_undetected_fruit_has_a_stricter_error_limit(
     is_detected: bool, flags: tuple[Flag]
 ) -> None:
-    (observed,) = observed_in(draw([Fruit((0.0, 0.0, 440.0), 12.0)]))
-    instance = replace(observed.instance, width_sd=0.045, is_detected=is_detected)
+    (observed,) = observed_in(draw([Fruit((0.0, 0.0, 440.0), 8.0)]))
+    instance = replace(observed.instance, width_sd=0.065, is_detected=is_detected)
     parameters = SizingParameters(uncertainty=Uncertainty(0.0, 1.0, 0.0, 0.0))
     assert size_fruitlet(replace(observed, instance=instance), parameters).flags == flags
 

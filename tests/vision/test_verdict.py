@@ -233,7 +233,9 @@ def test_distant_fruitlet_without_depth_is_not_in_the_cluster() -> None:
     assert codes(evidence(fruitlets=(far_off,), depth_fraction=0.0)) == {"no_fruitlets"}
 
 
-@pytest.mark.parametrize(("lost", "wanted"), [(1, set[str]()), (2, {"no_depth", "unsure_fruit"})])
+@pytest.mark.parametrize(
+    ("lost", "wanted"), [(1, {"unsure_fruit"}), (2, {"no_depth", "unsure_fruit"})]
+)
 def test_fruitlets_near_the_tag_without_depth_require_a_retake(lost: int, wanted: set[str]) -> None:
     measured = (make_fruitlet(), make_fruitlet((870, 580)))
     blind = (make_fruitlet((800 + 40 * i, 600), (Flag.NO_DEPTH,), False) for i in range(lost))
