@@ -206,7 +206,7 @@ class _Problem:
     def spread(self, state: Floats) -> float:
         """Return the robust standard deviation of the edge residuals for a (5,) `state`."""
         distance, _ = _distances(self.points[self.is_edge], state)
-        return float(1.4826 * np.median(np.abs(distance)))
+        return _compute_robust_sd(distance)
 
     def minor_sd(self, state: Floats, spread: float) -> float:
         """Return the standard deviation of the fitted minor axis, in normalized units.
@@ -399,7 +399,11 @@ def compute_diameter(
         center = np.median(depth * oblique + radius * ahead)
         radius = _radius(float(center), short_px / 2 / focal, corrections.perspective)
     residual = depth * oblique + radius * ahead - center
-    return float(2 * radius), float(1.4826 * np.median(np.abs(residual)))
+    return float(2 * radius), _compute_robust_sd(residual)
+
+
+def _compute_robust_sd(residuals: Floats) -> float:
+    return float(1.4826 * np.median(np.abs(residuals)))  # the factor for normal errors
 
 
 def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:
@@ -498,7 +502,7 @@ def size_span(
     distances_mm = calibration.range_mm(surface.disparity_px) * lengths.mean()
     diameters_mm = 2 * distances_mm * sine / (1 - ahead * sine)
     diameter_mm = float(np.median(diameters_mm))
-    spread_mm = 1.4826 * float(np.median(np.abs(diameters_mm - diameter_mm)))
+    spread_mm = _compute_robust_sd(diameters_mm - diameter_mm)
     relative_sd = math.hypot(math.sqrt(2) * MARK_SD_PX / width_px, SPAN_DEPTH_SD)
     return diameter_mm, math.hypot(relative_sd * diameter_mm, spread_mm)
 
