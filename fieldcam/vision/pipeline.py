@@ -194,18 +194,17 @@ class AnalysisTask:
         """Compute the disparity around the detections, or a coarse map if there is no range."""
         bound = compute_max_disparity(self.calibration)
         range_mm = None if tag is None else tag.range_mm
-        likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
         if self.searches_whole_image:
+            likely_px = None if range_mm is None else round(self.calibration.disparity_px(range_mm))
             return match_whole(self.pair, matcher, bound, likely_px)
-        if range_mm is None or likely_px is None:
+        if range_mm is None:
             coarse = match_coarse(self.pair, matcher, bound)
             return (
                 self._refine_disparity(matcher, coarse, instances)
                 if self.expectation.untagged
                 else coarse
             )
-        near = matcher.with_search_range(compute_search_radius_px(range_mm, self.calibration))
-        return match_region(self.pair, self._select_stereo_region(tag, instances), likely_px, near)
+        return self._match_near_range(matcher, self._select_stereo_region(tag, instances), range_mm)
 
     def compute_local_disparity(
         self,
@@ -225,6 +224,11 @@ class AnalysisTask:
             if seen is None:
                 return DisparityWindow(region, known.crop_to(region))
             range_mm = self.calibration.range_mm(float(np.nanmedian(seen)))
+        return self._match_near_range(matcher, region, range_mm)
+
+    def _match_near_range(
+        self, matcher: StereoMatcher, region: Region, range_mm: float
+    ) -> DisparityWindow:
         near = matcher.with_search_range(compute_search_radius_px(range_mm, self.calibration))
         return match_region(self.pair, region, round(self.calibration.disparity_px(range_mm)), near)
 
