@@ -35,7 +35,7 @@ from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
 from fieldcam.errors import InputError
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import BACKBONE_PATH, get_sidecar_path, hash_file
-from fieldcam.vision.onnx_session import OnnxModel, to_network_input
+from fieldcam.vision.onnx_session import FEATURES, OnnxModel, to_network_input
 from fieldcam.vision.segmentation import EXTRA_BOXES, MIN_FAINT_SCORE, get_signature
 
 BUNDLED_WEIGHTS = WEIGHTS / "segmentation.safetensors"
@@ -67,7 +67,7 @@ class Graph(nn.Module):
         if self.backbone is None:
             return {"image": image}
         features = self.backbone.encode(image.permute(1, 2, 0).to(torch.uint8).numpy())
-        return {"image": image, "features": torch.from_numpy(features)}
+        return {"image": image, FEATURES: torch.from_numpy(features)}
 
 
 class FruitletGraph(Graph):
@@ -99,7 +99,7 @@ def write_onnx(graph: Graph, path: Path) -> None:
     inputs = graph.make_inputs(draw_parity_images()[0])
     axes = {"image": {1: "height", 2: "width"}, **{name: {0: "n"} for name in graph.outputs}}
     if graph.backbone is not None:
-        axes["features"] = {1: "rows", 2: "columns"}
+        axes[FEATURES] = {1: "rows", 2: "columns"}
         inputs[EXTRA_BOXES] = torch.tensor([[20.0, 30.0, 60.0, 70.0], [90.0, 50.0, 200.0, 170.0]])
         axes[EXTRA_BOXES] = {0: "k"}
     torch.onnx.export(
