@@ -70,7 +70,7 @@ on them.
 TOMATOES = """\
 ### Green tomatoes
 
-Clearly visible green tomatoes on the plant, with hand-drawn outlines. They stand in for older,
+Clearly visible green tomatoes on the plant, with hand-drawn outlines. They resemble older,
 round fruitlets. The networks have never seen a tomato. Each photo is laid on a plane, so this tests
 detection and outlines but not depth. The errors include those of the hand-drawn outlines. These
 photos guided earlier versions, and we checked them during this one. A click is up to 10% of the

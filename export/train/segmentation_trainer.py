@@ -96,7 +96,7 @@ def train_detector(
     """Train the detector on groups of cached crops, each with its weight in the batches.
 
     Raises:
-        KeyboardInterrupt: After saving a checkpoint in `folder`, if the run was told to stop.
+        KeyboardInterrupt: On Ctrl+C or SIGTERM, after saving a checkpoint in `folder`.
     """
     weights = np.array([weight for _, weight in crops])
 
@@ -123,7 +123,7 @@ def train_masks(
     """Train the mask branch on sources of masks, each with its weight in the batches.
 
     Raises:
-        KeyboardInterrupt: After saving a checkpoint in `folder`, if the run was told to stop.
+        KeyboardInterrupt: On Ctrl+C or SIGTERM, after saving a checkpoint in `folder`.
     """
     weights = np.array([weight for _, weight in sources])
 
@@ -154,7 +154,7 @@ def _fit(
     run, first = compute_fingerprint([*contents, asdict(schedule), start]), 0
     if checkpoint.exists():
         with open_checkpoint(checkpoint) as saved:
-            first = saved[run]
+            first = saved[run]  # Another run's checkpoint lacks this key, and is rejected.
             part.load_state_dict(saved["model"])
             optimizer.load_state_dict(saved["optimizer"])
     # Without hardware support, bfloat16 is much slower than float32.

@@ -37,6 +37,7 @@ Community = tuple[int, ...]
 HANGING_MM = 20.0
 """The distance from a tag's center up to the top edge of its card."""
 SINGLE_FACTOR = 1.4
+"""The factor on the distance from the tag for a community of only one fruitlet."""
 TARGET_CAP_MM = 150.0
 """The maximum distance from the tag to the target cluster."""
 
