@@ -36,8 +36,8 @@ from fieldcam.vision.onnx_session import (
     to_network_input,
 )
 
-MIN_FAINT_SCORE = 0.5
-"""The minimum score of a faint detection."""
+MIN_FAINT_SCORE = 0.35
+"""The minimum score of a faint detection. At 0.2, leaves give every real frame a CONFIRM."""
 MIN_AREA_PX = 30
 """Smaller visible masks are specks, about 1.4 mm across at working distance."""
 MAX_COVERED = 0.6
