@@ -110,7 +110,8 @@ class OnnxModel:
         if mismatch := self._signature.find_mismatch(session):
             raise ModelError(
                 f"{self.path.name} is the wrong kind of network: {mismatch}.",
-                "Add the right file with `fieldcam models add`.",
+                "Add the right file with `fieldcam models add`. If it was exported with a .json"
+                " file, keep that next to it.",
             )
         return session
 
