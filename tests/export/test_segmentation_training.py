@@ -201,7 +201,7 @@ def test_onnx_appends_extra_boxes(exported: tuple[conversion.FruitletGraph, Path
 
 
 def test_onnx_without_detections(exported: tuple[conversion.FruitletGraph, Path]) -> None:
-    (found,) = conversion.run_exported(*exported, [torch.zeros(3, 33, 96)])
+    (found,) = conversion.run_exported(*exported, [torch.zeros(3, 400, 400)])
     assert [v.shape for v in found] == [(0, 4), (0,), (0, 4), (0, 2, 56, 56), (0,), (0,)]
 
 
