@@ -1,6 +1,7 @@
 """Train, convert and evaluate the networks. Run `python -m export COMMAND --help` for options."""
 
 import argparse
+import os
 import sys
 from importlib import import_module
 
@@ -66,6 +67,8 @@ def main() -> int:
     for name, (_, summary) in COMMANDS.items():
         commands.add_parser(name, help=summary, add_help=False)
     name = parser.parse_args(sys.argv[1:2]).command
+    # Spinning threads make training six times slower if anything else needs a core.
+    os.environ.setdefault("OMP_WAIT_POLICY", "PASSIVE")
     try:
         module = import_module(f"export.{COMMANDS[name][0]}")
     except ModuleNotFoundError as error:
