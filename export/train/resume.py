@@ -58,7 +58,7 @@ def open_checkpoint(path: Path) -> Iterator[Any]:
     except (WeightsError, LookupError, TypeError, ValueError, RuntimeError) as error:
         raise WeightsError(
             f"Cannot resume from {path}: it is corrupted or belongs to a different run.",
-            "Choose another folder with --out, or remove the file to start over.",
+            "Remove the file to start over.",
         ) from error
 
 

@@ -110,7 +110,7 @@ def train_detector(
         )
         return model.detector.compute_losses(batch, list(targets))
 
-    contents = [float(features.float().sum()) for group, _ in crops for features, _ in group[:5]]
+    contents = [features.numpy().tobytes() for group, _ in crops for features, _ in group[:5]]
     _fit(model.detector, compute_losses, schedule, folder / "detector.pt", contents)
 
 
@@ -150,7 +150,8 @@ def _fit(
     """Run or resume a schedule. `contents` identifies the data, so other runs are not resumed."""
     part.to(memory_format=torch.channels_last).train()
     optimizer = Muon(part.parameters(), lr=schedule.rate, weight_decay=WEIGHT_DECAY)
-    start = [round(float(each.detach().abs().sum()), 2) for each in part.parameters()]
+    # Bytes, because a sum would depend on the number of threads.
+    start = [each.detach().numpy().tobytes() for each in part.parameters()]
     run, first = compute_fingerprint([*contents, asdict(schedule), start]), 0
     if checkpoint.exists():
         with open_checkpoint(checkpoint) as saved:
