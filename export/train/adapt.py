@@ -34,6 +34,7 @@ from fieldcam.dataset.export import list_accepted_captures, load_reviewed_captur
 from fieldcam.dataset.images import load_rectified_left
 from fieldcam.errors import FieldcamError, InputError, StorageError
 from fieldcam.io.atomic import write_durably
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.folder import resolve_data_path
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import run_query
@@ -74,7 +75,12 @@ def load_clusters(database: Database) -> dict[str, list[ClusterPhoto]]:
             except FieldcamError as error:
                 sys.stderr.write(f"Skipped tag {record.tag_id} on {record.day}: {error.message}\n")
                 continue
-            if photo is not None:
+            if photo is None:
+                sys.stderr.write(
+                    f"Skipped tag {record.tag_id} on {record.day}: it has no outlined fruitlet, or"
+                    " one without an outline.\n"
+                )
+            else:
                 clusters[f"{block.id} {record.tag_id}"].append(photo)
     return clusters
 
@@ -86,11 +92,18 @@ def _load_photo(database: Database, record: CaptureRecord) -> ClusterPhoto | Non
     # A fruitlet that was added with calipers has no position, and would be learned as background.
     if not ranges_mm or not result.models or (record.result and record.result.by_hand_mm):
         return None
+    # The operator has looked at every detection that is struck out, so it is known background.
+    assert record.result is not None
+    kept = {each.id for each in result.fruitlets}
+    struck_out = [
+        f.box_px for f in fetch_result(database, record.result.id).fruitlets if f.id not in kept
+    ]
+    corners_px = [*(result.tag.corners_px if result.tag else ()), *np.reshape(struck_out, (-1, 2))]
     others = [each.box_px for each in result.fruitlets if not each.in_target]
     return cut_cluster(
         load_rectified_left(database, record.id, result.calibration),
         np.array([each.box_px for each in result.target]),
-        np.reshape(result.tag.corners_px if result.tag else (), (-1, 2)),
+        np.reshape(corners_px, (-1, 2)),
         result.calibration.px_per_mm(float(np.median(ranges_mm))),
         unknown_px=np.reshape(others, (-1, 4)),
     )

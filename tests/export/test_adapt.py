@@ -9,6 +9,9 @@ import pytest
 from export.train import adapt
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.store.read_only import run_query
+from fieldcam.store.rows.annotations import FruitletMark
+from fieldcam.store.store import open_store
+from fieldcam.types import MarkKind
 from fieldcam.vision.model_registry import (
     NetworkRole,
     Origin,
@@ -31,7 +34,7 @@ def walked(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def data(walked: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setattr(adapt, "MIN_CLUSTERS", CLUSTERS)
+    monkeypatch.setattr(adapt, "MIN_CLUSTERS", adapt.FOLDS)
     monkeypatch.setattr(adapt, "MAX_CROPS", 8)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return Path(shutil.copytree(walked, tmp_path / "data"))
@@ -88,3 +91,17 @@ def test_too_few_clusters_are_an_input_error(
 
 def test_missing_data_folder_is_reported_and_not_created(tmp_path: Path) -> None:
     assert run(tmp_path / "nowhere") in (2, 4) and not (tmp_path / "nowhere").exists()
+
+
+def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
+    def load() -> list[int]:
+        clusters = run_query(data, adapt.load_clusters).values()
+        return [photo.window.image.size for photos in clusters for photo in photos]
+
+    before = load()
+    with open_store(data) as store:
+        sql = "SELECT result, fruitlet FROM current_fruitlet WHERE NOT in_target"
+        for result, fruitlet in store.database.execute(sql).fetchall():
+            store.append(FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, fruitlet))
+    after = load()
+    assert after != before and all(new >= old for old, new in zip(before, after, strict=True))
