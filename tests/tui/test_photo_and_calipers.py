@@ -89,6 +89,18 @@ def test_tab_offers_only_sized_fruitlets_near_the_cluster(state: WalkState) -> N
     assert list_weak_detections(replace(shown, result=result)) == [near.center_px]
 
 
+def test_spots_that_the_verdict_mentions_are_circled(state: WalkState) -> None:
+    shown = state.shown
+    assert shown is not None and shown.result is not None
+    spots_px = (550.0, 100.0), shown.result.target[0].center_px
+    marked = replace(shown, result=replace(shown.result, unsure_px=spots_px))
+    before, after = (
+        [label.text for label in ZoomSketch(each, (400.0, 150.0), 400.0).paint((400, 200)).labels]
+        for each in (shown, marked)
+    )
+    assert after.count("?") == before.count("?") + 1
+
+
 def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(state)

@@ -417,7 +417,13 @@ class ZoomSketch:
         if not self.has_overlay:
             return Painted(render_photo(self.shown, frame, size))
         image = render_capture(self.shown, size, None, frame)
-        weak = [Unseen("?", _make_ring(spot)) for spot in list_weak_detections(self.shown)]
+        unsure_px = () if self.shown.result is None else self.shown.result.unsure_px
+        outlined = get_target_fruitlets(self.shown)
+        weak = [
+            Unseen("?", _make_ring(spot))
+            for spot in dict.fromkeys([*list_weak_detections(self.shown), *unsure_px])
+            if not any(each.mask.covers(spot) for each in outlined)
+        ]
         for each in weak:
             draw_ellipse(image, frame, each.outline, QUESTIONED)
         _draw_crosshair(image, round(label_size))
