@@ -99,7 +99,8 @@ EXTRA_HEIGHT_MM = 22.0
 """The height that is added above the square, because cards hang below their clusters."""
 STEREO_MARGIN_MM = 30.0
 """The margin around the detections in which depth shows whether a missing fruitlet is occluded."""
-MIN_SPAN_PX = 8.0
+MIN_SPAN_PX = 12.0
+"""A shorter span has too few pixels for its depth."""
 SPAN_DEPTH_FRACTION = 0.7
 """The central part of a span that gives its depth. The rim may show the background."""
 SHIFT_FRACTION = 1 / 3
