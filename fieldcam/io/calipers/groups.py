@@ -125,14 +125,15 @@ def _with_section_column(table: Table) -> Table:
 
 def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
     """Return True if a column's heading, or else its content, shows that it separates blocks."""
-    if _GROUP_COLUMN.fullmatch(name):
+    if _GROUP_COLUMN.fullmatch(name) and not name.startswith("plot"):
         return True
     if is_known_column(name) or name in (*ROW, *TREE):
         return False
     values = [_fold(row.cells[name]) for row in table.rows]
     if wanted is not None and _fold(wanted) in values:
         return True
-    if _NOT_A_GROUP.fullmatch(name) or not all(values):
+    is_plot = bool(_GROUP_COLUMN.fullmatch(name))
+    if _NOT_A_GROUP.fullmatch(name) or not (all(values) or is_plot):
         return False
     keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
     rows, _ = fill_down(table, FillRule(keys))
@@ -140,6 +141,8 @@ def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
         (tuple(map(row.cells.get, keys)), value) for row, value in zip(rows, values, strict=True)
     }
     clusters = Counter(value for _, value in pairs)
+    if is_plot:  # Field Book calls each fruitlet or cluster a plot.
+        return max(clusters.values(), default=0) > 1
     is_constant_per_cluster = len(pairs) == len({cluster for cluster, _ in pairs})
     return (
         is_constant_per_cluster

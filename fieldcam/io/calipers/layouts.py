@@ -1,7 +1,7 @@
 """Recognition of a caliper table's layout and columns, and parsing of its cells.
 
 The layouts have one row per measurement (long), per fruitlet (wide), or per cluster and visit (the
-paper's authors).
+paper's authors). The database export of the Field Book app is a long table with a trait column.
 """
 
 import math
@@ -24,6 +24,7 @@ from fieldcam.io.tables.headers import (
     Table,
     TableRow,
     TreeRef,
+    column_names,
     fill_down,
     find_table,
     parse_tree,
@@ -33,7 +34,15 @@ from fieldcam.types import Presence, SizeSource, normalize_fruit_name
 
 CLUSTER = ("cluster", "tag", "tag_id", "cluster_id", "spur", "spur_id")
 FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id")
-DATE = ("date", "day", "visit_date", "measurement_date", "date_measured", "timestamp")
+DATE = (
+    "date",
+    "day",
+    "visit_date",
+    "measurement_date",
+    "date_measured",
+    "timestamp",
+    "observation_time_stamp",
+)
 DIAMETER = ("diameter_mm", "diameter", "diam_mm", "diam", "size_mm", "size")
 DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
     "diam.",
@@ -45,12 +54,21 @@ DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
 _OLD_FLAGS_COLUMN = "doubt"
 """The heading of `FLAGS_COLUMN` in tables that version 0.1.0 exported."""
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
-_FRUIT_COLUMN = re.compile(r"fl[._-]?\d{1,9}", re.ASCII)
+_FRUIT_COLUMN = re.compile(
+    r"(?:f|fl|fruit|fruitlet|l|lat|lateral)[._-]{0,2}\d{1,9}|king(?:_?fruit(?:let)?)?", re.ASCII
+)
+_SUMMARY = re.compile(
+    r"(?:^|\s)(?:averages?|avg|ave|means?|median|(?:sub)?totals?|sum|count|min(?:imum)?"
+    r"|max(?:imum)?|sd|s\.d|se|stdev|std|standard (?:deviation|error))\b",
+    re.IGNORECASE,
+)
+_TRAIT, _TRAIT_VALUE = ("trait", "observation_variable_name"), "value"
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
 LAYOUTS_HINT = (
     "Supported layouts: date,cluster,fruit,diameter_mm;"
     " tree,cluster,fruit,diam.2026-05-21 and so on; the same with diam.1 and so on, plus"
-    " --dates; or tag,fl1,fl2 and so on, with one sheet per date."
+    " --dates; or tag,fl1,fl2 (or king,L1,L2) and so on, with a date column or one sheet per"
+    " date."
 )
 
 
@@ -62,11 +80,6 @@ class Placeholder(IntEnum):
     DASH = 2
     MARK = 3
     FALLEN_TEXT = 4
-
-    @property
-    def description(self) -> str:
-        """The kind in words, for messages."""
-        return ("NA or missing", "empty cells", "a dash", "x, 0 or off", "a word for fallen")[self]
 
 
 FALLEN = frozenset({"fallen", "fell", "dropped", "drop", "abscised", "shed", "gone", "thinned"})
@@ -152,9 +165,54 @@ def find_caliper_table(sheet: Sheet) -> Table | None:
         InputError: If the sizes are in a unit other than millimeters.
     """
     table = find_table(sheet, _is_heading)
-    if table is not None:
-        _reject_other_units(table)
+    if table is None:
+        return None
+    trait = table.column(_TRAIT)
+    if trait is not None and _TRAIT_VALUE in table.columns:
+        table = _select_size_traits(table, trait)
+    _reject_other_units(table)
     return table
+
+
+def _select_size_traits(table: Table, trait: str) -> Table:
+    """Convert a Field Book table, which has a row for each trait, to the long layout.
+
+    A trait is either the diameter, or a fruitlet such as "king" if each entry is a cluster.
+    """
+    sizes, fruit = {}, table.column(FRUIT)
+    for text in dict.fromkeys(row.cells[trait] for row in table.rows):
+        (name,) = column_names([text])
+        if _is_size_column(size := re.sub(r"^fruit(?:let)?_(?=diam|size)", "", name)):
+            sizes[text] = size
+    if not sizes:
+        raise InputError(
+            f"{table.name} has no trait for the fruitlet diameter.", "Name that trait diameter."
+        )
+    _reject_other_units(replace(table, columns=dict.fromkeys(sizes.values(), 0)))
+    renamed = {DIAMETER[0]: _TRAIT_VALUE}
+    if fruit is None and all(map(_FRUIT_COLUMN.fullmatch, sizes.values())):
+        renamed[FRUIT[0]] = trait
+    columns = table.columns | {new: table.columns[old] for new, old in renamed.items()}
+    rows = (
+        replace(
+            row, columns=columns, cells=row.cells | {k: row.cells[v] for k, v in renamed.items()}
+        )
+        for row in table.rows
+        if row.cells[trait] in sizes
+    )
+    return replace(table, columns=columns, rows=tuple(rows))
+
+
+def is_summary_row(row: TableRow) -> bool:
+    """Return whether a row has a label such as "Average" instead of a cluster or fruitlet."""
+    has_keys = any(map(row.cells.get, (*CLUSTER, *FRUIT)))
+    labels = filter(None, map(row.cells.get, (*CLUSTER, *FRUIT, *ROW, *TREE, *DATE)))
+    return _SUMMARY.search(" ".join(labels if has_keys else row.cells.values())) is not None
+
+
+def drop_summary_rows(table: Table) -> Table:
+    """Return a table without its rows of averages, totals and the like."""
+    return replace(table, rows=tuple(row for row in table.rows if not is_summary_row(row)))
 
 
 def visit_columns(table: Table) -> dict[str, str]:
@@ -177,7 +235,7 @@ def is_visit_number(visit: str) -> bool:
 
 
 def find_fruit_columns(table: Table) -> list[str]:
-    """Return the columns fl1, fl2 and so on."""
+    """Return the columns that each hold one fruitlet of a cluster, such as fl1, or king and L1."""
     found = [name for name in table.columns if _FRUIT_COLUMN.fullmatch(name)]
     for name in found:
         table.check_unique(name)
@@ -188,7 +246,7 @@ def is_known_column(name: str) -> bool:
     """Return True if fieldcam reads clusters, fruitlets, dates, sizes or states from a column."""
     exported = (MEASURED_BY, FLAGS_COLUMN, _OLD_FLAGS_COLUMN)
     is_exported = name.startswith((STATE, CERTAINTY)) or name in exported
-    return name in (*CLUSTER, *FRUIT, *DATE) or _is_size_column(name) or is_exported
+    return name in (*CLUSTER, *FRUIT, *DATE, *_TRAIT) or _is_size_column(name) or is_exported
 
 
 def _is_heading(names: Sequence[str]) -> bool:
