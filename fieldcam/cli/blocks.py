@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from dataclasses import asdict
 from shlex import quote
 from typing import TYPE_CHECKING
@@ -101,7 +102,7 @@ def _run_undo(arguments: argparse.Namespace) -> None:
         emit(f"Undid {undo_block_change(store)}.")
 
 
-def _open(arguments: argparse.Namespace) -> Store:
-    from fieldcam.store.store import open_store
+def _open(arguments: argparse.Namespace) -> AbstractContextManager[Store]:
+    from fieldcam.dataset.numbers import open_numbered_store
 
-    return open_store(resolve_data_path(arguments.data))
+    return open_numbered_store(resolve_data_path(arguments.data))

@@ -192,17 +192,17 @@ def _run_season(arguments: argparse.Namespace) -> None:
 
 def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
     """Walk a simulated block and yield each capture scored against the true sizes."""
+    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.report.scoring import score_capture
     from fieldcam.session.simulation import walk_row
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.store import open_store
     from fieldcam.types import DataKind
 
     path, networks = (
         resolve_data_path(arguments.data, DataKind.SIMULATED),
         resolve_data_path(arguments.data),
     )
-    with open_store(path, DataKind.SIMULATED) as store:
+    with open_numbered_store(path, DataKind.SIMULATED) as store:
         walked = (block, arguments.days, networks, narrate, arguments.without_tags)
         for analyzed in walk_row(store, *walked):
             truth = analyzed.capture.truth

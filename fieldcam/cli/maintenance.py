@@ -160,6 +160,7 @@ def _confirm_recovery(path: Path) -> bool:
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
     from fieldcam.dataset.backlog import analyze_backlog, find_simulated_calibration
+    from fieldcam.dataset.numbers import update_fruitlet_numbers
     from fieldcam.session.walk import start_analysis
     from fieldcam.store.queries.walks import list_pending_captures
     from fieldcam.store.store import open_unchecked
@@ -169,13 +170,16 @@ def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     with open_unchecked(path) as store:
         waiting = len(list_pending_captures(store.database))
         if not waiting:
+            update_fruitlet_numbers(store)
             return ()
         for target in list_remotes(path)[:1]:
             narrate(f"It is faster to restore synced results with `fieldcam sync {target} --pull`.")
             narrate("Ctrl+C stops the analysis and keeps what was recovered.")
         setup = WorkerConfig(find_simulated_calibration(store), data=path)
         with start_analysis(setup, path) as analysis:
-            return tuple(show_analysis_progress(analyze_backlog(store, analysis), waiting))
+            outcomes = tuple(show_analysis_progress(analyze_backlog(store, analysis), waiting))
+        update_fruitlet_numbers(store)
+        return outcomes
 
 
 def _format_recovery_result(

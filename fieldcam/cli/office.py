@@ -50,6 +50,7 @@ def resolve_office_database(arguments: argparse.Namespace) -> Path:
 
 def _run_ingest(arguments: argparse.Namespace) -> None:
     """Run `fieldcam office ingest`: load the laptops' synced data into the database."""
+    from fieldcam.dataset.numbers import update_fruitlet_numbers
     from fieldcam.sync.office import ingest_inbox, is_other_office, open_office
     from fieldcam.sync.remotes import normalize_existing_address, open_inbox
 
@@ -66,6 +67,7 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
         found = ingest_inbox(store, inbox, arguments.accept_unsigned)
         for line in (*format_pull_result(found), *reconcile(store)):
             narrate(line)
+        update_fruitlet_numbers(store)
     if found.receipt_error:
         narrate(
             "Could not write the receipts, so the laptops will get them later:"
@@ -133,10 +135,10 @@ def _format_conflicts(database: Database, conflicts: tuple[Conflict, ...]) -> It
 
 def _run_resolve(arguments: argparse.Namespace) -> None:
     """Run `fieldcam office resolve`: keep one side of a conflict and revoke the others."""
+    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.dataset.teamwork import resolve_conflict
-    from fieldcam.store.store import open_store
 
-    with open_store(resolve_office_database(arguments).parent) as store:
+    with open_numbered_store(resolve_office_database(arguments).parent) as store:
         emit(f"Resolved the conflict about {resolve_conflict(store, arguments.record).subject}.")
 
 

@@ -105,10 +105,10 @@ class _RunSummary:
 
 def _run_reprocess(arguments: argparse.Namespace) -> None:
     """Run `fieldcam reprocess`: reanalyze stored photos, or undo that with `--back`."""
+    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.store import open_store
 
-    with open_store(resolve_data_path(arguments.data)) as store:
+    with open_numbered_store(resolve_data_path(arguments.data)) as store:
         store.sign_in(OPERATOR)
         block = arguments.block and choose_block(store.database, arguments.block).id
         if arguments.back:

@@ -168,10 +168,10 @@ def _push(data: Path, target: str) -> None:
 
 def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: bool) -> None:
     """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
+    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
     from fieldcam.store.ingest import Trust
     from fieldcam.store.signing import format_fingerprint
-    from fieldcam.store.store import open_store
     from fieldcam.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
     from fieldcam.sync.push import refresh_remote_state
     from fieldcam.sync.remotes import load_remote_state, open_remote
@@ -185,7 +185,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
             f"The photos on the remote are simulated, but {data} is for real photos.",
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
-    with open_store(data, kind) as store:
+    with open_numbered_store(data, kind) as store:
         trust = Trust(_make_confirmation(store, confirmed), accept_unsigned)
         found = pull_remote(store, transport, trust)
         refresh_remote_state(store.folder.path, store.database, transport, target)

@@ -11,6 +11,7 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.dataset.numbers import update_fruitlet_numbers
 from fieldcam.growth.rates import NOISE
 from fieldcam.session.blocks import import_route
 from fieldcam.session.simulation import OPERATOR
@@ -47,7 +48,6 @@ BLOCK = Block("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
 NUMBERS = {
     Setting.BLOOM_CLUSTERS_PER_TREE: 70,
     Setting.TARGET_FRUIT_PER_TREE: 100,
-    Setting.PRICE_PER_FRUIT: 0.15,
 }
 GIRTHS_MM = (128, 141, 133, 126, 145, 138, 122, 130, 137, 119)
 """The trunk girth of each tree."""
@@ -80,6 +80,7 @@ def write_season(path: Path) -> None:
     with open_store(path, DataKind.SIMULATED, clock) as store:
         store.sign_in(OPERATOR)
         _SeasonWriter(store, clock, season.plan_demo_block()).write()
+        update_fruitlet_numbers(store)
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,7 +20,7 @@ from fieldcam._util.text import format_count
 from fieldcam.store.connection import fetch_rows, write_transaction
 from fieldcam.store.journal import insert
 from fieldcam.store.log_rows import LogRow, is_valid_row
-from fieldcam.store.merging import refresh_derived_tables
+from fieldcam.store.merging import clear_fruitlet_numbers, refresh_derived_tables
 from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.signing import SigningKey, compute_row_checksum, find_signer, has_key, sign_row
 from fieldcam.types import EntryId
@@ -152,6 +152,7 @@ def ingest_rows(database: Database, key: SigningKey, log: RowBatch, trust: Trust
             elif outcome in STORED:
                 existing.add((row.kind, row.id))
         if found[RowOutcome.NEW]:
+            clear_fruitlet_numbers(database, (row.kind for row in log.rows))
             refresh_derived_tables(database)
         result = IngestResult(found, tuple(invalid))
         if not result.skipped:

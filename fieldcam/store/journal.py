@@ -23,7 +23,7 @@ from fieldcam.store.connection import (
     translate_sqlite_errors,
     write_transaction,
 )
-from fieldcam.store.merging import SOURCE_TABLES, refresh_derived_tables
+from fieldcam.store.merging import SOURCE_TABLES, clear_fruitlet_numbers, refresh_derived_tables
 from fieldcam.store.rows.base import (
     Draft,
     Moment,
@@ -82,6 +82,7 @@ def append(
             row = {name: to_storable(value) for name, value in to_columns(draft.row).items()}
             insert(database, "entry", sign_row(entry, row, key))
             insert(database, draft.row.table, {"id": draft.id, **row})
+        clear_fruitlet_numbers(database, (draft.row.table for draft in drafts))
         if any(draft.row.table in SOURCE_TABLES for draft in drafts):
             refresh_derived_tables(database)
     return tuple(draft.id for draft in drafts)

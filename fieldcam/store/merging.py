@@ -24,9 +24,14 @@ from fieldcam.store.rows.base import Row
 from fieldcam.store.rows.fruit import CaliperAbsence, CaliperIdentity, CaliperSize, ManualMatch
 from fieldcam.store.rows.orchard import BlockDetails, BlockMerge, BlockName, BlockSetting, Cluster
 from fieldcam.store.rows.walk import VisitDay
-from fieldcam.types import EntryId
+from fieldcam.types import EntryId, FruitletNumbers
 
-DERIVED_TABLES = ("block_group", "duplicate")
+DERIVED_TABLES = ("block_group", "duplicate", "fruitlet_number")
+UNTRACKED_TABLES = frozenset(
+    {"device", "device_name", "operator", "block", "tree", "cluster", "route", "spray", "position"}
+    | {"object_file", "accuracy_check", "event", "note"}
+)
+"""The tables in which a new row cannot change which fruitlet has which number."""
 SOURCE_TABLES = frozenset(
     {"block", BlockDetails.table, BlockName.table, BlockMerge.table, VisitDay.table, "undo"}
 )
@@ -78,6 +83,23 @@ def refresh_derived_tables(database: Database) -> None:
     """Recompute the derived tables, inside the caller's transaction."""
     _replace_rows(database, "block_group", _group_blocks(database))
     _replace_rows(database, "duplicate", dict(_find_duplicates(database)))
+
+
+def has_fruitlet_numbers(database: Database) -> bool:
+    """Return whether tracked numbers are stored. If so, they are complete and current."""
+    return bool(fetch_rows(database, "SELECT 1 FROM fruitlet_number LIMIT 1"))
+
+
+def insert_fruitlet_numbers(database: Database, numbers: FruitletNumbers) -> None:
+    """Store the tracked numbers of all blocks, inside the caller's transaction."""
+    rows = ((ref.result, ref.fruitlet, number) for ref, number in numbers.items())
+    database.conn.executemany("INSERT INTO fruitlet_number VALUES (?, ?, ?)", rows)
+
+
+def clear_fruitlet_numbers(database: Database, tables: Iterable[str]) -> None:
+    """Forget the tracked numbers if new rows in these tables could change them."""
+    if not UNTRACKED_TABLES.issuperset(tables):
+        database.execute("DELETE FROM fruitlet_number")
 
 
 def _replace_rows(database: Database, table: str, wanted: Mapping[EntryId, object]) -> None:

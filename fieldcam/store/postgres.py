@@ -45,6 +45,7 @@ Grant = tuple[str, str | None, bool]
 _DERIVED_TABLES: tuple[LiteralString, ...] = (
     'block_group (block text COLLATE "C" PRIMARY KEY, canonical text COLLATE "C")',
     'duplicate (id text COLLATE "C" PRIMARY KEY, count bigint)',
+    'fruitlet_number (result text COLLATE "C", fruitlet bigint, number bigint)',
 )
 Connection = psycopg.Connection[tuple[Any, ...]]
 
@@ -410,7 +411,11 @@ def _copy_rows(connection: Connection, source: Database, schema: MirrorSchema) -
 
 def _update_derived_tables(connection: Connection, source: Database) -> None:
     """Replace the derived rows of the source's blocks and entries; others may share the mirror."""
-    own = {"block_group": ("block", "block"), "duplicate": ("id", "entry")}
+    own = {
+        "block_group": ("block", "block"),
+        "duplicate": ("id", "entry"),
+        "fruitlet_number": ("result", "result"),
+    }
     for table, (column, parent) in own.items():
         name, key = sql.Identifier(table), sql.Identifier(column)
         keys = [
@@ -419,9 +424,10 @@ def _update_derived_tables(connection: Connection, source: Database) -> None:
         query = f"SELECT id FROM {parent} WHERE id IN (SELECT value FROM json_each(?))"
         stale = [each for (each,) in source.execute(query, [json.dumps(keys)])]
         connection.execute(sql.SQL("DELETE FROM {} WHERE {} = ANY(%s)").format(name, key), [stale])
-        with connection.cursor() as cursor:
-            rows = source.execute(f"SELECT * FROM {table}")
-            cursor.executemany(sql.SQL("INSERT INTO {} VALUES (%s, %s)").format(name), rows)
+        statement = sql.SQL("COPY {} FROM STDIN").format(name)
+        with connection.cursor() as cursor, cursor.copy(statement) as copy:
+            for row in source.execute(f"SELECT * FROM {table}"):
+                copy.write_row(row)
     connection.execute("INSERT INTO block_group SELECT id, id FROM block ON CONFLICT DO NOTHING")
 
 

@@ -266,11 +266,37 @@ SELECT
     fruitlet.diameter_mm AS diameter_mm,
     fruitlet.sd_mm AS sd_mm,
     captures.block_id AS block_id,
-    captures.capture_id AS capture_id
-FROM captures JOIN current_fruitlet AS fruitlet ON fruitlet.capture = captures.capture_id
+    captures.capture_id AS capture_id,
+    tracked.number AS fruitlet,
+    'camera' AS measured_by
+FROM captures
+JOIN current_fruitlet AS fruitlet ON fruitlet.capture = captures.capture_id
+LEFT JOIN fruitlet_number AS tracked
+    ON tracked.result = fruitlet.result AND tracked.fruitlet = fruitlet.fruitlet
 WHERE captures.decision = 'accept' AND fruitlet.in_target AND fruitlet.living
+UNION ALL
+SELECT
+    block.name, block.variety, block.season, size.day, tree.label, size.tag_id, NULL, NULL,
+    size.diameter_mm, NULL, block.id, NULL,
+    CASE WHEN ltrim(size.fruit, '0123456789') = '' AND length(size.fruit) <= 3
+        THEN CAST(size.fruit AS INTEGER) END,
+    'calipers'
+FROM current_caliper_size AS size
+JOIN current_block AS block ON block.id = size.block
+LEFT JOIN current_cluster AS cluster ON cluster.block = block.id AND cluster.tag_id = size.tag_id
+LEFT JOIN tree ON tree.id = cluster.tree
+WHERE EXISTS (
+    SELECT 1 FROM current_calipered_cluster AS own
+    JOIN current_visit AS visit ON visit.id = own.visit
+    WHERE visit.block = size.block AND visit.day = size.day AND own.tag_id = size.tag_id
+) AND NOT EXISTS (
+    SELECT 1 FROM current_caliper_absence AS own
+    JOIN current_visit AS visit ON visit.id = own.visit
+    WHERE visit.block = size.block AND visit.day = size.day AND own.tag_id = size.tag_id
+        AND own.fruit = size.fruit AND own.logical_time > size.logical_time
+)
 """
-"""One row per fruitlet of the tagged cluster in each accepted capture."""
+"""One row per fruitlet of the tagged cluster in each accepted capture or caliper measurement."""
 
 _VISITS = """
 SELECT
@@ -278,16 +304,31 @@ SELECT
     block.variety AS variety,
     block.season AS season,
     visit.day AS date,
-    count(DISTINCT CASE capture.action WHEN 'accept' THEN capture.tag_id END) AS clusters,
-    count(capture.id) AS captures,
+    count(DISTINCT item.tag_id) AS clusters,
+    count(item.capture) AS captures,
     block.id AS block_id,
-    visit.id AS visit_id
+    visit.id AS visit_id,
+    count(DISTINCT CASE WHEN item.capture IS NULL THEN item.tag_id END) AS calipered
 FROM current_visit AS visit
 JOIN current_block AS block ON block.id = visit.block
-LEFT JOIN current_capture AS capture ON capture.visit = visit.id
+LEFT JOIN (
+    SELECT visit, id AS capture, CASE action WHEN 'accept' THEN tag_id END AS tag_id
+    FROM current_capture
+    UNION ALL SELECT visit, NULL, tag_id FROM current_calipered_cluster
+) AS item ON item.visit = visit.id
 GROUP BY block.name, block.variety, block.season, visit.day, block.id, visit.id
 """
-"""One row per visit, with the number of accepted clusters and of all captures."""
+"""One row per visit, with the numbers of measured clusters, captures and calipered clusters."""
+
+_FRUITLET_NUMBER = """
+CREATE TABLE IF NOT EXISTS fruitlet_number (
+    result TEXT NOT NULL,
+    fruitlet INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    PRIMARY KEY (result, fruitlet)
+) STRICT
+"""
+"""The table that `fieldcam.dataset.numbers` fills. It is derived, so it is made with the views."""
 
 
 @cache
@@ -320,6 +361,7 @@ def renew_views(database: Database) -> None:
     """Recreate the views that are missing or outdated."""
     if find_stale_views(database):
         with write_transaction(database):
+            database.execute(_FRUITLET_NUMBER)
             # Another process may have done it while this one waited for the lock.
             for name in find_stale_views(database):
                 database.execute(f"DROP VIEW IF EXISTS {name}")

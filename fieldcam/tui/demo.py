@@ -19,6 +19,7 @@ from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.replay import RecordedDay
 from fieldcam.camera.simulated import OrchardDay, OrchardProcess, plan_block, plan_season
 from fieldcam.camera.virtual import CONNECTION_FAULTS, CameraFault, CaptureProcess, VirtualCamera
+from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import InputError
 from fieldcam.io.atomic import fsync_folder, make_temp_path
 from fieldcam.io.capture_folders import CaptureFile, read_capture_folder
@@ -37,7 +38,7 @@ from fieldcam.store.queries.blocks import list_blocks, list_visits
 from fieldcam.store.queries.walks import load_route
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.store import Store, open_store
+from fieldcam.store.store import Store
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.runner import print_notice, run_app
 from fieldcam.types import DataKind, EntryId
@@ -170,7 +171,7 @@ def run_simulated_row(
     """Run the app on a simulated row until the operator quits. `data` is the `--data` option."""
     path = resolve_data_path(data, DataKind.SIMULATED)
     with ExitStack() as stack:
-        store = stack.enter_context(open_store(path, DataKind.SIMULATED))
+        store = stack.enter_context(open_numbered_store(path, DataKind.SIMULATED))
         orchard = stack.enter_context(
             closing(OrchardProcess(partial(plan_block, seed, clusters, camera)))
         )
@@ -264,7 +265,7 @@ def run_replay(data: Path | None, folder: Path) -> None:
         default_path if data is not None else default_path.with_name(f"{default_path.name}-replay")
     )
     with ExitStack() as stack:
-        store = stack.enter_context(open_store(path, DataKind.FIELD))
+        store = stack.enter_context(open_numbered_store(path, DataKind.FIELD))
         process = stack.enter_context(closing(CaptureProcess()))
         found = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
         store.sign_in("replay")
@@ -336,7 +337,7 @@ def run_season(data: Path | None) -> None:
     with ExitStack() as stack:
         orchard = stack.enter_context(closing(OrchardProcess(plan_season)))
         ensure_season(path)
-        store = stack.enter_context(open_store(path, DataKind.SIMULATED))
+        store = stack.enter_context(open_numbered_store(path, DataKind.SIMULATED))
         block = list_blocks(store.database)[0]
         last = list_visits(store.database, block.id)[-1]
         run_simulated_visit(store, orchard, OrchardWalk(block.id, last.id, last.day), data)

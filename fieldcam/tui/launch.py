@@ -8,6 +8,7 @@ from pathlib import Path
 from fieldcam.camera.discovery import CameraFinder, check_camera_present
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.rig.device import camera_log
+from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import (
     CorruptDatabaseError,
     DeviceError,
@@ -22,7 +23,6 @@ from fieldcam.store.folder import find_database
 from fieldcam.store.recovery.integrity import check_images, check_rows
 from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.store import open_store
 from fieldcam.tui.dialogs.startup import (
     StartChoice,
     confirm_missing_images,
@@ -42,7 +42,7 @@ def run_field_app(path: Path, models: Models | None, problems: Sequence[str] = (
     `models` is None if the networks are missing or corrupted. `problems` are shown at startup in
     addition to the findings of the startup check.
     """
-    with open_store(path, DataKind.FIELD) as store, camera_log(path / "logs"):
+    with open_numbered_store(path, DataKind.FIELD) as store, camera_log(path / "logs"):
         found = run_startup_check(store).messages
         calibration = LatestCalibration(store)
         rig = WalkConfig(

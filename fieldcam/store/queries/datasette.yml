@@ -5,7 +5,7 @@ description_html: >-
   <code>captures</code> and <code>visits</code>. The tables are append-only; the views named
   <code>current_*</code> apply corrections and undo.
 tables:
-  measurements: {description: "One row per fruitlet of the tagged cluster in each accepted capture."}
+  measurements: {description: "One row per fruitlet of the tagged cluster in each accepted capture or caliper measurement."}
   captures: {description: "One row per stereo pair, with its verdict and the operator's decision."}
   visits: {description: "One row per block and day."}
   current_block: {description: "Blocks: one variety of one orchard in one season."}
