@@ -251,7 +251,8 @@ def make_prior_poses(
         known = second.centers_mm if second.seen else first.centers_mm
         centers = [known.mean(axis=0) for _ in rotations]
         sd_mm = ANYWHERE_SD_MM
-    spread = model.spread_per_day * days
+    # The limit keeps a mistyped year from overflowing the scale.
+    spread = min(model.spread_per_day * days, 1.0)
     expected = PosePrior(
         np.array(rotations),
         np.array(centers),
