@@ -22,13 +22,13 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 import numpy as np
 
 from fieldcam.errors import InputError, PairMismatchError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions, Question
 from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
     TAG_SIZE_MM,
     AnalysisResult,
-    BlankMeaning,
     BlockSummary,
     Calibration,
     Expectation,
@@ -247,12 +247,14 @@ def size(
 
 @dataclass(frozen=True, slots=True)
 class Recommendation:
-    """Whether to thin again. If it is too late to spray, `reason` advises hand thinning."""
+    """Whether to thin again. If it is too late to spray, `reason` says so."""
 
     code: str
     """One of "thin_again", "on_target", "do_not_thin" and "none"."""
     reason: str
     """What to do, or what would allow a recommendation."""
+    condition: str | None = None
+    """Set for "thin_again" without a spray date, as in "if you have not sprayed since May 13"."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -265,16 +267,15 @@ class Forecast:
     @property
     def recommendation(self) -> Recommendation:
         """The spray advice."""
-        from fieldcam.report.growth_text import format_reason
+        from fieldcam.report.growth_text import format_condition, format_reason
 
-        advice = self.details.report.recommendation
-        return Recommendation(advice.code.value, format_reason(advice))
+        report, advice = self.details.report, self.details.report.recommendation
+        return Recommendation(advice.code.value, format_reason(report), format_condition(advice))
 
     @property
     def set_pct(self) -> float | None:
-        """The percentage of the first visit's fruitlets that will persist; None if unknown."""
-        value: float | None = self.to_dict()["set_pct_of_initial"]
-        return value
+        """The percentage of the baseline visit's fruitlets that will persist; None if unknown."""
+        return self.details.report.recommendation.evidence.set_pct
 
     @property
     def fruit_per_tree(self) -> float | None:
@@ -295,8 +296,8 @@ class Forecast:
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet for a data frame; an untagged block has none.
 
-        The keys are `tag`, `fruitlet`, `state` ("persist", "abscise", "fallen", "not_seen", "new"
-        or "ignored") and `rate_mm_per_day`, which is None without a size on both visits.
+        The keys are `tag`, `fruitlet`, `state` ("persist", "abscise", "fallen", "not_seen" or
+        "new") and `rate_mm_per_day`, which is None without a size on both visits.
         """
         keys = ("tag", "fruitlet", "state", "rate_mm_per_day")
         return [{key: each[key] for key in keys} for each in self.to_dict()["fruitlets"]]
@@ -316,13 +317,13 @@ class Forecast:
     def _repr_html_(self) -> str:
         """Return the recommendation, key figures and warnings as HTML for Jupyter."""
         from fieldcam.report.growth_text import figure_lines, format_recommendation
-        from fieldcam.report.growth_warnings import split_warnings
+        from fieldcam.report.growth_warnings import format_warning
 
         report = self.details.report
         figures = "<br>".join(map(escape, figure_lines(report)))
-        texts = (" ".join(each.paragraphs) for each in split_warnings(report)[0])
+        texts = (format_warning(each, in_full=False) for each in report.warnings)
         warnings = "".join(f"<li>{escape(text)}</li>" for text in texts)
-        headline = escape(format_recommendation(report.recommendation))
+        headline = escape(format_recommendation(report))
         return f"<p><strong>{headline}</strong><br>{figures}</p><ul>{warnings}</ul>"
 
 
@@ -367,7 +368,8 @@ class Calipers:
         sprayed: Iterable[Day] = (),
         trunk_girth_mm: float | None = None,
         per_cm2: float | None = None,
-        price: float | None = None,
+        baseline: Day | None = None,
+        answers: Mapping[str, str] | None = None,
     ) -> Forecast:
         """Predict fruit set from the growth between two visits.
 
@@ -379,7 +381,10 @@ class Calipers:
             sprayed: The dates of thinning sprays.
             trunk_girth_mm: The circumference of the average trunk.
             per_cm2: The target in fruit per cm² of trunk cross-section, if `target` is not given.
-            price: The value of one apple at harvest.
+            baseline: The visit whose clusters are counted. By default, the first that was not cut
+                short.
+            answers: Answers to questions about the data, such as {"skipped": "none"}. They are
+                named like the options of `fieldcam growth`.
 
         Raises:
             InputError: If an argument is invalid, or no fruitlet has a size on both visits.
@@ -394,14 +399,13 @@ class Calipers:
             'thin_again'
         """
         from fieldcam.growth.crop import CropPlan, trunk_cm2
-        from fieldcam.growth.report import compute_table_report
+        from fieldcam.growth.report import compute_growth_report
         from fieldcam.report.block_forecast import BlockForecast
         from fieldcam.types.trunks import check_load
 
         bloom = _check_optional("bloom_clusters", bloom_clusters)
         fruit, density = _check_optional("target", target), _check_optional("per_cm2", per_cm2)
         girth_mm = _check_optional("trunk_girth_mm", trunk_girth_mm)
-        value = _check_optional("price", price)
         area_cm2 = None if girth_mm is None else trunk_cm2(girth_mm)
         if density is not None:
             if area_cm2 is None:
@@ -409,12 +413,13 @@ class Calipers:
                     "A target per cm\N{SUPERSCRIPT TWO} needs the trunk size.",
                     "Pass --trunk, or trunk_girth_mm in Python.",
                 )
-            fruit = fruit or check_load(density) * area_cm2
-        plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2, value)
+            fruit = fruit or round(check_load(density) * area_cm2)
+        plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2)
         sprays = [SprayRecord(day) for day in _check_days("sprayed", sprayed)]
         table, between = self._table, _check_interval(start, end)
-        report = compute_table_report(
-            table.record, table.alternatives, table.cells, between, plan, sprays, date.today()
+        assumptions = _check_assumptions(answers, baseline, table.assumptions)
+        report = compute_growth_report(
+            table.observed, between, plan, sprays, date.today(), assumptions
         )
         return Forecast(BlockForecast(report, table.notes))
 
@@ -455,7 +460,7 @@ def read_calipers(
         _check_path("path", path),
         _check_days("dates", dates),
         block=None if block is None else str(block),
-        blank=None if blank is None else _check_choice("blank", blank, BlankMeaning),
+        assumptions=_check_assumptions(None if blank is None else {"blank": blank}),
     )
     return Calipers(table)
 
@@ -492,6 +497,8 @@ class Block:
         *,
         start: Day | None = None,
         end: Day | None = None,
+        baseline: Day | None = None,
+        answers: Mapping[str, str] | None = None,
         associate: str | None = None,
         same_day: str | None = None,
         photos: bool = False,
@@ -502,6 +509,10 @@ class Block:
         Args:
             start: The earlier visit. By default, the latest one at least three days before `end`.
             end: The later visit. By default, the newest.
+            baseline: The visit whose clusters are counted. By default, the first that was not cut
+                short.
+            answers: Answers to questions about the data, such as {"skipped": "none"}. They are
+                named like the options of `fieldcam growth`.
             associate: How to match fruitlets between captures: "geometry" (the default), "paper"
                 or "size-order".
             same_day: Which size counts if two captures of a day show a fruitlet: "better-known"
@@ -523,6 +534,7 @@ class Block:
             _check_interval(start, end),
             None if associate is None else _check_choice("associate", associate, Association),
             None if same_day is None else _check_choice("same_day", same_day, SizeRule),
+            assumptions=_check_assumptions(answers, baseline),
             with_thumbnails=photos,
             progress=progress,
         )
@@ -695,6 +707,22 @@ def _check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
         if isinstance(value, str) and value == choice:
             return choice
     raise InputError(f"{name} must be one of {[each.value for each in choices]}, not {value!r}.")
+
+
+def _check_assumptions(
+    answers: object, baseline: object = None, earlier: Assumptions = NO_ASSUMPTIONS
+) -> Assumptions:
+    """Add answers, by their names, and a baseline to earlier ones, or raise InputError."""
+    if not isinstance(answers, Mapping | None):
+        raise InputError(f'answers must be a dict such as {{"blank": "fallen"}}, not {answers!r}.')
+    for name, answer in (answers or {}).items():
+        possible = _check_choice("A key of answers", name, Question).answers
+        if not isinstance(answer, str) or answer not in possible:
+            raise InputError(f"{name} must be one of {list(possible)}, not {answer!r}.")
+        earlier = earlier.with_answers(possible[answer])
+    return Assumptions(
+        earlier.answers, None if baseline is None else _check_day("baseline", baseline)
+    )
 
 
 def _check_count(name: str, value: object, highest: float = math.inf) -> int | None:

@@ -168,7 +168,7 @@ def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
         block = data.block("North")
         stored = block.forecast()
     assert stored.to_dict() == json.loads(run(capsys, "--data", folder, "growth", "--json")[1])
-    assert "THIN AGAIN" in table._repr_html_()
+    assert "HAND-THIN" in table._repr_html_()
     assert "NO RECOMMENDATION" in stored._repr_html_()
     with pytest.raises(fieldcam.InputError, match="closed"):
         block.forecast()

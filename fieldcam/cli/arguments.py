@@ -12,13 +12,26 @@ from typing import NoReturn
 from fieldcam._util.text import is_valid_name, normalize_name, parse_decimal
 from fieldcam.cli.console import narrate
 from fieldcam.errors import InputError
-from fieldcam.types import HIGHEST_TAG_ID, BlankMeaning, Matcher, Method
+from fieldcam.growth.assumptions import Question
+from fieldcam.types import HIGHEST_TAG_ID, Matcher, Method
 from fieldcam.types.plausibility import PlausibleRange
 from fieldcam.vision.model_registry import Precision
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for this type.
 Handler = Callable[[argparse.Namespace], None]
 HIGHEST_PORT = 65_535
+
+_QUESTIONS = {
+    Question.BLANK: "what an empty cell of a caliper table means",
+    Question.SKIPPED: "which clusters without any size in a caliper table were skipped; likely"
+    " means those that the drop rate cannot explain",
+    Question.SUSPECT: "what to do with sizes that give unusual but possible growth",
+    Question.UNSEEN: "how often fruitlets set that were not found; weak is half the average",
+    Question.MATCHES: "what to do with uncertain matches between photos",
+    Question.REFERENCE: "which fruitlets set the reference rate: the 20 fastest, or only those"
+    " that grow normally",
+    Question.ODD_TREES: "what to use for an unusual bloom count or trunk size",
+}
 
 
 class Parser(argparse.ArgumentParser):
@@ -67,13 +80,10 @@ def add_block(parser: Parser, which: str, required: bool = False) -> None:
     parser.add_argument("--block", type=parse_name, required=required, metavar="NAME", help=which)
 
 
-def add_blank(parser: Parser) -> None:
-    """Add `--blank`, which says what an empty cell of a caliper table means."""
+def add_question(parser: argparse._ActionsContainer, question: Question) -> None:
+    """Add the option that answers a question about the data, such as `--blank`."""
     parser.add_argument(
-        "--blank",
-        type=BlankMeaning,
-        choices=list(BlankMeaning),
-        help="what an empty cell of the caliper table means (default: infer it from the table)",
+        f"--{question}", dest=question, choices=list(question.answers), help=_QUESTIONS[question]
     )
 
 

@@ -7,10 +7,18 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fieldcam.cli.arguments import Parser, Subparsers, add_blank, add_block, add_command, add_json
+from fieldcam.cli.arguments import (
+    Parser,
+    Subparsers,
+    add_block,
+    add_command,
+    add_json,
+    add_question,
+)
 from fieldcam.cli.common import choose_block, load_verified_models, open_data
 from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.errors import InputError
+from fieldcam.growth.assumptions import Assumptions, Question
 
 if TYPE_CHECKING:
     from sqlite_utils import Database
@@ -35,7 +43,7 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="FILE",
         help="a caliper table or workbook (default: the sizes entered in the app)",
     )
-    add_blank(parser)
+    add_question(parser, Question.BLANK)
     parser.add_argument(
         "--sgbm",
         action="store_true",
@@ -72,8 +80,11 @@ def _read_table(arguments: argparse.Namespace) -> CaliperTable:
     from fieldcam.io.calipers.tables import read_calipers
     from fieldcam.types import SizeSource
 
-    table = read_calipers(arguments.calipers, block=arguments.block, blank=arguments.blank)
-    if not table.named:
+    answers = frozenset([Question.BLANK.answers[arguments.blank]] if arguments.blank else ())
+    table = read_calipers(
+        arguments.calipers, block=arguments.block, assumptions=Assumptions(answers)
+    )
+    if not table.observed.table.is_numbered:
         raise InputError(
             f"{arguments.calipers.name} has no fruit names. Camera and caliper sizes are"
             " matched by name, never by size.",

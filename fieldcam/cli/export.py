@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -163,7 +162,6 @@ def _run_geojson(arguments: argparse.Namespace) -> None:
 
     from fieldcam.dataset.trees import forecast_trees
     from fieldcam.growth.forecast import compute_forecast
-    from fieldcam.growth.visits import select_interval
     from fieldcam.io.atomic import check_new_target, write_target
     from fieldcam.report.documents.growth import task_map
     from fieldcam.types import DataKind
@@ -172,9 +170,9 @@ def _run_geojson(arguments: argparse.Namespace) -> None:
     with open_data(arguments.data) as store:
         block = choose_block(store.database, arguments.block, visits=2)
         record = _track_block(store.database, block)
-        found = compute_forecast(record, *select_interval(record))
+        found = compute_forecast(record)
         simulated = store.folder.kind is DataKind.SIMULATED
-        trees = forecast_trees(store.database, block.id, found, None if simulated else date.today())
+        trees = forecast_trees(store.database, block.id, found)
     unplaced = [tree.label for tree in trees if tree.location is None]
     if len(unplaced) == len(trees):
         raise InputError(
@@ -193,7 +191,6 @@ def _track_block(database: Database, block: BlockSummary) -> BlockRecord:
     """Track a block's fruitlets as `fieldcam growth` does."""
     from fieldcam.dataset.clusters import load_block_rows
     from fieldcam.dataset.forecast import load_block_record, track_clusters
-    from fieldcam.growth.tracks import Association
     from fieldcam.store.queries.blocks import is_untagged_block
 
     if is_untagged_block(database, block.id):
@@ -201,13 +198,12 @@ def _track_block(database: Database, block: BlockSummary) -> BlockRecord:
             f"Block {block.name} has no tags, so its fruitlets and trees are not tracked.",
             "Use `fieldcam export csv` for its sizes.",
         )
-    method = Association.GEOMETRY
     rows = load_block_rows(database, block.id)
     if not rows:
         raise InputError(f"Block {block.name} has {NOTHING_TO_EXPORT}.")
-    known = track_clusters(database, rows, {}, (method,))
+    known = track_clusters(database, rows, {})
     tracked = tuple(show_progress(known, len(rows), "cluster"))
-    return load_block_record(database, block.id, tracked, method)
+    return load_block_record(database, block.id, tracked)
 
 
 def _run_coco(arguments: argparse.Namespace) -> None:

@@ -10,10 +10,10 @@ import fieldcam
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
-    add_blank,
     add_block,
     add_command,
     add_json,
+    add_question,
     parse_day,
     parse_positive_number,
     warn_if_implausible,
@@ -21,6 +21,7 @@ from fieldcam.cli.arguments import (
 from fieldcam.cli.common import announce_default_block, warn_about_corrupt_results
 from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.errors import InputError
+from fieldcam.growth.assumptions import Question
 from fieldcam.growth.tracks import Association, SizeRule
 
 _METHOD = Association.GEOMETRY
@@ -43,7 +44,6 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="D1,D2,...",
         help="the visit dates, if the table only numbers its visits",
     )
-    add_blank(parser)
     parser.add_argument(
         "--associate",
         type=Association,
@@ -67,10 +67,21 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="DATE",
         help="the later visit (default: the newest)",
     )
+    parser.add_argument(
+        "--baseline",
+        type=parse_day,
+        metavar="DATE",
+        help="the visit whose clusters are counted (default: the first that was not cut short)",
+    )
     _add_crop_options(parser)
+    answers = parser.add_argument_group("answers about the data (default: the most plausible one)")
+    for question in Question:
+        add_question(answers, question)
     parser.add_argument("--report", type=Path, metavar="HTML", help="write a printable HTML report")
     parser.add_argument(
-        "--details", action="store_true", help="also show the counts, all warnings and the clusters"
+        "--details",
+        action="store_true",
+        help="also show the counts, the clusters and the warnings in full",
     )
     add_json(parser)
 
@@ -97,9 +108,6 @@ def _add_crop_options(parser: Parser) -> None:
         type=parse_positive_number,
         metavar="N",
         help="target fruit per cm2 of trunk cross-section",
-    )
-    crop.add_argument(
-        "--price", type=parse_positive_number, metavar="N", help="price per apple at harvest"
     )
     crop.add_argument(
         "--sprayed",
@@ -138,17 +146,18 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
     girth_mm = None if arguments.trunk is None else parse_girth_mm(arguments.trunk)
     _warn_about_implausible_options(arguments, girth_mm)
     calipers = fieldcam.read_calipers(
-        arguments.calipers, block=arguments.block, blank=arguments.blank, dates=arguments.dates
+        arguments.calipers, block=arguments.block, dates=arguments.dates
     )
     forecast = calipers.forecast(
         bloom_clusters=arguments.bloom_clusters,
         target=arguments.target,
         start=arguments.start,
         end=arguments.end,
+        baseline=arguments.baseline,
+        answers=_get_answers(arguments),
         sprayed=arguments.sprayed,
         trunk_girth_mm=girth_mm,
         per_cm2=arguments.per_cm2,
-        price=arguments.price,
     )
     if arguments.per_cm2 is not None and arguments.target is not None:
         narrate("--per-cm2 was ignored, because --target takes precedence.")
@@ -166,11 +175,17 @@ def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
         return block.forecast(
             start=arguments.start,
             end=arguments.end,
+            baseline=arguments.baseline,
+            answers=_get_answers(arguments),
             associate=arguments.associate,
             same_day=arguments.same_day,
             photos=arguments.report is not None,
             progress=lambda clusters, total: show_progress(clusters, total, "cluster"),
         )
+
+
+def _get_answers(arguments: argparse.Namespace) -> dict[str, str]:
+    return {question: answer for question in Question if (answer := getattr(arguments, question))}
 
 
 def _reject_table_options(arguments: argparse.Namespace) -> None:
@@ -181,11 +196,11 @@ def _reject_table_options(arguments: argparse.Namespace) -> None:
     given = {
         "--dates": arguments.dates,
         "--blank": arguments.blank,
+        "--skipped": arguments.skipped,
         "--bloom-clusters": arguments.bloom_clusters,
         "--target": arguments.target,
         "--trunk": arguments.trunk,
         "--per-cm2": arguments.per_cm2,
-        "--price": arguments.price,
         "--sprayed": arguments.sprayed,
     }
     for option, value in given.items():

@@ -1,23 +1,24 @@
 """The text output of `fieldcam growth`: the recommendation first, then its figures."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import astuple
 
 from fieldcam._util.text import format_count
 from fieldcam.cli.console import format_table
+from fieldcam.growth.forecast import count_states
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.growth.sensitivity import ClusterInfluence
 from fieldcam.report.growth_text import (
     Gauge,
+    assumption_lines,
     basis_lines,
+    density_lines,
     figure_lines,
     format_recommendation,
     histogram_lines,
-    sensitivity_lines,
     trend_lines,
-    unit_lines,
     untagged_lines,
 )
-from fieldcam.report.growth_warnings import split_warnings
+from fieldcam.report.growth_warnings import format_warning
 
 GAUGE_WIDTH = 60
 HISTOGRAM_ROWS = 12
@@ -28,33 +29,26 @@ def format_growth(
 ) -> Iterator[str]:
     """Format a growth report. `notes` lists the assumptions.
 
-    With `details`, the counts, the other methods, all warnings and the clusters are included.
+    With `details`, the counts, the warnings in full and the clusters are included.
     """
-    yield format_recommendation(growth.recommendation)
+    yield format_recommendation(growth)
     yield ""
     crop_load, *other_figures = figure_lines(growth)
     yield crop_load
     if growth.crop is not None:
         yield from (f"  {line}" for line in Gauge.from_crop(growth.crop).render(GAUGE_WIDTH))
     yield from (*other_figures, "", _format_subject(growth))
-    main, others = split_warnings(growth)
-    shown = [*main, *others] if details else main
-    warnings = [
-        f"{'  ' if number else '! '}{text}"
-        for each in shown
-        for number, text in enumerate(each.paragraphs)
-    ]
+    warnings = [f"! {format_warning(each, details)}" for each in growth.warnings]
     yield from _format_section("Warnings", warnings)
     if isinstance(growth, GrowthReport):
         bars = histogram_lines(growth.forecast, GAUGE_WIDTH, HISTOGRAM_ROWS)
         yield from _format_section("Predicted fruit set by visit", [*trend_lines(growth)])
         yield from _format_section("Fruitlets by growth in mm/day", [*bars])
-    yield from _format_section("Assumptions", notes)
+    yield from _format_section("Assumptions", [*_add_periods(assumption_lines(growth)), *notes])
     if details:
         yield from _format_details(growth)
     else:
-        more = f"{format_count(len(others), 'more warning')}, " if others else ""
-        yield from ("", f"Add --details for {more}the counts and other methods.")
+        yield from ("", "Add --details for the counts, the clusters and the warnings in full.")
 
 
 def _format_subject(growth: GrowthReport | UntaggedReport) -> str:
@@ -70,18 +64,15 @@ def _format_subject(growth: GrowthReport | UntaggedReport) -> str:
 def _format_details(growth: GrowthReport | UntaggedReport) -> Iterator[str]:
     """Yield the sections that only `--details` shows."""
     if isinstance(growth, UntaggedReport):
-        lines = (*untagged_lines(growth), *unit_lines(growth))
+        lines = (*untagged_lines(growth), *density_lines(growth))
         yield from _format_section("Details", [*_add_periods(lines)])
         return
     yield from _format_section("Details", [*_add_periods(basis_lines(growth))])
-    yield from _format_section("Sensitivity", [*sensitivity_lines(growth.forecast)])
-    if growth.clusters:
-        yield from ("", "Clusters, most influential first:")
-        yield from format_table(
-            [("tag", "tree", "first", "set", "drop", "fallen", "unsized", "influence")]
-            + [_format_cluster(each) for each in growth.clusters],
-            "><>>>>>>",
-        )
+    rows: list[tuple[str, ...]] = [("tag", "tree", "first", "set", "drop", "fallen", "unsized")]
+    for tag, fruitlets in growth.forecast.by_tag.items():
+        counts = map(str, astuple(count_states(fruitlets)))
+        rows.append((str(tag), growth.forecast.block.tree_of.get(tag, ""), *counts))
+    yield from ("", "Clusters:", *format_table(rows, "><>>>>>"))
 
 
 def _add_periods(lines: Iterable[str]) -> Iterator[str]:
@@ -94,15 +85,3 @@ def _format_section(heading: str, items: Sequence[str]) -> Iterator[str]:
     if items:
         yield from ("", f"{heading}:")
         yield from (f"  {item}" for item in items)
-
-
-def _format_cluster(each: ClusterInfluence) -> tuple[str, ...]:
-    """Return a cluster's table row: tag, tree, fruitlet counts and forecast influence."""
-    counts = each.counts
-    numbers = (counts.initial, counts.persist, counts.abscise, counts.fallen, counts.not_seen)
-    return (
-        str(each.tag_id),
-        each.tree or "",
-        *map(str, numbers),
-        f"{each.influence_points:+.2f}",
-    )

@@ -82,16 +82,16 @@ def _run_import(arguments: argparse.Namespace) -> None:
 def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[ImportOutcome]:
     """Import the folder's stereo pairs into the block, yielding each pair's outcome."""
     from fieldcam.dataset.importer import ImportOptions, import_pairs
+    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.session.walk import start_analysis
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.rows.orchard import Block
-    from fieldcam.store.store import open_store
     from fieldcam.types import DataKind
     from fieldcam.types.state import WorkerConfig
 
     path = resolve_data_path(arguments.data)
     with (
-        open_store(path, DataKind.FIELD) as store,
+        open_numbered_store(path, DataKind.FIELD) as store,
         start_analysis(WorkerConfig(None, data=path), path) as analysis,
     ):
         _check_dates(store.database, arguments.block, found)
@@ -106,14 +106,14 @@ def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
     Also warns about implausible dates among the captures in `found` and the block's existing
     visits.
     """
-    from fieldcam.growth.diagnostics import warn_implausible_dates
+    from fieldcam.growth.warnings import check_dates
     from fieldcam.report.growth_warnings import format_warning
     from fieldcam.session.blocks import check_season, get_visit_days
 
     taken = {capture.day for capture in found.captures}
     check_season(database, name, taken)
     days = taken | get_visit_days(database, name)
-    for warning in warn_implausible_dates(sorted(days), date.today()):
+    for warning in check_dates(sorted(days), date.today()):
         narrate(format_warning(warning))
 
 

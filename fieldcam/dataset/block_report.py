@@ -7,17 +7,17 @@ from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
-from fieldcam.dataset.clusters import load_block_rows
 from fieldcam.dataset.forecast import (
-    COMPARED,
     CachedCluster,
     build_block_report,
-    build_untagged_report,
+    load_tagged_rows,
     track_clusters,
 )
 from fieldcam.errors import InputError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.report import UntaggedReport
 from fieldcam.growth.tracks import Association, SizeRule
-from fieldcam.growth.warnings import CorruptRecords, CorruptResults, MissingRecords
+from fieldcam.growth.warnings import WarningCode, warn_of, warn_of_count
 from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
@@ -39,6 +39,7 @@ def forecast_stored_block(
     method: Association | None,
     size_rule: SizeRule | None,
     *,
+    assumptions: Assumptions = NO_ASSUMPTIONS,
     with_thumbnails: bool = False,
     progress: Progress | None = None,
 ) -> BlockForecast:
@@ -50,6 +51,7 @@ def forecast_stored_block(
         between: A day of each of the two visits, or None for the default.
         method: How to match fruitlets between captures; by default, by geometry.
         size_rule: Which of two sizes on one day counts; by default, the method's own rule.
+        assumptions: The user's answers to what the measurements leave open.
         with_thumbnails: Whether to render a small photo of each cluster.
         progress: Shows the progress of tracking, which takes nearly all the time.
 
@@ -69,38 +71,37 @@ def forecast_stored_block(
             for each in list_accuracy_checks(database, block)
         ),
     )
-    if is_untagged_block(database, block):
-        if method is not None or size_rule is not None:
-            raise InputError(
-                "This block has no tags, so its fruitlets are not tracked.",
-                "Leave out --associate and --same-day.",
-            )
-        return BlockForecast(
-            build_untagged_report(database, block, between, today), notes, simulated
+    if is_untagged_block(database, block) and (method or size_rule):
+        raise InputError(
+            "This block has no tags, so its fruitlets are not tracked.",
+            "Leave out --associate and --same-day.",
         )
-    method = method or Association.GEOMETRY
-    rows, methods = load_block_rows(database, block), tuple(dict.fromkeys((method, *COMPARED)))
-    tracking = track_clusters(database, rows, {}, methods, size_rule)
-    clusters = tuple(tracking if progress is None else progress(tracking, len(rows)))
-    report = build_block_report(database, block, clusters, method, between, today)
-    if store.corrupt:
-        warning = CorruptResults(format_corrupt_results(store.corrupt))
-        report = replace(report, warnings=(warning, *report.warnings))
-    if records := store.count_corrupt_rows():
-        report = replace(report, warnings=(CorruptRecords(records), *report.warnings))
-    if records := count_missing_rows(database):
-        report = replace(report, warnings=(MissingRecords(records), *report.warnings))
+    rows = load_tagged_rows(database, block)
+    tracking = track_clusters(database, rows, {}, method or Association.GEOMETRY, size_rule)
+    clusters = tuple(progress(tracking, len(rows)) if progress and rows else tracking)
+    report = build_block_report(database, block, clusters, between, today, assumptions)
+    corrupt = [format_corrupt_results(store.corrupt)] if store.corrupt else []
+    problems = (
+        *warn_of(WarningCode.CORRUPT_RESULTS, corrupt),
+        *warn_of_count(WarningCode.CORRUPT_RECORDS, store.count_corrupt_rows()),
+        *warn_of_count(WarningCode.MISSING_RECORDS, count_missing_rows(database)),
+    )
+    report = replace(report, problems=(*problems, *report.problems))
+    if isinstance(report, UntaggedReport):
+        return BlockForecast(report, notes, simulated)
     thumbnails = None
     if with_thumbnails:
         from fieldcam.dataset.images import render_thumbnails
 
-        tracked = ((each, each.tracked[method]) for each in clusters)
+        tracked = ((each, each.tracked) for each in clusters)
         thumbnails = render_thumbnails(database, tracked, report.forecast.end.days[-1])
-    trees = forecast_trees(database, block, report.forecast, today)
+    trees = forecast_trees(database, block, report.forecast)
     return BlockForecast(report, notes, simulated, trees, thumbnails)
 
 
-def write_block_report(folder: Path, block: EntryId) -> Path:
+def write_block_report(
+    folder: Path, block: EntryId, assumptions: Assumptions = NO_ASSUMPTIONS
+) -> Path:
     """Write a block's HTML report to `reports/BLOCK-DATE.html` in its data folder.
 
     The date is that of the last visit. A report with the same name is replaced.
@@ -113,13 +114,11 @@ def write_block_report(folder: Path, block: EntryId) -> Path:
 
     with closing(open_read_only(folder)) as store:
         forecast = forecast_stored_block(
-            store, block, (None, None), None, None, with_thumbnails=True
+            store, block, (None, None), None, None, assumptions=assumptions, with_thumbnails=True
         )
     name = re.sub(r"[^\w-]+", "-", forecast.block_name).strip("-")[:60]
     path = (
-        folder
-        / REPORTS_FOLDER
-        / f"{name}-{forecast.report.recommendation.evidence.last_visit}.html"
+        folder / REPORTS_FOLDER / f"{name}-{forecast.report.recommendation.evidence.visits[1]}.html"
     )
     write_durably(path, render_forecast_page(forecast).encode())
     return path

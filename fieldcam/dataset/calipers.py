@@ -7,7 +7,6 @@ from sqlite_utils import Database
 
 from fieldcam.dataset.clusters import load_rows_with_undecided, load_tracks
 from fieldcam.growth.tracks import Track
-from fieldcam.growth.typos import SizeKey
 from fieldcam.store.queries.blocks import get_block_name, get_tree_by_tag
 from fieldcam.store.queries.calipers import list_caliper_entries
 from fieldcam.types import (
@@ -18,7 +17,6 @@ from fieldcam.types import (
     Presence,
     Sighting,
     SizeSource,
-    cluster_name,
     parse_fruit_number,
 )
 
@@ -126,14 +124,3 @@ def load_caliper_record(database: Database, block: EntryId) -> BlockRecord:
         tuple(FruitletRecord(*key, seen) for key, seen in sightings.items()),
         get_tree_by_tag(database, block),
     )
-
-
-def name_sizes(record: BlockRecord) -> dict[SizeKey, str]:
-    """Return where to find each size in the app, for warnings about typos."""
-    return {
-        (each.tag_id, each.fruitlet, day): (
-            f"{cluster_name(each.tag_id)}, fruitlet {each.fruitlet}, {day:%d %b}"
-        )
-        for each in record.fruitlets
-        for day in each.sightings
-    }

@@ -6,11 +6,11 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.dataset.calipers import load_caliper_record, name_sizes
+from fieldcam.dataset.calipers import load_caliper_record
 from fieldcam.dataset.clusters import load_block_rows, load_visits
 from fieldcam.errors import InputError
 from fieldcam.growth.agreement import MIN_CLUSTERS
-from fieldcam.growth.diagnostics import typo_warnings, warn_implausible_dates
+from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.evaluation import (
     Evaluation,
     NamedCluster,
@@ -20,8 +20,9 @@ from fieldcam.growth.evaluation import (
 )
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.tracks import Association
-from fieldcam.growth.typos import find_typos, without_typos
+from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
+from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
 from fieldcam.io.calipers.tables import CaliperTable
 from fieldcam.report.evaluation_notes import (
     explain_unmatched_days,
@@ -29,7 +30,7 @@ from fieldcam.report.evaluation_notes import (
     explain_withheld_sizes,
     format_year_hint,
 )
-from fieldcam.report.growth_warnings import format_warnings
+from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.measurements import list_named_fruitlets
@@ -59,8 +60,9 @@ def evaluate_block(
     """
     database = store.database
     table = table or _load_entered_table(database, block)
-    typos = find_typos(table.record)
-    calipers = replace(without_typos(table.record, typos), name=block.name)
+    calipers, choices = fill_blanks(table.observed, table.assumptions)
+    typos = find_season_typos(calipers)
+    calipers = replace(exclude_sizes(calipers, (each.size for each in typos)), name=block.name)
     days = [v.day for v in list_visits(database, block.id) if v.accepted]
     photographed = frozenset(r.tag_id for r in load_block_rows(database, block.id) if r.visits)
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
@@ -79,9 +81,10 @@ def evaluate_block(
         name, methods = "reanalyzed with SGBM", (Association.GEOMETRY,)
         scores.append(score_results(name, again, calipers, forecasts.predict_set_pct, methods))
     notes = (
-        *format_warnings(warn_implausible_dates(calipers.visits, date.today())),
+        *format_warnings(check_dates(calipers.visits, date.today())),
         *table.notes,
-        *format_warnings(typo_warnings(typos, table.cells)),
+        *(f"{format_choice(each)}." for each in choices),
+        *format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos)),
         _describe_unshared_tags(photographed, measured),
         _describe_entered_sizes(database, block.id, calipers),
         *forecasts.reasons,
@@ -110,7 +113,7 @@ def _load_entered_table(database: Database, block: BlockSummary) -> CaliperTable
             f"No caliper sizes were entered for block {block.name}.",
             "Enter them on the app's Calipers screen, or name a table with --calipers.",
         )
-    return CaliperTable(record, (), named=True, alternatives={}, cells=name_sizes(record))
+    return CaliperTable(record, ())
 
 
 class _Forecasts:
@@ -125,7 +128,8 @@ class _Forecasts:
         self._interval: tuple[date, date] | None = None
         shared = tuple(day for day in calipers.visits if day in photographed)
         try:
-            self._interval = select_interval(replace(calipers, visits=shared))
+            start, end = select_interval(replace(calipers, visits=shared))
+            self._interval = start.first, end.first
         except InputError:
             days = " and ".join(map(str, shared)) or "no date"
             self.reasons.append(

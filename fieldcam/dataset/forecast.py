@@ -19,7 +19,6 @@ from sqlite_utils import Database
 
 import fieldcam.growth
 from fieldcam._util.paths import UserFolder, get_user_folder
-from fieldcam.dataset.calipers import name_sizes
 from fieldcam.dataset.clusters import (
     ClusterRows,
     compute_tracks,
@@ -28,13 +27,13 @@ from fieldcam.dataset.clusters import (
     load_visits,
 )
 from fieldcam.errors import InputError, StorageError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.diagnostics import capture_warnings
 from fieldcam.growth.report import (
+    Between,
     GrowthReport,
     UntaggedReport,
     compute_growth_report,
-    compute_table_report,
     compute_untagged_report,
 )
 from fieldcam.growth.tracks import (
@@ -45,7 +44,7 @@ from fieldcam.growth.tracks import (
     make_tracked_cluster,
 )
 from fieldcam.growth.untagged import SampledCluster, SizeSample, merge_consecutive_walks
-from fieldcam.growth.warnings import Conflicts
+from fieldcam.growth.warnings import WarningCode, warn_of
 from fieldcam.io.atomic import write_durably
 from fieldcam.store.merging import find_conflicts
 from fieldcam.store.queries.blocks import (
@@ -60,10 +59,7 @@ from fieldcam.store.queries.blocks import (
 from fieldcam.store.queries.captures import count_analyzed_differently
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
-from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId, SizeSource
-
-COMPARED = (Association.GEOMETRY, Association.SIZE_ORDER)
-"""The app's association method, and the one that serves as a cross-check."""
+from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId
 
 
 def load_size_samples(database: Database, block: EntryId) -> tuple[SizeSample, ...]:
@@ -91,20 +87,20 @@ def _sample_clusters(records: tuple[CaptureRecord, ...]) -> tuple[SampledCluster
 
 @dataclass(frozen=True, slots=True, eq=False)
 class CachedCluster:
-    """A cluster's input rows and its tracks for each association method."""
+    """A cluster's input rows and its tracks."""
 
     rows: ClusterRows
-    tracked: Mapping[Association, TrackedCluster]
+    tracked: TrackedCluster
 
 
 def track_clusters(
     database: Database,
     rows: Sequence[ClusterRows],
     before: Mapping[int, CachedCluster],
-    methods: Sequence[Association] = COMPARED,
+    method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
 ) -> Iterator[CachedCluster]:
-    """Yield each cluster's fruitlet tracks, computed lazily with each of the `methods`.
+    """Yield each cluster's fruitlet tracks, computed lazily.
 
     `before` holds cached clusters by tag. An entry is reused if the cluster's rows have not
     changed.
@@ -115,14 +111,8 @@ def track_clusters(
             yield known
             continue
         visits = load_visits(database, each)
-        tracks = {method: compute_tracks(each, visits, method, size_rule) for method in methods}
-        yield CachedCluster(
-            each,
-            {
-                method: make_tracked_cluster(each.tag_id, visits, found)
-                for method, found in tracks.items()
-            },
-        )
+        tracks = compute_tracks(each, visits, method, size_rule)
+        yield CachedCluster(each, make_tracked_cluster(each.tag_id, visits, tracks))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -140,80 +130,64 @@ def forecast_block(
     before: Mapping[int, CachedCluster],
     today: date | None,
     on_progress: Callable[[CachedCluster, int, int], bool],
+    assumptions: Assumptions = NO_ASSUMPTIONS,
 ) -> ForecastOutcome:
-    """Track all clusters with the app's methods and compute the block's report.
+    """Track all clusters with the app's method and compute the block's report.
 
     `before` holds cached clusters by tag. `on_progress` receives each newly tracked cluster, the
     number done and the total, and returns False to cancel.
     """
     try:
-        if is_untagged_block(database, block):
-            return ForecastOutcome(build_untagged_report(database, block, today=today))
-        rows, known = load_block_rows(database, block), []
+        rows, known = load_tagged_rows(database, block), []
         for cluster in track_clusters(database, rows, before):
             known.append(cluster)
             is_new = cluster is not before.get(cluster.rows.tag_id)
             if is_new and not on_progress(cluster, len(known), len(rows)):
                 return ForecastOutcome(None)
-        return ForecastOutcome(build_block_report(database, block, known, today=today))
+        return ForecastOutcome(
+            build_block_report(database, block, known, today=today, assumptions=assumptions)
+        )
     except InputError as error:
         return ForecastOutcome(None, str(error))
 
 
-def build_untagged_report(
-    database: Database,
-    block: EntryId,
-    between: tuple[date | None, date | None] = (None, None),
-    today: date | None = None,
-) -> UntaggedReport:
-    """Compute the report of an untagged block, raising InputError if its data is insufficient."""
-    record = load_block_record(database, block, (), Association.GEOMETRY)
-    samples, plan = load_size_samples(database, block), load_crop_plan(database, block)
-    growth = compute_untagged_report(
-        record.name, samples, between, plan, today, list_sprays(database, block)
-    )
-    conflicts = _warn_of_conflicts(database, block)
-    return replace(growth, warnings=(*conflicts, *capture_warnings(record), *growth.warnings))
+def load_tagged_rows(database: Database, block: EntryId) -> Sequence[ClusterRows]:
+    """Return the rows of each cluster to track, of which an untagged block has none."""
+    return () if is_untagged_block(database, block) else load_block_rows(database, block)
 
 
 def build_block_report(
     database: Database,
     block: EntryId,
     known: Sequence[CachedCluster],
-    method: Association = Association.GEOMETRY,
-    between: tuple[date | None, date | None] = (None, None),
+    between: Between = (None, None),
     today: date | None = None,
-) -> GrowthReport:
-    """Compute the growth report of a block from its tracked clusters.
+    assumptions: Assumptions = NO_ASSUMPTIONS,
+) -> GrowthReport | UntaggedReport:
+    """Compute the growth report of a block from its tracked clusters, or else from its walks.
 
     `today` is the current date, or None for simulated data.
 
     Raises:
         InputError: If the requested visits do not exist or nothing grew between them.
     """
-    record = load_block_record(database, block, known, method)
-    plan, sprays = load_crop_plan(database, block), list_sprays(database, block)
-    if record.source is SizeSource.CALIPERS:
-        report = compute_table_report(record, {}, name_sizes(record), between, plan, sprays, today)
-    else:
-        by_size_order = load_block_record(database, block, known, Association.SIZE_ORDER)
-        report = compute_growth_report(record, by_size_order, between, plan, sprays, today)
-    return replace(report, warnings=(*_warn_of_conflicts(database, block), *report.warnings))
-
-
-def _warn_of_conflicts(database: Database, block: EntryId) -> tuple[Conflicts, ...]:
-    subjects = tuple(each.subject for each in find_conflicts(database, block))
-    return (Conflicts(subjects),) if subjects else ()
+    record = load_block_record(database, block, known)
+    inputs = between, load_crop_plan(database, block), list_sprays(database, block), today
+    report = (
+        compute_untagged_report(record, load_size_samples(database, block), *inputs, assumptions)
+        if is_untagged_block(database, block)
+        else compute_growth_report(record, *inputs, assumptions)
+    )
+    subjects = [each.subject for each in find_conflicts(database, block)]
+    return replace(report, problems=(*warn_of(WarningCode.CONFLICTS, subjects), *report.problems))
 
 
 def load_block_record(
-    database: Database, block: EntryId, known: Sequence[CachedCluster], method: Association
+    database: Database, block: EntryId, known: Sequence[CachedCluster]
 ) -> BlockRecord:
     """Build the growth model's input for a block."""
     return replace(
-        build_block_record(
-            get_block_name(database, block), (each.tracked[method] for each in known)
-        ),
+        build_block_record(get_block_name(database, block), (each.tracked for each in known)),
         tree_of=get_tree_by_tag(database, block),
         unanalyzed=count_unanalyzed_clusters(database, block),
         undecided=count_undecided_clusters(database, block),
@@ -234,6 +208,7 @@ def forecast_block_cached(
     before: Mapping[int, CachedCluster],
     today: date | None,
     on_progress: Callable[[CachedCluster, int, int], bool],
+    assumptions: Assumptions = NO_ASSUMPTIONS,
 ) -> ForecastOutcome:
     """Run `forecast_block` with the on-disk cache, and update the cache."""
     known = {**before, **load_cache(block)}
@@ -243,7 +218,7 @@ def forecast_block_cached(
         new[cluster.rows.tag_id] = cluster
         return on_progress(cluster, done, clusters)
 
-    outcome = forecast_block(database, block, known, today, collect)
+    outcome = forecast_block(database, block, known, today, collect, assumptions)
     if new:
         save_cache(block, {**known, **new}.values())
     return outcome

@@ -1,13 +1,11 @@
 """Per-tree forecasts and positions of a stored block."""
 
-from datetime import date
-
 from sqlite_utils import Database
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.trees import TreeForecast, compute_tree_forecasts
-from fieldcam.store.queries.blocks import get_settings, get_tree_positions, get_trees, list_sprays
+from fieldcam.store.queries.blocks import get_settings, get_tree_positions, get_trees
 from fieldcam.types import EntryId, TreeLocation
 
 MAX_SPREAD_M = 30.0
@@ -15,14 +13,11 @@ MAX_SPREAD_M = 30.0
 
 
 def forecast_trees(
-    database: Database, block: EntryId, found: Forecast, today: date | None
+    database: Database, block: EntryId, forecast: Forecast
 ) -> tuple[TreeForecast, ...]:
-    """Break the block forecast `found` down into one for each tree with a tracked cluster.
-
-    `today` is the current date, or None for simulated data.
-    """
+    """Break a block's forecast down into one for each tree with a tracked cluster."""
     plans, locations = _load_tree_plans(database, block), _locate_trees(database, block)
-    return compute_tree_forecasts(found, plans, locations, list_sprays(database, block), today)
+    return compute_tree_forecasts(forecast, plans, locations)
 
 
 def _locate_trees(database: Database, block: EntryId) -> dict[str, TreeLocation]:
@@ -44,6 +39,5 @@ def _load_tree_plans(database: Database, block: EntryId) -> dict[str, CropPlan]:
         label: get_settings(database, block, tree)
         for tree, label in get_trees(database, block).items()
     }
-    peers = list(known.values())
-    every = {label: CropPlan.from_trees([values], values, peers) for label, values in known.items()}
+    every = {label: CropPlan.from_trees([values], values) for label, values in known.items()}
     return {label: plan for label, plan in every.items() if plan is not None}

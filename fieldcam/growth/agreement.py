@@ -1,12 +1,12 @@
 """Agreement between camera and caliper sizes (Bland and Altman 1986; paper Table 2)."""
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
+from typing import TypeVar
 
 import numpy as np
 
-from fieldcam.growth.intervals import find_outliers
 from fieldcam.types import Floats, FruitletRecord, Presence
 
 MIN_PAIRS_FOR_LIMITS = 20
@@ -15,6 +15,9 @@ MIN_CASES = 10
 """No statistic other than the count is reported for fewer cases."""
 NORMAL95 = 1.96
 """The z-score of a two-sided 95% interval."""
+OUTLIER_Z = 3.0
+"""The z-score within a visit at which a size is excluded (paper, "Fruitlet Sizing")."""
+Key = TypeVar("Key")
 MIN_CLUSTERS = 10
 """The minimum for comparing forecasts. With fewer clusters, one fruitlet shifts the set by points.
 """
@@ -191,7 +194,7 @@ def _mark_outliers(pairs: Sequence[SizePair]) -> tuple[SizePair, ...]:
     for pair in pairs:
         if pair.camera_mm is not None:
             by_day.setdefault(pair.day, {})[pair] = pair.camera_mm
-    odd = {pair for sizes in by_day.values() for pair in find_outliers(sizes)}
+    odd = {pair for sizes in by_day.values() for pair in _find_outliers(sizes)}
     return tuple(replace(pair, outlier=pair in odd) for pair in pairs)
 
 
@@ -203,3 +206,12 @@ def find_nearby_days(
         near = min(photographed, key=lambda other: abs(other - day), default=day)
         if 0 < abs((near - day).days) <= NEARBY_DAYS:
             yield day, near
+
+
+def _find_outliers(sizes_mm: Mapping[Key, float]) -> frozenset[Key]:
+    """Return the keys of sizes at least `OUTLIER_Z` standard deviations from the mean."""
+    if not sizes_mm:
+        return frozenset()
+    values = np.array(list(sizes_mm.values()))
+    mean, limit = values.mean(), OUTLIER_Z * values.std()
+    return frozenset(key for key, mm in sizes_mm.items() if limit > 0.0 and abs(mm - mean) >= limit)

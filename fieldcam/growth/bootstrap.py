@@ -1,45 +1,34 @@
 """Confidence intervals of a forecast from measurement error and cluster sampling.
 
-The method is multiple imputation (Rubin 1987) over a Bayesian bootstrap of the clusters (Rubin
-1981). Each resample reweights the clusters, estimates the distribution of true growth rates and
-draws a true rate for each fruitlet. A fruitlet with an unknown fate falls or grows like the others.
-Clusters are weighted instead of fruitlets because the fruitlets of one cluster are correlated. Each
-resample also draws the scale error that all camera sizes of a visit share. The seed is fixed, so
-equal sizes give equal intervals.
+The method is multiple imputation (Rubin 1987) with a Bayesian bootstrap of the clusters (Rubin
+1981). Each imputation estimates the distribution of true growth rates and draws a true rate for
+each fruitlet, and the scale error that all camera sizes of a visit share. Each resample reweights
+the clusters rather than the fruitlets, because those of one cluster are correlated.
 
 The distribution of true rates is deconvolved from the measured rates by expectation maximization on
 a grid (Laird 1978), stopped early to keep it smooth (Vardi and Lee 1993).
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.growth.intervals import FruitletInterval
-from fieldcam.growth.rates import (
-    CUTOFF_FRACTION,
-    Growth,
-    SizingNoise,
-    is_reference_eligible,
-    weighted_means_of_fastest,
-)
-from fieldcam.types import BoolMask, Floats
+from fieldcam.growth.rates import Growth, SizingNoise
+from fieldcam.types import Floats
 
 EM_STEPS = 15
 MIN_RATES, MAX_RATES = 24, 96
 """The limits on the number of grid points. Within them, the step is half a rate's typical error."""
+MAX_CLASSES, MIN_CLASS_RATES = 3, 60
 _CHUNK = 8
 MIN_SD_MM = 0.01
 """The floor on the standard deviation of a difference of two sizes."""
 _FLOOR = np.float32(1e-30)
 F32 = npt.NDArray[np.float32]
 """float32 is twice as fast, and its rounding is negligible next to the sampling error."""
-RESAMPLES = 200
-_SEED = 20
-_FALLEN = -np.inf
-_OUTSIDE = 0.1
+IMPUTATIONS, RESAMPLES_PER_IMPUTATION = 50, 40
+SEED = 20
 Interval = tuple[float, float]
 
 
@@ -131,71 +120,47 @@ def _draw_chunk(
     return np.asarray(grid[indices] + step * (rng.random(indices.shape) - 0.5))
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Bootstrap:
-    """The bootstrap distributions, with one value per resample."""
+def impute_true_rates(
+    rng: np.random.Generator,
+    growth: Sequence[Growth],
+    clusters: npt.NDArray[np.intp],
+    noise: SizingNoise,
+) -> Floats:
+    """Draw (IMPUTATIONS, N) true rates in mm/day, given N fruitlets' growth and cluster indices."""
+    weights = draw_cluster_weights(rng, int(clusters.max()) + 1, IMPUTATIONS)[:, clusters]
+    grid = make_rate_grid(growth, noise)
+    likelihoods, rates = compute_likelihoods(growth, noise, grid), np.empty(weights.shape)
+    # Large fruitlets grow faster and have larger errors, so each size class has a distribution of
+    # its own. The error of the sum of two sizes is independent of that of their difference.
+    order = np.argsort([each.start_mm + each.end_mm for each in growth], kind="stable")
+    for part in np.array_split(order, np.clip(len(order) // MIN_CLASS_RATES, 1, MAX_CLASSES)):
+        own, likelihood = weights[:, part], likelihoods[part]
+        distribution, fractions = estimate_distributions(likelihood, own), own / own.sum(1)[:, None]
+        rates[:, part] = draw_rates(rng, distribution, likelihood, fractions, grid)
+    return rates
 
-    set_of_tagged_pct: Floats
-    """The fruit set of the measured clusters, which varies only with measurement error."""
-    set_of_trees_pct: Floats
-    """The fruit set of the population of clusters."""
-    persist_per_cluster: Floats
-    """The persisting fruitlets per cluster in that population."""
-    reference_mm_per_day: float
-    """The reference rate of the imputed true rates, averaged over the resamples."""
+
+def draw_shared_errors(
+    rng: np.random.Generator, growth: Sequence[Growth], noise: SizingNoise
+) -> Floats:
+    """Draw the (IMPUTATIONS, N) errors of rates, in mm/day, from each visit's scale error."""
+    # All rates end on the same visit, so their number of days identifies their first visit.
+    spans, first_visit = np.unique([each.days for each in growth], return_inverse=True)
+    half = rng.normal(size=(IMPUTATIONS // 2, len(spans) + 1))
+    half /= np.sqrt((half**2).mean(axis=0))
+    scales = noise.visit_scale_sd * np.concatenate([half, -half])  # Pairs keep the mean at zero.
+    start_mm, end_mm = np.array([(each.start_mm, each.end_mm) for each in growth]).T
+    errors_mm = scales[:, -1:] * end_mm - scales[:, first_visit] * start_mm
+    return np.asarray(errors_mm / spans[first_visit])
 
 
-def resample(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Bootstrap:
-    """Simulate the forecast's uncertainty by redrawing clusters and true growth rates.
+def interval90(values: Floats, forecast: float) -> Interval:
+    """Return the 5% to 95% quantiles of (R,) values, extended to contain the forecast.
 
-    The random seed is fixed. At least one fruitlet must have a growth rate.
+    Sizing errors bias a forecast, but the values are corrected for them.
     """
-    rng = np.random.default_rng(_SEED)
-    tags, cluster = np.unique([each.fruitlet.tag_id for each in fruitlets], return_inverse=True)
-    rates, multiplicity = _impute_rates(
-        rng, fruitlets, draw_cluster_weights(rng, len(tags))[:, cluster], noise
-    )
-    # The shared errors have a mean of zero, so they are left out of the reference rate.
-    shifted = rates + _draw_shared_errors(fruitlets, noise)
-    # Draw new weights. Reusing those of the imputation would count an unusual cluster twice.
-    clusters = draw_cluster_weights(rng, len(tags))[:, cluster] * multiplicity
-    total = multiplicity.sum(axis=1, keepdims=True)
-    weights = clusters * total / clusters.sum(axis=1, keepdims=True)
-    eligible = _reference_mask(fruitlets)
-    of_tagged = _persisting_fractions(shifted, multiplicity, eligible)
-    of_trees = _persisting_fractions(shifted, weights, eligible)
-    return Bootstrap(
-        set_of_tagged_pct=100.0 * of_tagged,
-        set_of_trees_pct=100.0 * of_trees,
-        persist_per_cluster=of_trees * clusters.sum(axis=1) / len(tags),
-        reference_mm_per_day=round(
-            float(_reference_rates(rates, multiplicity * eligible).mean()), 9
-        ),
-    )
-
-
-def interval90(values: Floats, forecast: float, missing_factor: float = 1.0) -> Interval:
-    """Return the 5% to 95% quantiles of (R,) values, shifted to contain the forecast.
-
-    Sizing errors bias a forecast, so it need not be at the center of the distribution. The shifted
-    interval still contains 90% of the values.
-
-    The values assume that missing fruitlets are average, and `missing_factor` scales them to the
-    case that none persists. The data cannot tell these cases apart, so the lower limit comes from
-    an equal mixture of both. Coverage is then at least 90% in either case (compare Imbens and
-    Manski 2004).
-    """
-    mixture = values.copy()
-    if missing_factor < 1:
-        # After an early drop, the values can lie well above the forecast that the factor refers to.
-        lowest = float(np.quantile(values, _OUTSIDE / 2))
-        mixture[::2] *= missing_factor * (forecast / lowest if forecast < lowest else 1.0)
-    below, above = float((values < forecast).mean()), float((values > forecast).mean())
-    first = min(below, _OUTSIDE / 2) if below < above else max(_OUTSIDE - above, _OUTSIDE / 2)
-    # Do not interpolate, because a fraction of whole fruitlets takes only discrete values.
-    low = np.quantile(mixture, first, method="lower")
-    high = np.quantile(values, min(first + 1.0 - _OUTSIDE, 1.0), method="higher")
-    return min(float(low), forecast), max(float(high), forecast)
+    low, high = np.quantile(values, [0.05, 0.95]).tolist()
+    return min(low, forecast), max(high, forecast)
 
 
 def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters: int) -> Interval:
@@ -213,98 +178,10 @@ def widen_to_one_cluster(interval: Interval, value: float, full: float, clusters
     return min(interval[0], max(value - margin, 0.0)), max(interval[1], min(value + margin, full))
 
 
-def draw_cluster_weights(rng: np.random.Generator, count: int) -> Floats:
-    """Draw (R, count) random cluster weights with a mean of 1, one row per resample.
+def draw_cluster_weights(rng: np.random.Generator, count: int, resamples: int) -> Floats:
+    """Draw (resamples, count) random cluster weights with a mean of 1, one row per resample.
 
     They vary slightly more than in Rubin's Bayesian bootstrap, so that a weighted mean has the
     unbiased sample variance.
     """
-    return rng.dirichlet(np.full(count, max(count - 2, 1) / count), RESAMPLES) * count
-
-
-def _impute_rates(
-    rng: np.random.Generator,
-    fruitlets: Sequence[FruitletInterval],
-    weights: Floats,
-    noise: SizingNoise,
-) -> tuple[Floats, Floats]:
-    """Return (R, N) imputed rates, -inf if fallen, and how many fruitlets each represents.
-
-    A late fruitlet without a rate represents all those that were missed at first, because the ones
-    that have fallen since never appear. A late fruitlet with a rate represents only itself: over
-    its shorter interval, slow fruitlets have slowed further, which compensates for those that fell
-    (docs/explanation/forecast-accuracy.md).
-    """
-    growth = [each.growth for each in fruitlets if each.growth is not None]
-    grid = make_rate_grid(growth, noise)
-    likelihood = compute_likelihoods(growth, noise, grid)
-    grown = np.array([each.growth is not None for each in fruitlets])
-    fallen = np.array([each.fallen for each in fruitlets])
-    unknown = np.array([each.new for each in fruitlets]) | ~(grown | fallen)
-    late = np.array([each.late for each in fruitlets]) & unknown
-    present = np.array([each.present_at_end for each in fruitlets]) & ~late
-    distribution = estimate_distributions(likelihood, weights[:, grown])
-    rates = np.full(weights.shape, _FALLEN)
-    weight_fractions = weights[:, grown] / weights[:, grown].sum(axis=1, keepdims=True)
-    rates[:, grown] = draw_rates(rng, distribution, likelihood, weight_fractions, grid)
-    flat_likelihood = np.ones((int(unknown.sum()), grid.size), np.float32)
-    none = np.zeros((len(weights), len(flat_likelihood)))
-    rates[:, unknown] = draw_rates(rng, distribution, flat_likelihood, none, grid)
-    fallen_fraction = _estimate_fallen_fraction(fruitlets, weights)[:, None]
-    rates[(rng.random(weights.shape) < fallen_fraction) & unknown & ~present] = _FALLEN
-    return rates, np.where(late, 1.0 / (1.0 - fallen_fraction), 1.0)
-
-
-def _draw_shared_errors(fruitlets: Sequence[FruitletInterval], noise: SizingNoise) -> Floats:
-    """Draw the (R, N) errors of the rates, in mm/day, that each visit's scale error causes.
-
-    A fruitlet without a rate gets the mean error, because its rate is imputed from the others.
-    """
-    growth = [each.growth for each in fruitlets if each.growth is not None]
-    # All rates end on the same visit, so their number of days identifies their first visit.
-    spans, first_visit = np.unique([each.days for each in growth], return_inverse=True)
-    half = np.random.default_rng(_SEED + 1).normal(size=(RESAMPLES // 2, len(spans) + 1))
-    scales = noise.visit_scale_sd * np.concatenate([half, -half])  # Pairs keep the mean at zero.
-    start_mm, end_mm = np.array([(each.start_mm, each.end_mm) for each in growth]).T
-    known = (scales[:, -1:] * end_mm - scales[:, first_visit] * start_mm) / spans[first_visit]
-    errors = np.repeat(known.mean(axis=1, keepdims=True), len(fruitlets), axis=1)
-    errors[:, [each.growth is not None for each in fruitlets]] = known
-    return np.asarray(errors)
-
-
-def _estimate_fallen_fraction(fruitlets: Sequence[FruitletInterval], weights: Floats) -> Floats:
-    """Return the (R,) fraction of the fruitlets sized at the start that have since fallen."""
-    sized = np.array([each.sized_at_start for each in fruitlets])
-    fallen = _sum_where(weights, sized & np.array([each.fallen for each in fruitlets]))
-    grown = _sum_where(weights, np.array([each.growth is not None for each in fruitlets]))
-    return fallen / (fallen + grown)
-
-
-def _sum_where(weights: Floats, chosen: BoolMask) -> Floats:
-    """Return the (R,) sums of (R, N) resample weights over the N-element mask `chosen`."""
-    return np.asarray(weights[:, chosen].sum(axis=1))
-
-
-def _reference_mask(fruitlets: Sequence[FruitletInterval]) -> BoolMask:
-    """Return an (N,) mask of the fruitlets that may set the reference growth rate.
-
-    These are the ones without a disqualifying flag, or all if none of those has a rate.
-    """
-    eligible = np.array([is_reference_eligible(each.flags) for each in fruitlets])
-    grown = np.array([each.growth is not None for each in fruitlets])
-    return eligible if (eligible & grown).any() else np.ones(len(fruitlets), np.bool_)
-
-
-def _persisting_fractions(rates: Floats, weights: Floats, in_reference: BoolMask) -> Floats:
-    """Return each resample's weighted fraction of fruitlets that grow fast enough to stay.
-
-    The cutoff is recomputed per resample from the fastest fruitlets in the mask `in_reference`.
-    """
-    cutoffs = CUTOFF_FRACTION * np.maximum(_reference_rates(rates, weights * in_reference), 0.0)
-    return np.asarray((weights * (rates > cutoffs[:, None])).sum(axis=1) / weights.sum(axis=1))
-
-
-def _reference_rates(rates: Floats, weights: Floats) -> Floats:
-    """Return each resample's mean growth rate of the fastest fruitlets, excluding fallen."""
-    hanging = np.isfinite(rates)
-    return weighted_means_of_fastest(np.where(hanging, rates, 0.0), np.where(hanging, weights, 0.0))
+    return rng.dirichlet(np.full(count, max(count - 2, 1) / count), resamples) * count

@@ -1,44 +1,54 @@
-"""The Fruitlet Growth Model, which predicts which fruitlets of a block will persist.
+"""The Fruitlet Growth Model: the one estimator of fruit set and crop load.
 
 As in Greene et al. 2013 and the paper's "Growth Rate Tracking", a fruitlet persists if it grows
-faster than half the mean rate of the block's 20 fastest fruitlets.
+faster than half the mean rate of the block's 20 fastest fruitlets. A fruitlet without a growth rate
+persists as often as others of its size, whatever the reason for the gap. The same rule gives the
+estimate from the measured rates and, applied to each bootstrap resample, its confidence interval.
 """
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import date
 from enum import StrEnum
-from statistics import mean, median
+from functools import cached_property
+from statistics import median
 
 import numpy as np
+import numpy.typing as npt
 
 from fieldcam.errors import InputError
-from fieldcam.growth.bootstrap import (
-    Bootstrap,
-    Interval,
-    interval90,
-    resample,
-    widen_to_one_cluster,
-)
-from fieldcam.growth.intervals import (
-    FruitletInterval,
-    Key,
-    select_reference_growth,
-    summarize_interval,
-)
+from fieldcam.growth import bootstrap
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
+from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
+from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
+from fieldcam.growth.intervals import FruitletInterval, summarize_interval
 from fieldcam.growth.rates import (
+    CUTOFF_FRACTION,
     MAX_MM_PER_DAY,
     NOISE,
     REFERENCE_COUNT,
     Growth,
     GrowthFlag,
-    Reference,
-    is_present,
-    mean_of_fastest,
 )
-from fieldcam.growth.visits import BlockVisit, find_visit, group_visits, iter_intervals
-from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.growth.reference import Reference, compute_reference_rates, list_plausible_rules
+from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
+from fieldcam.growth.visits import MIN_CLUSTERS, BlockVisit, select_baseline, select_interval
+from fieldcam.types import BlockRecord, BoolMask, Floats, FruitletRecord, SizeSource
+
+UNSEEN_FACTORS = {
+    Assumption.UNSEEN_AVERAGE: (1.0, 1.0),
+    Assumption.UNSEEN_WEAK: (0.0, 1.0),
+    Assumption.UNSEEN_FALLEN: (0.0, 0.0),
+}
+"""The range of how often unseen fruitlets persist, relative to others of their size.
+
+A camera cannot confirm a drop behind a leaf. In the study of version 0.2.0, the ratio was 0.5.
+"""
+MISSED_AGAIN_FACTOR = 0.5
+"""Each further photo visit that fails to find a fruitlet makes it this much less likely to set."""
+MAX_SIZE_CLASSES, MIN_CLASS_FRUITLETS = 8, 20
 
 
 class FruitletState(StrEnum):
@@ -49,25 +59,9 @@ class FruitletState(StrEnum):
     """Still on the tree but predicted to drop."""
     FALLEN = "fallen"
     NOT_SEEN = "not_seen"
-    """It has no growth rate, and is not known to have fallen."""
+    """It has no usable growth rate, and is not known to have fallen."""
     NEW = "new"
-    """Not an initial fruitlet.
-
-    It has no caliper size on the block's first visit or, for a camera, its cluster was tagged
-    later.
-    """
-    IGNORED = "ignored"
-    """Not an initial fruitlet.
-
-    It has an outlier or impossible growth or, for calipers, no size by the start of the interval.
-    """
-
-
-MAX_IMPUTED_CLUSTERS = 0.05
-"""Clusters that could not be judged are imputed like single missing fruitlets, up to this fraction
-of the fruitlets. Imputation ignores the drop before the interval, so more of them would shift the
-confidence interval upward; then they are left out of it."""
-_JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN)
+    """Its cluster was not part of the baseline visit, so it is not counted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,33 +71,20 @@ class FruitletForecast:
     fruitlet: FruitletRecord
     growth: Growth | None
     """None unless it has two usable sizes."""
+    flags: tuple[GrowthFlag, ...]
     state: FruitletState
-    flags: tuple[GrowthFlag, ...] = ()
-    missing: bool = False
-    """Whether the last visit's photos of its cluster show neither it nor that it has fallen."""
-    fallen: bool = False
-    """Whether it has fallen. Unlike `state`, this also applies to new and ignored fruitlets."""
+    persistence: float
+    """The probability that it persists, which is 0 or 1 if it has a growth rate."""
 
     @property
     def rate_mm_per_day(self) -> float | None:
         """The growth rate, or None if either size is unknown."""
         return None if self.growth is None else self.growth.rate_mm_per_day
 
-    @property
-    def sizes_mm(self) -> Mapping[date, float]:
-        """The diameters by date."""
-        seen_on = self.fruitlet.seen_on
-        return {day: seen.diameter_mm for day, seen in seen_on if seen.diameter_mm is not None}
-
-    @property
-    def sds_mm(self) -> Mapping[date, float]:
-        """The known standard deviations of the diameters, by date."""
-        return {day: seen.sd_mm for day, seen in self.fruitlet.seen_on if seen.sd_mm is not None}
-
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """The numbers of a block's or cluster's initial fruitlets in each state."""
+    """The numbers of a block's, tree's or cluster's initial fruitlets in each state."""
 
     initial: int
     persist: int
@@ -112,160 +93,9 @@ class Counts:
     fallen: int
     not_seen: int
 
-    @property
-    def judged(self) -> int:
-        """The number of initial fruitlets that the model could classify."""
-        return self.initial - self.not_seen
-
-    @property
-    def set_pct(self) -> float | None:
-        """The percentage of classified fruitlets that persist, or None if there are none."""
-        return 100.0 * self.persist / self.judged if self.judged else None
-
-
-@dataclass(frozen=True, slots=True)
-class Forecast:
-    """The predicted fruit set of a block from its growth between two visits."""
-
-    block: BlockRecord
-    start: BlockVisit
-    end: BlockVisit
-    days: float
-    """The median number of days between a fruitlet's two sizes."""
-    reference: Reference
-    counts: Counts
-    fruitlets: tuple[FruitletForecast, ...]
-    resampled: Bootstrap
-
-    @property
-    def set_pct(self) -> float | None:
-        """The predicted fruit set; None if none of the initial fruitlets could be judged."""
-        return self.counts.set_pct
-
-    @property
-    def mean_start_mm(self) -> float:
-        """The mean diameter on the earlier visit of the fruitlets that have a growth rate."""
-        return mean(each.growth.start_mm for each in self.fruitlets if each.growth is not None)
-
-    @property
-    def ignored(self) -> int:
-        """The number of initial fruitlets that were excluded because of unusable sizes."""
-        return sum(each.state is FruitletState.IGNORED for each in self.fruitlets)
-
-    @property
-    def missing_factor(self) -> float:
-        """The factor by which the fruit set shrinks if no missing fruitlet persists."""
-        return compute_missing_factor(self.fruitlets)
-
-    @property
-    def measurement_interval90_pct(self) -> Interval | None:
-        """The 90% interval from measurement error and missing fruitlets, for the tagged clusters.
-
-        This validates the error model. It is too narrow to decide anything about a block.
-        """
-        if self.set_pct is None:
-            return None
-        return interval90(self.resampled.set_of_tagged_pct, self.set_pct, self.missing_factor)
-
-    @property
-    def interval90_pct(self) -> Interval | None:
-        """The 90% confidence interval of the whole block's fruit set.
-
-        It includes measurement error, missing fruitlets and the sampling of clusters, and is None
-        if fewer than two clusters could be judged.
-        """
-        measurement = self.measurement_interval90_pct
-        if self.set_pct is None or measurement is None or self.judged_clusters < 2:
-            return None
-        low, high = interval90(self.resampled.set_of_trees_pct, self.set_pct, self.missing_factor)
-        both = min(low, measurement[0]), max(high, measurement[1])
-        return widen_to_one_cluster(both, self.set_pct, 100.0, self.judged_clusters)
-
-    @property
-    def by_tag(self) -> Mapping[int, Sequence[FruitletForecast]]:
-        """The fruitlets of each cluster."""
-        clusters: dict[int, list[FruitletForecast]] = {}
-        for each in self.fruitlets:
-            clusters.setdefault(each.fruitlet.tag_id, []).append(each)
-        return clusters
-
-    @property
-    def judged_clusters(self) -> int:
-        """The number of clusters with at least one classified initial fruitlet."""
-        return count_judged_clusters(self.fruitlets)
-
-
-def compute_forecast(block: BlockRecord, start: date, end: date) -> Forecast:
-    """Compute the forecast from two visits, each identified by one of its days.
-
-    Raises:
-        InputError: If the visits do not exist or no fruitlet has a growth rate between them.
-    """
-    before, after = find_visit(block, start), find_visit(block, end)
-    if before.first >= after.first:
-        raise InputError(
-            f"The visit on {after.first} is not later than the visit on {before.first}."
-        )
-    summary = summarize_interval(block, before, after)
-    if not _has_growth(summary):
-        raise InputError(_explain_no_growth(block, summary, before, after))
-    return _build_forecast(block, before, after, summary)
-
-
-def compute_trend(block: BlockRecord) -> tuple[Forecast, ...]:
-    """Compute one forecast per visit, each from the growth since a suitable earlier visit.
-
-    Visits that give no growth rates or no fruit set are omitted.
-    """
-    forecasts = []
-    for start, end in iter_intervals(group_visits(block)):
-        summary = summarize_interval(block, start, end)
-        if _has_growth(summary):
-            forecasts.append(_build_forecast(block, start, end, summary))
-    return tuple(each for each in forecasts if each.set_pct is not None)
-
-
-def _has_growth(summary: Sequence[FruitletInterval]) -> bool:
-    """Return whether any fruitlet has a growth rate between the two visits."""
-    return any(each.growth is not None for each in summary)
-
-
-def _build_forecast(
-    block: BlockRecord, before: BlockVisit, after: BlockVisit, summary: Sequence[FruitletInterval]
-) -> Forecast:
-    """Classify each fruitlet by its growth between two visits and build the forecast.
-
-    `summary` holds each fruitlet's growth and status from `before` to `after`. It is resampled for
-    the confidence intervals.
-    """
-    growth = [each.growth for each in summary if each.growth is not None]
-    resampled = resample(summary, NOISE[block.source])
-    rates = np.array([each.rate_mm_per_day for each in select_reference_growth(summary)])
-    reference = _build_reference(block.source, rates, resampled)
-    fruitlets = tuple(_predict_fruitlet(each, reference.cutoff_mm_per_day) for each in summary)
-    sampled = {each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED}
-    in_sample = [each for each in summary if each.fruitlet.tag_id in sampled]
-    if len(in_sample) < (1 - MAX_IMPUTED_CLUSTERS) * len(summary) and _has_growth(in_sample):
-        resampled = resample(in_sample, NOISE[block.source])
-    return Forecast(
-        block,
-        before,
-        after,
-        days=median(each.days for each in growth),
-        reference=reference,
-        counts=count_states(fruitlets),
-        fruitlets=fruitlets,
-        resampled=resampled,
-    )
-
-
-def count_judged_clusters(fruitlets: Sequence[FruitletForecast]) -> int:
-    """Count the clusters with an initial fruitlet that persists, abscises or has fallen."""
-    return len({each.fruitlet.tag_id for each in fruitlets if each.state in _JUDGED})
-
 
 def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
-    """Count fruitlets by state, excluding new and ignored ones."""
+    """Count fruitlets by state, excluding new ones."""
     states = Counter(each.state for each in fruitlets)
     fallen, not_seen = states[FruitletState.FALLEN], states[FruitletState.NOT_SEEN]
     abscise = states[FruitletState.ABSCISE] + fallen
@@ -273,118 +103,349 @@ def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
-def compute_fruitlets_per_cluster(fruitlets: Sequence[FruitletForecast]) -> float:
-    """Return the mean number of fruitlets in the clusters that have an initial fruitlet.
+class _Sample:
+    """A block's fruitlets as arrays, in an order that depends only on their measurements.
 
-    A cluster that was tagged later had already lost some of its fruitlets, so the fruit set does
-    not apply to its count. At least one fruitlet must be initial.
+    Random draws follow that order, so renumbering or sorting a table cannot change the result.
     """
-    tags = _find_initial_tags(fruitlets)
-    return sum(each.fruitlet.tag_id in tags for each in fruitlets) / len(tags)
+
+    def __init__(
+        self, fruitlets: Sequence[FruitletInterval], baseline: BlockVisit, source: SizeSource
+    ) -> None:
+        clusters: dict[int, list[FruitletInterval]] = {tag: [] for tag in baseline.clusters}
+        for each in sorted(fruitlets, key=lambda each: each.rank):
+            clusters.setdefault(each.fruitlet.tag_id, []).append(each)
+        tags = sorted(
+            clusters, key=lambda tag: (tag in baseline.clusters, [f.rank for f in clusters[tag]])
+        )
+        self.fruitlets = ordered = [each for tag in tags for each in clusters[tag]]
+        self.cluster = np.repeat(np.arange(len(tags)), [len(clusters[tag]) for tag in tags])
+        self.is_baseline = np.array([tag in baseline.clusters for tag in tags])
+        self.is_rated = np.array([each.growth is not None for each in ordered])
+        self.missed_visits = np.array([each.missed_visits or 0 for each in ordered])
+        self.growth = [each.growth for each in ordered if each.growth is not None]
+        self.rates = np.array([each.rate_mm_per_day for each in self.growth])
+        self.source, rng = source, np.random.default_rng(bootstrap.SEED)
+        self.true_rates = bootstrap.impute_true_rates(
+            rng, self.growth, self.cluster[self.is_rated], NOISE[source]
+        )
+        is_certain = np.array([GrowthFlag.MATCH not in f.flags for f in ordered])[self.is_rated]
+        self.in_reference = is_certain if is_certain.any() else ~is_certain
+        # The fastest 20 of all fruitlets on the tree are faster than those of the rated ones.
+        on_tree = sum(not (each.has_fallen or each.missed_visits) for each in ordered)
+        self.reference_weight = on_tree / self.in_reference.sum()
+        self._imputations = list(_match_donors(ordered))
+
+    def compute_reference(self, rule: Assumption) -> Reference:
+        """Compute the reference rate, corrected for measurement error only for a camera.
+
+        Growers' spreadsheets and the trials behind the 50% cutoff use uncorrected caliper sizes.
+        With too few rates to select the fastest, there is no selection bias to correct.
+        """
+        rates, true_rates = self.rates[self.in_reference], self.true_rates[:, self.in_reference]
+        measured, count = compute_reference_rates(rates, np.ones(len(rates)), rule)
+        weights = np.full(true_rates.shape, self.reference_weight)
+        corrected = round(float(compute_reference_rates(true_rates, weights, rule)[0].mean()), 9)
+        is_corrected = self.source is SizeSource.CAMERA and len(rates) >= REFERENCE_COUNT
+        used = corrected if is_corrected else float(measured)
+        return Reference(int(count), used, float(measured), corrected)
+
+    def estimate_persistence(self, persists: BoolMask, weights: Floats, unseen: Floats) -> Floats:
+        """Return each fruitlet's probability of persisting in R samples, as (R, N).
+
+        Args:
+            persists: (R, rated) whether each fruitlet with a rate grows faster than the cutoff.
+            weights: (R, N) sampling weights.
+            unseen: (R, 1) how often unseen fruitlets persist, relative to others of their size.
+        """
+        probabilities = np.zeros(weights.shape)
+        probabilities[:, self.is_rated] = persists
+        for recipients, groups, donors in self._imputations:
+            means = (weights * probabilities) @ donors / (weights @ donors)
+            probabilities[:, recipients] = means[:, groups]
+        missed = self.missed_visits > 0
+        again = MISSED_AGAIN_FACTOR if self.source is SizeSource.CAMERA else 1.0
+        probabilities[:, missed] *= unseen * again ** (self.missed_visits[missed] - 1)
+        return probabilities
+
+    def resample(self, rule: Assumption, unseen: Assumption) -> tuple[Floats, Floats]:
+        """Return (R,) bootstrap values of the fruit set (%) and of the fruit per cluster."""
+        rng, sets_pct, per_cluster = np.random.default_rng(bootstrap.SEED + 1), [], []
+        errors = bootstrap.draw_shared_errors(rng, self.growth, NOISE[self.source])
+        for rates in self.true_rates + errors:
+            clusters = bootstrap.draw_cluster_weights(
+                rng, len(self.is_baseline), bootstrap.RESAMPLES_PER_IMPUTATION
+            )
+            weights = clusters[:, self.cluster]
+            in_reference = weights[:, self.is_rated][:, self.in_reference] * self.reference_weight
+            references, _ = compute_reference_rates(
+                rates[None, self.in_reference], in_reference, rule
+            )
+            persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
+            factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
+            probabilities = self.estimate_persistence(persists, weights, factors)
+            weights *= self.is_baseline[self.cluster]
+            fruit = (weights * probabilities).sum(axis=1)
+            sets_pct.append(100 * fruit / weights.sum(axis=1))
+            per_cluster.append(fruit / (clusters @ self.is_baseline))
+        return np.concatenate(sets_pct), np.concatenate(per_cluster)
 
 
-def _find_initial_tags(fruitlets: Sequence[FruitletForecast]) -> set[int]:
-    return {each.fruitlet.tag_id for each in fruitlets if each.state is not FruitletState.NEW}
+def _match_donors(
+    fruitlets: Sequence[FruitletInterval],
+) -> Iterator[tuple[BoolMask, npt.NDArray[np.intp], Floats]]:
+    """Match the fruitlets without a rate with donors, whose mean outcome they get.
 
+    Both were in the same size class when the former were last sized. Fruitlets that are still on
+    the tree are compared with the rated ones. The rest may have fallen since, so they come second
+    and are compared with all fruitlets of known status.
 
-def select_unjudged(fruitlets: Sequence[FruitletForecast]) -> list[FruitletForecast]:
-    """Return the fruitlets that count toward the crop load but that the fruit set leaves out."""
-    tags = _find_initial_tags(fruitlets)
-    return [
-        each for each in fruitlets if each.state not in _JUDGED and each.fruitlet.tag_id in tags
-    ]
-
-
-def estimate_persistence(forecast: Forecast) -> dict[Key, float]:
-    """Estimate the probability of persisting for the fruitlets that the fruit set leaves out.
-
-    The fruit set keeps every fallen fruitlet, so it is too low if many survivors lack a growth
-    rate. Each survivor instead gets the fruit set of the fruitlets that were present when it was
-    last seen. A caliper table records each drop, so its unmeasured fruitlets count as present.
-
-    Returns:
-        Probabilities from 0 to 1, by tag and fruitlet name. Skipped clusters are omitted, and so
-        are fruitlets that a camera saw on neither visit.
+    Yields:
+        The (N,) mask of M recipients, their (M,) groups, and the (N, groups) mask of donors.
     """
-    by_calipers = forecast.block.source is SizeSource.CALIPERS
-    visited = forecast.start.clusters & forecast.end.clusters
-    set_of_end_pct, set_of_start_pct = (
-        count_states(
-            [each for each in forecast.fruitlets if is_present(visit.sighting(each.fruitlet))]
-        ).set_pct
-        for visit in (forecast.end, forecast.start)
-    )
-    probabilities = {}
-    for each in select_unjudged(forecast.fruitlets):
-        set_pct: float | None = None
-        if each.fallen:
-            set_pct = 0.0
-        elif by_calipers or is_present(forecast.end.sighting(each.fruitlet)):
-            set_pct = set_of_end_pct
-        elif is_present(forecast.start.sighting(each.fruitlet)):
-            set_pct = set_of_start_pct
-        if set_pct is not None and each.fruitlet.tag_id in visited:
-            probabilities[each.fruitlet.tag_id, each.fruitlet.fruitlet] = set_pct / 100
-    return probabilities
+    sizes_mm = np.array([each.sizes_mm for each in fruitlets])
+    is_rated = np.array([each.growth is not None for each in fruitlets])
+    has_fallen = np.array([each.has_fallen for each in fruitlets])
+    is_unknown = np.array([each.missed_visits is not None for each in fruitlets])
+    last_visit = sizes_mm.shape[1] - 1 - (sizes_mm[:, ::-1] > 0).argmax(axis=1)
+    stages = (~(is_rated | has_fallen | is_unknown), is_rated), (is_unknown, ~is_unknown)
+    for recipients, known in stages:
+        groups, donors = np.zeros(len(fruitlets), np.intp), [known]  # Group 0 ignores the size.
+        for visit in np.unique(last_visit[recipients]):
+            size_mm = sizes_mm[:, visit]
+            if not (sized := known & (size_mm > 0)).any():
+                continue
+            count = np.clip(sized.sum() // MIN_CLASS_FRUITLETS, 1, MAX_SIZE_CLASSES)
+            fractions = np.arange(1, count + 1) / count
+            limits_mm = np.unique(np.quantile(size_mm[sized], fractions, method="lower"))
+            classes = np.searchsorted(limits_mm[:-1], size_mm)
+            own = (last_visit == visit) & (size_mm > 0)
+            groups[own] = len(donors) + classes[own]
+            donors += [sized & (classes == k) for k in range(len(limits_mm))]
+        if recipients.any():
+            yield recipients, groups[recipients], np.array(donors, np.float64).T
 
 
-def impute_persisting(
-    fruitlets: Sequence[FruitletForecast], persistence: Mapping[Key, float]
-) -> tuple[float, int]:
-    """Return the expected number of persisting fruitlets, and the number that it is out of.
+@dataclass(frozen=True, eq=False)
+class Forecast:
+    """The predicted fruit set and crop load of a block from its growth between two visits."""
+
+    block: BlockRecord
+    """The measurements as they were interpreted: blanks are filled in, and typos are removed."""
+    baseline: BlockVisit
+    """The visit whose clusters form the sample."""
+    start: BlockVisit
+    end: BlockVisit
+    plan: CropPlan | None
+    reference: Reference
+    fruitlets: tuple[FruitletForecast, ...]
+    choices: tuple[Choice, ...]
+    """The assumptions that were needed."""
+    typos: tuple[Typo, ...]
+    suspect_trees: tuple[str, ...]
+    """Like `typos`, these are only the ones whose sizes were excluded."""
+    _sample: _Sample
+    _rules: tuple[Assumption, Assumption]
+
+    @cached_property
+    def counts(self) -> Counts:
+        """The numbers of initial fruitlets in each state."""
+        return count_states(self.fruitlets)
+
+    @property
+    def growth(self) -> Sequence[Growth]:
+        """The growth of all fruitlets that have a usable rate."""
+        return self._sample.growth
+
+    @property
+    def days(self) -> float:
+        """The median number of days between a fruitlet's two sizes."""
+        return median(each.days for each in self.growth)
+
+    @cached_property
+    def by_tag(self) -> Mapping[int, Sequence[FruitletForecast]]:
+        """The fruitlets of each cluster, including the baseline's clusters without any."""
+        clusters: dict[int, list[FruitletForecast]] = {tag: [] for tag in self.baseline.clusters}
+        for each in self.fruitlets:
+            clusters.setdefault(each.fruitlet.tag_id, []).append(each)
+        return dict(sorted(clusters.items()))
+
+    @cached_property
+    def judged_clusters(self) -> int:
+        """The number of the baseline's clusters that have a growth rate or no fruit left."""
+        return sum(
+            any(each.growth for each in self.by_tag[tag])
+            or all(each.state is FruitletState.FALLEN for each in self.by_tag[tag])
+            for tag in self.baseline.clusters
+        )
+
+    @cached_property
+    def persisting(self) -> float | None:
+        """The expected number of persisting fruitlets; None if none from the baseline is rated."""
+        rated = (each.fruitlet for each in self.fruitlets if each.growth is not None)
+        if not any(map(self.baseline.sighting, rated)):
+            return None
+        initial = (each for each in self.fruitlets if each.state is not FruitletState.NEW)
+        return round(sum(each.persistence for each in initial), 9)
+
+    @property
+    def set_pct(self) -> float | None:
+        """The predicted percentage of the initial fruitlets that persist, or None if unknown."""
+        return None if self.persisting is None else 100 * self.persisting / self.counts.initial
+
+    @cached_property
+    def _resampled(self) -> tuple[Floats, Floats]:
+        return self._sample.resample(*self._rules)
+
+    @property
+    def interval90_pct(self) -> Interval | None:
+        """The 90% confidence interval of the block's fruit set; None with only one cluster."""
+        if self.set_pct is None or self.judged_clusters < 2:
+            return None
+        interval = interval90(self._resampled[0], self.set_pct)
+        return widen_to_one_cluster(interval, self.set_pct, 100.0, self.judged_clusters)
+
+    @property
+    def fruit_per_tree(self) -> float | None:
+        """The crop load, or None without a bloom count or a predicted set.
+
+        It is the bloom count times the persisting fruitlets per cluster, which needs no assumption
+        about fruitlets per cluster. Clusters without fruit count.
+        """
+        if self.plan is None or self.persisting is None:
+            return None
+        return self.plan.bloom_clusters * self.persisting / len(self.baseline.clusters)
+
+    @cached_property
+    def crop(self) -> CropForecast | None:
+        """`fruit_per_tree` with its confidence interval."""
+        if self.plan is None or (fruit := self.fruit_per_tree) is None:
+            return None
+        if self.judged_clusters < 2:
+            return CropForecast(self.plan, fruit, None)
+        full = self.plan.bloom_clusters * self.counts.initial / len(self.baseline.clusters)
+        interval = interval90(self.plan.bloom_clusters * self._resampled[1], fruit)
+        widened = widen_to_one_cluster(interval, fruit, full, self.judged_clusters)
+        return CropForecast.round_outward(self.plan, fruit, widened)
+
+
+def compute_forecast(
+    observed: BlockRecord,
+    start: date | None = None,
+    end: date | None = None,
+    plan: CropPlan | None = None,
+    assumptions: Assumptions = NO_ASSUMPTIONS,
+) -> Forecast:
+    """Estimate a block's fruit set and crop load, with their confidence intervals.
 
     Args:
-        fruitlets: All fruitlets of a forecast, or those of one tree.
-        persistence: The result of `estimate_persistence` for the whole block.
+        observed: The measurements.
+        start: A day of the earlier visit; see `select_interval` for the default.
+        end: A day of the later visit. By default, the newest.
+        plan: The bloom count and target, if known.
+        assumptions: The user's answers to what the measurements leave open.
+
+    Raises:
+        InputError: If the visits do not exist or no fruitlet has a growth rate between them.
     """
-    counts = count_states(fruitlets)
-    keys = ((each.fruitlet.tag_id, each.fruitlet.fruitlet) for each in fruitlets)
-    imputed = [persistence[key] for key in keys if key in persistence]
-    return sum(imputed, float(counts.persist)), counts.judged + len(imputed)
-
-
-def compute_missing_factor(fruitlets: Sequence[FruitletForecast]) -> float:
-    """Return the factor by which the fruit set shrinks if no missing fruitlet persists."""
-    judged, missing = count_states(fruitlets).judged, sum(each.missing for each in fruitlets)
-    return judged / (judged + missing) if judged else 1.0
-
-
-def _build_reference(source: SizeSource, rates: np.ndarray, resampled: Bootstrap) -> Reference:
-    """Compute the reference growth rate, the mean of the fastest-growing fruitlets.
-
-    It is corrected for measurement error only for a camera, because growers' spreadsheets and the
-    trials behind the 50% cutoff use uncorrected caliper sizes. With too few rates to select the
-    fastest, there is no selection bias to correct.
-    """
-    measured, corrected = mean_of_fastest(rates), resampled.reference_mm_per_day
-    chosen = source is SizeSource.CAMERA and len(rates) >= REFERENCE_COUNT
-    used = corrected if chosen else measured
-    return Reference(min(REFERENCE_COUNT, len(rates)), used, measured, corrected)
-
-
-def _predict_fruitlet(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletForecast:
-    """Return a fruitlet's predicted state, such as persisting, given the growth cutoff."""
-    state = _classify(summary, cutoff_mm_per_day)
-    return FruitletForecast(
-        summary.fruitlet, summary.growth, state, summary.flags, summary.missing, summary.fallen
+    block, choices = fill_blanks(observed, assumptions)
+    before, after = select_interval(block, start, end, assumptions.baseline)
+    baseline = select_baseline(block, before, assumptions.baseline)
+    block, typos, trees, suspect = _exclude_suspect_sizes(block, before, after, assumptions)
+    summary = summarize_interval(block, before, after)
+    if not any(each.growth for each in summary):
+        raise InputError(_explain_no_growth(block, summary, before, after))
+    summary, matches = _exclude_uncertain_matches(summary, assumptions)
+    sample = _Sample(summary, baseline, block.source)
+    unseen = _choose_unseen(sample, choices, assumptions)
+    # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
+    rules = list_plausible_rules(np.sort(sample.true_rates[:, sample.in_reference]).mean(axis=0))
+    is_small = len(baseline.clusters) < MIN_CLUSTERS
+    rules = [Assumption.REFERENCE_TOP20] if is_small else rules
+    rule = assumptions.choose(rules, count=int(Assumption.REFERENCE_GROWING in rules))
+    reference = sample.compute_reference(rule.chosen)
+    plan, odd_trees = choose_plan(plan, assumptions)
+    return Forecast(
+        block,
+        baseline,
+        before,
+        after,
+        plan,
+        reference,
+        _predict_fruitlets(summary, sample, baseline, reference, unseen.chosen),
+        tuple(each for each in (*choices, suspect, matches, unseen, rule, odd_trees) if each.count),
+        tuple(typos),
+        tuple(trees),
+        sample,
+        (rule.chosen, unseen.chosen),
     )
 
 
-def _classify(summary: FruitletInterval, cutoff_mm_per_day: float) -> FruitletState:
-    """Return a fruitlet's predicted state: it persists if it grew faster than the cutoff.
+def _exclude_suspect_sizes(
+    block: BlockRecord, start: BlockVisit, end: BlockVisit, assumptions: Assumptions
+) -> tuple[BlockRecord, list[Typo], list[str], Choice]:
+    """Return the block without its wrong sizes, then the typos and trees that were excluded."""
+    trees = find_suspect_trees(block, start, end)
+    on_trees = [size for sizes in trees.values() for size in sizes]
+    typos = find_typos(exclude_sizes(block, on_trees), start, end)
+    possible = len(on_trees) + sum(not each.is_certain for each in typos)
+    choice = assumptions.choose([Assumption.SUSPECT_EXCLUDE, Assumption.SUSPECT_KEEP], possible)
+    if choice.chosen is Assumption.SUSPECT_KEEP:
+        trees, on_trees, typos = {}, [], [each for each in typos if each.is_certain]
+    cleaned = exclude_sizes(block, [*on_trees, *(each.size for each in typos)])
+    return cleaned, typos, sorted(trees), choice
 
-    New, ignored, fallen and unmeasured fruitlets get their own states.
-    """
-    if summary.new:
-        return FruitletState.NEW
-    if summary.ignored:
-        return FruitletState.IGNORED
-    if summary.fallen:
-        return FruitletState.FALLEN
-    if summary.growth is None:
-        return FruitletState.NOT_SEEN
-    persists = summary.growth.rate_mm_per_day > cutoff_mm_per_day
-    return FruitletState.PERSIST if persists else FruitletState.ABSCISE
+
+def _exclude_uncertain_matches(
+    summary: list[FruitletInterval], assumptions: Assumptions
+) -> tuple[list[FruitletInterval], Choice]:
+    """Remove the growth of uncertain matches if the user said so, unless no other is known."""
+    is_uncertain = [GrowthFlag.MATCH in each.flags for each in summary if each.growth]
+    count = 0 if all(is_uncertain) else sum(is_uncertain)
+    choice = assumptions.choose([Assumption.MATCHES_KEEP, Assumption.MATCHES_EXCLUDE], count)
+    if count and choice.chosen is Assumption.MATCHES_EXCLUDE:
+        summary = [replace(f, growth=None) if GrowthFlag.MATCH in f.flags else f for f in summary]
+    return summary, choice
+
+
+def _choose_unseen(sample: _Sample, blanks: Sequence[Choice], assumptions: Assumptions) -> Choice:
+    """Choose how often fruitlets persist that a visit to their cluster failed to find."""
+    count = int(np.count_nonzero(sample.missed_visits))
+    plausible = [Assumption.UNSEEN_AVERAGE, Assumption.UNSEEN_FALLEN]
+    if sample.source is SizeSource.CAMERA:
+        plausible.insert(0, Assumption.UNSEEN_WEAK)
+    elif any(each.chosen is Assumption.BLANK_UNMEASURED for each in blanks):
+        count = 0  # That would repeat the question about blank cells.
+    return assumptions.choose(plausible, count)
+
+
+def _predict_fruitlets(
+    summary: Sequence[FruitletInterval],
+    sample: _Sample,
+    baseline: BlockVisit,
+    reference: Reference,
+    unseen: Assumption,
+) -> tuple[FruitletForecast, ...]:
+    """Classify the fruitlets by their measured rates, keeping the order of `summary`."""
+    (probabilities,) = sample.estimate_persistence(
+        sample.rates[None] > reference.cutoff_mm_per_day,
+        np.ones((1, len(summary))),
+        np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
+    )
+    persistence = dict(zip(map(id, sample.fruitlets), probabilities.tolist(), strict=True))
+    fruitlets = []
+    for each in summary:
+        probability = persistence[id(each)]
+        if each.fruitlet.tag_id not in baseline.clusters:
+            state = FruitletState.NEW
+        elif each.growth is not None:
+            state = FruitletState.PERSIST if probability else FruitletState.ABSCISE
+        else:
+            state = FruitletState.FALLEN if each.has_fallen else FruitletState.NOT_SEEN
+        fruitlets.append(
+            FruitletForecast(each.fruitlet, each.growth, each.flags, state, probability)
+        )
+    return tuple(fruitlets)
 
 
 def _explain_no_growth(
@@ -397,9 +458,9 @@ def _explain_no_growth(
             f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
             " dates are right."
         )
-    fallen = sum(each.fallen for each in summary)
+    fallen = sum(each.has_fallen for each in summary)
     all_fell = f"all {fallen} have dropped"
-    some = f"{fallen} of {len(summary)} have dropped, and the others were not seen or not sized"
+    some = f"{fallen} of {len(summary)} have dropped, and the others have no usable size"
     return (
         f"No fruitlet of block {block.name} has sizes on both {start} and {end}:"
         f" {all_fell if summary and fallen == len(summary) else some}."

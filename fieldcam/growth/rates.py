@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
+from statistics import fmean
 
 import numpy as np
 
@@ -146,46 +147,6 @@ NOISE = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Reference:
-    """The mean growth rate of the fastest fruitlets."""
-
-    n: int
-    """`REFERENCE_COUNT`, or the number of fruitlets with a rate if that is smaller."""
-    rate_mm_per_day: float
-    """The rate in use: the corrected one for a full camera reference, otherwise the measured one.
-    """
-    measured_mm_per_day: float
-    """The rate computed directly from the sizes, which measurement error biases upward."""
-    corrected_mm_per_day: float
-    """The estimate from the imputed true rates, including those of unseen fruitlets."""
-
-    @property
-    def cutoff_mm_per_day(self) -> float:
-        """The rate that a fruitlet must exceed to persist. It is never negative."""
-        return CUTOFF_FRACTION * max(self.rate_mm_per_day, 0.0)
-
-
-def mean_of_fastest(rates: Floats) -> float:
-    """Return the mean of the `REFERENCE_COUNT` largest of (N,) rates, or of all if fewer."""
-    return float(round(np.sort(rates)[-REFERENCE_COUNT:].mean(), 9))
-
-
-def weighted_means_of_fastest(rates: Floats, weights: Floats) -> Floats:
-    """Return each row's weighted mean of its fastest rates, for (R, N) rates and weights.
-
-    The fastest rates are taken until their weights sum to `REFERENCE_COUNT`. Zero weights are
-    excluded.
-    """
-    order = np.argsort(-rates, axis=1)
-    counted = np.minimum(
-        np.cumsum(np.take_along_axis(weights, order, axis=1), axis=1), REFERENCE_COUNT
-    )
-    used = np.diff(counted, axis=1, prepend=0.0)
-    fastest = np.take_along_axis(rates, order, axis=1)
-    return np.asarray((used * fastest).sum(axis=1) / used.sum(axis=1))
-
-
 def is_near_cutoff(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise) -> bool:
     """Return whether a growth rate is within measurement error of the cutoff.
 
@@ -201,8 +162,8 @@ def estimate_cutoff(rates_mm_per_day: Iterable[float]) -> float | None:
 
     The result is None with fewer than `REFERENCE_COUNT` rates.
     """
-    rates = np.array(list(rates_mm_per_day))
-    return CUTOFF_FRACTION * mean_of_fastest(rates) if len(rates) >= REFERENCE_COUNT else None
+    fastest = sorted(rates_mm_per_day)[-REFERENCE_COUNT:]
+    return CUTOFF_FRACTION * fmean(fastest) if len(fastest) == REFERENCE_COUNT else None
 
 
 def needs_second_view(growth: Growth, last_sd_mm: float | None, cutoff: float | None) -> bool:
@@ -236,15 +197,6 @@ def flag_growth(growth: Growth, noise: SizingNoise) -> GrowthFlag | None:
         return None
     sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
     return GrowthFlag.SHRUNK if growth.grown_mm < -SHRUNK_SD * sd_mm else None
-
-
-def is_reference_eligible(flags: Iterable[GrowthFlag]) -> bool:
-    """Return whether a fruitlet with these flags may count toward the reference rate.
-
-    The reference rate is the mean growth of the fastest fruitlets. Every flag excludes a fruitlet
-    except shrinking, because such a fruitlet can never be among the fastest.
-    """
-    return all(flag is GrowthFlag.SHRUNK for flag in flags)
 
 
 @dataclass(frozen=True, slots=True)

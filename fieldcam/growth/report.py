@@ -1,131 +1,250 @@
-"""The growth report of a block: forecast, recommendation, warnings and details.
+"""The growth report of a block: forecast, recommendation and warnings.
 
 Stored captures and caliper tables are both turned into these reports. The text, JSON and HTML
 output and the screens all format them.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
+from functools import cache
+from statistics import fmean, median
 
 from fieldcam.errors import InputError
-from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.diagnostics import (
-    blank_warnings,
-    find_last_spray,
-    find_untagged_warnings,
-    find_warnings,
-    spray_warnings,
-    typo_warnings,
-    warn_implausible_dates,
-)
-from fieldcam.growth.forecast import Forecast, compute_forecast, compute_trend
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.bootstrap import interval90
+from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
+from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
+from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.recommendation import (
-    Alternative,
-    Cause,
-    Obstacle,
+    Evidence,
     Recommendation,
-    iter_alternatives,
+    ThinningWindow,
+    check_growth,
+    check_spray,
     recommend,
-    tagged_evidence,
-    untagged_evidence,
-)
-from fieldcam.growth.sensitivity import ClusterInfluence, compute_influences
-from fieldcam.growth.typos import (
-    MAX_TYPO_FRACTION,
-    SizeKey,
-    find_suspect_trees,
-    find_typos,
-    with_best_guesses,
-    without_typos,
 )
 from fieldcam.growth.untagged import (
     MIN_WALK_GAP_DAYS,
     SizeForecast,
     SizeSample,
     compute_size_forecast,
-    sample_tagged_visit,
 )
-from fieldcam.growth.visits import BlockVisit, group_visits, rank_by_size, select_interval
-from fieldcam.growth.warnings import ForecastWarning, SuspectTree
-from fieldcam.types import BlankMeaning, BlockRecord, SizeSource, SprayRecord
+from fieldcam.growth.visits import MIN_CLUSTERS, group_visits
+from fieldcam.growth.warnings import (
+    ForecastWarning,
+    WarningCode,
+    check_date_order,
+    check_inputs,
+    check_measurements,
+)
+from fieldcam.types import BlockRecord, SprayRecord
+
+MIN_JUDGED_CLUSTERS = 20
+"""Of the baseline's `MIN_CLUSTERS` or more, at least this many must be measured on both visits."""
+MIN_UNTAGGED_CLUSTERS = 60
+"""The smallest untagged sample whose interval was checked (docs/explanation/method.md)."""
+Between = tuple[date | None, date | None]
+"""A day of each of the two visits to compare, or None for the default."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class UntaggedReport:
+class _Report:
+    recommendation: Recommendation
+    problems: tuple[ForecastWarning, ...]
+    """The warnings about the data that do not prevent a recommendation."""
+
+    @property
+    def crop(self) -> CropForecast | None:
+        """The predicted crop load; None without a bloom count or without a predicted set."""
+        return self.recommendation.evidence.crop
+
+    @property
+    def warnings(self) -> list[ForecastWarning]:
+        """All problems except the one that the recommendation explains, most important first."""
+        evidence, explained = self.recommendation.evidence, self.recommendation.obstacle
+        obstacles = [*evidence.obstacles, *check_spray(evidence)]
+        found = [*self.problems, *(each for each in obstacles if each != explained)]
+        return sorted(found, key=lambda each: list(WarningCode).index(each.code))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class GrowthReport(_Report):
+    """The complete growth analysis of a tagged block."""
+
+    forecast: Forecast
+    trend: tuple[Forecast, ...]
+    """A forecast for each visit that has one."""
+
+    @property
+    def last_spray(self) -> SprayRecord | None:
+        """The last spray on or before the later of the two visits."""
+        sprays, end = self.recommendation.evidence.sprays, self.forecast.end.first
+        past = (spray for spray in sprays if spray.sprayed_on <= end)
+        return max(past, key=lambda spray: spray.sprayed_on, default=None)
+
+    @property
+    def days_since_spray(self) -> int | None:
+        """Days from `last_spray` to the later of the two visits."""
+        spray = self.last_spray
+        return None if spray is None else (self.forecast.end.first - spray.sprayed_on).days
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class UntaggedReport(_Report):
     """The growth analysis of two walks from their size distributions alone."""
 
     block: str
     forecast: SizeForecast
-    warnings: tuple[ForecastWarning, ...]
-    recommendation: Recommendation
 
-    @property
-    def crop(self) -> CropForecast | None:
-        """The predicted crop load; None without a bloom count, or while the set is undecided."""
-        return self.recommendation.evidence.crop
+
+def compute_growth_report(
+    block: BlockRecord,
+    between: Between = (None, None),
+    plan: CropPlan | None = None,
+    sprays: Sequence[SprayRecord] = (),
+    today: date | None = None,
+    assumptions: Assumptions = NO_ASSUMPTIONS,
+) -> GrowthReport:
+    """Compute the growth report of a tagged block.
+
+    Args:
+        block: The tracked fruitlets, or a caliper table's.
+        between: The two visits; see `select_interval` for the defaults.
+        plan: The bloom count and target, if known.
+        sprays: The thinning sprays of the block.
+        today: The current date; None for a simulated season.
+        assumptions: The user's answers to what the measurements leave open.
+
+    Raises:
+        InputError: If there are no such visits, or no fruitlet has a size on both.
+    """
+
+    @cache
+    def estimate(answers: Assumptions) -> Forecast:
+        return compute_forecast(block, *between, plan, answers)
+
+    def collect_evidence(answers: Assumptions) -> Evidence:
+        forecast = estimate(answers)
+        return Evidence(
+            forecast.plan,
+            forecast.crop,
+            forecast.set_pct,
+            forecast.judged_clusters,
+            (forecast.start.first, forecast.end.first),
+            forecast.reference.rate_mm_per_day,
+            _find_thinning_window(forecast),
+            tuple(_check_sample(forecast)),
+            forecast.choices,
+            tuple(sprays),
+            today,
+        )
+
+    forecast, trend = estimate(assumptions), []
+    same_baseline = replace(assumptions, baseline=forecast.baseline.first)
+    filled, _ = fill_blanks(block, assumptions)
+    for visit in group_visits(filled):
+        if visit.first == forecast.end.first:
+            trend.append(forecast)
+        elif visit.first > forecast.baseline.first:
+            with suppress(InputError):
+                trend.append(compute_forecast(filled, None, visit.first, plan, same_baseline))
+    return GrowthReport(
+        recommend(collect_evidence, assumptions),
+        (*check_inputs(block, block.visits, plan, today), *check_measurements(forecast)),
+        forecast,
+        tuple(each for each in trend if each.set_pct is not None),
+    )
+
+
+def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Yield the reasons why a tagged block's forecast cannot support advice."""
+    tagged, judged, rated = (
+        len(forecast.baseline.clusters),
+        forecast.judged_clusters,
+        forecast.growth,
+    )
+    yield from check_date_order(forecast)
+    if forecast.set_pct is None:
+        yield ForecastWarning(WarningCode.NO_FORECAST)
+    elif tagged < MIN_CLUSTERS or judged < MIN_JUDGED_CLUSTERS:
+        yield ForecastWarning(WarningCode.TOO_FEW_CLUSTERS, value=judged, limit=MIN_CLUSTERS)
+    elif len(rated) < REFERENCE_COUNT:
+        yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
+    start_mm = fmean(each.start_mm for each in rated)
+    yield from check_growth(forecast.days, start_mm, forecast.reference.rate_mm_per_day)
+
+
+def _find_thinning_window(forecast: Forecast) -> ThinningWindow | None:
+    """Estimate how long thinners will still work, or return None if no fruitlet persists."""
+    growth = [f.growth for f in forecast.fruitlets if f.growth and f.state is FruitletState.PERSIST]
+    if not growth:
+        return None
+    return ThinningWindow.extrapolate(
+        forecast.end.first,
+        median(each.end_mm for each in growth),
+        median(each.rate_mm_per_day for each in growth),
+    )
 
 
 def compute_untagged_report(
-    block: str,
+    block: BlockRecord,
     walks: Sequence[SizeSample],
-    between: tuple[date | None, date | None] = (None, None),
+    between: Between = (None, None),
     plan: CropPlan | None = None,
-    today: date | None = None,
     sprays: Sequence[SprayRecord] = (),
+    today: date | None = None,
+    assumptions: Assumptions = NO_ASSUMPTIONS,
 ) -> UntaggedReport:
-    """Compute the report of an untagged block from two of its walks.
+    """Compute the report of an untagged block from two of its `walks`, given in date order.
 
     By default, the latest walk is compared with the last one at least a week earlier, or else with
-    the first.
-
-    Args:
-        block: The block's name.
-        walks: The walks in date order, on different days.
-        between: The days of the two walks, to override the defaults.
-        plan: The bloom count and target, if known.
-        today: The current date; None for a simulated season.
-        sprays: The thinning sprays of the block.
+    the first. `block` has no fruitlets. See `compute_growth_report` for the other arguments.
 
     Raises:
         InputError: If there are no such walks, or one has too few clusters.
     """
-    before, after = _select_walks(block, walks, between)
-    found = compute_size_forecast(before, after)
-    date_warnings = warn_implausible_dates([before.day, after.day], today)
-    pending = spray_warnings(BlockVisit((after.day,), frozenset()), sprays)
-    warnings = (
-        *pending,
-        *(plan.warnings if plan else ()),
-        *date_warnings,
-        *find_untagged_warnings(found),
-    )
-    recommendation = recommend(untagged_evidence(found, plan, sprays, today))
-    return UntaggedReport(block, found, warnings, recommendation)
+    before, after = _select_walks(block.name, walks, between)
+    forecast, clusters = compute_size_forecast(before, after), min(before.sized, after.sized)
+    start_mm, rate = float(before.diameters_mm.mean()), forecast.fast_mm_per_day
+    obstacles = list(check_growth(forecast.days, start_mm, rate))
+    if clusters < MIN_UNTAGGED_CLUSTERS:
+        code = WarningCode.TOO_FEW_CLUSTERS
+        obstacles.insert(0, ForecastWarning(code, value=clusters, limit=MIN_UNTAGGED_CLUSTERS))
+    if forecast.undecided:
+        obstacles.insert(
+            0, ForecastWarning(WarningCode.UNDECIDED_BY_SIZES, limit=MIN_WALK_GAP_DAYS)
+        )
 
+    def collect_evidence(answers: Assumptions) -> Evidence:
+        (used, choice), crop = choose_plan(plan, answers), None
+        if used is not None and not forecast.undecided:
+            fruit = used.bloom_clusters * forecast.persist_per_cluster
+            interval = interval90(used.bloom_clusters * forecast.resampled_per_cluster, fruit)
+            crop = CropForecast.round_outward(used, fruit, interval)
+        return Evidence(
+            used,
+            crop,
+            None if forecast.undecided else forecast.set_pct,
+            clusters,
+            (before.day, after.day),
+            rate,
+            ThinningWindow.extrapolate(after.day, start_mm + rate * forecast.days, rate),
+            tuple(obstacles),
+            (choice,) if choice.count else (),
+            tuple(sprays),
+            today,
+            MIN_WALK_GAP_DAYS,
+        )
 
-def compute_untagged_comparison(block: BlockRecord, end: BlockVisit) -> UntaggedReport | None:
-    """Apply the untagged method to a tagged block's first visit and `end`.
-
-    Returns:
-        The report, or None if they are less than a week apart or have too few clusters.
-    """
-    first = group_visits(block)[0]
-    if (end.first - first.first).days < MIN_WALK_GAP_DAYS:
-        return None
-    samples = (sample_tagged_visit(block, visit) for visit in (first, end))
-    try:
-        by_sizes = compute_size_forecast(*samples)
-    except InputError:
-        return None
-    # The tagged forecast is the better one, so this comparison gets no plan and gives no advice.
-    no_advice = recommend(untagged_evidence(by_sizes, None, (), None))
-    return UntaggedReport(block.name, by_sizes, tuple(find_untagged_warnings(by_sizes)), no_advice)
+    problems = tuple(check_inputs(block, [before.day, after.day], plan, today))
+    return UntaggedReport(recommend(collect_evidence, assumptions), problems, block.name, forecast)
 
 
 def _select_walks(
-    block: str, walks: Sequence[SizeSample], between: tuple[date | None, date | None]
+    block: str, walks: Sequence[SizeSample], between: Between
 ) -> tuple[SizeSample, SizeSample]:
     """Select the two walks to compare, or raise InputError."""
     start, end = (None if day is None else _find_walk(block, walks, day) for day in between)
@@ -150,143 +269,3 @@ def _find_walk(block: str, walks: Sequence[SizeSample], day: date) -> SizeSample
         days = ", ".join(str(each.day) for each in walks) or "never"
         raise InputError(f"Block {block} was not measured on {day}.", f"Walks: {days}.")
     return found
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class GrowthReport:
-    """The complete growth analysis of a tagged block."""
-
-    forecast: Forecast
-    recommendation: Recommendation
-    trend: tuple[Forecast, ...]
-    """A forecast for each visit that has one."""
-    by_size_order: Forecast
-    """The same forecast with fruitlets matched only by their size rank."""
-    warnings: tuple[ForecastWarning, ...]
-    clusters: tuple[ClusterInfluence, ...]
-    """The most influential first."""
-    untagged: UntaggedReport | None = None
-    """The untagged method's forecast since the block's first visit; None if it is too early."""
-
-    @property
-    def crop(self) -> CropForecast | None:
-        """The predicted crop load; None without a bloom count or without a predicted set."""
-        return self.recommendation.evidence.crop
-
-    @property
-    def sprays(self) -> tuple[SprayRecord, ...]:
-        """All thinning sprays of the block."""
-        return self.recommendation.evidence.sprays
-
-    @property
-    def last_spray(self) -> SprayRecord | None:
-        """The last spray on or before the later of the two visits."""
-        return find_last_spray(self.sprays, self.forecast.end.first)
-
-    @property
-    def days_since_spray(self) -> int | None:
-        """Days from `last_spray` to the later of the two visits."""
-        spray = self.last_spray
-        return None if spray is None else (self.forecast.end.first - spray.sprayed_on).days
-
-
-def compute_growth_report(
-    block: BlockRecord,
-    size_ordered: BlockRecord,
-    between: tuple[date | None, date | None] = (None, None),
-    plan: CropPlan | None = None,
-    sprays: Sequence[SprayRecord] = (),
-    today: date | None = None,
-) -> GrowthReport:
-    """Compute the growth report of a block.
-
-    Args:
-        block: The tracked fruitlets.
-        size_ordered: The same block with fruitlets matched only by their size rank.
-        between: A day of each of the two visits. The later one defaults to the newest visit, and
-            the earlier one to the latest visit that is at least three days before it.
-        plan: The bloom count and target, if known.
-        sprays: The thinning sprays of the block.
-        today: The current date; None for a simulated season.
-
-    Raises:
-        InputError: If there are no such visits, or no fruitlet has a size on both.
-    """
-    interval = select_interval(block, *between)
-    steps = compute_trend(block)
-    same = (each for each in steps if (each.start.first, each.end.first) == interval)
-    forecast = next(same, None) or compute_forecast(block, *interval)
-    by_size_order = compute_forecast(size_ordered, *interval)
-    evidence = tagged_evidence(forecast, plan, sprays, today)
-    return GrowthReport(
-        forecast,
-        recommend(evidence, [*iter_alternatives(forecast, forecast.fruitlets, evidence)]),
-        steps,
-        by_size_order,
-        (*(plan.warnings if plan else ()), *find_warnings(forecast, sprays, by_size_order, today)),
-        compute_influences(forecast),
-        compute_untagged_comparison(block, forecast.end),
-    )
-
-
-def compute_table_report(
-    block: BlockRecord,
-    interpretations: Mapping[BlankMeaning, BlockRecord],
-    cells: Mapping[SizeKey, str],
-    between: tuple[date | None, date | None] = (None, None),
-    plan: CropPlan | None = None,
-    sprays: Sequence[SprayRecord] = (),
-    today: date | None = None,
-) -> GrowthReport:
-    """Compute the growth report of a caliper table, allowing for typos and ambiguous blanks.
-
-    Args:
-        block: The table's fruitlets.
-        interpretations: Other plausible interpretations of the table's blank cells.
-        cells: The location of each size in the file, for warnings.
-        between: See `compute_growth_report`.
-        plan: See `compute_growth_report`.
-        sprays: See `compute_growth_report`.
-        today: See `compute_growth_report`.
-
-    Raises:
-        InputError: If there are no such visits, or no fruitlet has a size on both.
-    """
-    typos = find_typos(block)
-    cleaned = without_typos(block, typos)
-    result = compute_growth_report(cleaned, rank_by_size(cleaned), between, plan, sprays, today)
-    forecast, evidence = result.forecast, result.recommendation.evidence
-    interval = forecast.start.first, forecast.end.first
-    by_blank = {}
-    for meaning, other in interpretations.items():
-        with suppress(InputError):  # Skip an interpretation that gives no forecast.
-            by_blank[meaning] = compute_forecast(without_typos(other, typos), *interval)
-    others = [(Cause.AMBIGUOUS_BLANKS, each) for each in by_blank.values()]
-    if typos:
-        others.append(
-            (Cause.POSSIBLE_TYPOS, compute_forecast(with_best_guesses(block, typos), *interval))
-        )
-    if len(typos) > MAX_TYPO_FRACTION * len(block.fruitlets) and evidence.obstacle is None:
-        evidence = replace(evidence, obstacle=Obstacle(Cause.MANY_TYPOS, len(typos)))
-        others = []
-    trees = find_suspect_trees(forecast) if block.source is SizeSource.CALIPERS else []
-    for tree in trees:
-        other_tags = {tag for tag in forecast.by_tag if block.tree_of.get(tag) != tree}
-        with suppress(InputError):
-            others.append(
-                (Cause.SUSPECT_TREE, compute_forecast(cleaned.restrict_to(other_tags), *interval))
-            )
-    alternatives = [
-        *(Alternative(cause, tagged_evidence(each, plan, sprays, today)) for cause, each in others),
-        *iter_alternatives(forecast, forecast.fruitlets, evidence),
-    ]
-    return replace(
-        result,
-        recommendation=recommend(evidence, alternatives),
-        warnings=(
-            *blank_warnings(forecast, by_blank),
-            *map(SuspectTree, trees),
-            *typo_warnings(typos, cells),
-            *result.warnings,
-        ),
-    )

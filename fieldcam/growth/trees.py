@@ -1,35 +1,13 @@
-"""Per-tree forecasts, for growers who treat individual trees."""
+"""The crop load of each tree, for the map. A tree has too few clusters for advice of its own."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
-from datetime import date
+from collections.abc import Mapping
+from dataclasses import dataclass
 
 from scipy.special import gammaincinv
 
-from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.crop import FRUITLETS_PER_BLOOM_CLUSTER, CropForecast, CropPlan
-from fieldcam.growth.forecast import (
-    Counts,
-    Forecast,
-    FruitletForecast,
-    FruitletState,
-    compute_fruitlets_per_cluster,
-    compute_missing_factor,
-    count_judged_clusters,
-    count_states,
-    estimate_persistence,
-    impute_persisting,
-)
-from fieldcam.growth.intervals import Key
-from fieldcam.growth.recommendation import (
-    Evidence,
-    Recommendation,
-    check_cluster_count,
-    iter_alternatives,
-    recommend,
-    tagged_evidence,
-)
-from fieldcam.types import SprayRecord, TreeLocation
+from fieldcam.growth.crop import CropForecast, CropPlan
+from fieldcam.growth.forecast import Counts, Forecast, count_states
+from fieldcam.types import TreeLocation
 
 DISPERSION = 0.75
 """The variance-to-mean ratio of a tree's persisting count, which is 1 for Poisson.
@@ -37,9 +15,6 @@ DISPERSION = 0.75
 It was measured on simulated blocks and includes camera error
 (docs/explanation/forecast-accuracy.md).
 """
-MIN_TREE_CLUSTERS = 3
-"""The smallest tree sample whose interval was checked (docs/explanation/forecast-accuracy.md)."""
-_HANGING = (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.NEW)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -48,122 +23,58 @@ class TreeForecast:
 
     label: str
     clusters: int
-    """The number of tracked clusters."""
+    """The number of its clusters in the baseline visit."""
     counts: Counts
+    set_pct: float | None
+    """None if none of its fruitlets has a growth rate or is known to have fallen."""
+    crop: CropForecast | None
+    """None without a bloom count, or if the tree was not measured."""
     sizes_mm: tuple[float, ...]
     """The sorted diameters of the fruitlets present on the later visit."""
-    recommendation: Recommendation
-    """For this tree's own bloom count and target."""
     location: TreeLocation | None
     """None if the tree's position is not known."""
 
-    @property
-    def crop(self) -> CropForecast | None:
-        """The predicted crop load; None without a bloom count, or if no fruitlet was judged."""
-        return self.recommendation.evidence.crop
-
 
 def compute_tree_forecasts(
-    forecast: Forecast,
-    plans: Mapping[str, CropPlan],
-    locations: Mapping[str, TreeLocation],
-    sprays: Sequence[SprayRecord] = (),
-    today: date | None = None,
+    forecast: Forecast, plans: Mapping[str, CropPlan], locations: Mapping[str, TreeLocation]
 ) -> tuple[TreeForecast, ...]:
-    """Split a block's forecast by tree, in the order of the trees' tags.
-
-    A tree is judged by the block's reference rate, so anything that makes the block's forecast
-    unreliable also withholds the tree's recommendation.
+    """Sum a block's forecast by tree, in the order of the trees' tags.
 
     Args:
         forecast: The forecast of the block.
         plans: The bloom count and target of each tree, by its label.
         locations: The position of each tree, by its label.
-        sprays: The thinning sprays of the block.
-        today: The current date; None for a simulated season.
     """
-    by_tree: dict[str, list[FruitletForecast]] = {}
-    for tag_id, fruitlets in forecast.by_tag.items():
-        if (label := forecast.block.tree_of.get(tag_id)) is not None:
-            by_tree.setdefault(label, []).extend(fruitlets)
-    block = tagged_evidence(forecast, None, sprays, today)
-    persistence = estimate_persistence(forecast)
-    return tuple(
-        _forecast_tree(
-            forecast,
-            label,
-            fruitlets,
-            replace(block, plan=plans.get(label)),
-            locations.get(label),
-            persistence,
-        )
-        for label, fruitlets in by_tree.items()
-    )
+    tags_of: dict[str, list[int]] = {}
+    for tag in sorted(forecast.baseline.clusters & forecast.block.tree_of.keys()):
+        tags_of.setdefault(forecast.block.tree_of[tag], []).append(tag)
+    trees = []
+    for label, tags in tags_of.items():
+        fruitlets = [each for tag in tags for each in forecast.by_tag[tag]]
+        counts, persisting = count_states(fruitlets), sum(each.persistence for each in fruitlets)
+        is_judged = forecast.set_pct is not None and counts.not_seen < max(counts.initial, 1)
+        crop = None
+        if is_judged and (plan := plans.get(label)) is not None:
+            crop = _scale_to_tree(plan, persisting, len(tags), counts)
+        set_pct = 100 * persisting / counts.initial if is_judged and counts.initial else None
+        ends = filter(None, (forecast.end.sighting(each.fruitlet) for each in fruitlets))
+        sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
+        location = locations.get(label)
+        trees.append(TreeForecast(label, len(tags), counts, set_pct, crop, sizes_mm, location))
+    return tuple(trees)
 
 
-def _forecast_tree(
-    forecast: Forecast,
-    label: str,
-    fruitlets: Sequence[FruitletForecast],
-    block: Evidence,
-    location: TreeLocation | None,
-    persistence: Mapping[Key, float],
-) -> TreeForecast:
-    """Compute one tree's fruit set, crop load and recommendation from its fruitlets.
-
-    `block` is the whole block's evidence, with this tree's crop plan. `persistence` is the block's
-    result from `estimate_persistence`.
-    """
-    counts, plan = count_states(fruitlets), block.plan
-    clusters = len({each.fruitlet.tag_id for each in fruitlets})
-    crop = imputed = None
-    if plan is not None and counts.judged:
-        missing_factor = compute_missing_factor(fruitlets)
-        crop = _build_tree_crop(plan, fruitlets, counts.persist, counts.judged, missing_factor)
-        imputed = _build_tree_crop(plan, fruitlets, *impute_persisting(fruitlets, persistence), 1.0)
-    judged = count_judged_clusters(fruitlets)
-    obstacle = block.obstacle or check_cluster_count(judged, MIN_TREE_CLUSTERS)
-    evidence = replace(block, crop=crop, imputed_crop=imputed, clusters=judged, obstacle=obstacle)
-    recommendation = recommend(evidence, [*iter_alternatives(forecast, fruitlets, evidence)])
-    return TreeForecast(
-        label, clusters, counts, _sizes_mm(forecast, fruitlets), recommendation, location
-    )
-
-
-def _build_tree_crop(
-    plan: CropPlan,
-    fruitlets: Sequence[FruitletForecast],
-    persist: float,
-    judged: int,
-    missing_factor: float,
+def _scale_to_tree(
+    plan: CropPlan, persisting: float, clusters: int, counts: Counts
 ) -> CropForecast:
-    """Scale a tree's sample, in which `persist` of `judged` fruitlets persist, to its crop load.
-
-    `missing_factor` lowers the interval's lower limit to allow for weak missing fruitlets.
-    """
-    multiplier = plan.bloom_clusters * compute_fruitlets_per_cluster(fruitlets) / judged
-    low, high = _poisson_interval(persist, multiplier)
-    return CropForecast(
-        plan,
-        fruit=multiplier * persist,
-        interval90_fruit=(missing_factor * low, high),
-        fruit_by_potential=plan.bloom_clusters * FRUITLETS_PER_BLOOM_CLUSTER * (persist / judged),
-    )
-
-
-def _sizes_mm(forecast: Forecast, fruitlets: Sequence[FruitletForecast]) -> tuple[float, ...]:
-    """Return the sorted diameters, on the later visit, of fruitlets still on the tree."""
-    hanging = (each.sizes_mm for each in fruitlets if each.state in _HANGING)
-    last = ([sizes[day] for day in forecast.end.days if day in sizes] for sizes in hanging)
-    return tuple(sorted(sizes[-1] for sizes in last if sizes))
-
-
-def _poisson_interval(persist: float, multiplier: float) -> Interval:
-    """Return the 90% interval of a tree's crop load, at `multiplier` fruit per fruitlet.
+    """Scale the expected persisting fruitlets of a tree's clusters to its crop load.
 
     A tree has too few clusters to estimate their variance. The count is therefore modeled as
-    Poisson with a Jeffreys prior (Brown, Cai and DasGupta 2003), scaled by `DISPERSION`.
+    Poisson with a Jeffreys prior (Brown, Cai and DasGupta 2003). Imputed fruitlets add no evidence.
     """
-    events = persist / DISPERSION
+    judged_fraction = 1 - counts.not_seen / max(counts.initial, 1)
+    per_event = DISPERSION / judged_fraction
+    events, multiplier = persisting / per_event, plan.bloom_clusters / clusters
     low, high = (float(gammaincinv(events + 0.5, end)) for end in (0.05, 0.95))
-    return multiplier * DISPERSION * min(low, events), multiplier * DISPERSION * max(high, events)
+    limits = multiplier * per_event * min(low, events), multiplier * per_event * max(high, events)
+    return CropForecast.round_outward(plan, multiplier * persisting, limits)

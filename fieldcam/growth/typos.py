@@ -1,229 +1,176 @@
-"""Finding mistyped caliper sizes by comparing them with the rest of their block.
+"""Finding wrong sizes by comparing them with the rest of their block.
 
 A size that lost its tens digit (2.8 for 12.8) makes a fruitlet one of the fastest, raises the
 reference rate and lowers the predicted set. No fixed limit in mm/day finds it, because the same
-10 mm is an ordinary rate over a long interval.
+10 mm is an ordinary rate over a long interval. A wrong outline in a photo has the same effect.
 
 A size is suspect only if it also disagrees with another size of the same fruitlet. Unusual size
 alone is not enough: a block has small laterals, and late in the season its sizes are bimodal.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
-from functools import cache
-from itertools import pairwise
+from itertools import combinations
 
 import numpy as np
 
-from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.rates import NOISE, PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
-from fieldcam.growth.visits import group_visits
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.growth.visits import BlockVisit, group_visits
+from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting
 
 MIN_SAMPLE = 10
 """Fewer sizes than this do not describe a distribution."""
 FENCE_IQR = 3.0
 """Tukey's fence for far outliers, in interquartile ranges; applied to the logarithm of sizes."""
 TOO_FAST = 1.5
-"""A rate is an outlier above this multiple of the typical rate of the fastest fruitlets..."""
+"""A rate is suspect above this multiple of the typical rate of the fastest fruitlets..."""
 TOO_FAST_SD = 5.0
-"""...if it also exceeds that rate by this many standard deviations of the caliper error."""
+"""...if it also exceeds that rate by this many standard deviations of the sizing error..."""
+HEALTHY_MM_PER_DAY = 1.2
+"""...and this rate. Slower fruitlets may be the last ones that grow in an overthinned block."""
 FAST_FOR_A_SMALL_FRUITLET = 0.75
 """A fruitlet below the size fence is not expected to reach this fraction of the fastest rate."""
-SHRUNK_FRACTION = 0.25
-"""An abscising fruitlet may shrivel, but not by this fraction of its diameter..."""
-SHRUNK_MM = 2.0
-"""...and this much."""
+SHRIVELED_FRACTION, MAX_SHRIVELED_FRACTION = 0.25, 0.38
+"""An abscising fruitlet rarely loses the first fraction of its diameter, and never the second."""
+SHRIVELED_MM = 2.0
+"""A smaller loss is never suspect."""
 NEARLY_ALL = 0.9
-MAX_TYPO_FRACTION = 0.05
-"""If more of the fruitlets have a suspect size, a date or a whole column is probably wrong."""
-
-SizeKey = tuple[int, str, date]
-"""Cluster number, fruitlet name and day."""
 
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """One caliper size of one fruitlet."""
+    """One size of one fruitlet."""
 
     tag_id: int
     fruitlet: str
     day: date
     diameter_mm: float
 
-    @property
-    def key(self) -> SizeKey:
-        """The cell of the table that holds this size."""
-        return self.tag_id, self.fruitlet, self.day
-
 
 @dataclass(frozen=True, slots=True)
 class Typo:
-    """A size that is probably mistyped."""
+    """A size that is probably mistyped, or belongs to another fruitlet."""
 
     size: Size
     neighbor: Size
-    """The same fruitlet's size on the previous or next visit, which it disagrees with."""
+    """The same fruitlet's size on another visit, which it disagrees with."""
     is_certain: bool
-    """False if the growth is far above the block's, but within what apples can do."""
-    lost_tens_digit: bool
-    """True if the size would agree with the fruitlet's others if it were 10 mm larger."""
+    """False if the change is far from the block's, but within what apples can do."""
+    location: str
+    """The size's cell in its file, or empty if it is not from a file."""
 
 
-def find_typos(block: BlockRecord) -> tuple[Typo, ...]:
-    """Return the sizes of a caliper block that are probably mistyped; none for a camera block."""
-    if block.source is not SizeSource.CALIPERS:
-        return ()
-    distribution = _Distribution(block)
-    return tuple(typo for each in block.fruitlets for typo in _typos(_sizes(each), distribution))
+def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[Typo]:
+    """Return the sizes that make growth between two visits implausible."""
+    pairs = pair_sizes(block, start, end)
+    if len(pairs) < MIN_SAMPLE:
+        return []
+    before_mm, after_mm = np.array([(a.diameter_mm, b.diameter_mm) for _, a, b in pairs]).T
+    days = np.array([(b.day - a.day).days for _, a, b in pairs])
+    rates, deviations = (after_mm - before_mm) / days, _compute_deviations(before_mm)
+    is_tiny = deviations < -FENCE_IQR
+    fast = np.median(np.sort(rates[~is_tiny])[-min(REFERENCE_COUNT, len(pairs) // 3) :])
+    sd_mm = NOISE[block.source].growth_sd_mm(np.median(before_mm), np.median(after_mm))
+    limit = np.maximum(max(TOO_FAST * fast, HEALTHY_MM_PER_DAY), fast + TOO_FAST_SD * sd_mm / days)
+    # Without numbers, a smaller fruitlet takes the rank of one that fell, which is no error.
+    lost_mm = (before_mm - after_mm) * block.table.is_numbered
+    shriveled = np.where(lost_mm > SHRIVELED_MM, lost_mm / before_mm, 0.0)
+    is_certain = (
+        (rates > np.maximum(limit, PLAUSIBLE_MM_PER_DAY[1]))
+        | (is_tiny & (rates > max(FAST_FOR_A_SMALL_FRUITLET * fast, PLAUSIBLE_MM_PER_DAY[0])))
+        | (shriveled > MAX_SHRIVELED_FRACTION)
+    )
+    oddness = np.abs([deviations, _compute_deviations(after_mm)]).T
+    typos = []
+    for k in np.flatnonzero(is_certain | (rates > limit) | (shriveled > SHRIVELED_FRACTION)):
+        fruitlet, *sizes = pairs[int(k)]
+        blame = [(_count_conflicts(fruitlet, sizes[n]), oddness[k, n]) for n in (0, 1)]
+        size, neighbor = sizes if blame[0] > blame[1] else sizes[::-1]
+        location = block.table.locations.get((size.tag_id, size.fruitlet, size.day), "")
+        typos.append(Typo(size, neighbor, bool(is_certain[k]), location))
+    return typos
 
 
-def without_typos(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
-    """Return the block with each mistyped size replaced by "seen, but not measured"."""
-    return _replace_sizes(block, {typo.size.key: Sighting(Presence.SEEN) for typo in typos})
+def find_season_typos(block: BlockRecord) -> list[Typo]:
+    """Return the suspect sizes of all visits of a block, each once."""
+    intervals = combinations(group_visits(block), 2)
+    return list(
+        {typo.size: typo for each in intervals for typo in find_typos(block, *each)}.values()
+    )
 
 
-def with_best_guesses(block: BlockRecord, typos: Iterable[Typo]) -> BlockRecord:
-    """Return the block with each suspected typo replaced by its most likely meaning.
-
-    A size that lost its tens digit gets 10 mm added. Other certain typos become unmeasured, and
-    uncertain ones are kept. Excluding all typos would not be neutral: only large fruitlets can lose
-    a tens digit, and they persist.
-    """
-    guesses = {
-        typo.size.key: Sighting(Presence.SIZED, typo.size.diameter_mm + 10)
-        if typo.lost_tens_digit
-        else Sighting(Presence.SEEN)
-        for typo in typos
-        if typo.lost_tens_digit or typo.is_certain
-    }
-    return _replace_sizes(block, guesses)
-
-
-def find_suspect_trees(found: Forecast) -> list[str]:
-    """Return the trees that grew suspiciously faster than the others, or not at all.
+def find_suspect_trees(
+    block: BlockRecord, start: BlockVisit, end: BlockVisit
+) -> dict[str, list[Size]]:
+    """Return the later sizes of each tree that grew much faster than the others, or not at all.
 
     A caliper that was not zeroed makes one tree supply the fastest fruitlets. A column that was
     copied from the previous visit gives a tree no growth.
     """
-    rates = [
-        (each.rate_mm_per_day, tree)
-        for each in found.fruitlets
-        if each.rate_mm_per_day is not None
-        and (tree := found.block.tree_of.get(each.fruitlet.tag_id)) is not None
+    rated = [
+        (round((b.diameter_mm - a.diameter_mm) / (b.day - a.day).days, 9), tree, b)
+        for each, a, b in pair_sizes(block, start, end)
+        if (tree := block.tree_of.get(each.tag_id)) is not None
     ]
-    counts = Counter(tree for _, tree in rates)
-    fastest = Counter(tree for _, tree in sorted(rates)[-REFERENCE_COUNT:])
-    unchanged = Counter(tree for rate, tree in rates if rate == 0)
-    return [
-        tree
+    slowest = min(sorted(rate for rate, _, _ in rated)[-REFERENCE_COUNT:], default=0.0)
+    counts = Counter(tree for _, tree, _ in rated)
+    fastest = Counter(tree for rate, tree, _ in rated if rate >= slowest)
+    unchanged = Counter(tree for rate, tree, _ in rated if rate == 0)
+    return {
+        tree: [size for _, own, size in rated if own == tree]
         for tree, count in counts.items()
-        if MIN_SAMPLE <= count <= len(rates) / 3
-        and (fastest[tree] >= NEARLY_ALL * REFERENCE_COUNT or unchanged[tree] >= NEARLY_ALL * count)
-    ]
+        if MIN_SAMPLE <= count <= len(rated) / 3
+        and (fastest[tree] >= NEARLY_ALL * fastest.total() or unchanged[tree] >= NEARLY_ALL * count)
+    }
 
 
-def _replace_sizes(block: BlockRecord, replacements: Mapping[SizeKey, Sighting]) -> BlockRecord:
-    """Return a copy of the block with sightings replaced by (tag, fruitlet, day) key."""
+def exclude_sizes(block: BlockRecord, sizes: Iterable[Size]) -> BlockRecord:
+    """Return the block with each of these sizes replaced by "seen, but not measured"."""
+    excluded: dict[tuple[int, str], dict[date, Sighting]] = {}
+    for size in sizes:
+        excluded.setdefault((size.tag_id, size.fruitlet), {})[size.day] = Sighting(Presence.SEEN)
+    fruitlets = (
+        replace(each, sightings={**each.sightings, **excluded[key]})
+        if (key := (each.tag_id, each.fruitlet)) in excluded
+        else each
+        for each in block.fruitlets
+    )
+    return replace(block, fruitlets=tuple(fruitlets))
 
-    def corrected(each: FruitletRecord) -> FruitletRecord:
-        sightings = {
-            day: replacements.get((each.tag_id, each.fruitlet, day), seen)
-            for day, seen in each.sightings.items()
-        }
-        return replace(each, sightings=sightings)
 
-    return replace(block, fruitlets=tuple(map(corrected, block.fruitlets)))
-
-
-class _Distribution:
-    """The sizes of a block on each visit, and the rate of its fastest fruitlets between visits."""
-
-    def __init__(self, block: BlockRecord) -> None:
-        self._visit_of = {day: visit.first for visit in group_visits(block) for day in visit.days}
-        self._fruitlets: list[Mapping[date, Size]] = [
-            {self._visit_of[size.day]: size for size in _sizes(each)} for each in block.fruitlets
+def pair_sizes(
+    block: BlockRecord, start: BlockVisit, end: BlockVisit
+) -> Sequence[tuple[FruitletRecord, Size, Size]]:
+    """List the fruitlets that have a size on both visits, with those sizes."""
+    pairs = []
+    for each in block.fruitlets:
+        sizes = [
+            Size(each.tag_id, each.fruitlet, seen[0], seen[1].diameter_mm)
+            for seen in (start.sighting(each), end.sighting(each))
+            if seen is not None and seen[1].diameter_mm is not None
         ]
-        self._quartiles: dict[date, tuple[float, float]] = {}
-        for visit in set(self._visit_of.values()):
-            sizes_mm = [each[visit].diameter_mm for each in self._fruitlets if visit in each]
-            if len(sizes_mm) >= MIN_SAMPLE:
-                low, high = np.percentile(np.log(sizes_mm), [25, 75])
-                self._quartiles[visit] = float(low), float(high)
-        self._fast_rate = cache(self._compute_fast_rate)
-
-    def deviation(self, size: Size) -> float:
-        """Return a size's signed distance from its visit's quartiles, in interquartile ranges."""
-        if (quartiles := self._quartiles.get(self._visit_of[size.day])) is None:
-            return 0.0
-        low, high = quartiles
-        value = float(np.log(size.diameter_mm))
-        # The floor keeps a very uniform block from making every difference an outlier.
-        return (value - min(max(value, low), high)) / max(high - low, 0.1)
-
-    def check(self, before: Size, after: Size) -> bool | None:
-        """Check whether the change between two sizes of a fruitlet indicates a typo.
-
-        Returns:
-            None if the sizes agree, True if a typo is certain, and False if it is only suspected.
-        """
-        growth_mm, days = after.diameter_mm - before.diameter_mm, (after.day - before.day).days
-        if growth_mm < -max(SHRUNK_MM, SHRUNK_FRACTION * before.diameter_mm):
-            return True
-        fast_rate = self._fast_rate(self._visit_of[before.day], self._visit_of[after.day])
-        if fast_rate is None:
-            return None
-        fast_mm = fast_rate * days
-        if self.deviation(before) < -FENCE_IQR and growth_mm > FAST_FOR_A_SMALL_FRUITLET * fast_mm:
-            return True
-        sd_mm = NOISE[SizeSource.CALIPERS].growth_sd_mm(before.diameter_mm, after.diameter_mm)
-        if growth_mm > max(TOO_FAST * fast_mm, fast_mm + TOO_FAST_SD * sd_mm):
-            return growth_mm / days > PLAUSIBLE_MM_PER_DAY[1]
-        return None
-
-    def _compute_fast_rate(self, start: date, end: date) -> float | None:
-        """Return the median rate of the fastest fruitlets in mm/day; a few typos don't move it."""
-        pairs = [
-            (each[start], each[end]) for each in self._fruitlets if start in each and end in each
-        ]
-        if start == end or len(pairs) < MIN_SAMPLE:
-            return None
-        rates = sorted(
-            (after.diameter_mm - before.diameter_mm) / (after.day - before.day).days
-            for before, after in pairs
-            if self.deviation(before) >= -FENCE_IQR
-        )
-        rate = float(np.median(rates[-min(REFERENCE_COUNT, len(pairs) // 3) :] or [0.0]))
-        # If nearly all fruitlets have stopped, the few that still grow are not typos.
-        return rate if rate >= PLAUSIBLE_MM_PER_DAY[0] else None
+        if len(sizes) == 2:
+            pairs.append((each, sizes[0], sizes[1]))
+    return pairs
 
 
-def _sizes(fruitlet: FruitletRecord) -> list[Size]:
-    """List a fruitlet's measured diameters with their tag, name and day."""
-    return [
-        Size(fruitlet.tag_id, fruitlet.fruitlet, day, seen.diameter_mm)
-        for day, seen in fruitlet.seen_on
-        if seen.diameter_mm is not None
-    ]
+def _compute_deviations(sizes_mm: Floats) -> Floats:
+    """Return the signed distances of (N,) sizes from their quartiles, in interquartile ranges."""
+    values = np.log(sizes_mm)
+    low, high = np.percentile(values, [25, 75])
+    # The floor keeps a very uniform block from making every difference an outlier.
+    return np.asarray((values - values.clip(low, high)) / max(high - low, 0.1))
 
 
-def _typos(sizes: list[Size], distribution: _Distribution) -> Iterator[Typo]:
-    """Yield the sizes of one fruitlet that must be dropped for the rest to be consistent."""
-
-    def conflicts(series: list[Size]) -> list[tuple[Size, Size, bool]]:
-        checked = ((*pair, distribution.check(*pair)) for pair in pairwise(series))
-        return [(before, after, sure) for before, after, sure in checked if sure is not None]
-
-    def blame(size: Size) -> tuple[int, float]:
-        remaining = conflicts([each for each in sizes if each != size])
-        return -len(remaining), abs(distribution.deviation(size))
-
-    while found := conflicts(sizes):
-        before, after, is_certain = found[0]
-        neighbor, suspect = sorted((before, after), key=blame)
-        restored = replace(suspect, diameter_mm=suspect.diameter_mm + 10)
-        fits = not conflicts([restored if each == suspect else each for each in sizes])
-        yield Typo(suspect, neighbor, is_certain, suspect.diameter_mm < 10 and fits)
-        sizes = [each for each in sizes if each != suspect]
+def _count_conflicts(fruitlet: FruitletRecord, size: Size) -> int:
+    """Count the fruitlet's other sizes that no growth or shriveling connects with this one."""
+    conflicts = 0
+    for day, seen in fruitlet.sightings.items():
+        if seen.diameter_mm is not None and day != size.day:
+            rate = (seen.diameter_mm - size.diameter_mm) / (day - size.day).days
+            smaller, larger = sorted((seen.diameter_mm, size.diameter_mm))
+            has_shriveled = rate < 0 and smaller < (1 - SHRIVELED_FRACTION) * larger
+            conflicts += rate > HEALTHY_MM_PER_DAY or has_shriveled
+    return conflicts

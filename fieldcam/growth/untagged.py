@@ -24,9 +24,8 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam.errors import InputError
-from fieldcam.growth.bootstrap import RESAMPLES, Interval, draw_cluster_weights, interval90
-from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import BlockRecord, Floats, Presence
+from fieldcam.growth.bootstrap import Interval, draw_cluster_weights, interval90
+from fieldcam.types import Floats
 
 RECOMMENDED_CLUSTERS = 120
 """The published recommendation per walk."""
@@ -49,10 +48,6 @@ _PRIOR_ODDS_SD = np.array([2.0, 0.4]).reshape(2, 1, 1)
 """The standard deviations of that prior."""
 _FLOOR = 1e-9
 Spectra = npt.NDArray[np.complex128]
-TOP_FRACTION = 0.1
-"""The fraction of a day's largest fruitlets that the published rule uses as its reference."""
-HALF_WEIGHT = 0.5 ** (1 / 3)
-"""The diameter ratio of a fruitlet with half the weight."""
 MIN_WALK_GAP_DAYS = 7
 """The minimum days between walks.
 
@@ -70,7 +65,7 @@ METHOD_SD = 0.017
 
 In simulated blocks, the bias ranges from -0.017 to 0.023 depending on the day of the first walk.
 """
-_SEED = 21
+_SEED, RESAMPLES = 21, 400
 _STEPS, _RESAMPLE_STEPS = 200, 30
 """The EM iterations for the full sample, and from that solution for each resample."""
 
@@ -118,22 +113,6 @@ def merge_consecutive_walks(samples: Sequence[SizeSample]) -> tuple[SizeSample, 
             found.append(sample)
         last = sample.day
     return tuple(found)
-
-
-def sample_tagged_visit(block: BlockRecord, visit: BlockVisit) -> SizeSample:
-    """Convert a tagged visit to a size sample, discarding the fruitlets' identities."""
-    found: dict[int, list[float | None]] = {tag_id: [] for tag_id in sorted(visit.clusters)}
-    for fruitlet in block.fruitlets:
-        seen = visit.sighting(fruitlet)
-        if seen is not None and seen[1].presence in (Presence.SIZED, Presence.SEEN):
-            found.setdefault(fruitlet.tag_id, []).append(seen[1].diameter_mm)
-    return SizeSample(
-        visit.first,
-        tuple(
-            SampledCluster(tag_id, tuple(mm for mm in sizes if mm is not None), len(sizes))
-            for tag_id, sizes in found.items()
-        ),
-    )
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -326,17 +305,6 @@ class SizeForecast:
             or high - low > MAX_INTERVAL_POINTS
         )
 
-    @property
-    def set_by_half_pct(self) -> float:
-        """The percentage of the second walk's fruitlets that persist by the half-weight rule.
-
-        By this published rule, a fruitlet persists if it weighs more than half as much as the
-        largest 10% on that day.
-        """
-        sizes = np.sort(self.after.diameters_mm)
-        largest = sizes[-max(1, round(TOP_FRACTION * len(sizes))) :].mean()
-        return float(100.0 * (sizes > HALF_WEIGHT * largest).mean())
-
 
 def compute_size_forecast(before: SizeSample, after: SizeSample) -> SizeForecast:
     """Predict fruit set from how the size distribution changed between two walks.
@@ -387,8 +355,14 @@ def _draw_weights(
     rng: np.random.Generator, before: SizeSample, after: SizeSample
 ) -> dict[Hashable, Floats]:
     """Return (1 + R,) weights per cluster: 1 for the original sample, then each resample."""
-    keys = list(dict.fromkeys(each.key for sample in (before, after) for each in sample.clusters))
-    drawn = draw_cluster_weights(rng, len(keys))
+    # Sorting by the sizes keeps the order of the photos from affecting the result.
+    clusters = (
+        each
+        for sample in (before, after)
+        for each in sorted(sample.clusters, key=lambda each: (each.diameters_mm, each.hanging))
+    )
+    keys = list(dict.fromkeys(each.key for each in clusters))
+    drawn = draw_cluster_weights(rng, len(keys), RESAMPLES)
     weights = np.concatenate([np.ones((1, len(keys))), drawn])
     return dict(zip(keys, weights.T, strict=True))
 

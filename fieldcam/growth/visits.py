@@ -1,7 +1,7 @@
 """Grouping of a block's measurement days into visits, and choice of the two to compare."""
 
-from collections.abc import Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence, Set
+from dataclasses import dataclass
 from datetime import date, timedelta
 
 from fieldcam.errors import InputError
@@ -17,8 +17,8 @@ MAX_INTERVAL = timedelta(days=60)
 """The longest plausible gap between visits. Thinning and drop end within weeks of bloom."""
 MAX_SEASON = timedelta(days=150)
 """A longer gap between visits means that they are in different seasons."""
-_PRESENCE_ORDER = (Presence.SIZED, Presence.SEEN, Presence.NOT_SEEN, Presence.FALLEN)
-"""The sort order within a cluster: sized fruitlets first and fallen ones last."""
+MIN_CLUSTERS = 30
+"""With fewer clusters, the 20 fastest fruitlets often include ones that are about to drop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,25 +76,20 @@ def _is_continuation(visit: BlockVisit, day: date, clusters: frozenset[int]) -> 
     return day - visit.days[-1] == timedelta(days=1) and again < MAX_REPEATED * max(fewer, 1)
 
 
-def iter_intervals(visits: Sequence[BlockVisit]) -> Iterator[tuple[BlockVisit, BlockVisit]]:
-    """Yield (start, end) for each visit after the first.
-
-    The start is the latest visit at least `MIN_DAYS` earlier, or else the previous visit.
-    """
-    for index, end in enumerate(visits[1:], start=1):
-        long_ago = [v for v in visits[:index] if (end.first - v.first).days >= MIN_DAYS]
-        yield (long_ago or [visits[index - 1]])[-1], end
-
-
 def select_interval(
-    block: BlockRecord, start: date | None = None, end: date | None = None
-) -> tuple[date, date]:
-    """Return the first days of the two visits to forecast from.
+    block: BlockRecord,
+    start: date | None = None,
+    end: date | None = None,
+    baseline: date | None = None,
+) -> tuple[BlockVisit, BlockVisit]:
+    """Return the two visits to forecast from, given a day of each or None for the default.
 
-    `end` defaults to the latest visit, and `start` to the best visit to compare it with.
+    `end` defaults to the latest visit. `start` defaults to the latest one that was not cut short
+    and is at least `MIN_DAYS` earlier, as far as possible, but never precedes `baseline`.
 
     Raises:
-        InputError: If there are fewer than two visits, or none on a given day.
+        InputError: If there are fewer than two visits, none on a given day, or they are out of
+            order.
     """
     visits = group_visits(block)
     if len(visits) < 2:
@@ -104,13 +99,45 @@ def select_interval(
             _format_pending_hint(block) or f"Measure it {_format_next_step(visits)}.",
         )
     last = visits[-1] if end is None else find_visit(block, end)
+    earliest = visits[0] if baseline is None else find_visit(block, baseline)
     if start is not None:
-        return find_visit(block, start).first, last.first
-    if last == visits[0]:
-        raise InputError(f"Block {block.name} has no visit before {last}.")
-    return next(
-        before.first for before, after in iter_intervals(visits) if after == last
-    ), last.first
+        first = find_visit(block, start)
+        if first.first >= last.first:
+            raise InputError(f"The visit on {last} is not later than the visit on {first}.")
+        return first, last
+    earlier = [each for each in visits if earliest.first <= each.first < last.first]
+    if not earlier:
+        since = "" if baseline is None else f" since its baseline on {earliest}"
+        raise InputError(f"Block {block.name} has no visit before {last}{since}.")
+    long_ago = [each for each in earlier if (last.first - each.first).days >= MIN_DAYS]
+    return _drop_short_visits(block, long_ago or earlier)[-1], last
+
+
+def select_baseline(block: BlockRecord, start: BlockVisit, day: date | None = None) -> BlockVisit:
+    """Return the visit whose clusters form the sample: the first that was not cut short.
+
+    Clusters that are added later are left out, because nobody tags one that has lost its fruit.
+
+    Raises:
+        InputError: If `day`, which overrides the choice, has no visit or is later than `start`.
+    """
+    if day is None:
+        earlier = [each for each in group_visits(block) if each.first <= start.first]
+        return _drop_short_visits(block, earlier)[0]
+    if (visit := find_visit(block, day)).first > start.first:
+        raise InputError(
+            f"The baseline visit ({visit}) is later than the start of the interval ({start}).",
+            "Choose an earlier baseline or a later start.",
+        )
+    return visit
+
+
+def _drop_short_visits(block: BlockRecord, visits: Sequence[BlockVisit]) -> list[BlockVisit]:
+    """Drop the visits with under half the clusters of the largest, or too few for advice."""
+    bearing = {each.tag_id for each in block.fruitlets}
+    counts = [len(visit.clusters & bearing) for visit in visits]
+    enough = max(max(counts) / 2, MIN_CLUSTERS if max(counts) >= MIN_CLUSTERS else 0)
+    return [visit for visit, count in zip(visits, counts, strict=True) if count >= enough]
 
 
 def _format_pending_hint(block: BlockRecord) -> str:
@@ -162,38 +189,3 @@ def _format_next_step(visits: Sequence[BlockVisit]) -> str:
 def _format_visit_count(visits: Sequence[BlockVisit]) -> str:
     """Describe fewer than two visits as "no visits" or "only one visit" with its date."""
     return f"only one visit ({visits[0]})" if visits else "no visits"
-
-
-def rank_by_size(block: BlockRecord) -> BlockRecord:
-    """Rename each cluster's fruitlets by their size rank on each day, 1 being the largest.
-
-    Growers who do not number their fruitlets match them this way. The resulting forecast is shown
-    for comparison.
-    """
-    clusters: dict[int, list[FruitletRecord]] = {}
-    for each in block.fruitlets:
-        clusters.setdefault(each.tag_id, []).append(each)
-    ranked = (
-        FruitletRecord(tag, str(rank), sightings)
-        for tag, fruitlets in clusters.items()
-        for rank, sightings in enumerate(_rank_sightings(block.visits, fruitlets), start=1)
-    )
-    return replace(block, fruitlets=tuple(ranked))
-
-
-def _rank_sightings(
-    days: Sequence[date], fruitlets: Sequence[FruitletRecord]
-) -> list[dict[date, Sighting]]:
-    """Reassign a cluster's sightings by daily size rank, one dict by date per rank."""
-    ranks: list[dict[date, Sighting]] = [{} for _ in fruitlets]
-    for day in days:
-        known = [each.sightings[day] for each in fruitlets if day in each.sightings]
-        for rank, sighting in zip(ranks, sorted(known, key=_rank_key), strict=False):
-            # The confidence of the geometric match does not apply to this one.
-            rank[day] = replace(sighting, confidence=1.0)
-    return ranks
-
-
-def _rank_key(sighting: Sighting) -> tuple[int, float]:
-    """Return a key that sorts sightings by presence state, then by decreasing diameter."""
-    return _PRESENCE_ORDER.index(sighting.presence), -(sighting.diameter_mm or 0.0)

@@ -1,427 +1,174 @@
-"""The warnings that can accompany a forecast.
+"""The problems that can accompany a forecast or prevent a recommendation, and their checks.
 
-Each warning is a dataclass with the values behind it, and a `code` that is part of the JSON output.
-`fieldcam.growth.diagnostics` finds most of them, and `fieldcam.report.growth_warnings` formats
-them. To add one, list its class in the union of its topic; mypy then requires a text for it.
+`fieldcam.report.growth_warnings` has the message for each code.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
-from typing import ClassVar
+from enum import StrEnum
+from itertools import pairwise
+from statistics import median
 
-from fieldcam.growth.typos import Typo
-from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import BlankMeaning, FruitletRecord, SizeSource
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
+from fieldcam.growth.intervals import visits_between
+from fieldcam.growth.rates import REFERENCE_COUNT, GrowthFlag, find_endpoints, is_present
+from fieldcam.growth.typos import pair_sizes
+from fieldcam.growth.visits import EARLIEST_YEAR, MAX_INTERVAL, group_visits
+from fieldcam.types import BlockRecord, Setting, SizeSource
 
-
-@dataclass(frozen=True, slots=True)
-class FutureDates:
-    """Visits are dated after today."""
-
-    code: ClassVar[str] = "future_dates"
-    days: tuple[date, ...]
-    today: date
-
-
-@dataclass(frozen=True, slots=True)
-class OddYear:
-    """Visits are dated before `visits.EARLIEST_YEAR`."""
-
-    code: ClassVar[str] = "odd_year"
-    days: tuple[date, ...]
+MAX_SHRUNK_MM = 1.0
+"""A larger shrinkage of a cluster's median fruitlet exceeds any measurement error."""
+MIN_FRUITLETS = 2
+"""The minimum number of fruitlets for a conclusion about a whole cluster."""
+CHANCE_MATCH_FRACTION = 0.25
+"""If two visits share at most this fraction of a cluster's fruitlets, the matches may be chance."""
 
 
-@dataclass(frozen=True, slots=True)
-class TwoSeasons:
-    """Consecutive visits are more than `visits.MAX_SEASON` apart."""
+class WarningCode(StrEnum):
+    """A kind of problem, from the most to the least important. The values appear in JSON."""
 
-    code: ClassVar[str] = "two_seasons"
-    before: date
-    after: date
-
-
-@dataclass(frozen=True, slots=True)
-class LongInterval:
-    """Consecutive visits are more than `visits.MAX_INTERVAL` apart."""
-
-    code: ClassVar[str] = "long_interval"
-    before: date
-    after: date
-
-
-DateWarning = FutureDates | OddYear | TwoSeasons | LongInterval
-
-
-@dataclass(frozen=True, slots=True)
-class ShortInterval:
-    """The visits are too close together to tell growth from measurement error."""
-
-    code: ClassVar[str] = "short_interval"
-    days: float
-
-
-@dataclass(frozen=True, slots=True)
-class SmallFruitlets:
-    """The fruitlets were too small for the model on the earlier visit."""
-
-    code: ClassVar[str] = "small_fruitlets"
-    mean_mm: float
+    CORRUPT_RECORDS = "corrupt_records"
+    MISSING_RECORDS = "missing_records"
+    CORRUPT_RESULTS = "corrupt_results"
+    CONFLICTS = "conflicts"
+    FUTURE_DATES = "future_dates"
+    ODD_YEAR = "odd_year"
+    LONG_INTERVAL = "long_interval"
+    ANALYZED_DIFFERENTLY = "analyzed_differently"
+    UNANALYZED_CAPTURES = "unanalyzed_captures"
+    UNDECIDED_CAPTURES = "undecided_captures"
+    SUSPECT_TREE = "suspect_tree"
+    SUSPECTED_TYPO = "suspected_typo"
+    ODD_BLOOM = "odd_bloom"
+    ODD_TRUNK = "odd_trunk"
+    MIXED_UP_CLUSTERS = "mixed_up_clusters"
+    TAGS_CHANGED = "tags_changed"
+    MIXED_INSTRUMENTS = "mixed_instruments"
+    # Each of the others prevents a recommendation.
+    NO_BLOOM_COUNT = "no_bloom_count"
+    NO_TARGET = "no_target"
+    NO_FORECAST = "no_forecast"
+    UNDECIDED_BY_SIZES = "undecided_by_sizes"
+    TOO_FEW_CLUSTERS = "too_few_clusters"
+    TOO_FEW_FRUITLETS = "too_few_fruitlets"
+    DATES_OUT_OF_ORDER = "dates_out_of_order"
+    SHORT_INTERVAL = "short_interval"
+    SMALL_FRUITLETS = "small_fruitlets"
+    IMPLAUSIBLE_REFERENCE = "implausible_reference"
+    OPEN_QUESTION = "open_question"
+    SPRAY_IN_OTHER_SEASON = "spray_in_other_season"
+    SPRAY_PENDING = "spray_pending"
+    WIDE_INTERVAL = "wide_interval"
+    WIDE_INTERVAL_TOO_LATE = "wide_interval_too_late"
 
 
 @dataclass(frozen=True, slots=True)
-class FirstInterval:
-    """The forecast starts at the block's first visit."""
+class ForecastWarning:
+    """One kind of problem, with everything that it concerns."""
+
+    code: WarningCode
+    items: tuple[object, ...] = ()
+    """The dates, tags, trees or typos concerned."""
+    value: float | None = None
+    limit: float | None = None
+    """The limit that `value` misses."""
+
+
+def warn_of(code: WarningCode, items: Sequence[object]) -> list[ForecastWarning]:
+    """Return a warning about some items, or none if there are no items."""
+    return [ForecastWarning(code, tuple(items), len(items))] if items else []
+
+
+def warn_of_count(code: WarningCode, count: int) -> list[ForecastWarning]:
+    """Return a warning about a number of items, or none if it is zero."""
+    return [ForecastWarning(code, value=count)] if count else []
+
+
+def check_dates(days: Sequence[date], today: date | None) -> Iterator[ForecastWarning]:
+    """Warn about implausible dates, given in ascending order. `today` is None if simulated."""
+    yield from warn_of(WarningCode.FUTURE_DATES, [day for day in days if today and day > today])
+    yield from warn_of(WarningCode.ODD_YEAR, [day for day in days if day.year < EARLIEST_YEAR])
+    gaps = (pair for pair in pairwise(days) if pair[1] - pair[0] > MAX_INTERVAL)
+    yield from warn_of(WarningCode.LONG_INTERVAL, sorted({day for gap in gaps for day in gap}))
+
+
+def check_date_order(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Yield an obstacle if even the largest fruitlets shrank from one visit to the next."""
+    block, first, last = forecast.block, forecast.baseline.first, forecast.end.first
+    for before, after in pairwise(v for v in group_visits(block) if first <= v.first <= last):
+        pairs = [(a.diameter_mm, b.diameter_mm) for _, a, b in pair_sizes(block, before, after)]
+        largest = sorted(pairs, key=sum)[-REFERENCE_COUNT:]
+        if len(largest) == REFERENCE_COUNT and median(a - b for a, b in largest) > MAX_SHRUNK_MM:
+            yield ForecastWarning(WarningCode.DATES_OUT_OF_ORDER, (before.first, after.first))
+            return
+
+
+def check_tree_settings(unusual: Mapping[Setting, Sequence[float]]) -> Iterator[ForecastWarning]:
+    """Warn about the bloom counts and trunk girths in `CropPlan.unusual`."""
+    yield from warn_of(WarningCode.ODD_BLOOM, unusual.get(Setting.BLOOM_CLUSTERS_PER_TREE, ()))
+    girths_cm = [mm / 10 for mm in unusual.get(Setting.TRUNK_GIRTH_MM, ())]
+    yield from warn_of(WarningCode.ODD_TRUNK, girths_cm)
+
+
+def check_inputs(
+    block: BlockRecord, days: Sequence[date], plan: CropPlan | None, today: date | None
+) -> Iterator[ForecastWarning]:
+    """Warn about a tagged or untagged block's dates, tree settings and excluded captures."""
+    yield from check_dates(days, today)
+    yield from check_tree_settings(plan.unusual if plan else {})
+    yield from warn_of_count(WarningCode.ANALYZED_DIFFERENTLY, block.analyzed_differently)
+    for code, clusters in (
+        (WarningCode.UNANALYZED_CAPTURES, block.unanalyzed),
+        (WarningCode.UNDECIDED_CAPTURES, block.undecided),
+    ):
+        if clusters:
+            yield ForecastWarning(code, tuple(sorted(clusters)), sum(clusters.values()))
+
+
+def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
+    """Warn about sizes and clusters of the forecast's interval that the user should check."""
+    yield from warn_of(WarningCode.SUSPECT_TREE, forecast.suspect_trees)
+    yield from warn_of(WarningCode.SUSPECTED_TYPO, forecast.typos)
+    block, start, end, clusters = forecast.block, forecast.start, forecast.end, forecast.by_tag
+    mixed_up = [
+        tag
+        for tag, fruitlets in clusters.items()
+        if (block.table.is_numbered and _has_shrunk(fruitlets))
+        or (block.source is SizeSource.CAMERA and _shows_other_fruit(fruitlets, forecast))
+    ]
+    yield from warn_of(WarningCode.MIXED_UP_CLUSTERS, mixed_up)
+    earlier = {tag for v in group_visits(block) if v.first < end.first for tag in v.clusters}
+    if start.clusters - end.clusters or any(_was_emptied(f, forecast) for f in clusters.values()):
+        yield from warn_of(WarningCode.TAGS_CHANGED, sorted(end.clusters - earlier))
+    visits, mixed = visits_between(block, start, end), set()
+    for each in forecast.fruitlets if block.by_other_source else ():
+        tag, ends = each.fruitlet.tag_id, filter(None, find_endpoints(each.fruitlet, visits))
+        if each.growth and len({(tag, day) in block.by_other_source for day, _ in ends}) > 1:
+            mixed.add(tag)
+    yield from warn_of(WarningCode.MIXED_INSTRUMENTS, sorted(mixed))
+
+
+def _has_shrunk(fruitlets: Sequence[FruitletForecast]) -> bool:
+    """Return whether a cluster's fruitlets shrank too much to be the same fruitlets."""
+    grown_mm = [each.growth.grown_mm for each in fruitlets if each.growth is not None]
+    shrunk = sum(GrowthFlag.SHRUNK in each.flags for each in fruitlets)
+    if len(grown_mm) < MIN_FRUITLETS:
+        return False
+    return shrunk >= max(MIN_FRUITLETS, len(grown_mm) / 2) or median(grown_mm) < -MAX_SHRUNK_MM
+
+
+def _shows_other_fruit(fruitlets: Sequence[FruitletForecast], forecast: Forecast) -> bool:
+    """Return whether a cluster's two visits share no more fruitlets than chance matches would."""
+    before, after = (
+        {each.fruitlet.fruitlet for each in fruitlets if is_present(visit.sighting(each.fruitlet))}
+        for visit in (forecast.start, forecast.end)
+    )
+    fewer = min(len(before), len(after))
+    return fewer >= MIN_FRUITLETS and len(before & after) <= CHANCE_MATCH_FRACTION * fewer
 
-    code: ClassVar[str] = "first_interval"
 
-
-@dataclass(frozen=True, slots=True)
-class SoonAfterSpray:
-    """The last spray had not had time to act by the later visit."""
-
-    code: ClassVar[str] = "soon_after_spray"
-    days: int
-    visit: BlockVisit
-
-
-@dataclass(frozen=True, slots=True)
-class SprayedSince:
-    """The block was sprayed after the later visit."""
-
-    code: ClassVar[str] = "sprayed_since"
-    days: tuple[date, ...]
-    visit: BlockVisit
-
-
-TimingWarning = ShortInterval | SmallFruitlets | FirstInterval | SoonAfterSpray | SprayedSince
-
-
-@dataclass(frozen=True, slots=True)
-class FewClusters:
-    """The first visit has fewer clusters than recommended."""
-
-    code: ClassVar[str] = "few_clusters"
-    clusters: int
-    recommended: int
-
-
-@dataclass(frozen=True, slots=True)
-class FewFruitlets:
-    """Too few fruitlets have a growth rate to select the fastest ones."""
-
-    code: ClassVar[str] = "few_fruitlets"
-    fruitlets: int
-
-
-@dataclass(frozen=True, slots=True)
-class ManyNotSeen:
-    """Too many fruitlets lack a size on one of the two visits."""
-
-    code: ClassVar[str] = "many_not_seen"
-    not_seen: int
-    initial: int
-
-
-@dataclass(frozen=True, slots=True)
-class ClustersMissed:
-    """Clusters from the first visit were not measured on one of the two visits."""
-
-    code: ClassVar[str] = "clusters_missed"
-    initial: int
-    missed: Mapping[BlockVisit, int]
-
-
-@dataclass(frozen=True, slots=True)
-class ClustersAdded:
-    """Clusters were first measured after the first visit."""
-
-    code: ClassVar[str] = "clusters_added"
-    clusters: int
-
-
-@dataclass(frozen=True, slots=True)
-class NoFirstSize:
-    """Fruitlets in a caliper table have no size on the first visit."""
-
-    code: ClassVar[str] = "no_first_size"
-    visit: BlockVisit
-    fruitlets: tuple[FruitletRecord, ...]
-
-
-SampleWarning = (
-    FewClusters | FewFruitlets | ManyNotSeen | ClustersMissed | ClustersAdded | NoFirstSize
-)
-
-
-@dataclass(frozen=True, slots=True)
-class UnanalyzedCaptures:
-    """Captures have not been analyzed yet."""
-
-    code: ClassVar[str] = "unanalyzed_captures"
-    clusters_by_day: Mapping[date, int]
-
-
-@dataclass(frozen=True, slots=True)
-class UndecidedCaptures:
-    """Captures were analyzed but not accepted."""
-
-    code: ClassVar[str] = "undecided_captures"
-    clusters_by_day: Mapping[date, int]
-
-
-@dataclass(frozen=True, slots=True)
-class AnalyzedDifferently:
-    """Some captures were analyzed with another network or method than the rest."""
-
-    code: ClassVar[str] = "analyzed_differently"
-    captures: int
-
-
-@dataclass(frozen=True, slots=True)
-class MixedInstruments:
-    """Some growth rates compare a camera size with a caliper size."""
-
-    code: ClassVar[str] = "mixed_instruments"
-    clusters: int
-
-
-@dataclass(frozen=True, slots=True)
-class CorruptResults:
-    """Stored results failed verification and are excluded."""
-
-    code: ClassVar[str] = "corrupt_results"
-    summary: str
-    """The store's own message, which names the results."""
-
-
-@dataclass(frozen=True, slots=True)
-class CorruptRecords:
-    """Stored decisions, corrections or settings do not match their checksums."""
-
-    code: ClassVar[str] = "corrupt_records"
-    records: int
-
-
-@dataclass(frozen=True, slots=True)
-class MissingRecords:
-    """Some of a device's records are absent, although later ones are present."""
-
-    code: ClassVar[str] = "missing_records"
-    records: int
-
-
-@dataclass(frozen=True, slots=True)
-class Conflicts:
-    """Two crews entered contradictory values, of which the forecast uses one."""
-
-    code: ClassVar[str] = "conflicts"
-    subjects: tuple[str, ...]
-
-
-CaptureWarning = (
-    CorruptRecords
-    | MissingRecords
-    | Conflicts
-    | UnanalyzedCaptures
-    | UndecidedCaptures
-    | AnalyzedDifferently
-    | MixedInstruments
-    | CorruptResults
-)
-
-
-@dataclass(frozen=True, slots=True)
-class OddReference:
-    """The reference growth rate is outside the plausible range."""
-
-    code: ClassVar[str] = "odd_reference"
-    rate_mm_per_day: float
-
-
-@dataclass(frozen=True, slots=True)
-class OddGrowth:
-    """Fruitlets grew or shrank by an implausible amount."""
-
-    code: ClassVar[str] = "odd_growth"
-    too_fast: tuple[FruitletRecord, ...]
-    """These are excluded."""
-    shrunk: tuple[FruitletRecord, ...]
-    """These count as abscising."""
-
-
-@dataclass(frozen=True, slots=True)
-class UncertainMatches:
-    """Fruitlets were matched between visits with low confidence."""
-
-    code: ClassVar[str] = "uncertain_matches"
-    fruitlets: tuple[FruitletRecord, ...]
-
-
-@dataclass(frozen=True, slots=True)
-class SizeOrderDiffers:
-    """Matching fruitlets by size rank predicts a different fruit set."""
-
-    code: ClassVar[str] = "size_order_differs"
-    set_pct: float
-    by_size_order_pct: float
-
-
-GrowthWarning = OddReference | OddGrowth | UncertainMatches | SizeOrderDiffers
-
-
-@dataclass(frozen=True, slots=True)
-class MixedUpClusters:
-    """Clusters shrank too much to have the same fruitlets on both visits."""
-
-    code: ClassVar[str] = "mixed_up_clusters"
-    tags: tuple[int, ...]
-
-
-@dataclass(frozen=True, slots=True)
-class EmptiedClusters:
-    """Clusters lost all their fruitlets between the two visits."""
-
-    code: ClassVar[str] = "emptied_clusters"
-    tags: tuple[int, ...]
-    start: BlockVisit
-    end: BlockVisit
-    source: SizeSource
-
-
-@dataclass(frozen=True, slots=True)
-class OtherClusters:
-    """The captures of a visit share almost no fruitlets with the cluster's other visits."""
-
-    code: ClassVar[str] = "other_clusters"
-    visits: tuple[tuple[int, BlockVisit], ...]
-    """Each tag with its unmatched visit."""
-
-
-@dataclass(frozen=True, slots=True)
-class TagsChanged:
-    """New tags appeared on the visit on which others had no fruitlets left."""
-
-    code: ClassVar[str] = "tags_changed"
-    begun: tuple[int, ...]
-    ended: tuple[int, ...]
-    visit: BlockVisit
-
-
-TagWarning = MixedUpClusters | EmptiedClusters | OtherClusters | TagsChanged
-
-
-@dataclass(frozen=True, slots=True)
-class AmbiguousBlanks:
-    """Another meaning of a table's blank cells predicts a different fruit set."""
-
-    code: ClassVar[str] = "ambiguous_blanks"
-    set_pct: float
-    other_meaning: BlankMeaning
-    other_set_pct: float
-
-
-@dataclass(frozen=True, slots=True)
-class SuspectedTypo:
-    """A caliper size looks mistyped and is excluded."""
-
-    code: ClassVar[str] = "suspected_typo"
-    typo: Typo
-    cell: str
-    """The location of the size in its file."""
-
-
-@dataclass(frozen=True, slots=True)
-class SuspectTree:
-    """The fruitlets of one tree grew much faster than all others, or not at all."""
-
-    code: ClassVar[str] = "suspect_tree"
-    tree: str
-
-
-@dataclass(frozen=True, slots=True)
-class OddTrunk:
-    """A trunk girth is far from the other trees'."""
-
-    code: ClassVar[str] = "odd_trunk"
-    girth_mm: float
-    median_mm: float
-
-
-@dataclass(frozen=True, slots=True)
-class OddBloom:
-    """A bloom count is far above the other trees'."""
-
-    code: ClassVar[str] = "odd_bloom"
-    clusters: float
-    median: float
-
-
-EntryWarning = AmbiguousBlanks | SuspectedTypo | SuspectTree | OddTrunk | OddBloom
-
-
-@dataclass(frozen=True, slots=True)
-class FewClustersBySizes:
-    """Walks without tags have fewer clusters than recommended."""
-
-    code: ClassVar[str] = "few_clusters_by_sizes"
-    clusters_by_day: Mapping[date, int]
-    recommended: int
-
-
-@dataclass(frozen=True, slots=True)
-class LessThanAWeek:
-    """The two walks are too close together for the size distributions to separate."""
-
-    code: ClassVar[str] = "less_than_a_week"
-    days: int
-
-
-@dataclass(frozen=True, slots=True)
-class SmallAtFirstWalk:
-    """The fruitlets were too small for the method on the first walk."""
-
-    code: ClassVar[str] = "small_at_first_walk"
-    mean_mm: float
-
-
-@dataclass(frozen=True, slots=True)
-class NoFastGroup:
-    """Almost no fruitlets grew between the walks."""
-
-    code: ClassVar[str] = "no_fast_group"
-
-
-@dataclass(frozen=True, slots=True)
-class NoSlowGroup:
-    """Almost no fruitlets stopped growing between the walks."""
-
-    code: ClassVar[str] = "no_slow_group"
-
-
-@dataclass(frozen=True, slots=True)
-class GroupsNotApart:
-    """The sizes of growing and stalled fruitlets still overlap."""
-
-    code: ClassVar[str] = "groups_not_apart"
-
-
-UntaggedWarning = (
-    FewClustersBySizes
-    | LessThanAWeek
-    | SmallAtFirstWalk
-    | NoFastGroup
-    | NoSlowGroup
-    | GroupsNotApart
-)
-
-ForecastWarning = (
-    DateWarning
-    | TimingWarning
-    | SampleWarning
-    | CaptureWarning
-    | GrowthWarning
-    | TagWarning
-    | EntryWarning
-    | UntaggedWarning
-)
+def _was_emptied(fruitlets: Sequence[FruitletForecast], forecast: Forecast) -> bool:
+    before = [each for each in fruitlets if is_present(forecast.start.sighting(each.fruitlet))]
+    return len(before) >= MIN_FRUITLETS and all(f.state is FruitletState.FALLEN for f in before)

@@ -7,6 +7,7 @@ from itertools import groupby
 from fieldcam._util.text import format_count, format_signed
 from fieldcam.growth.agreement import (
     MIN_PAIRS_FOR_LIMITS,
+    OUTLIER_Z,
     SizePair,
     SizingScore,
     only_by_calipers,
@@ -21,7 +22,6 @@ from fieldcam.growth.evaluation import (
     TrackingScore,
     aapd,
 )
-from fieldcam.growth.intervals import OUTLIER_Z
 from fieldcam.growth.tracks import Association
 from fieldcam.report.evaluation_plots import (
     Sets,

@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from fieldcam._util.text import format_count, format_sd, format_signed
+from fieldcam._util.text import format_count, format_sd
 from fieldcam.growth.forecast import (
     Forecast,
     FruitletForecast,
     FruitletState,
+    count_states,
     find_uncertain_matches,
 )
 from fieldcam.growth.intervals import visits_between
@@ -27,22 +28,22 @@ from fieldcam.growth.rates import (
 )
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.growth.sensitivity import ClusterInfluence
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.untagged import SizeForecast
-from fieldcam.growth.visits import BlockVisit, group_visits
+from fieldcam.growth.visits import BlockVisit
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import (
-    HEADLINES,
     Gauge,
-    format_percent,
+    Report,
+    assumption_lines,
+    basis_lines,
+    density_lines,
+    format_condition,
+    format_headline,
     format_reason,
-    format_set,
     key_figures,
-    sensitivity_lines,
-    unit_lines,
 )
-from fieldcam.report.growth_warnings import format_flag, split_warnings
+from fieldcam.report.growth_warnings import format_flag, format_warning, format_warnings
 from fieldcam.report.page import (
     Html,
     bullet_list,
@@ -78,7 +79,6 @@ STATE_LABELS = {
     FruitletState.FALLEN: "dropped",
     FruitletState.NOT_SEEN: "unsized",
     FruitletState.NEW: "new, not counted",
-    FruitletState.IGNORED: "excluded",
 }
 MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
 SIZE_IN = (5.4, 2.8)
@@ -120,18 +120,17 @@ def render_growth_page(
     """
     forecast = report.forecast
     title = f"Fruit set of {forecast.block.name}"
-    changes = bullet_list(sensitivity_lines(forecast))
     parts = [
         _summary(report, title, _format_subtitle(report)),
         side_by_side(_trend_section(report), _rate_section(forecast), _tree_section(trees)),
         collapsed(
-            "Details: warnings, counts, clusters and method",
+            "Details: warnings, counts, assumptions, clusters and method",
             _warnings_section(report),
-            section("Counts", _counts_table(report), bullet_list(unit_lines(report))),
-            section("Sensitivity", changes) if changes else "",
+            section("Counts", bullet_list(basis_lines(report))),
+            section("Assumptions", bullet_list([*assumption_lines(report), *notes])),
             _match_section(forecast),
-            _cluster_section(report, thumbnails or {}),
-            section("Method", bullet_list([*_method_notes(forecast), *notes])),
+            _cluster_section(forecast, thumbnails or {}),
+            section("Method", bullet_list(_method_notes(forecast))),
         ),
     ]
     return render_page(title, parts, simulated)
@@ -140,11 +139,12 @@ def render_growth_page(
 def _format_subtitle(report: GrowthReport) -> str:
     """Describe the forecast's dates, measuring method, sample size and last spray."""
     forecast = report.forecast
-    clusters = len(group_visits(forecast.block)[0].clusters)
+    clusters = len(forecast.baseline.clusters)
     return (
         f"Growth from {_format_visit(forecast.start)} to {_format_visit(forecast.end)}"
-        f" ({forecast.days:g} days), measured by {MEASURED_BY[forecast.block.source]}. First visit:"
-        f" {format_count(clusters, 'cluster')},"
+        f" ({forecast.days:g} days), measured by {MEASURED_BY[forecast.block.source]}."
+        f" Baseline visit on {_format_visit(forecast.baseline)}: "
+        f"{format_count(clusters, 'cluster')},"
         f" {format_count(forecast.counts.initial, 'fruitlet')}.{_format_last_spray(report)}"
     )
 
@@ -161,50 +161,27 @@ def _format_last_spray(report: GrowthReport) -> str:
     )
 
 
-def _summary(report: GrowthReport | UntaggedReport, title: str, subtitle: str) -> Html:
+def _summary(report: Report, title: str, subtitle: str) -> Html:
     """Return the top of a report: the recommendation, the key figures and the main warnings."""
     recommendation = report.recommendation
     return render_part(
         "growth_summary.html",
         title=title,
         subtitle=subtitle,
-        headline=HEADLINES[recommendation.code],
+        headline=format_headline(recommendation),
+        condition=format_condition(recommendation),
         tone=RECOMMENDATION_CLASSES[recommendation.code],
-        reason=format_reason(recommendation),
+        reason=format_reason(report),
         figures=key_figures(report),
         gauge=None if report.crop is None else Gauge.from_crop(report.crop),
-        warnings=split_warnings(report)[0],
+        warnings=[format_warning(each, in_full=False) for each in report.warnings],
     )
 
 
-def _warnings_section(report: GrowthReport | UntaggedReport) -> Html:
+def _warnings_section(report: Report) -> Html:
     """Return the section with every warning in full, or empty HTML if there are none."""
-    main, others = split_warnings(report)
-    texts = [text for each in (*main, *others) for text in each.paragraphs]
+    texts = format_warnings(report.warnings)
     return section("Warnings", bullet_list(texts)) if texts else Html("")
-
-
-def _counts_table(report: GrowthReport) -> Html:
-    """Return the table of fruitlet counts and rates behind the forecast."""
-    forecast = report.forecast
-    counts, reference = forecast.counts, forecast.reference
-    rows = [
-        ["Fruitlets on the first visit", str(counts.initial)],
-        ["Predicted to set", str(counts.persist)],
-        ["Predicted to drop", f"{counts.abscise} ({counts.fallen} already dropped)"],
-        ["No growth rate (excluded)", str(counts.not_seen)],
-        ["Excluded (outliers, or not sized on the first visit)", str(forecast.ignored)],
-        ["Predicted fruit set", format_set(forecast)],
-        [f"Reference rate ({reference.n} fastest)", f"{reference.rate_mm_per_day:.2f} mm/day"],
-        ["Cutoff", f"{reference.cutoff_mm_per_day:.2f} mm/day"],
-        ["Simpler method: matching by size order", format_percent(report.by_size_order.set_pct)],
-    ]
-    if report.untagged is not None:
-        rows.append(["Simpler method: size distribution", format_set(report.untagged.forecast)])
-    if report.crop is not None:
-        plan = report.crop.plan
-        rows.append(["Flower clusters per tree", f"{plan.bloom_clusters:g}"])
-    return table(["", ""], rows, "<>")
 
 
 def _trend_section(report: GrowthReport) -> Html:
@@ -212,9 +189,8 @@ def _trend_section(report: GrowthReport) -> Html:
     if len(report.trend) < 2:
         text = "There is only one forecast so far. Another visit will show whether it holds."
         return section("Trend", element("p", text))
-    plan = None if report.crop is None else report.crop.plan
-    days = [spray.sprayed_on for spray in report.sprays]
-    plot = plot_trend(report.trend, days, plan)
+    sprays = report.recommendation.evidence.sprays
+    plot = plot_trend(report.trend, [spray.sprayed_on for spray in sprays])
     caption = "The forecast at each visit, with its 90% confidence interval for the whole block."
     return section("Trend", figure(plot, caption))
 
@@ -233,10 +209,7 @@ def _tree_section(trees: Sequence[TreeForecast]) -> Html:
     plot = plot_tree_map(trees)
     if plot is None:
         return Html("")
-    caption = (
-        "This map shows the predicted fruit per tree. A single tree often has too few clusters"
-        " for a recommendation."
-    )
+    caption = "Darker trees have a heavier predicted crop. A single tree's figure is rough."
     if unplaced := [tree.label for tree in trees if tree.location is None]:
         caption += f" Location unknown: {', '.join(unplaced)}."
     return section("By tree", figure(plot, caption))
@@ -260,50 +233,32 @@ def _match_section(forecast: Forecast) -> Html:
     return section("Uncertain matches", element("p", about, "quiet"), bullet_list(items, "columns"))
 
 
-def _cluster_section(report: GrowthReport, thumbnails: Mapping[int, bytes]) -> Html:
-    """Return the per-cluster table section, with the most influential clusters first."""
-    by_tag = report.forecast.by_tag
-    rows = [
-        _cluster_row(each, by_tag[each.tag_id], report.forecast, thumbnails)
-        for each in report.clusters
-    ]
-    head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized", "Points"]
-    about = (
-        "The most influential clusters come first. The Points column shows how many percentage"
-        " points each cluster adds to the block's predicted fruit set."
-    )
-    columns = "<<>>>>"
+def _cluster_section(forecast: Forecast, thumbnails: Mapping[int, bytes]) -> Html:
+    """Return the section with the table of clusters."""
+    rows = [_cluster_row(tag, forecast, thumbnails) for tag in forecast.by_tag]
+    head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized"]
+    columns = "<<>>>"
     if thumbnails:
         head, columns = ["", *head], f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."
     rest = element("p", more, "paper") if len(rows) > PRINTED_CLUSTERS else ""
     listed = element("div", table(head, rows, columns), "first-on-paper")
-    return section("Clusters", element("p", about, "quiet"), rest, listed)
+    return section("Clusters", rest, listed)
 
 
-def _cluster_row(
-    cluster: ClusterInfluence,
-    fruitlets: Sequence[FruitletForecast],
-    forecast: Forecast,
-    thumbnails: Mapping[int, bytes],
-) -> list[str]:
-    """Return a cluster's table cells: name, fruitlets, counts and forecast influence.
-
-    If any thumbnails are given, an image cell comes first.
-    """
-    name = [f"tag {cluster.tag_id}", *([] if cluster.tree is None else [f"tree {cluster.tree}"])]
+def _cluster_row(tag: int, forecast: Forecast, thumbnails: Mapping[int, bytes]) -> list[str]:
+    """Return a cluster's name, fruitlets and counts, after its image if there are thumbnails."""
+    fruitlets, tree = forecast.by_tag[tag], forecast.block.tree_of.get(tag)
+    counts = count_states(fruitlets)
     row = [
-        _lines(name),
+        _lines([f"tag {tag}", *([] if tree is None else [f"tree {tree}"])]),
         _lines(_format_fruitlet(each, forecast) for each in fruitlets),
-        str(cluster.counts.persist),
-        str(cluster.counts.abscise),
-        str(cluster.counts.not_seen),
-        format_signed(cluster.influence_points, 1),
+        *map(str, (counts.persist, counts.abscise, counts.not_seen)),
     ]
     if not thumbnails:
         return row
-    data = thumbnails.get(cluster.tag_id)
-    return ["" if data is None else inline_image(data, f"The cluster at {name[0]}"), *row]
+    data = thumbnails.get(tag)
+    return ["" if data is None else inline_image(data, f"The cluster at tag {tag}"), *row]
 
 
 def _format_fruitlet(each: FruitletForecast, forecast: Forecast) -> str:
@@ -324,6 +279,8 @@ def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
     """
     if each.state is not FruitletState.NOT_SEEN or not is_present(ended):
         return STATE_LABELS[each.state]
+    if GrowthFlag.GROWTH in each.flags:
+        return "excluded"
     sized = ended is not None and ended[1].diameter_mm is not None
     return "no earlier size" if sized else "no later size"
 
@@ -360,13 +317,14 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
         f" grows faster than {CUTOFF_FRACTION:.0%} of the mean rate of the block's"
         f" {REFERENCE_COUNT} fastest fruitlets."
     )
-    yield _describe_denominator(forecast)
+    yield (
+        "Fruit set is based on all fruitlets of the baseline visit's clusters, including dropped"
+        " ones. A fruitlet without a growth rate is estimated from others of its size."
+    )
     yield (
         "The confidence interval is for the whole block. It includes measurement error and"
         " the sampling error from the choice of clusters."
     )
-    if forecast.missing_factor < 1:
-        yield "Its lower limit allows for the possibility that all missing fruitlets will drop."
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
             f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"
@@ -379,16 +337,6 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
             f" rate of {used:.2f} mm/day is corrected for measurement error and unsized"
             " fruitlets."
         )
-
-
-def _describe_denominator(forecast: Forecast) -> str:
-    """Explain which fruitlets make up the total that the fruit set percentage is based on."""
-    late = ", including those first seen in a later photo because they were small or hidden"
-    return (
-        "Fruit set is based on all fruitlets present on the block's first"
-        f" visit{late if forecast.block.source is SizeSource.CAMERA else ''}. Dropped"
-        " fruitlets stay in the total, and those without a growth rate are excluded."
-    )
 
 
 def _format_visit(visit: BlockVisit) -> str:
@@ -409,8 +357,8 @@ def render_untagged_page(
         collapsed(
             "Details: warnings, walks and method",
             _warnings_section(report),
-            section("Walks", _walks_table(forecast), bullet_list(unit_lines(report))),
-            section("Method", bullet_list([*UNTAGGED_METHOD, *notes])),
+            section("Walks", _walks_table(forecast), bullet_list(density_lines(report))),
+            section("Method", bullet_list([*UNTAGGED_METHOD, *assumption_lines(report), *notes])),
         ),
     ]
     return render_page(title, parts, simulated)

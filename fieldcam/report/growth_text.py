@@ -7,25 +7,27 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import date, timedelta
 
 from fieldcam._util.text import format_count, format_interval
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.crop import CropForecast, compute_crop_forecast
+from fieldcam.growth.crop import CropForecast
 from fieldcam.growth.forecast import Forecast, FruitletState
-from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY
 from fieldcam.growth.recommendation import (
-    SPRAY_ACTS_AFTER_DAYS,
     THINNING_LIMIT_MM,
-    Cause,
     Evidence,
-    Obstacle,
     Recommendation,
     RecommendationCode,
 )
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.growth.sensitivity import Assumption, compute_scenarios
-from fieldcam.growth.untagged import MIN_WALK_GAP_DAYS, SizeForecast
+from fieldcam.growth.untagged import SizeForecast
+from fieldcam.growth.warnings import WarningCode
+from fieldcam.report.growth_warnings import (
+    ANSWERS,
+    QUESTIONS,
+    format_choice,
+    format_day,
+    format_warning,
+)
 
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
 LABEL_WIDTH = 8
@@ -37,150 +39,71 @@ HEADLINES = {
     RecommendationCode.DO_NOT_THIN: "DO NOT THIN",
     RecommendationCode.NONE: "NO RECOMMENDATION",
 }
-_OBSTACLES = {
-    Cause.NO_BLOOM_COUNT: (
-        "Enter the bloom count (flower clusters per tree) and the target crop load in"
-        " Setup, or pass --bloom-clusters and --target with a caliper table."
-    ),
-    Cause.NO_TARGET: (
-        "Enter the target crop load (fruit/tree) in Setup, or pass --target with a caliper table."
-    ),
-    Cause.NO_FORECAST: (
-        "None of the fruitlets from the first visit was measured on both dates. Measure the same"
-        " fruitlets again."
-    ),
-    Cause.UNDECIDED_BY_SIZES: (
-        "The sizes do not yet separate growing fruitlets from stalled ones. Walk the block again in"
-        f" a few days, at least {MIN_WALK_GAP_DAYS} days after the first walk."
-    ),
-    Cause.TOO_FEW_CLUSTERS: (
-        "Too few clusters were measured on both visits ({value:g}). Measure at least {limit:g}."
-    ),
-    Cause.TOO_FEW_FRUITLETS: (
-        "The reference growth rate requires {limit:g} fruitlets measured on both visits, but"
-        " there are only {value:g}. Measure more clusters."
-    ),
-    Cause.SHORT_INTERVAL: (
-        "The visits are too close together to tell growth from measurement error. Measure again at"
-        " least {limit:g} days after the earlier one."
-    ),
-    Cause.SMALL_FRUITLETS: (
-        "The fruitlets averaged {value:.1f} mm on the earlier visit, and the model needs at least"
-        " {limit:g} mm. Measure again in 3 to 7 days."
-    ),
-    Cause.IMPLAUSIBLE_REFERENCE: (
-        "The fastest fruitlets grew {value:.2f} mm/day, outside the usual"
-        f" {PLAUSIBLE_MM_PER_DAY[0]} to {PLAUSIBLE_MM_PER_DAY[1]}. Check the dates and units, or"
-        " measure again after warmer weather."
-    ),
-    Cause.AMBIGUOUS_BLANKS: (
-        "The advice depends on whether blank cells mean fallen or not measured. Pass --blank fallen"
-        " or --blank unmeasured."
-    ),
-    Cause.POSSIBLE_TYPOS: (
-        "The advice depends on sizes that look mistyped. Check the cells named in the warnings, or"
-        " measure those fruitlets again."
-    ),
-    Cause.MANY_TYPOS: (
-        "{value:g} sizes are inconsistent with other sizes of the same fruitlet. Check the dates"
-        " of the visits and the cells named in the warnings."
-    ),
-    Cause.SUSPECT_TREE: (
-        "The advice depends on a tree whose sizes look wrong. Check the tree named in the warnings,"
-        " or delete its rows."
-    ),
-    Cause.UNSEEN_FRUITLETS: (
-        "The advice depends on the fruitlets that were not seen. Mark those that fell, and"
-        " photograph the others."
-    ),
-    Cause.UNMEASURED_FRUITLETS: (
-        "The advice depends on fruitlets that lack a usable size on one of the two visits. Add the"
-        " sizes if you can, or measure the block again in 3 to 7 days."
-    ),
-    Cause.UNCERTAIN_MATCHES: (
-        "The advice changes if the uncertain matches are excluded ({value:.0f} fruit/tree)."
-        " Review them on the Growth screen (M)."
-    ),
-    Cause.UNUSUAL_TREE: (
-        "The advice depends on a bloom count or trunk size that is far from those of the"
-        " other trees. Check it in Setup."
-    ),
+HAND_THIN = "HAND-THIN"
+_PLAN_OPTIONS = {
+    WarningCode.NO_BLOOM_COUNT: "--bloom-clusters and --target",
+    WarningCode.NO_TARGET: "--target",
 }
-_ASSUMPTIONS = {
-    Assumption.WITHOUT_UNCERTAIN_MATCHES: "Without uncertain matches",
-    Assumption.LOWER_CUTOFF: "If borderline fruitlets set",
-    Assumption.HIGHER_CUTOFF: "If borderline fruitlets drop",
-    Assumption.UNSEEN_FELL: "If unseen fruitlets fell",
-}
+Report = GrowthReport | UntaggedReport
 
 
-def format_recommendation(recommendation: Recommendation) -> str:
-    """Return the recommendation in capitals, followed by its reason."""
-    return f"{HEADLINES[recommendation.code]}: {format_reason(recommendation)}"
+def format_headline(recommendation: Recommendation) -> str:
+    """Return the recommendation in capitals, without its condition."""
+    is_heavy = recommendation.code is RecommendationCode.THIN_AGAIN
+    is_too_late = is_heavy and not recommendation.evidence.can_spray_in(0)
+    return HAND_THIN if is_too_late else HEADLINES[recommendation.code]
 
 
-def format_reason(recommendation: Recommendation) -> str:
-    """Return what the grower should do, or what would allow a recommendation."""
-    evidence, crop = recommendation.evidence, recommendation.evidence.crop
-    if recommendation.obstacle is not None:
-        return _format_obstacle(recommendation.obstacle, evidence)
+def format_condition(recommendation: Recommendation) -> str | None:
+    """Return the condition of THIN AGAIN if no spray date is known, or else None."""
+    since = recommendation.unless_sprayed_since
+    return None if since is None else f"if you have not sprayed since {format_day(since)}"
+
+
+def format_recommendation(report: Report, names_options: bool = True) -> str:
+    """Return the headline with its condition, followed by `format_reason`."""
+    parts = format_headline(report.recommendation), format_condition(report.recommendation)
+    return f"{' '.join(filter(None, parts))}: {format_reason(report, names_options)}"
+
+
+def format_reason(report: Report, names_options: bool = True) -> str:
+    """Return what the grower should do, or what would allow a recommendation.
+
+    With `names_options`, the text also says which command-line options supply a missing answer.
+    """
+    advice, crop = report.recommendation, report.crop
+    if advice.obstacle is not None:
+        sentences = [format_warning(advice.obstacle)]
+        if advice.question is not None:
+            sentences.append(QUESTIONS[advice.question.chosen.question].question)
+        return " ".join(filter(None, [*sentences, names_options and _format_options(report)]))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
-    difference = abs(crop.fruit - crop.plan.target_fruit)
-    if recommendation.code is RecommendationCode.THIN_AGAIN:
-        return f"Expect {difference:.0f} fruit/tree over the target. {_how_to_thin(evidence)}"
-    if recommendation.code is RecommendationCode.DO_NOT_THIN:
-        return f"Expect a shortfall of {difference:.0f} fruit/tree."
+    difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
+    if advice.code is RecommendationCode.THIN_AGAIN:
+        return f"Expect {difference} fruit/tree over the target. {_how_to_thin(advice.evidence)}"
+    if advice.code is RecommendationCode.DO_NOT_THIN:
+        return f"Expect a shortfall of {difference} fruit/tree."
     return "No further spray. Hand-thin later if needed."
 
 
-def _format_obstacle(obstacle: Obstacle, evidence: Evidence) -> str:
-    """Explain what prevents a thinning recommendation and what the grower can do about it."""
-    sprayed_on = evidence.last_sprayed_on
-    if obstacle.cause is Cause.SPRAY_PENDING and sprayed_on is not None:
-        return (
-            f"The spray on {format_day(sprayed_on)} has not had time to act. Measure again"
-            f" on or after {format_day(sprayed_on + timedelta(SPRAY_ACTS_AFTER_DAYS))}."
-        )
-    if obstacle.cause is Cause.SPRAY_IN_OTHER_SEASON:
-        return (
-            f"The last spray ({sprayed_on}) and the last visit ({evidence.last_visit}) are in"
-            " different seasons. Correct the year of one of them."
-        )
-    if obstacle.cause is Cause.WIDE_INTERVAL:
-        needed = int(obstacle.limit or 0)
-        more = format_count(needed - evidence.clusters, "more cluster")
-        # Clusters that are added to this block would be excluded, because they have no first visit.
-        time = (
-            f"There is still time to measure all {needed} twice as a new block. For its bloom"
-            " count, use only clusters that still bear fruit."
-            if evidence.has_time_to_remeasure
-            else "There is no time for that before thinners stop working. Hand-thin if needed."
-        )
-        return f"The confidence interval is too wide to decide; you need about {more}. {time}"
-    return _OBSTACLES[obstacle.cause].format(value=obstacle.value, limit=obstacle.limit)
+def _format_options(report: Report) -> str:
+    advice = report.recommendation
+    if advice.question is not None:
+        question = advice.question.chosen.question
+        answers = (f"--{question} {name} ({ANSWERS[k]})" for name, k in question.answers.items())
+        return f"Answer with {' or '.join(answers)}."
+    if advice.obstacle is None or advice.obstacle.code not in _PLAN_OPTIONS:
+        return ""
+    is_table = isinstance(report, GrowthReport) and report.forecast.block.table.locations
+    return f"Use {_PLAN_OPTIONS[advice.obstacle.code]}." if is_table else "Use the app's Setup."
 
 
 def _how_to_thin(evidence: Evidence) -> str:
-    """Advise whether chemical thinners still work at this fruitlet size or to hand-thin."""
-    window = evidence.window
-    if window is None or (window.closes_on is None and window.is_open(evidence.earliest_action)):
-        return f"Thinners work until the fruitlets reach {THINNING_LIMIT_MM:g} mm."
-    if window.closes_on is None:
-        return (
-            f"Hand-thin instead. At {window.diameter_mm:.1f} mm, the fruitlets are too large for"
-            " chemical thinners."
-        )
-    if window.is_open(evidence.earliest_action):
-        return f"Thinners work until about {format_day(window.closes_on)}."
-    return (
-        "Hand-thin instead. Chemical thinners were effective only until about"
-        f" {format_day(window.closes_on)}."
-    )
-
-
-def format_day(day: date) -> str:
-    """Return a day without its year, such as "May 7"."""
-    return f"{day:%b} {day.day}"
+    closes_on = None if evidence.window is None else evidence.window.closes_on
+    if closes_on is None:
+        return "The fruitlets are too large for chemical thinners."
+    verb = "work" if evidence.can_spray_in(0) else "worked only"
+    return f"Thinners {verb} until about {format_day(closes_on)}."
 
 
 def format_percent(value_pct: float | None, spec: str = ".0f") -> str:
@@ -197,7 +120,7 @@ def format_set(forecast: Forecast | SizeForecast) -> str:
     return f"{forecast.set_pct:.0f}% (90% CI {format_interval(forecast.interval90_pct)}%)"
 
 
-def key_figures(report: GrowthReport | UntaggedReport) -> dict[str, str]:
+def key_figures(report: Report) -> dict[str, str]:
     """Return the crop load, the fruit set and the thinning window, by their labels."""
     return {
         "Crop load": _format_crop_load(report.crop),
@@ -206,7 +129,7 @@ def key_figures(report: GrowthReport | UntaggedReport) -> dict[str, str]:
     }
 
 
-def figure_lines(report: GrowthReport | UntaggedReport) -> Iterator[str]:
+def figure_lines(report: Report) -> Iterator[str]:
     """Yield each of the key figures after its label."""
     yield from (f"{label}: {value}" for label, value in key_figures(report).items())
 
@@ -217,7 +140,7 @@ def _format_crop_load(crop: CropForecast | None) -> str:
         return "unknown"
     interval, target = crop.interval90_fruit, crop.plan.target_fruit
     within = "" if interval is None else f" (90% CI {format_interval(interval)})"
-    against = "" if target is None else f", target {round(target, 1):g}"
+    against = "" if target is None else f", target {target:.10g}"
     return f"{crop.fruit:.0f} fruit/tree{within}{against}"
 
 
@@ -262,46 +185,49 @@ class Gauge:
         return "".join(scale), labels.removeprefix(" " * excess)
 
 
-def unit_lines(report: GrowthReport | UntaggedReport) -> Iterator[str]:
-    """Yield the crop load per cm² of trunk cross section and the value of the gap to the target."""
-    if (crop := report.crop) is None:
-        return
-    plan = crop.plan
-    if plan.trunk_cm2 is not None:
-        yield f"{crop.fruit / plan.trunk_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
-    if plan.target_fruit is not None and plan.price_per_fruit is not None:
-        excess = round(crop.fruit - plan.target_fruit)
-        yield (
-            f"{abs(excess)} {'over' if excess >= 0 else 'under'} target, worth"
-            f" {abs(excess) * plan.price_per_fruit:.2f} per tree"
-        )
-
-
 def basis_lines(report: GrowthReport) -> Iterator[str]:
-    """Yield the counts and rates behind a forecast, and the results of the simpler methods."""
-    forecast, counts, reference = report.forecast, report.forecast.counts, report.forecast.reference
+    """Yield the counts and rates behind a forecast."""
+    counts, reference = report.forecast.counts, report.forecast.reference
     fallen = f" ({counts.fallen} already fallen)" if counts.fallen else ""
-    unknown = f", {counts.not_seen} not measured" if counts.not_seen else ""
-    excluded = f"; {forecast.ignored} more excluded" if forecast.ignored else ""
+    unknown = f", {counts.not_seen} estimated from their size" if counts.not_seen else ""
     yield (
         f"{format_count(counts.initial, 'fruitlet')}: {counts.persist} set,"
-        f" {counts.abscise} drop{fallen}{unknown}{excluded}"
+        f" {counts.abscise} drop{fallen}{unknown}"
     )
-    yield (
-        f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm/day;"
-        f" the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
+    rate = f"{reference.rate_mm_per_day:.2f} mm/day"
+    grew = (
+        f"The {reference.n} fastest grew {rate}" if reference.n else f"None grew the usual {rate}"
     )
-    yield from unit_lines(report)
-    simpler = (
-        f"Simpler methods predict {format_percent(report.by_size_order.set_pct)} by size order"
-    )
-    by_sizes = report.untagged
-    if forecast.set_pct is not None:
+    yield f"{grew}; the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
+    yield from density_lines(report)
+
+
+def density_lines(report: Report) -> Iterator[str]:
+    """Yield the crop load per cm² of trunk cross section, if the trunk size is known."""
+    if report.crop is not None and (area_cm2 := report.crop.plan.trunk_cm2) is not None:
+        yield f"{report.crop.fruit / area_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
+
+
+def assumption_lines(report: Report) -> Iterator[str]:
+    """Yield the baseline visit and each assumption, with the result of its alternatives."""
+    if isinstance(report, GrowthReport):
+        forecast = report.forecast
+        later = len(forecast.by_tag) - len(forecast.baseline.clusters)
         yield (
-            simpler
-            if by_sizes is None
-            else f"{simpler}, {format_set(by_sizes.forecast)} from sizes alone"
+            f"Baseline: {format_count(len(forecast.baseline.clusters), 'cluster')} on"
+            f" {forecast.baseline}" + (f"; {later} added later are not counted" if later else "")
         )
+    for choice in report.recommendation.evidence.choices:
+        others = (
+            f"; if {ANSWERS[other]}, {_format_outcome(report.recommendation.alternatives[other])}"
+            for other in choice.alternatives
+        )
+        yield format_choice(choice) + "".join(others)
+
+
+def _format_outcome(recommendation: Recommendation) -> str:
+    crop, set_pct = recommendation.evidence.crop, recommendation.evidence.set_pct
+    return f"{crop.fruit:.0f} fruit/tree" if crop else f"fruit set {format_percent(set_pct)}"
 
 
 def format_window(evidence: Evidence) -> str:
@@ -309,25 +235,17 @@ def format_window(evidence: Evidence) -> str:
     window = evidence.window
     if window is None:
         return "unknown"
-    state = "open" if window.is_open(evidence.earliest_action) else "closed"
+    state = "open" if evidence.can_spray_in(0) else "closed"
     if window.closes_on is not None:
         state += f" {'until' if state == 'open' else 'since'} about {format_day(window.closes_on)}"
     return f"{state} (fruit {window.diameter_mm:.1f} mm, limit {THINNING_LIMIT_MM:g} mm)"
 
 
-def sensitivity_lines(forecast: Forecast) -> Iterator[str]:
-    """Yield the predicted fruit set under other assumptions about uncertain fruitlets."""
-    for each in compute_scenarios(forecast, forecast.fruitlets):
-        yield f"{_ASSUMPTIONS[each.assumption]} ({each.fruitlets}): {each.set_pct:.0f}%"
-
-
 def trend_lines(report: GrowthReport) -> Iterator[str]:
     """Yield the forecast of each visit, or nothing if there is only one forecast."""
-    plan = report.recommendation.evidence.plan
     for each in report.trend if len(report.trend) > 1 else ():
         days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
-        crop = None if plan is None else compute_crop_forecast(each, plan)
-        fruit = "" if crop is None else f", {crop.fruit:.0f}/tree"
+        fruit = "" if each.fruit_per_tree is None else f", {each.fruit_per_tree:.0f}/tree"
         yield f"{days}: {format_percent(each.set_pct)}{fruit}"
 
 
@@ -345,10 +263,6 @@ def untagged_lines(report: UntaggedReport) -> Iterator[str]:
         yield (
             f"Fruit that will set grew {forecast.fast_mm_per_day:.2f} mm/day; the others grew"
             f" {forecast.slow_mm_per_day:.2f}"
-        )
-        yield (
-            f"By MSU's published rule, {forecast.set_by_half_pct:.0f}% of the current fruit"
-            " will set"
         )
 
 

@@ -17,9 +17,8 @@ import numpy as np
 
 from fieldcam.errors import MissingExtraError
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.crop import CropPlan, compute_crop_forecast
+from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState
-from fieldcam.growth.visits import group_visits
 from fieldcam.report.page import Html
 from fieldcam.types import Floats
 
@@ -119,19 +118,18 @@ def _to_inline_svg(svg: str, size_in: tuple[float, float], alt_text: str) -> Htm
 _BARS = {
     "will set": ((FruitletState.PERSIST,), GOOD, ""),
     "will drop": ((FruitletState.ABSCISE,), BAD, "///"),
-    "not counted": ((FruitletState.NEW, FruitletState.IGNORED), QUIET, "..."),
+    "not counted": ((FruitletState.NEW,), QUIET, "..."),
 }
 """The states, color and grayscale hatch pattern for each legend label."""
 
 
-def plot_trend(
-    trend: Sequence[Forecast], sprays: Sequence[date] = (), plan: CropPlan | None = None
-) -> Html:
+def plot_trend(trend: Sequence[Forecast], sprays: Sequence[date] = ()) -> Html:
     """Plot the forecast at each visit, as crop load with a plan and otherwise as fruit set.
 
     Error bars are 90% confidence intervals for the block, and are omitted for a single cluster.
     `trend` must not be empty.
     """
+    plan = trend[0].plan
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
@@ -150,8 +148,7 @@ def plot_trend(
         axes.set_ylabel("fruit set (%)" if plan is None else "fruit/tree")
         _mark_sprays(axes, sprays)
         _mark_target(axes, plan)
-        first = group_visits(trend[0].block)[0].first
-        _date_axis(axes, first, days)
+        _date_axis(axes, trend[0].baseline.first, days)
         axes.set_ylim(bottom=0)
 
     return render_svg(SIZE_IN, draw, "The forecast at each visit")
@@ -200,7 +197,7 @@ def _trend_values(
     if plan is None:
         steps = [(step.set_pct, step.interval90_pct) for step in trend]
     else:
-        crops = (compute_crop_forecast(step, plan) for step in trend)
+        crops = (step.crop for step in trend)
         steps = [(crop.fruit, crop.interval90_fruit) if crop else (None, None) for crop in crops]
     values = [np.nan if value is None else value for value, _ in steps]
     known = [interval for _, interval in steps]
@@ -224,7 +221,7 @@ def _mark_target(axes: Axes, plan: CropPlan | None) -> None:
         return
     axes.axhline(plan.target_fruit, color=GOOD, linestyle="--", linewidth=1.6)
     axes.annotate(
-        f"target {round(plan.target_fruit, 1):g}", (1.0, plan.target_fruit), (-3, 3), ha="right",
+        f"target {plan.target_fruit:.10g}", (1.0, plan.target_fruit), (-3, 3), ha="right",
         xycoords=("axes fraction", "data"), textcoords="offset points", color=GOOD,
     )  # fmt: skip
 

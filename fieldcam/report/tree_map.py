@@ -1,4 +1,4 @@
-"""A map of a block's trees, each marked with its recommendation."""
+"""A map of a block's trees, each shaded by its predicted crop load."""
 
 from __future__ import annotations
 
@@ -9,10 +9,9 @@ from itertools import pairwise
 from statistics import median
 from typing import TYPE_CHECKING
 
-from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.report.page import Html
-from fieldcam.report.plots import BAD, CAMERA, GOOD, INK, QUIET, render_svg
+from fieldcam.report.plots import INK, QUIET, render_svg
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -24,24 +23,6 @@ MAX_STEP = 1.8
 MAX_NAMED = 40
 """With more trees than this, the labels would overlap."""
 SCALES_M = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000)
-
-
-@dataclass(frozen=True, slots=True)
-class _Mark:
-    """A marker style whose shape and fill also work without color."""
-
-    label: str
-    shape: str
-    color: str
-    filled: bool = False
-
-
-_MARKS = {
-    RecommendationCode.THIN_AGAIN: _Mark("thin again", "^", BAD, filled=True),
-    RecommendationCode.ON_TARGET: _Mark("on target", "o", GOOD, filled=True),
-    RecommendationCode.DO_NOT_THIN: _Mark("do not thin", "v", CAMERA, filled=True),
-    RecommendationCode.NONE: _Mark("no recommendation", "s", QUIET),
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +70,6 @@ def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
         _draw_trees(axes, spots)
         _draw_scale(axes, long_m)
         _draw_north(axes, rotated)
-        axes.legend(loc="upper center", bbox_to_anchor=(0.5, 0.0), ncols=3, columnspacing=1.2)
 
     return render_svg((WIDTH_IN, height_in), draw, "Map of the block's trees")
 
@@ -117,15 +97,17 @@ def _split_rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
 
 
 def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
-    """Draw a marker for each tree by its recommendation, with labels if there are few."""
-    for code, mark in _MARKS.items():
-        chosen = [spot for spot in spots if spot.tree.recommendation.code is code]
-        if chosen:
-            axes.scatter(
-                *_coordinates(chosen), s=80, marker=mark.shape, linewidths=1.8, zorder=2,
-                facecolors=mark.color if mark.filled else "none", edgecolors=mark.color,
-                label=f"{mark.label} ({len(chosen)})", clip_on=False,
-            )  # fmt: skip
+    """Draw a marker for each tree, darker for a heavier crop, with labels if there are few."""
+    values = [spot.tree.set_pct for spot in spots]
+    if any(spot.tree.crop for spot in spots):
+        values = [None if spot.tree.crop is None else spot.tree.crop.fruit for spot in spots]
+    highest = max(filter(None, values), default=1.0)
+    # Gray levels also work on paper. A tree without a figure is a cross.
+    for spot, value in zip(spots, values, strict=True):
+        axes.plot(
+            spot.x_m, spot.y_m, "x" if value is None else "o", markersize=9, markeredgecolor=INK,
+            markerfacecolor=str(1 - 0.85 * (value or 0.0) / highest), zorder=2, clip_on=False,
+        )  # fmt: skip
     for spot in spots if len(spots) <= MAX_NAMED else ():
         axes.annotate(
             _format_tree_label(spot.tree), (spot.x_m, spot.y_m), (0, 9), textcoords="offset points",
@@ -137,7 +119,7 @@ def _format_tree_label(tree: TreeForecast) -> str:
     """Return a tree's label with its crop load, or else its fruit set."""
     if tree.crop is not None:
         return f"{tree.label}: {tree.crop.fruit:.0f}"
-    set_pct = tree.counts.set_pct
+    set_pct = tree.set_pct
     return tree.label if set_pct is None else f"{tree.label}: {set_pct:.0f}%"
 
 

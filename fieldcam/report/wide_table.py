@@ -6,11 +6,11 @@ from functools import partial
 from math import floor
 
 from fieldcam.growth.rates import find_flagged_sizes, is_uncertain_match
+from fieldcam.growth.visits import group_visits
 from fieldcam.io.calipers.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, MEASURED_BY, STATE
-from fieldcam.io.calipers.record import record_of_sizes
 from fieldcam.io.output import format_csv
 from fieldcam.report.growth_warnings import format_flag
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 Cell = Callable[[FruitletRecord], str]
 
@@ -18,13 +18,21 @@ Cell = Callable[[FruitletRecord], str]
 def format_wide_table(record: BlockRecord) -> str:
     """Format a block as CSV `tree,cluster,fruit,diam.<date>...`, one row per fruitlet.
 
-    `state.<date>` columns are added if empty cells would be ambiguous, such as for a fruitlet that
-    the camera could not see. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
+    `state.<date>` columns are added unless every empty cell means fallen. A cluster without fruit
+    has one fallen fruitlet. `measured_by` marks camera sizes. `sure.<date>` holds the confidence
     of uncertain matches, and `flags` describes those and any implausible growth. Sizes are rounded
     to 0.01 mm.
     """
+    tags = {tag for tags in record.visited.values() for tag in tags}
+    fallen = Sighting(Presence.FALLEN)
+    empty = (
+        FruitletRecord(
+            tag, "1", {day: fallen for day in record.visits if tag in record.visited[day]}
+        )
+        for tag in sorted(tags - {each.tag_id for each in record.fruitlets})
+    )
     columns = dict(_wide_columns(record))
-    rows = ([cell(each) for cell in columns.values()] for each in record.fruitlets)
+    rows = ([cell(each) for cell in columns.values()] for each in (*record.fruitlets, *empty))
     return format_csv([list(columns), *rows])
 
 
@@ -73,22 +81,13 @@ def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
 
 
 def _needs_states(record: BlockRecord) -> bool:
-    """Return whether fallen or unseen fruitlets cannot be inferred from sizes and blank cells."""
-    sizes = {
-        (each.tag_id, each.fruitlet): {
-            day: seen.diameter_mm
-            for day, seen in each.sightings.items()
-            if seen.diameter_mm is not None
-        }
-        for each in record.fruitlets
-    }
-    assumed = record_of_sizes(record.name, sizes, record.tree_of)
-    return _presences(assumed) != _presences(record)
-
-
-def _presences(record: BlockRecord) -> dict[tuple[int, str], dict[date, Presence]]:
-    """Return each fruitlet's presence state by day, keyed by (tag, fruitlet name)."""
-    return {
-        (each.tag_id, each.fruitlet): {day: seen.presence for day, seen in each.sightings.items()}
-        for each in record.fruitlets
-    }
+    """Return whether a cluster has no fruitlets, or a size is missing before a fruitlet fell."""
+    visits, tags = group_visits(record), {each.tag_id for each in record.fruitlets}
+    for each in record.fruitlets:
+        states = [seen and seen[1].presence for seen in (v.sighting(each) for v in visits)]
+        if (
+            next((s for s in states if s is not Presence.SIZED), Presence.FALLEN)
+            is not Presence.FALLEN
+        ):
+            return True
+    return any(visit.clusters - tags for visit in visits)

@@ -13,8 +13,9 @@ from functools import partial
 from fieldcam import EARLIEST_DAY
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import StorageFullError
-from fieldcam.growth.crop import warn_unusual_trees
+from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON
+from fieldcam.growth.warnings import check_tree_settings
 from fieldcam.io.capture_folders import recording_day
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.session.blocks import import_route
@@ -269,10 +270,10 @@ class WalkSetup:
         if not value:
             return "The value is now unknown."
         database, block = self._store.database, self._require_block()
-        odd = warn_unusual_trees(
+        unusual = find_unusual_values(
             [get_settings(database, block, each) for each in get_trees(database, block)]
         )
-        return " ".join(("Saved.", *format_warnings(odd)))
+        return " ".join(("Saved.", *format_warnings(check_tree_settings(unusual))))
 
     def set_untagged(self, wanted: bool) -> str:
         """Turn sampling without tags on or off, and return a status message.

@@ -20,6 +20,7 @@ from fieldcam._util.subprocesses import run_task
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
 from fieldcam.dataset.block_report import write_block_report
 from fieldcam.errors import FieldcamError, StorageError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS
 from fieldcam.session.aiming import AutoCapture, has_advanced
 from fieldcam.session.setup import WalkSetup
 from fieldcam.tui import appearance as themes
@@ -43,7 +44,7 @@ from fieldcam.tui.screens.block_screen import BlockScreen
 from fieldcam.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
-from fieldcam.tui.screens.growth_screen import ClusterCache, GrowthScreen
+from fieldcam.tui.screens.growth_screen import GrowthMemory, GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.log_screen import LogScreen
 from fieldcam.tui.screens.photo_screen import PhotoScreen
@@ -53,6 +54,7 @@ from fieldcam.tui.screens.two_days_screen import TwoDaysScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Silence, Sound
 from fieldcam.tui.text.notices import Notice, to_notice
+from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.widgets.basic import PlainScrollBar
 from fieldcam.types import EntryId, events
 from fieldcam.types.commands import Refresh, RestartAnalysis, Walk
@@ -145,10 +147,9 @@ class NavigationApp(BaseApp[None]):
         self.state: WalkState | None = None
         self.automatic = AutoCapture()
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
-        self._cluster_cache: ClusterCache = {}
+        self._growth_memory = GrowthMemory()
         self._left_growth_details = False
         """Whether a cluster is being viewed from the Growth screen's list, to which G returns."""
-        """The clusters that the Growth screen has tracked so far."""
         self.navigation_guard = NavigationGuard(self)
 
     def intercept_key(self, key: str) -> bool:
@@ -190,7 +191,7 @@ class NavigationApp(BaseApp[None]):
         match = self.screen.match if isinstance(self.screen, TwoDaysScreen) else None
         details = self._left_growth_details
         self.open_page(
-            lambda walk, state: GrowthScreen(walk, state, self._cluster_cache, match, details)
+            lambda walk, state: GrowthScreen(walk, state, self._growth_memory, match, details)
         )
 
     def action_device(self) -> None:
@@ -367,11 +368,12 @@ class FieldcamApp(NavigationApp):
             return action in SMALL_WINDOW_ACTIONS
         return self.walk is not None or action not in WALK_ACTIONS
 
-    def action_set_up(self) -> None:
-        """Open the Setup screen, unless a dialog is open."""
+    def action_set_up(self, subject: str = "") -> None:
+        """Open the Setup screen unless a dialog is open, and ask for the named `Subject`."""
         if self._setup is not None and isinstance(self.screen, Page):
             self.back_to_walk()
-            self.push_screen(SetUpScreen(self._setup, self._post_walk_event))
+            ask = Subject[subject] if subject else None
+            self.push_screen(SetUpScreen(self._setup, self._post_walk_event, ask))
 
     def action_walk(self) -> None:
         """Go to the walk of the current block, asking first if the date is implausible."""
@@ -415,8 +417,9 @@ class FieldcamApp(NavigationApp):
     @work(thread=True, group="report")
     def _write_report(self, folder: Path, block: EntryId) -> None:
         """Write the report in a subprocess, which loads OpenCV and matplotlib, and say where."""
+        answers = self._growth_memory.answers.get(block, NO_ASSUMPTIONS)
         try:
-            notice = Notice(f"Wrote {run_task(write_block_report, folder, block)}")
+            notice = Notice(f"Wrote {run_task(write_block_report, folder, block, answers)}")
         except FieldcamError as error:
             notice = Notice(str(error), bad=True)
         except Exception as error:  # A failed report must not end the walk.

@@ -30,13 +30,13 @@ from fieldcam.types.blocks import (
     is_pause,
 )
 from fieldcam.types.fruitlets import (
-    BlankMeaning,
     BlockRecord,
     CaliperVisit,
     FruitletRecord,
     Presence,
     Sighting,
     SizeSource,
+    TableCells,
     normalize_fruit_name,
     parse_fruit_number,
 )

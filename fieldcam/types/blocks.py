@@ -59,7 +59,7 @@ class Setting(StrEnum):
     TARGET_FRUIT_PER_CM2 = "target_fruit_per_cm2"
     """The target crop load in fruit per cm2 of trunk cross-sectional area (TCSA)."""
     PRICE_PER_FRUIT = "price_per_fruit"
-    """The price of one apple at harvest, in the grower's currency."""
+    """No longer used, but data from version 0.2.0 may contain it."""
     TAG_SIZE_MM = "tag_size_mm"
     """The side length of the black square on the block's tags."""
     WITHOUT_TAGS = "without_tags"

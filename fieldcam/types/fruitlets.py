@@ -24,13 +24,6 @@ class Presence(StrEnum):
     """Its position was occluded, or its cluster was not photographed."""
 
 
-class BlankMeaning(StrEnum):
-    """The meaning of blank cells after a fruitlet's last size in a caliper table."""
-
-    FALLEN = "fallen"
-    UNMEASURED = "unmeasured"
-
-
 class SizeSource(StrEnum):
     """The instrument that measured the sizes."""
 
@@ -91,6 +84,18 @@ _NUMBERED = re.compile(r"(?:fl[._ ]?)?(\d{1,9})(?:\.0)?", re.ASCII | re.IGNORECA
 
 
 @dataclass(frozen=True, slots=True)
+class TableCells:
+    """What is known about the caliper table from which a block was read."""
+
+    locations: Mapping[tuple[int, str, date], str] = field(default_factory=dict)
+    """The cell of each tag, fruitlet and day, such as "gala.csv, line 3, column 5/18"."""
+    clusters: frozenset[int] = frozenset()
+    """The clusters that the table lists, if it can have blank cells, which give no sightings."""
+    is_numbered: bool = True
+    """False if the fruitlets have no names, and so are matched by size rank."""
+
+
+@dataclass(frozen=True, slots=True)
 class BlockRecord:
     """All tagged clusters of one variety of one orchard in one season."""
 
@@ -111,6 +116,7 @@ class BlockRecord:
     """The number of accepted captures analyzed with a minority network or method."""
     by_other_source: frozenset[tuple[int, date]] = frozenset()
     """The tag and day of each measurement of a cluster that was not made with `source`."""
+    table: TableCells = field(default_factory=TableCells, compare=False)
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:
         """Return the block restricted to the given clusters."""

@@ -68,7 +68,6 @@ SETTING_RANGES = {
         "Target", 2, 12, "fruit/cm\N{SUPERSCRIPT TWO} TCSA", possible=(0, 30)
     ),
 }
-"""The price has no range, because its currency is unknown."""
 
 
 def format_setting_warning(setting: Setting, value: float | None) -> str | None:

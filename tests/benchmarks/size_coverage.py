@@ -92,19 +92,16 @@ def row(case: Case, trials: Sequence[Trial]) -> str:
     found = [each.found for each in trials if not each.found.undecided]
     low, high = np.array([each.interval90_pct for each in found]).T
     errors = np.array([each.set_pct for each in found]) - true
-    left = np.array([each.set_pct / (100 * (1 - each.slow_fraction)) for each in found])
-    by_half = left * np.array([each.set_by_half_pct for each in found]) - true
     return (
         f"| {case.clusters} | {case.days[0]} to {case.days[1]}"
         f" | {100 * ((low <= true) & (true <= high)).mean():.1f}% | {(high - low).mean():.1f}"
-        f" | {errors.mean():+.2f} | {np.abs(errors).mean():.2f} | {100 * (~known).mean():.1f}%"
-        f" | {np.abs(by_half).mean():.1f} |"
+        f" | {errors.mean():+.2f} | {np.abs(errors).mean():.2f} | {100 * (~known).mean():.1f}% |"
     )
 
 
 def rows(blocks: int, processes: int) -> Iterator[str]:
-    yield "| clusters | days apart | truth held | width | bias | MAE | undecided | MAE, half |"
-    yield "| ---: | --- | ---: | ---: | ---: | ---: | ---: | ---: |"
+    yield "| clusters | days apart | truth held | width | bias | MAE | undecided |"
+    yield "| ---: | --- | ---: | ---: | ---: | ---: | ---: |"
     seeds = range(FIRST_SEED, FIRST_SEED + blocks)
     with ProcessPoolExecutor(processes) as pool:
         for case in CASES:

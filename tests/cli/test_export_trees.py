@@ -51,8 +51,7 @@ def test_trees_have_correct_coordinates(field: Path, tmp_path: Path, capsys: Cap
     grown = json.loads(run(capsys, "--data", field, "growth", "--json")[1])
     assert (facts["clusters"], facts["fruitlets"], facts["captures"]) == (2, 8, 4)
     assert (facts["spread_m"], facts["accuracy_m"]) == (10.0, 2.5)
-    assert (facts["target_fruit_per_tree"], facts["verdict"]) == (10, "undecided")
-    assert facts["recommendation"]["cause"] == "too_few_clusters"
+    assert facts["target_fruit_per_tree"] == 10 and "recommendation" not in facts
     (told,) = grown["trees"]
     assert facts.items() >= {name: told[name] for name in told if name != "coordinates"}.items()
     assert told["coordinates"] == pytest.approx(tree.geometry.coordinates, abs=1e-6)

@@ -1,4 +1,4 @@
-"""`fieldcam growth` on caliper tables for which version 0.1.0 gave confident, wrong advice."""
+"""`fieldcam growth` on caliper tables for which earlier versions gave wrong advice or none."""
 
 import json
 import re
@@ -12,6 +12,7 @@ from support.cli import Capture, run
 from fieldcam.errors import ExitCode
 
 TABLES = Path(__file__).parents[1] / "samples" / "forecast"
+ADVICE = TABLES.with_name("advice")
 PLAN = ("--bloom-clusters", "70", "--target", "110")
 
 
@@ -27,11 +28,11 @@ def test_one_cell_does_not_reverse_the_advice(capsys: Capture) -> None:
     mixed = growth(capsys, "blanks_and_one_dropped.csv", *PLAN)
     assert (mixed["recommendation"]["code"], mixed["crop"]["verdict"]) == ("none", None)
     assert "--blank" in mixed["recommendation"]["reason"]
-    assert mixed["warnings"][0]["code"] == "ambiguous_blanks"
+    assert mixed["recommendation"]["question"] == "blank"
 
 
 @pytest.mark.parametrize(
-    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 199, "thin_again")]
+    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "thin_again")]
 )
 def test_blank_option_resolves_the_ambiguity(
     capsys: Capture, blank: str, fruit: int, code: str
@@ -57,9 +58,9 @@ def test_a_block_is_forecast_without_its_neighbor(capsys: Capture) -> None:
 def test_lost_digits_are_named_and_excluded(capsys: Capture) -> None:
     found = growth(capsys, "lost_digit.csv")
     typos = " ".join(each["text"] for each in found["warnings"] if each["code"] == "suspected_typo")
-    assert re.findall(r"line (\d+)", typos) == ["2", "60", "118", "171", "220", "287"]
-    assert round(found["set_pct_of_initial"]) == 35
-    assert round(growth(capsys, "lost_digit_clean.csv")["set_pct_of_initial"]) == 35
+    assert re.findall(r"csv, line (\d+)", typos) == ["2", "60", "118", "171", "220", "287"]
+    clean = growth(capsys, "lost_digit_clean.csv")["set_pct_of_initial"]
+    assert round(clean) == 35 and found["set_pct_of_initial"] == pytest.approx(clean, abs=0.5)
 
 
 def test_unknown_fruit_set_is_not_reported_as_zero(capsys: Capture, tmp_path: Path) -> None:
@@ -77,13 +78,13 @@ def test_unknown_fruit_set_is_not_reported_as_zero(capsys: Capture, tmp_path: Pa
 def test_block_interval_is_reported_and_never_has_zero_width(
     capsys: Capture, tmp_path: Path
 ) -> None:
-    assert [round(end) for end in growth(capsys, "blanks.csv")["interval90_pct"]] == [26, 34]
+    assert [round(end) for end in growth(capsys, "blanks.csv")["interval90_pct"]] == [27, 33]
     identical = tmp_path / "identical.csv"
     rows = "".join(f"{tag},1,8.0,12.0\n{tag},2,8.0,8.0\n" for tag in range(50))
     identical.write_text("cluster,fruit,2026-05-10,2026-05-14\n" + rows)
     found = growth(capsys, identical, *PLAN)
     assert found["interval90_pct"] == pytest.approx([48, 52])
-    assert found["crop"]["interval90_fruit_per_tree"] == pytest.approx([67.2, 72.8])
+    assert found["crop"]["interval90_fruit_per_tree"] == [67, 73]
 
 
 def test_a_hand_typed_sheet_needs_one_round_of_corrections(capsys: Capture, tmp_path: Path) -> None:
@@ -133,13 +134,14 @@ def test_excluding_typos_does_not_change_the_advice(capsys: Capture, tmp_path: P
     found = growth(
         capsys, edited(tmp_path, lose_digit), "--bloom-clusters", "70", "--target", "115"
     )
-    assert found["recommendation"]["cause"] == "possible_typos"
+    assert found["crop"]["fruit_per_tree"] == pytest.approx(105, abs=5)
+    assert found["recommendation"]["code"] == "on_target"
 
 
 def test_a_mistyped_heading_date_gives_no_advice(capsys: Capture, tmp_path: Path) -> None:
     path = tmp_path / "date.csv"
     path.write_text((TABLES / "blanks.csv").read_text().replace("5/26/26", "5/14/26"))
-    assert growth(capsys, path, *PLAN)["recommendation"]["code"] == "none"
+    assert growth(capsys, path, *PLAN)["recommendation"]["cause"] == "dates_out_of_order"
 
 
 @pytest.mark.parametrize("offset_mm", [2.0, None], ids=["caliper not zeroed", "copied"])
@@ -153,3 +155,66 @@ def test_a_tree_with_a_systematic_error_is_named(
     found = growth(capsys, edited(tmp_path, spoil), *PLAN)
     assert "suspect_tree" in [each["code"] for each in found["warnings"]]
     assert found["recommendation"]["code"] in ("on_target", "none")
+
+
+@pytest.mark.parametrize(
+    ("table", "bloom", "target", "fruit", "codes"),
+    [
+        ("overthinned", 400, 75, 53, {"do_not_thin", "none"}),
+        ("overthinned", 400, 100, 53, {"do_not_thin"}),
+        ("empty_clusters", 100, 129, 108, {"on_target", "do_not_thin"}),
+        ("skipped_clusters", 70, 70, 122, {"thin_again"}),
+        ("last_tree_not_measured", 70, 100, 124, {"thin_again"}),
+        ("explicit_x", 157, 82, 69, {"on_target", "do_not_thin"}),
+        ("short_first_visit", 100, 70, 132, {"thin_again"}),
+        ("average_row", 70, 100, 122, {"thin_again"}),
+        ("king_and_laterals", 70, 100, 122, {"thin_again"}),
+    ],
+)
+def test_messy_tables_give_the_right_crop_load(
+    capsys: Capture, table: str, bloom: int, target: int, fruit: int, codes: set[str]
+) -> None:
+    found = growth(
+        capsys, ADVICE / f"{table}.csv", f"--bloom-clusters={bloom}", f"--target={target}"
+    )
+    assert found["crop"]["fruit_per_tree"] == pytest.approx(fruit, abs=2)
+    assert found["recommendation"]["code"] in codes and not found["warnings"]
+    assert bool(found["recommendation"]["condition"]) is (codes == {"thin_again"})
+
+
+def test_every_answer_about_skipped_clusters_gives_advice(capsys: Capture) -> None:
+    options = ADVICE / "skipped_clusters.csv", "--bloom-clusters=70", "--target=100"
+    assert growth(capsys, *options)["recommendation"]["question"] == "skipped"
+    answers = {"likely": "thin_again", "all": "thin_again", "none": "on_target"}
+    for answer, code in answers.items():
+        assert growth(capsys, *options, "--skipped", answer)["recommendation"]["code"] == code
+
+
+def test_an_unmeasured_tree_stays_unmeasured_if_blanks_mean_fallen(capsys: Capture) -> None:
+    found = growth(capsys, ADVICE / "last_tree_not_measured.csv", *PLAN, "--blank", "fallen")
+    assert found["crop"]["fruit_per_tree"] == pytest.approx(124, abs=1.5)
+
+
+def test_baseline_is_reported_and_can_be_overridden(capsys: Capture) -> None:
+    table = ADVICE / "short_first_visit.csv"
+    assert growth(capsys, table, *PLAN)["baseline"] == "2026-05-18"
+    found = growth(capsys, table, *PLAN, "--baseline", "2026-05-14")
+    assert (found["baseline"], found["recommendation"]["cause"]) == (
+        "2026-05-14",
+        "too_few_clusters",
+    )
+
+
+def test_warm_weather_shortens_the_wait_after_a_spray(capsys: Capture) -> None:
+    found = growth(capsys, ADVICE / "day_six.csv", *PLAN, "--sprayed", "2026-05-11")
+    assert "May 18" in found["recommendation"]["reason"]
+
+
+def test_two_rows_give_no_forecast(capsys: Capture) -> None:
+    assert growth(capsys, ADVICE / "two_rows.csv")["set_pct_of_initial"] is None
+
+
+def test_a_field_book_export_is_read_like_a_plain_table(capsys: Capture) -> None:
+    folder = ADVICE / "field-book-export"
+    exported, plain = (growth(capsys, folder / name) for name in ("database.csv", "plain.csv"))
+    assert exported["fruitlets"] == plain["fruitlets"] and round(plain["set_pct_of_initial"]) == 46

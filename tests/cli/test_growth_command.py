@@ -66,7 +66,7 @@ def test_json_has_keys_that_scripts_rely_on(capsys: Capture, calipers: Path) -> 
             assert {"2026-05-14", "2026-05-18"} <= set(each["sizes_mm"])
 
 
-def test_json_has_size_ranking_and_days_since_spray(capsys: Capture, calipers: Path) -> None:
+def test_json_has_days_since_spray(capsys: Capture, calipers: Path) -> None:
     days = ["2026-05-12", "2026-05-09", "2026-05-19"]
     sprayed = [f"--sprayed={day}" for day in days]
     _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json", *sprayed)
@@ -77,10 +77,6 @@ def test_json_has_size_ranking_and_days_since_spray(capsys: Capture, calipers: P
         "2026-05-09",
         "2026-05-19",
     ]
-    apart = abs(found["by_size_order"]["set_pct_of_initial"] - found["set_pct_of_initial"])
-    assert apart > 0
-    warned = "size_order_differs" in {each["code"] for each in found["warnings"]}
-    assert warned is (apart > 3)
     _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json")
     assert json.loads(out)["days_since_spray"] is None
 
@@ -98,11 +94,9 @@ def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
     assert code == ExitCode.OK
     assert lines[0].startswith("NO RECOMMENDATION") and "on or after May 21" in lines[0]
     assert "Block gala, 2026-05-14 to 2026-05-18, 6 days after the last spray." in lines
-    assert 0 < sum(line.startswith("  ! ") for line in lines) <= 3
-    assert "Simpler methods" not in out and "Clusters, most" not in out
+    assert "Clusters:" not in out
     lines = run(capsys, "growth", "--calipers", str(calipers), *plan, "--details")[1].splitlines()
-    assert len(lines[lines.index("Clusters, most influential first:") :]) == 32
-    assert not [line for line in lines if "sizes alone needs" in line]
+    assert len(lines[lines.index("Clusters:") :]) == 32
 
 
 @pytest.mark.parametrize(
@@ -111,6 +105,9 @@ def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
         ("--from", "2026-05-11"),
         ("--from", "2026-05-18", "--to", "2026-05-10"),
         ("--from", "May"),
+        ("--baseline", "2026-05-18"),
+        ("--baseline", "2026-05-14", "--from", "2026-05-10"),
+        ("--skipped", "3"),
         ("--dates", "2026-05-10,2026-05-14"),
         ("--dates", ","),
         ("--associate", "geometry"),
@@ -131,12 +128,12 @@ def test_photo_option_with_calipers_has_a_remedy(capsys: Capture, calipers: Path
 
 
 def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) -> None:
-    def run_with_price(price: str) -> tuple[int, str, str]:
-        plan = ("--bloom-clusters", "200", "--target", "60", "--price", price)
+    def run_with_target(target: str) -> tuple[int, str, str]:
+        plan = ("--bloom-clusters", "200", "--target", target)
         return run(capsys, "growth", "--calipers", str(calipers), *plan)
 
-    assert run_with_price("0,15") == run_with_price("0.15")
-    code, out, err = run_with_price("1,200")
+    assert run_with_target("60,5") == run_with_target("60.5")
+    code, out, err = run_with_target("1,200")
     assert_one_line_error(code, out, err, ExitCode.BAD_INPUT)
     assert "1,200 could mean 1200 or a decimal" in err
 
@@ -166,13 +163,13 @@ def test_implausible_dates_give_warning(capsys: Capture, calipers: Path) -> None
     calipers.write_text(text.replace(first, first.replace("2026", "2025")))
     code, out, _ = run(capsys, "growth", "--calipers", calipers, "--json")
     assert code == ExitCode.OK
-    assert json.loads(out)["warnings"][0]["code"] == "two_seasons"
+    assert json.loads(out)["warnings"][0]["code"] == "long_interval"
     calipers.write_text(text.replace("2026", "2926"))
     code, out, _ = run(capsys, "growth", "--calipers", calipers)
     assert code == ExitCode.OK
-    assert "in the future (this computer's date" in out.partition("Warnings:")[2]
+    assert "in the future" in out.partition("Warnings:")[2]
 
 
 def test_interpretation_of_empty_cells_is_reported(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers)
-    assert "Read as fallen" in out.partition("Assumptions")[2]
+    assert "fruitlets): the fruit fell" in out.partition("Assumptions")[2]

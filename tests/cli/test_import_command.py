@@ -99,10 +99,10 @@ def test_implausible_dates_give_warning(
     first = write_pairs(tmp_path / "first", ("2025-05-21/17_1",))
     days = ("2025-05-21/17_1", "2026-05-21/17_1", "2162-05-21/17_1")
     later = write_pairs(tmp_path / "later", days)
-    assert "Is " not in run(capsys, first, "--block", "North")[2]
+    assert "Correct the date" not in run(capsys, first, "--block", "North")[2]
     _, _, err = run(capsys, later, "--block", "South")
-    assert "2162-05-21 is in the future" in err
-    assert "The visits on 2025-05-21 and 2026-05-21 are 365 days apart" in err
+    assert "in the future: 2162-05-21" in err
+    assert "months apart: 2025-05-21, 2026-05-21" in err
 
 
 def test_qualified_name_refers_to_same_block(

@@ -13,7 +13,7 @@ from fieldcam.dataset.clusters import compute_tracks, load_block_rows, load_visi
 from fieldcam.dataset.forecast import build_block_report, track_clusters
 from fieldcam.dataset.reprocess import ReprocessOutcome, activate_results, reprocess_captures
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
-from fieldcam.growth.warnings import AnalyzedDifferently
+from fieldcam.growth.warnings import ForecastWarning, WarningCode
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.blocks import list_blocks
@@ -215,7 +215,7 @@ def test_block_with_mixed_configurations_gives_warning(store: Store) -> None:
     assert count_analyzed_differently(store.database, block.id) == 1
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block.id), {}))
     found = build_block_report(store.database, block.id, known)
-    assert AnalyzedDifferently(captures=1) in found.warnings
+    assert ForecastWarning(WarningCode.ANALYZED_DIFFERENTLY, value=1) in found.warnings
     activate_results(store, pictures)
     assert count_analyzed_differently(store.database, block.id) == 0
 

@@ -135,9 +135,7 @@ def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
         store.append(Decision(turned_down, Action.DISCARD))
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["undecided_captures"].startswith(
-        "Photos of 2 clusters are analyzed but not accepted (2 on"
-    )
+    assert told["undecided_captures"].startswith("Photos of 2 clusters were never accepted")
 
 
 def test_report_shows_each_cluster_with_its_photo(

@@ -50,7 +50,7 @@ def request_growth(store: Store, before: dict[int, CachedCluster] | None = None)
 def test_only_changed_clusters_are_tracked_again(tmp_path: Path, followed: list[int]) -> None:
     with small_store(grown_field(tmp_path)) as store:
         first = request_growth(store)
-        assert sorted(followed) == [11, 11, 12, 12]
+        assert sorted(followed) == [11, 12]
         followed.clear()
         again = request_growth(store)
         assert followed == []
@@ -58,7 +58,7 @@ def test_only_changed_clusters_are_tracked_again(tmp_path: Path, followed: list[
         assert again.growth.forecast.fruitlets == first.growth.forecast.fruitlets
         photograph(StoredWalk(store, range(500, 600)), StoredWalk(store).visit(8), 12, GROWN[12])
         request_growth(store)
-        assert followed == [12, 12]
+        assert followed == [12]
 
 
 def test_accepted_cluster_is_tracked_in_advance(
@@ -87,7 +87,7 @@ def test_accepted_cluster_is_tracked_in_advance(
             for state in (before, after, after):
                 listener(Changed(state))
             assert done.acquire(timeout=120) and done.acquire(timeout=120)
-        assert followed == [11, 11, 12, 12]
+        assert followed == [11, 12]
         assert sorted(forecast.load_cache(made.block)) == [11, 12]
 
 
@@ -101,7 +101,7 @@ def test_corrupt_cache_costs_only_time(
         (file,) = (tmp_path / "cache").rglob("*.json")
         file.write_bytes(spoilt)
         assert request_growth(store).growth is not None
-        assert len(followed) == 4 and len(forecast.load_cache(StoredWalk(store).block)) == 2
+        assert len(followed) == 2 and len(forecast.load_cache(StoredWalk(store).block)) == 2
 
 
 def test_changed_sources_invalidate_cache(
@@ -111,4 +111,4 @@ def test_changed_sources_invalidate_cache(
         request_growth(store)
         monkeypatch.setattr(forecast, "_hash_growth_source", lambda: "other")
         request_growth(store)
-        assert len(followed) == 8
+        assert len(followed) == 4

@@ -8,8 +8,8 @@ import pytest
 from support.cli import Capture, run
 from support.walks.grown import DAYS, GROWN, START, grown_field
 
-from fieldcam.growth.diagnostics import warn_implausible_dates
 from fieldcam.growth.visits import find_days_in_other_year
+from fieldcam.growth.warnings import check_dates
 
 TODAY = date(2026, 5, 30)
 SIZES = ((8.8, 10.5, 12.2), (6.4, 7.4, 8.3), (7.7, 8.8, 8.9), (7.5, 10.1, 12.6))
@@ -24,22 +24,22 @@ def days(*texts: str) -> list[date]:
     [
         (("2026-05-10", "2026-05-14", "2026-05-18"), []),
         (("2025-12-28", "2026-01-03"), []),
-        (("2025-05-10", "2026-05-14", "2026-05-18"), ["two_seasons"]),
-        (("2026-05-10", "2026-05-14", "2027-05-18"), ["future_dates", "two_seasons"]),
+        (("2025-05-10", "2026-05-14", "2026-05-18"), ["long_interval"]),
+        (("2026-05-10", "2026-05-14", "2027-05-18"), ["future_dates", "long_interval"]),
         (("2026-05-29", "2026-05-30", "2026-05-31"), ["future_dates"]),
         (("2062-05-10", "2062-05-14"), ["future_dates"]),
         (("0026-05-10", "0026-05-14"), ["odd_year"]),
-        (("1926-05-10", "2026-05-14"), ["odd_year", "two_seasons"]),
-        (("2024-05-10", "2025-05-14", "2026-05-18"), ["two_seasons", "two_seasons"]),
+        (("1926-05-10", "2026-05-14"), ["odd_year", "long_interval"]),
+        (("2024-05-10", "2025-05-14", "2026-05-18"), ["long_interval"]),
         (("2026-02-05", "2026-05-09"), ["long_interval"]),
     ],
 )
 def test_each_date_warning_has_its_code(visits: tuple[str, ...], codes: list[str]) -> None:
-    assert [each.code for each in warn_implausible_dates(days(*visits), TODAY)] == codes
+    assert [each.code for each in check_dates(days(*visits), TODAY)] == codes
 
 
 def test_simulated_dates_give_no_future_warning() -> None:
-    assert list(warn_implausible_dates(days("2062-05-10", "2062-05-14"))) == []
+    assert list(check_dates(days("2062-05-10", "2062-05-14"), None)) == []
 
 
 def table(path: Path, visits: list[date]) -> Path:
@@ -52,7 +52,7 @@ def table(path: Path, visits: list[date]) -> Path:
 @pytest.mark.parametrize(
     ("visits", "code"),
     [
-        (("2025-05-10", "2026-05-14", "2026-05-18"), "two_seasons"),
+        (("2025-05-10", "2026-05-14", "2026-05-18"), "long_interval"),
         (("2162-05-10", "2162-05-14", "2162-05-18"), "future_dates"),
     ],
 )

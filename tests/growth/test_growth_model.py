@@ -3,7 +3,6 @@
 import math
 from dataclasses import replace
 from datetime import date
-from time import process_time
 
 import pytest
 from hypothesis import given, settings
@@ -12,21 +11,17 @@ from sample_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block,
 from support.factories.blocks import Measuring, day_date, measured_block, true_set_pct
 
 from fieldcam.errors import InputError
-from fieldcam.growth.crop import CropPlan, compute_crop_forecast, trunk_cm2
-from fieldcam.growth.diagnostics import find_warnings
+from fieldcam.growth.crop import CropPlan, trunk_cm2
 from fieldcam.growth.forecast import (
     Forecast,
     FruitletState,
     compute_forecast,
-    compute_trend,
-    count_states,
+    find_uncertain_matches,
 )
 from fieldcam.growth.rates import GrowthFlag, find_flagged_sizes
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.growth.sensitivity import compute_influences
-from fieldcam.growth.visits import BlockVisit, group_visits, rank_by_size, select_interval
-from fieldcam.growth.warnings import OddGrowth, UncertainMatches
-from fieldcam.report.growth_text import unit_lines
+from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
+from fieldcam.report.growth_text import density_lines
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
@@ -39,9 +34,9 @@ ONE: dict[str, tuple[dict[int, Known], FruitletState]] = {
     "faster than half the reference": ({0: 8.0, 4: 10.1}, FruitletState.PERSIST),
     "a tie": ({0: 8.1, 4: 10.1}, FruitletState.ABSCISE),
     "shrunk": ({0: 8.0, 4: 7.0}, FruitletState.ABSCISE),
-    "shrunk by a slip of the pen": ({0: 80.0, 4: 9.0}, FruitletState.ABSCISE),
-    "as fast as fruit grows": ({0: 8.0, 4: 18.0}, FruitletState.PERSIST),
-    "faster than fruit grows": ({0: 8.0, 4: 18.1}, FruitletState.IGNORED),
+    "shrunk by a slip of the pen": ({0: 80.0, 4: 9.0}, FruitletState.NOT_SEEN),
+    "a little faster than the others": ({0: 8.0, 4: 13.0}, FruitletState.PERSIST),
+    "faster than fruit grows": ({0: 8.0, 4: 18.1}, FruitletState.NOT_SEEN),
     "faster, then fallen": ({0: 8.0, 2: 18.1, 4: FALLEN}, FruitletState.FALLEN),
     "fallen": ({0: 8.0, 4: FALLEN}, FruitletState.FALLEN),
     "fallen, then hidden": ({0: 8.0, 2: FALLEN, 4: NOT_SEEN}, FruitletState.FALLEN),
@@ -50,8 +45,8 @@ ONE: dict[str, tuple[dict[int, Known], FruitletState]] = {
     "seen without a size": ({0: 8.0, 4: SEEN}, FruitletState.NOT_SEEN),
     "nothing known": ({0: 8.0}, FruitletState.NOT_SEEN),
     "first seen later": ({4: 9.0}, FruitletState.NEW),
-    "no first size": ({0: SEEN, 4: 12.0}, FruitletState.IGNORED),
-    "no first size and fallen": ({0: SEEN, 4: FALLEN}, FruitletState.IGNORED),
+    "no first size": ({0: SEEN, 4: 12.0}, FruitletState.NOT_SEEN),
+    "no first size and fallen": ({0: SEEN, 4: FALLEN}, FruitletState.FALLEN),
 }
 
 
@@ -60,7 +55,7 @@ def test_each_fruitlet_has_one_state(known: dict[int, Known], state: FruitletSta
     block = made_block([*fast_ones(), made_fruitlet(2, "it", known)])
     found = compute_forecast(block, on(0), on(4))
     assert state_of(found, "it") is state
-    fastest = 1.075 if known == {0: 8.0, 4: 18.0} else 1.0
+    fastest = 1.0125 if known == {0: 8.0, 4: 13.0} else 1.0
     assert found.reference.rate_mm_per_day == pytest.approx(fastest)
 
 
@@ -79,7 +74,7 @@ BY_CAMERA: dict[str, tuple[dict[int, Known], FruitletState, float | None]] = {
     "first seen later, then hidden": ({2: 8.0, 4: NOT_SEEN}, FruitletState.NOT_SEEN, None),
     "first seen later, then fallen": ({2: 8.0, 4: FALLEN}, FruitletState.FALLEN, None),
     "seen without a size, then fallen": ({0: SEEN, 4: FALLEN}, FruitletState.FALLEN, None),
-    "first seen later, faster than fruit grows": ({2: 8.0, 4: 13.1}, FruitletState.IGNORED, None),
+    "first seen later, faster than fruit grows": ({2: 8.0, 4: 13.1}, FruitletState.NOT_SEEN, None),
 }
 
 
@@ -93,27 +88,7 @@ def test_fruitlet_first_seen_later_counts_as_initial(
     found = compute_forecast(block, on(0), on(4))
     it = found.fruitlets[-1]
     assert (it.state, it.rate_mm_per_day) == (state, rate)
-    counted = state is not FruitletState.IGNORED
-    assert (found.counts.initial, found.ignored) == (21 + counted, 1 - counted)
-    persist = 21 + (state is FruitletState.PERSIST)
-    judged = 21 + (state in (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN))
-    assert found.set_pct == pytest.approx(100 * persist / judged)
-
-
-def test_fruitlets_seen_only_at_the_end_affect_only_intervals() -> None:
-    """A fruitlet seen late represents others that dropped before they were seen."""
-    fast = [made_fruitlet(1, str(i), {0: 8.0, 4: 12.0}) for i in range(20)]
-    fell = [made_fruitlet(1, f"fell {i}", {0: 8.0, 4: FALLEN}) for i in range(20)]
-    late = [made_fruitlet(1, f"late {i}", {4: 9.0}) for i in range(10)]
-    few, more = (
-        compute_forecast(made_block(fruitlets, SizeSource.CAMERA), on(0), on(4))
-        for fruitlets in ([*fast, *fell], [*fast, *fell, *late])
-    )
-    assert more.counts.not_seen == 10 and more.counts.initial == few.counts.initial + 10
-    assert more.set_pct == few.set_pct == 50.0
-    assert more.measurement_interval90_pct and few.measurement_interval90_pct
-    (low, high), of_few = more.measurement_interval90_pct, few.measurement_interval90_pct
-    assert high - low > of_few[1] - of_few[0]
+    assert found.counts.initial == 22
 
 
 @pytest.mark.parametrize("source", SizeSource)
@@ -121,15 +96,6 @@ def test_a_cluster_that_was_tagged_later_is_not_counted(source: SizeSource) -> N
     block = made_block([*steady(0, 2, 4), made_fruitlet(2, "it", {2: 8.0, 4: 9.0})], source)
     found = compute_forecast(block, on(0), on(4))
     assert (state_of(found, "it"), found.counts.initial) == (FruitletState.NEW, 20)
-    assert "clusters_added" in {each.code for each in find_warnings(found)}
-
-
-def test_cluster_not_captured_on_the_start_visit_is_excluded() -> None:
-    """It is excluded even though an intermediate visit shows it."""
-    known: dict[int, Known] = {0: 8.0, 6: 12.0, 8: 14.0}
-    block = made_block([*steady(0, 4, 6, 8), made_fruitlet(2, "it", known)], SizeSource.CAMERA)
-    assert state_of(compute_forecast(block, on(4), on(8)), "it") is FruitletState.NOT_SEEN
-    assert state_of(compute_forecast(block, on(0), on(8)), "it") is FruitletState.PERSIST
 
 
 def test_counts_and_percent() -> None:
@@ -142,9 +108,10 @@ def test_counts_and_percent() -> None:
     ]
     found = compute_forecast(made_block([*fast_ones(), *others]), on(0), on(4))
     counts = found.counts
-    assert (counts.initial, counts.persist, counts.abscise) == (23, 20, 2)
-    assert (counts.fallen, counts.not_seen) == (1, 1)
-    assert found.set_pct == pytest.approx(100 * 20 / 22)
+    assert (counts.initial, counts.persist, counts.abscise) == (25, 20, 2)
+    assert (counts.fallen, counts.not_seen) == (1, 3)
+    # The three without a rate count like the 21 rated ones, or if not seen, like the 22 from day 0.
+    assert found.set_pct == pytest.approx(100 * (20 + 2 * 20 / 21 + 20 / 22) / 25)
 
 
 def test_growth_rate_uses_each_fruitlets_own_dates() -> None:
@@ -166,7 +133,7 @@ def test_growth_rate_uses_each_fruitlets_own_dates() -> None:
 def test_a_block_walked_daily_has_a_visit_each_day() -> None:
     block = made_block([made_fruitlet(1, "a", {0: 8.0, 1: 8.5, 2: 9.0, 3: 9.5})])
     assert len(group_visits(block)) == 4
-    assert select_interval(block) == (on(0), on(3))
+    assert [each.first for each in select_interval(block)] == [on(0), on(3)]
 
 
 @pytest.mark.parametrize(
@@ -177,7 +144,7 @@ def test_default_start_is_at_least_three_days_before_the_end(
     days: tuple[int, ...], chosen: tuple[int, int]
 ) -> None:
     block = made_block([made_fruitlet(1, "a", {day: 8.0 + day for day in days})])
-    assert select_interval(block) == (on(chosen[0]), on(chosen[1]))
+    assert [each.first for each in select_interval(block)] == list(map(on, chosen))
 
 
 @pytest.mark.parametrize("count", [1, 5, 19])
@@ -203,47 +170,6 @@ def test_initial_count_comes_from_the_first_visit() -> None:
     assert (found.counts.initial, found.counts.fallen, found.set_pct) == (40, 20, 50.0)
 
 
-@pytest.mark.parametrize(
-    ("source", "ignored", "together"),
-    [(SizeSource.CAMERA, [1, 0, 1], 24), (SizeSource.CALIPERS, [2, 1, 0], 23)],
-)
-def test_initial_and_ignored_counts_are_stable_across_visits(
-    source: SizeSource, ignored: list[int], together: int
-) -> None:
-    fruitlets = [
-        *(made_fruitlet(1, f"a{i}", {0: 6.0 + i / 9, 4: 9.0, 8: 13.0}) for i in range(20)),
-        made_fruitlet(2, "late size", {0: SEEN, 4: 9.0, 8: 12.0}),
-        made_fruitlet(2, "wrong", {0: 8.0, 4: 40.0, 8: 11.0}),
-        made_fruitlet(2, "gap", {0: 8.0, 4: NOT_SEEN, 8: 11.0}),
-        made_fruitlet(2, "new", {4: 8.0, 8: 11.0}),
-    ]
-    block = made_block(fruitlets, source)
-    found = [compute_forecast(block, on(a), on(b)) for a, b in ((0, 4), (0, 8), (4, 8))]
-    assert [each.ignored for each in found] == ignored
-    assert {each.counts.initial + each.ignored for each in found} == {together}
-
-
-@pytest.mark.parametrize(
-    ("missed", "left", "fallen"),
-    [
-        ({0: 8.0, 4: 10.0}, {0: 8.0, 4: FALLEN}, 0),
-        ({0: 8.0, 8: 12.0}, {0: 8.0, 8: FALLEN}, 0),
-        ({0: 8.0, 8: FALLEN}, {0: 8.0, 8: FALLEN}, 0),
-        ({0: 8.0, 4: FALLEN}, {0: 8.0, 4: FALLEN}, 2),
-        ({0: 8.0, 4: 10.0, 8: NOT_SEEN}, {0: 8.0, 4: FALLEN}, 1),
-    ],
-    ids=["at the end", "at the start", "and fell", "all fell before", "visited but hidden"],
-)
-def test_missed_cluster_is_excluded_entirely(
-    missed: dict[int, Known], left: dict[int, Known], fallen: int
-) -> None:
-    fast = [made_fruitlet(1, str(i), {0: 8.0, 4: 12.0, 8: 16.0}) for i in range(20)]
-    cluster = [made_fruitlet(2, "a", missed), made_fruitlet(2, "b", left)]
-    found = compute_forecast(made_block([*fast, *cluster]), on(4), on(8))
-    assert (found.counts.fallen, found.counts.not_seen) == (fallen, 2 - fallen)
-    assert found.set_pct == pytest.approx(100 * 20 / (20 + fallen))
-
-
 def test_typo_does_not_affect_other_fruitlets() -> None:
     others = [
         made_fruitlet(tag, name, {0: 8.0, 4: 8.5 + tag / 9})
@@ -252,13 +178,9 @@ def test_typo_does_not_affect_other_fruitlets() -> None:
     ]
     right = compute_forecast(made_block(others), on(0), on(4))
     slip = made_fruitlet(2, "d", {0: 8.0, 4: 95.0})
-    for block in (made_block([*others, slip]), rank_by_size(made_block([*others, slip]))):
-        found = compute_forecast(block, on(0), on(4))
-        assert (found.reference.rate_mm_per_day, found.ignored, found.set_pct) == (
-            right.reference.rate_mm_per_day,
-            1,
-            right.set_pct,
-        )
+    found = compute_forecast(made_block([*others, slip]), on(0), on(4))
+    assert found.reference.rate_mm_per_day == right.reference.rate_mm_per_day
+    assert found.counts == replace(right.counts, initial=31, not_seen=1)
 
 
 @pytest.mark.parametrize(
@@ -273,15 +195,6 @@ def test_typo_does_not_affect_other_fruitlets() -> None:
 def test_visit_label_includes_all_its_days(first: date, last: date, written: str) -> None:
     days = tuple(dict.fromkeys((first, last)))
     assert str(BlockVisit(days, frozenset())) == written
-
-
-@pytest.mark.parametrize("source", SizeSource)
-def test_outlier_sizes_are_ignored_only_for_the_camera(source: SizeSource) -> None:
-    block = made_block([*fast_ones(40), made_fruitlet(2, "it", {0: 8.0, 4: 17.9})], source)
-    state = state_of(compute_forecast(block, on(0), on(4)), "it")
-    assert state is (
-        FruitletState.IGNORED if source is SizeSource.CAMERA else FruitletState.PERSIST
-    )
 
 
 REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
@@ -306,7 +219,7 @@ REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
 def test_missing_forecast_is_explained(fruitlets: list[FruitletRecord], message: str) -> None:
     block = made_block(fruitlets)
     with pytest.raises(InputError) as refused:
-        compute_forecast(block, *select_interval(block))
+        compute_forecast(block)
     assert refused.value.message.startswith(message)
 
 
@@ -338,15 +251,16 @@ def test_hint_mentions_unanalyzed_captures_first() -> None:
 def test_invalid_visits_are_rejected(start: date | None, end: date, message: str) -> None:
     block = made_block(fast_ones())
     with pytest.raises(InputError) as refused:
-        compute_forecast(block, *select_interval(block, start, end))
+        compute_forecast(block, start, end)
     assert refused.value.message.startswith(message)
 
 
-SIZES = st.integers(30, 200).map(lambda tenths: tenths / 10)
+SIZES = st.integers(70, 120).map(lambda tenths: tenths / 10)
+LATER_SIZES = st.integers(100, 160).map(lambda tenths: tenths / 10)
 
 
 @settings(max_examples=25)
-@given(st.lists(st.tuples(SIZES, st.none() | SIZES), min_size=21, max_size=60))
+@given(st.lists(st.tuples(SIZES, st.none() | LATER_SIZES), min_size=21, max_size=60))
 def test_forecast_matches_the_spreadsheet_rule(pairs: list[tuple[float, float | None]]) -> None:
     """The rule is reimplemented exactly in tenths of a millimeter; there, ties persist."""
     if not any(after is not None for _, after in pairs):
@@ -371,7 +285,7 @@ def planned() -> BlockRecord:
 
 
 def test_the_trend_has_a_forecast_for_each_visit_after_the_first(planned: BlockRecord) -> None:
-    steps = [(each.start.first, each.end.first) for each in compute_trend(planned)]
+    steps = [(each.start.first, each.end.first) for each in compute_growth_report(planned).trend]
     days = [(0, 2), (0, 4), (4, 8)]
     assert steps == [(day_date(a), day_date(b)) for a, b in days]
 
@@ -383,30 +297,6 @@ def test_noise_free_forecast_matches_ground_truth() -> None:
     assert found.set_pct == pytest.approx(true_set_pct(block, 0, 4))
 
 
-def test_cluster_influence_is_the_leave_one_out_change(planned: BlockRecord) -> None:
-    calipers = measured_block(BlockPlan.plan(43, 30), Measuring(SizeSource.CALIPERS, (0, 4)), 43)
-    found = compute_forecast(calipers, day_date(0), day_date(4))
-    first = compute_influences(found)[0]
-    others = [each for each in calipers.fruitlets if each.tag_id != first.tag_id]
-    without = compute_forecast(made_block(others), day_date(0), day_date(4))
-    assert first.set_without_pct == pytest.approx(without.set_pct)
-    assert first.set_without_pct + first.influence_points == pytest.approx(found.set_pct)
-    assert len(compute_influences(found)) == 30
-
-
-def test_influence_scales_to_thousands_of_clusters(planned: BlockRecord) -> None:
-    found = compute_forecast(planned, day_date(0), day_date(4))
-    more = [
-        replace(each, fruitlet=replace(each.fruitlet, tag_id=each.fruitlet.tag_id + 1000 * copy))
-        for copy in range(20_000 // len(found.fruitlets))
-        for each in found.fruitlets
-    ]
-    many = replace(found, fruitlets=tuple(more), counts=count_states(more))
-    began = process_time()
-    assert len(compute_influences(many)) > 2000
-    assert process_time() - began < 5
-
-
 def with_match_confidence(fruitlet: FruitletRecord, day: int, confidence: float) -> FruitletRecord:
     flagged = replace(fruitlet.sightings[on(day)], confidence=confidence)
     return replace(fruitlet, sightings={**fruitlet.sightings, on(day): flagged})
@@ -414,7 +304,7 @@ def with_match_confidence(fruitlet: FruitletRecord, day: int, confidence: float)
 
 @pytest.mark.parametrize("source", list(SizeSource))
 def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource) -> None:
-    fast = made_fruitlet(2, "fast", {0: 6.0, 4: 14.0})
+    fast = made_fruitlet(2, "fast", {0: 6.0, 4: 11.5})
     slow = [made_fruitlet(1, f"slow {mm}", {0: 4.0 + mm, 4: 4.5 + mm}) for mm in range(12)]
     others = [*fast_ones(30), *slow]
     sure = compute_forecast(made_block([*others, fast], source), on(0), on(4))
@@ -427,10 +317,8 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     doubts = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
     assert doubts["fast"] == (GrowthFlag.MATCH,)
     assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
-    assert UncertainMatches((with_match_confidence(fast, 4, 0.53),)) in find_warnings(found)
-    of_two = next(each for each in compute_influences(found) if each.tag_id == 2)
-    without = compute_forecast(made_block(others, source), on(0), on(4))
-    assert of_two.set_without_pct == pytest.approx(without.set_pct)
+    (match,) = find_uncertain_matches(found)
+    assert (match.tag_id, match.fruitlet, match.certainty, match.day) == (2, "fast", 0.53, on(4))
 
 
 def test_reference_uses_uncertain_matches_if_all_are_uncertain() -> None:
@@ -446,9 +334,9 @@ def test_reference_uses_uncertain_matches_if_all_are_uncertain() -> None:
 
 def test_implausible_growth_is_flagged() -> None:
     leaf = made_fruitlet(2, "leaf", {0: 12.8, 1: 16.8})
-    found = compute_forecast(made_block([*fast_ones(days=1), leaf]), on(0), on(1))
+    found = compute_forecast(made_block([*fast_ones(5, days=1), leaf]), on(0), on(1))
     marked = next(each for each in found.fruitlets if each.fruitlet == leaf)
-    assert (marked.state, marked.flags) == (FruitletState.IGNORED, (GrowthFlag.GROWTH,))
+    assert (marked.state, marked.flags) == (FruitletState.NOT_SEEN, (GrowthFlag.GROWTH,))
     (flagged,) = find_flagged_sizes(leaf, [on(0), on(1)])
     assert (flagged.flag, flagged.day) == (GrowthFlag.GROWTH, on(1))
     assert flagged.value == pytest.approx(4.0)
@@ -480,7 +368,6 @@ def with_size_sds(fruitlet: FruitletRecord, sds_mm: dict[int, float]) -> Fruitle
 def test_shrinkage_beyond_measurement_error_is_flagged(
     source: SizeSource, sds_mm: dict[int, float], grown_mm: float, shrunk: bool
 ) -> None:
-    """The fruitlet counts as abscising, and every output shows the warning."""
     it = with_size_sds(made_fruitlet(2, "it", {0: 9.5, 4: 9.5 + grown_mm}), sds_mm)
     found = compute_forecast(made_block([*steady(0, 4), it], source), on(0), on(4))
     marked = found.fruitlets[-1]
@@ -488,7 +375,6 @@ def test_shrinkage_beyond_measurement_error_is_flagged(
     flagged = list(find_flagged_sizes(it, [on(0), on(4)], source))
     assert [each.flag for each in flagged] == [GrowthFlag.SHRUNK] * shrunk
     assert [each.value for each in flagged] == pytest.approx([-grown_mm] * shrunk)
-    assert (OddGrowth(too_fast=(), shrunk=(it,)) in find_warnings(found)) is shrunk
 
 
 def test_shrunken_fruitlet_stays_in_a_small_reference() -> None:
@@ -499,16 +385,12 @@ def test_shrunken_fruitlet_stays_in_a_small_reference() -> None:
 
 def test_fruit_per_tree_counts_clusters_that_lost_everything() -> None:
     lost = [made_fruitlet(2, name, {0: 8.0, 4: FALLEN}) for name in "abcde"]
-    found = compute_forecast(made_block([*fast_ones(), *lost]), on(0), on(4))
-    crop = compute_crop_forecast(found, CropPlan(bloom_clusters=50))
-    assert crop is not None and crop.fruit == pytest.approx(50 * 20 / 2)
-    assert crop.fruit_by_potential == pytest.approx(0.8 * 50 * 5)
+    found = compute_forecast(made_block([*fast_ones(), *lost]), plan=CropPlan(bloom_clusters=50))
+    assert found.fruit_per_tree == pytest.approx(50 * 20 / 2)
 
 
-def test_difference_from_target_is_given_as_fruit_count_and_value() -> None:
-    block = made_block(fast_ones())
+def test_crop_load_is_also_given_per_trunk_area() -> None:
     trunk = trunk_cm2(girth_mm=math.pi * 40)
     assert trunk == pytest.approx(4 * math.pi)
-    plan = CropPlan(6.5, target_fruit=100, trunk_cm2=trunk, price_per_fruit=0.2)
-    other_units = "; ".join(unit_lines(compute_growth_report(block, block, plan=plan)))
-    assert other_units == "10.3 fruit per cm² TCSA; 30 over target, worth 6.00 per tree"
+    report = compute_growth_report(made_block(fast_ones()), plan=CropPlan(6.5, 100, trunk))
+    assert list(density_lines(report)) == ["10.3 fruit per cm² TCSA"]

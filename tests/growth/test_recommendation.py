@@ -3,43 +3,47 @@
 from dataclasses import replace
 from datetime import timedelta
 
+import numpy as np
 import pytest
 from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice, Question
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.recommendation import (
-    Alternative,
-    Cause,
     Evidence,
-    Obstacle,
     Recommendation,
     RecommendationCode,
     ThinningWindow,
+    decide,
     recommend,
 )
-from fieldcam.growth.report import compute_growth_report
-from fieldcam.growth.trees import compute_tree_forecasts
-from fieldcam.report.growth_text import format_reason
+from fieldcam.growth.report import GrowthReport, compute_growth_report
+from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.growth.warnings import WarningCode as Code
+from fieldcam.report.growth_text import format_headline, format_reason
 from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
 
 THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
+CAMERA, CALIPERS = SizeSource
+Outcome = RecommendationCode | Code | Question
 
 
-def evidence(low: float, high: float) -> Evidence:
-    """Return reliable evidence for a block with a target of 100 fruit per tree."""
-    plan, middle = CropPlan(70, 100), (low + high) / 2
-    crop = CropForecast(plan, middle, (low, high), middle)
-    return Evidence(plan, crop, 70, None, on(4), ThinningWindow(10.0, on(9)))
+def make_evidence(low: float, high: float) -> Evidence:
+    """Return reliable evidence from days 0 and 4 for a block with a target of 100 fruit/tree."""
+    plan = CropPlan(70, 100)
+    crop = CropForecast(plan, (low + high) / 2, (low, high))
+    return Evidence(plan, crop, 30.0, 70, (on(0), on(4)), 0.8, ThinningWindow(10.0, on(9)))
 
 
-def outcome(recommendation: Recommendation) -> RecommendationCode | Cause:
-    """Return the code, or the cause if there is no recommendation; check that it has a reason."""
-    assert format_reason(recommendation).endswith(".")
-    assert (recommendation.code is NONE) is (recommendation.obstacle is not None)
-    return recommendation.obstacle.cause if recommendation.obstacle else recommendation.code
+def get_outcome(advice: Recommendation) -> Outcome:
+    """Return the code or, if there is no recommendation, the open question or other obstacle."""
+    assert (advice.code is NONE) is (advice.obstacle is not None)
+    if advice.question is not None:
+        return advice.question.chosen.question
+    return advice.obstacle.code if advice.obstacle else advice.code
 
 
-def clusters(
+def make_clusters(
     count: int, start_mm: float = 8.0, rate: float = 1.0, days: int = 4
 ) -> list[FruitletRecord]:
     """Return clusters with one growing and one stalled fruitlet each."""
@@ -50,153 +54,188 @@ def clusters(
     ]
 
 
-def advice(
-    fruitlets: list[FruitletRecord], plan: CropPlan | None, source: SizeSource = SizeSource.CALIPERS
-) -> RecommendationCode | Cause:
-    block = made_block(fruitlets, source)
-    return outcome(compute_growth_report(block, block, plan=plan).recommendation)
+def make_report(
+    fruitlets: list[FruitletRecord],
+    plan: CropPlan | None,
+    source: SizeSource = CALIPERS,
+    *answers: Assumption,
+) -> GrowthReport:
+    assumptions = NO_ASSUMPTIONS.with_answers(*answers)
+    report = compute_growth_report(
+        made_block(fruitlets, source), plan=plan, assumptions=assumptions
+    )
+    assert format_reason(report).endswith(".")
+    return report
+
+
+def advise(
+    fruitlets: list[FruitletRecord],
+    plan: CropPlan | None,
+    source: SizeSource = CALIPERS,
+    *answers: Assumption,
+) -> Outcome:
+    return get_outcome(make_report(fruitlets, plan, source, *answers).recommendation)
 
 
 @pytest.mark.parametrize(
     ("low", "high", "expected"),
     [
-        (100.1, 300, THIN),
-        (10, 99.9, DO_NOT_THIN),
+        (101, 300, THIN),
+        (10, 99, DO_NOT_THIN),
         (100, 150, ON_TARGET),
         (50, 100, ON_TARGET),
-        (74, 125, Cause.WIDE_INTERVAL),
-        (50, 300, Cause.WIDE_INTERVAL),
+        (74, 125, Code.WIDE_INTERVAL),
+        (50, 300, Code.WIDE_INTERVAL),
     ],
 )
 def test_confidence_interval_determines_the_recommendation(
-    low: float, high: float, expected: object
+    low: float, high: float, expected: Outcome
 ) -> None:
-    assert outcome(recommend(evidence(low, high))) is expected
+    assert get_outcome(decide(make_evidence(low, high))) is expected
 
 
 def test_wide_interval_reports_clusters_needed_and_time_left() -> None:
-    wide = evidence(50, 150)
-    assert recommend(wide).obstacle == Obstacle(Cause.WIDE_INTERVAL, 70, 280)
-    assert "210 more clusters" in format_reason(recommend(wide))
-    assert "all 280 twice as a new block" in format_reason(recommend(wide))
-    assert wide.has_time_to_remeasure
-    assert not replace(wide, today=on(7)).has_time_to_remeasure
+    wide = make_evidence(50, 150)
+    assert decide(wide).obstacle == ForecastWarning(Code.WIDE_INTERVAL, (), 210, 280)
+    assert get_outcome(decide(replace(wide, today=on(7)))) is Code.WIDE_INTERVAL_TOO_LATE
 
 
 def test_earlier_rows_of_the_table_take_precedence() -> None:
-    unreliable = Obstacle(Cause.SHORT_INTERVAL, 1, 3)
-    worst = replace(evidence(150, 200), obstacle=unreliable, sprays=(SprayRecord(on(0)),))
-    assert outcome(recommend(replace(worst, plan=None))) is Cause.NO_BLOOM_COUNT
-    assert outcome(recommend(replace(worst, plan=CropPlan(70)))) is Cause.NO_TARGET
-    assert outcome(recommend(worst)) is Cause.SHORT_INTERVAL
-    assert outcome(recommend(replace(worst, obstacle=None))) is Cause.SPRAY_PENDING
+    unreliable = (ForecastWarning(Code.SHORT_INTERVAL),)
+    worst = replace(make_evidence(150, 200), obstacles=unreliable, sprays=(SprayRecord(on(0)),))
+    assert get_outcome(decide(replace(worst, plan=None))) is Code.NO_BLOOM_COUNT
+    assert get_outcome(decide(replace(worst, plan=CropPlan(70)))) is Code.NO_TARGET
+    assert get_outcome(decide(worst)) is Code.SHORT_INTERVAL
+    assert get_outcome(decide(replace(worst, obstacles=()))) is Code.SPRAY_PENDING
 
 
 @pytest.mark.parametrize(
-    ("days_before_visit", "expected"),
+    ("start", "end", "rate", "measure_on"),
     [
-        (9, THIN),
-        (8, Cause.SPRAY_PENDING),
-        (-2, Cause.SPRAY_PENDING),
-        (370, Cause.SPRAY_IN_OTHER_SEASON),
+        (5, 9, 0.5, None),
+        (4, 8, 0.69, 9),
+        (3, 7, 0.7, None),
+        (4, 8, 0.9, None),
+        (2, 8, 0.9, 9),
+        (3, 6, 0.8, 7),
+        (0, 4, 0.8, 7),
+        (0, 5, 0.8, 8),
+        (-2, 2, 0.8, 9),
+        (-6, -2, 0.8, 9),
     ],
 )
-def test_a_spray_needs_nine_days_to_act(days_before_visit: int, expected: object) -> None:
-    sprays = (SprayRecord(on(4) - timedelta(days_before_visit)),)
-    assert outcome(recommend(replace(evidence(150, 200), sprays=sprays))) is expected
+def test_a_spray_needs_nine_days_to_act_or_seven_in_warm_weather(
+    start: int, end: int, rate: float, measure_on: int | None
+) -> None:
+    evidence = replace(
+        make_evidence(150, 200),
+        visits=(on(start), on(end)),
+        rate_mm_per_day=rate,
+        sprays=(SprayRecord(on(-20)), SprayRecord(on(0))),
+    )
+    pending = (
+        None if measure_on is None else ForecastWarning(Code.SPRAY_PENDING, (on(0), on(measure_on)))
+    )
+    assert decide(evidence).obstacle == pending
 
 
-def test_an_alternative_matters_only_if_it_changes_the_code() -> None:
-    same = Alternative(Cause.POSSIBLE_TYPOS, evidence(200, 250))
-    other = Alternative(Cause.AMBIGUOUS_BLANKS, evidence(90, 120))
-    assert outcome(recommend(evidence(150, 200), [same])) is THIN
-    assert outcome(recommend(evidence(150, 200), [same, other])) is Cause.AMBIGUOUS_BLANKS
+def test_a_spray_in_another_year_gives_no_advice() -> None:
+    evidence = replace(make_evidence(150, 200), sprays=(SprayRecord(on(4) - timedelta(370)),))
+    assert get_outcome(decide(evidence)) is Code.SPRAY_IN_OTHER_SEASON
+
+
+def test_thin_again_is_conditional_without_a_spray_date() -> None:
+    heavy = make_evidence(150, 200)
+    assert decide(heavy).unless_sprayed_since == on(-5)
+    assert decide(replace(heavy, sprays=(SprayRecord(on(-9)),))).unless_sprayed_since is None
+    assert decide(make_evidence(10, 20)).unless_sprayed_since is None
 
 
 @pytest.mark.parametrize(
-    ("diameter_mm", "today", "wording"),
-    [(10.0, 4, "work until about May 19"), (10.0, 10, "Hand-thin"), (16.0, 4, "Hand-thin")],
+    ("middle", "shifts", "expected"),
+    [
+        (150, (-20, 50), THIN),
+        (150, (-10, -45), Question.UNSEEN),
+        (150, (-30, -25), Question.BLANK),
+        (100, (-50, 5), ON_TARGET),
+        (100, (40, -50), Question.BLANK),
+        (50, (35, 30), Question.BLANK),
+    ],
 )
-def test_thin_again_reports_the_thinning_window(
-    diameter_mm: float, today: int, wording: str
+def test_only_alternatives_that_change_whether_to_spray_withhold_advice(
+    middle: int, shifts: tuple[int, int], expected: Outcome
 ) -> None:
-    window = ThinningWindow.extrapolate(on(4), diameter_mm, 1.0)
-    late = replace(evidence(150, 200), window=window, today=on(today))
-    assert wording in format_reason(recommend(late))
+    """Two alternatives that only do so together also count."""
+    choices = (
+        Choice(Assumption.BLANK_FALLEN, (Assumption.BLANK_UNMEASURED,), 9),
+        Choice(Assumption.UNSEEN_WEAK, (Assumption.UNSEEN_FALLEN,), 9),
+    )
+
+    def estimate(assumptions: Assumptions) -> Evidence:
+        made = (each.alternatives[0] in assumptions.answers for each in choices)
+        fruit = middle + sum(shift * is_made for shift, is_made in zip(shifts, made, strict=True))
+        return replace(make_evidence(fruit - 10, fruit + 10), choices=choices)
+
+    assert get_outcome(recommend(estimate, NO_ASSUMPTIONS)) is expected
+
+
+@pytest.mark.parametrize(
+    ("diameter_mm", "rate", "today", "headline"),
+    [
+        (10.0, 1.0, 9, "THIN AGAIN"),
+        (10.0, 1.0, 10, "HAND-THIN"),
+        (16.0, 1.0, 4, "HAND-THIN"),
+        (7.0, 0.3, 15, "THIN AGAIN"),
+        (7.0, 0.3, 60, "HAND-THIN"),
+    ],
+)
+def test_headline_is_hand_thin_once_the_window_has_closed(
+    diameter_mm: float, rate: float, today: int, headline: str
+) -> None:
+    window = ThinningWindow.extrapolate(on(4), diameter_mm, rate)
+    advice = decide(replace(make_evidence(150, 200), window=window, today=on(today)))
+    assert (advice.code, format_headline(advice)) == (THIN, headline)
 
 
 @pytest.mark.parametrize(
     ("fruitlets", "expected"),
     [
-        (clusters(30), THIN),
-        (clusters(29), Cause.TOO_FEW_CLUSTERS),
-        (clusters(6), Cause.TOO_FEW_CLUSTERS),
+        (make_clusters(30), THIN),
+        (make_clusters(29), Code.TOO_FEW_CLUSTERS),
         (
-            clusters(5) + [made_fruitlet(tag, "1", {0: 8.0, 4: FALLEN}) for tag in range(5, 40)],
-            Cause.TOO_FEW_FRUITLETS,
+            make_clusters(19) + [made_fruitlet(tag, "1", {0: 8.0}) for tag in range(19, 40)],
+            Code.TOO_FEW_CLUSTERS,
         ),
-        (clusters(40, days=2), Cause.SHORT_INTERVAL),
-        (clusters(40, start_mm=4.5), Cause.SMALL_FRUITLETS),
-        (clusters(40, rate=0.1), Cause.IMPLAUSIBLE_REFERENCE),
-        (clusters(40, rate=2.0), Cause.IMPLAUSIBLE_REFERENCE),
+        (
+            make_clusters(5)
+            + [made_fruitlet(tag, "1", {0: 8.0, 4: FALLEN}) for tag in range(5, 40)],
+            Code.TOO_FEW_FRUITLETS,
+        ),
+        (make_clusters(40, days=2), Code.SHORT_INTERVAL),
+        (make_clusters(40, start_mm=4.5), Code.SMALL_FRUITLETS),
+        (make_clusters(40, rate=0.1), Code.IMPLAUSIBLE_REFERENCE),
+        (make_clusters(40, rate=2.0), Code.IMPLAUSIBLE_REFERENCE),
     ],
 )
-def test_unreliable_data_gives_no_advice(fruitlets: list[FruitletRecord], expected: object) -> None:
-    assert advice(fruitlets, CropPlan(200, 10)) is expected
-
-
-def test_many_unseen_fruitlets_withhold_advice_that_depends_on_them() -> None:
-    unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
-    fruitlets = clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
-    assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
-    assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
-    assert advice(fruitlets, CropPlan(100, 89), SizeSource.CAMERA) is THIN
-    assert advice(fruitlets, CropPlan(100, 150), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
-    assert advice(fruitlets, CropPlan(100, 180), SizeSource.CAMERA) is DO_NOT_THIN
-
-
-def test_clusters_that_show_no_fruitlets_withhold_advice_that_depends_on_them() -> None:
-    unseen = [
-        made_fruitlet(tag, name, {0: 8.0, 4: NOT_SEEN}) for tag in range(40, 60) for name in "12"
-    ]
-    fruitlets = clusters(40) + unseen  # 100 fruit per tree, or 67 if the unseen ones fell.
-    assert advice(fruitlets, CropPlan(100, 75), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
-    assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
-
-
-@pytest.mark.parametrize("source", SizeSource)
-@pytest.mark.parametrize("late_fruitlets", [1, 8])
-def test_clusters_tagged_later_do_not_change_the_crop_load(
-    source: SizeSource, late_fruitlets: int
+def test_unreliable_data_gives_no_advice(
+    fruitlets: list[FruitletRecord], expected: Outcome
 ) -> None:
-    series: list[dict[int, Known]] = [{0: 8.0, 4: 12.0, 8: 16.0}]
-    series += [{0: 8.0, 4: FALLEN, 8: FALLEN}] * 2
-    initial = [
-        made_fruitlet(tag, str(n), sizes) for tag in range(40) for n, sizes in enumerate(series)
-    ]
-    late = [
-        made_fruitlet(tag, str(n), {4: 12.0, 8: 16.0})
-        for tag in range(40, 70)
-        for n in range(late_fruitlets)
-    ]
-    block = replace(made_block(initial + late, source), tree_of=dict.fromkeys(range(35, 45), "1"))
-    report = compute_growth_report(block, block, plan=CropPlan(100, 80))
-    assert report.crop is not None and report.crop.fruit == pytest.approx(100)
-    assert report.crop.interval90_fruit == pytest.approx((92.5, 107.5))
-    assert report.recommendation.code is THIN
-    (tree,) = compute_tree_forecasts(report.forecast, {"1": CropPlan(100)}, {})
-    assert tree.crop is not None and tree.crop.fruit == pytest.approx(100)
+    assert advise(fruitlets, CropPlan(200, 10)) is expected
 
 
-def test_a_few_unseen_fruitlets_do_not_justify_another_spray() -> None:
-    unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(16)]
-    fruitlets = clusters(80) + unseen  # 110 fruit per tree, or 100 if the unseen ones fell.
-    assert advice(fruitlets, CropPlan(100, 101), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
-    assert advice(fruitlets, CropPlan(100, 112), SizeSource.CAMERA) is ON_TARGET
-    assert advice(fruitlets, CropPlan(100, 95), SizeSource.CAMERA) is THIN
+def test_unseen_fruitlets_withhold_advice_until_the_question_is_answered() -> None:
+    unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
+    fruitlets = make_clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
+    outcomes = [advise(fruitlets, CropPlan(100, target), CAMERA) for target in (80, 115, 180)]
+    assert outcomes == [THIN, Question.UNSEEN, DO_NOT_THIN]
+    answered = {
+        name: advise(fruitlets, CropPlan(100, 115), CAMERA, each)
+        for name, each in Question.UNSEEN.answers.items()
+    }
+    assert answered == {"weak": ON_TARGET, "average": THIN, "fallen": DO_NOT_THIN}
 
 
-def two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
+def make_two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
     """Return 50 clusters, each with the given fruitlets and two that fell after the first visit."""
     fallen: dict[int, Known] = {day: FALLEN if day else 8.0 for day in others[0]}
     return [
@@ -207,99 +246,125 @@ def two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
 
 
 GROWING: dict[int, Known] = {0: 8.0, 4: 12.0, 8: 16.0}
-SURVIVORS_WITHOUT_A_RATE: list[dict[int, Known]] = [
-    {0: 8.0, 4: 12.0, 8: SEEN},
-    {0: 8.0, 4: SEEN, 8: 16.0},
-    {0: 8.0, 4: NOT_SEEN, 8: 16.0},
-    {0: 8.0, 4: 12.0, 8: NOT_SEEN},
-    {0: 8.0, 4: 4.0, 8: 16.0},
-]
-"""The forecast is 133 fruit per tree, but there are 200 if these grow like the other survivors."""
 
 
 @pytest.mark.parametrize("source", SizeSource)
-@pytest.mark.parametrize("survivor", SURVIVORS_WITHOUT_A_RATE)
-def test_survivors_without_a_growth_rate_withhold_advice_that_depends_on_them(
-    survivor: dict[int, Known], source: SizeSource
+@pytest.mark.parametrize(
+    ("other", "fruit"),
+    [
+        ({0: 8.0, 4: 12.0, 8: SEEN}, 200),
+        ({0: 8.0, 4: SEEN, 8: 16.0}, 200),
+        ({0: 8.0, 4: NOT_SEEN, 8: 16.0}, 200),
+        ({0: 8.0, 4: 4.0, 8: 16.0}, 200),
+        ({8: 16.0}, 200),
+        ({0: 8.0, 4: NOT_SEEN, 8: FALLEN}, 100),
+    ],
+)
+def test_survivors_without_a_rate_count_like_the_other_survivors(
+    other: dict[int, Known], fruit: int, source: SizeSource
 ) -> None:
-    unseen = source is SizeSource.CAMERA and survivor[8] is NOT_SEEN
-    cause = Cause.UNSEEN_FRUITLETS if unseen else Cause.UNMEASURED_FRUITLETS
-    outcomes = [
-        advice(two_fallen(GROWING, survivor), CropPlan(100, n), source) for n in (80, 155, 250)
-    ]
-    assert outcomes == [THIN, cause, DO_NOT_THIN]
+    report = make_report(make_two_fallen(GROWING, other), CropPlan(100, 150), source)
+    assert report.crop is not None and report.crop.fruit == pytest.approx(fruit)
+    assert report.recommendation.code is (THIN if fruit > 150 else DO_NOT_THIN)
 
 
-@pytest.mark.parametrize("survivor", SURVIVORS_WITHOUT_A_RATE)
-def test_survivors_without_a_growth_rate_withhold_a_trees_advice(
-    survivor: dict[int, Known],
+@pytest.mark.parametrize(("end_mm", "fruit"), [(16.0, 200), (8.2, 100)])
+def test_a_fruitlet_without_a_rate_counts_like_others_of_its_size(
+    end_mm: float, fruit: int
 ) -> None:
-    block = made_block(two_fallen(GROWING, survivor), SizeSource.CALIPERS)
-    block = replace(block, tree_of=dict.fromkeys(range(15), "1"))
-    forecast = compute_growth_report(block, block).forecast
-    trees = [compute_tree_forecasts(forecast, {"1": CropPlan(100, n)}, {}) for n in (60, 200, 300)]
-    outcomes = [outcome(tree.recommendation) for (tree,) in trees]
-    assert outcomes == [THIN, Cause.UNMEASURED_FRUITLETS, DO_NOT_THIN]
+    fruitlets = make_two_fallen(GROWING, {0: 8.0, 4: 8.1, 8: 8.2}, {0: 8.0, 4: SEEN, 8: end_mm})
+    assert make_report(fruitlets, CropPlan(100)).forecast.fruit_per_tree == pytest.approx(fruit)
 
 
-@pytest.mark.parametrize("unmeasured", [{0: 8.0, 4: NOT_SEEN}, {0: NOT_SEEN, 4: 12.0}])
-def test_unmeasured_caliper_fruitlets_may_still_be_on_the_tree(
-    unmeasured: dict[int, Known],
-) -> None:
-    block = made_block(two_fallen({0: 8.0, 4: 12.0}, unmeasured), SizeSource.CALIPERS)
-    recommendation = compute_growth_report(block, block, plan=CropPlan(100, 160)).recommendation
-    assert recommendation.code is NONE
-    imputed = recommendation.evidence.imputed_crop
-    assert imputed is not None and imputed.fruit == pytest.approx(200)
-
-
-def test_a_fruitlet_that_fell_without_a_size_is_not_imputed_to_persist() -> None:
-    block = made_block(two_fallen({0: 8.0, 4: 12.0}, {0: NOT_SEEN, 4: FALLEN}), SizeSource.CALIPERS)
-    evidence = compute_growth_report(block, block, plan=CropPlan(100)).recommendation.evidence
-    assert evidence.imputed_crop is not None and evidence.imputed_crop.fruit == pytest.approx(100)
-
-
-def test_unsized_fruitlets_persist_as_often_as_the_sized_survivors() -> None:
-    fruitlets = two_fallen({0: 8.0, 4: 12.0}, {0: 8.0, 4: 8.0}, {0: 8.0, 4: SEEN})
-    block = made_block(fruitlets, SizeSource.CAMERA)
-    evidence = compute_growth_report(block, block, plan=CropPlan(100)).recommendation.evidence
-    assert evidence.crop is not None and evidence.crop.fruit == pytest.approx(125)
-    assert evidence.imputed_crop is not None and evidence.imputed_crop.fruit == pytest.approx(150)
-
-
-def test_clusters_skipped_on_the_earlier_visit_do_not_count_as_unseen() -> None:
+@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("day", [4, 8])
+def test_skipped_clusters_do_not_change_the_crop_load(day: int, source: SizeSource) -> None:
     skipped = [
-        replace(each, sightings={day: seen for day, seen in each.seen_on if day != on(4)})
+        replace(each, sightings={on_day: s for on_day, s in each.seen_on if on_day != on(day)})
         if each.tag_id < 12
         else each
-        for each in two_fallen(GROWING, {0: 8.0, 4: 8.0, 8: 8.0})
+        for each in make_two_fallen(GROWING, {0: 8.0, 4: 8.0, 8: 8.0})
     ]
-    assert advice(skipped, CropPlan(100, 88), SizeSource.CAMERA) is THIN
+    report = make_report(skipped, CropPlan(100, 85), source)
+    assert (report.forecast.fruit_per_tree, report.recommendation.code) == (100, THIN)
 
 
-def test_unseen_fruitlets_do_not_justify_another_spray_after_an_early_drop() -> None:
-    # The crop load is 100 fruit per tree if the unseen ones fell.
-    fruitlets = two_fallen(GROWING, {0: 8.0, 4: 12.0, 8: NOT_SEEN})
-    assert advice(fruitlets, CropPlan(100, 110), SizeSource.CAMERA) is Cause.UNSEEN_FRUITLETS
+@pytest.mark.parametrize("source", SizeSource)
+def test_clusters_tagged_later_count_only_from_a_later_baseline(source: SizeSource) -> None:
+    late = [
+        made_fruitlet(tag, name, {4: 12.0, 8: 16.0}) for tag in range(50, 75) for name in "1234"
+    ]
+    block = made_block(make_two_fallen(GROWING) + late, source)
+    reports = [
+        compute_growth_report(block, plan=CropPlan(100), assumptions=Assumptions(baseline=day))
+        for day in (None, on(4))
+    ]
+    found = [(each.forecast.baseline.first, each.forecast.fruit_per_tree) for each in reports]
+    assert found == [(on(0), 100), (on(4), 200)]
 
 
-def test_interval_allows_for_unseen_fruitlets_having_fallen_after_an_early_drop() -> None:
-    block = made_block(two_fallen(GROWING, {0: 8.0, 4: 12.0, 8: NOT_SEEN}), SizeSource.CAMERA)
-    report = compute_growth_report(block, block, plan=CropPlan(100))
-    assert report.forecast.interval90_pct == pytest.approx((25, 50), abs=1)
-    assert report.crop is not None
-    assert report.crop.interval90_fruit == pytest.approx((100, 200), abs=4)
+@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize(("short_day", "baseline", "start"), [(0, 4, 4), (4, 0, 0)])
+def test_a_short_visit_is_not_used(
+    short_day: int, baseline: int, start: int, source: SizeSource
+) -> None:
+    fruitlets = [
+        made_fruitlet(tag, "1", GROWING | ({short_day: None} if tag >= 5 else {}))
+        for tag in range(50)
+    ]
+    report = make_report(fruitlets, CropPlan(100, 70), source)
+    assert (report.forecast.baseline.first, report.forecast.start.first) == (
+        on(baseline),
+        on(start),
+    )
+    assert report.recommendation.code is THIN
+
+
+def make_stalled_block(growing: int, rate: float) -> list[FruitletRecord]:
+    """Return 300 fruitlets, of which all but a few grow 0.02 to 0.3 mm/day, mostly slowly."""
+    rates = [rate] * growing + [0.02 + 0.28 * (n / 300) ** 3 for n in range(300 - growing)]
+    return [made_fruitlet(n % 75, str(n), {0: 8.0, 5: 8 + 5 * r}) for n, r in enumerate(rates)]
+
+
+@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize(("growing", "rate"), [(5, 0.8), (10, 0.7), (15, 1.1)])
+def test_an_overthinned_block_is_not_thinned_again(
+    growing: int, rate: float, source: SizeSource
+) -> None:
+    report = make_report(make_stalled_block(growing, rate), CropPlan(75, 60), source)
+    assert (report.forecast.counts.persist, report.forecast.typos) == (growing, ())
+    assert report.recommendation.code is DO_NOT_THIN
+
+
+def test_a_block_in_which_nothing_grows_normally_raises_the_question_of_the_weather() -> None:
+    rng = np.random.default_rng(0)
+    start_mm, grown_mm = rng.normal(8.0, 1.0, 300), 2.2 * (1 - rng.random(300) ** 0.4)
+    sizes_mm = np.stack([start_mm, start_mm + grown_mm], axis=1) + rng.normal(0, 0.15, (300, 2))
+    fruitlets = [
+        made_fruitlet(n % 75, str(n), {0: before, 5: after})
+        for n, (before, after) in enumerate(sizes_mm.tolist())
+    ]
+    plan = CropPlan(75, 40)
+    assert advise(fruitlets, plan) is Question.REFERENCE
+    assert advise(fruitlets, plan, CALIPERS, Assumption.REFERENCE_TOP20) is THIN
+    assert advise(fruitlets, plan, CALIPERS, Assumption.REFERENCE_GROWING) is not THIN
+
+
+def test_a_cold_week_with_two_groups_gets_advice() -> None:
+    assert advise(make_clusters(50, rate=0.4, days=5), CropPlan(100, 60)) is THIN
 
 
 def test_uncertain_matches_withhold_advice_that_depends_on_them() -> None:
-    sightings = {on(0): Sighting(Presence.SIZED, 8.0), on(4): Sighting(Presence.SIZED, 12.0, 0.5)}
-    fruitlets = clusters(40) + [FruitletRecord(tag, "3", sightings) for tag in range(40)]
-    assert advice(fruitlets, CropPlan(100, 170), SizeSource.CAMERA) is Cause.UNCERTAIN_MATCHES
-    assert advice(fruitlets, CropPlan(100, 50), SizeSource.CAMERA) is THIN
+    sightings = {on(0): Sighting(Presence.SIZED, 5.0), on(4): Sighting(Presence.SIZED, 8.0, 0.5)}
+    fruitlets = make_clusters(40) + [FruitletRecord(tag, "3", sightings) for tag in range(40)]
+    assert advise(fruitlets, CropPlan(100, 150), CAMERA) is Question.MATCHES
+    assert advise(fruitlets, CropPlan(100, 150), CAMERA, Assumption.MATCHES_KEEP) is THIN
+    assert advise(fruitlets, CropPlan(100, 50), CAMERA) is THIN
 
 
 def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
     trees = [{Setting.BLOOM_CLUSTERS_PER_TREE: count} for count in (70.0, 70.0, 700.0)]
-    for target, expected in ((70.0, Cause.UNUSUAL_TREE), (20.0, THIN)):
+    for target, expected in ((20.0, THIN), (70.0, Question.ODD_TREES)):
         plan = CropPlan.from_trees(trees, {Setting.TARGET_FRUIT_PER_TREE: target})
-        assert advice(clusters(40), plan) is expected
+        assert advise(make_clusters(40), plan) is expected
+    assert advise(make_clusters(40), plan, CALIPERS, Assumption.ODD_TREES_MEDIAN) is ON_TARGET

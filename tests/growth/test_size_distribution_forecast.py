@@ -6,17 +6,17 @@ from datetime import date, timedelta
 import numpy as np
 import pytest
 from benchmarks.size_coverage import Case, Trial, trial, walked
-from support.factories.blocks import Measuring, day_date, measured_block
+from support.factories.blocks import day_date
 
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.recommendation import Cause, Obstacle, ThinningWindow
-from fieldcam.growth.report import compute_untagged_comparison, compute_untagged_report
+from fieldcam.growth.recommendation import ThinningWindow
+from fieldcam.growth.report import compute_untagged_report
 from fieldcam.growth.untagged import SampledCluster, SizeSample
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.types import SizeSource
+from fieldcam.types import BlockRecord, SizeSource
 
+NORTH = BlockRecord("North", SizeSource.CAMERA, (), {}, ())
 VARIETY = Variety(mean_diameter_mm=8.0, persist_fraction=0.4, elongation=1.08)
 
 
@@ -61,21 +61,20 @@ def test_growth_rates_of_both_groups_are_recovered(trials: list[Trial]) -> None:
 def test_walks_one_day_apart_are_inconclusive() -> None:
     block = BlockPlan.plan(3, 60, VARIETY)
     found = compute_untagged_report(
-        "North", [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5)
+        NORTH, [walked(block, day, 3) for day in (3, 4)], plan=CropPlan(70, 5)
     )
     assert found.forecast.undecided
-    assert found.recommendation.obstacle == Obstacle(Cause.UNDECIDED_BY_SIZES)
-    assert [each.code for each in found.warnings] == [
-        "few_clusters_by_sizes",
-        "less_than_a_week",
-    ]
+    assert found.recommendation.obstacle is not None
+    assert found.recommendation.obstacle.code == "undecided_by_sizes"
 
 
-@pytest.mark.parametrize(("mm_per_day", "code"), [(0.8, "no_slow_group"), (0.05, "no_fast_group")])
-def test_uniform_growth_gives_a_warning(mm_per_day: float, code: str) -> None:
-    first = made_walk(day_date(0), [4.5, 5.0, 5.2, 6.1], clusters=120)
-    found = compute_untagged_report("North", [first, grown(first, 8, mm_per_day)])
-    assert [each.code for each in found.warnings] == ["small_at_first_walk", code]
+def test_order_of_the_clusters_does_not_matter() -> None:
+    walks = [walked(BlockPlan.plan(day, 60, VARIETY), day, 3) for day in (1, 9)]
+    backward = [replace(each, clusters=each.clusters[::-1]) for each in walks]
+    one, other = (
+        compute_untagged_report(NORTH, each, plan=CropPlan(70)) for each in (walks, backward)
+    )
+    assert one.crop and other.crop and one.crop.interval90_fruit == other.crop.interval90_fruit
 
 
 @pytest.mark.parametrize(("days_left", "expected"), [(6, False), (7, True)])
@@ -83,17 +82,18 @@ def test_a_larger_sample_needs_a_week_before_thinners_stop_working(
     days_left: int, expected: bool
 ) -> None:
     first = made_walk(day_date(0), [7.0, 8.0, 9.0])
-    report = compute_untagged_report("North", [first, grown(first, 8, 0.4)])
+    report = compute_untagged_report(NORTH, [first, grown(first, 8, 0.4)])
     window = ThinningWindow(11.0, day_date(8 + days_left))
-    assert replace(report.recommendation.evidence, window=window).has_time_to_remeasure is expected
+    evidence = replace(report.recommendation.evidence, window=window)
+    assert evidence.can_spray_in(evidence.min_gap_days) is expected
 
 
 def test_the_newest_walk_is_compared_with_one_a_week_before() -> None:
     first = made_walk(day_date(0), [7.0, 8.0, 9.0])
     walks = [first, *(grown(first, days, 0.4) for days in (2, 9))]
-    found = compute_untagged_report("North", walks).forecast
+    found = compute_untagged_report(NORTH, walks).forecast
     assert (found.before.day, found.after.day) == (day_date(2), day_date(9))
-    named = compute_untagged_report("North", walks, (day_date(0), day_date(2))).forecast
+    named = compute_untagged_report(NORTH, walks, (day_date(0), day_date(2))).forecast
     assert (named.before.day, named.after.day) == (day_date(0), day_date(2))
 
 
@@ -112,15 +112,4 @@ def test_unusable_walks_give_a_one_line_error(
 ) -> None:
     walks = [made_walk(day_date(day), [7.0, 9.0], clusters) for day in days]
     with pytest.raises(InputError, match=says):
-        compute_untagged_report("North", walks, between)
-
-
-def test_tagged_clusters_also_give_a_size_based_forecast() -> None:
-    block = BlockPlan.plan(5, 70, VARIETY)
-    record = measured_block(block, Measuring(SizeSource.CAMERA, (3, 11), own_sds=True), 5)
-    tagged = compute_forecast(record, day_date(3), day_date(11))
-    by_sizes = compute_untagged_comparison(record, tagged.end)
-    assert by_sizes is not None
-    assert by_sizes.forecast.set_pct == pytest.approx(tagged.set_pct, abs=10)
-    assert compute_untagged_comparison(record, tagged.start) is None
-    assert compute_untagged_comparison(record.restrict_to(set(range(8, 20))), tagged.end) is None
+        compute_untagged_report(NORTH, walks, between)

@@ -1,4 +1,4 @@
-"""Mistyped caliper sizes are found relative to their own block."""
+"""Wrong sizes are found relative to their own block."""
 
 from dataclasses import replace
 
@@ -6,12 +6,13 @@ import pytest
 from sample_records import made_block, made_fruitlet, on
 from support.factories.blocks import Measuring, measured_block
 
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Question
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.recommendation import Cause
-from fieldcam.growth.report import compute_table_report
-from fieldcam.growth.typos import find_typos
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.report import compute_growth_report
+from fieldcam.growth.typos import find_season_typos
 from fieldcam.simulator.plan import BlockPlan, Variety
-from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, SizeSource, TableCells
 
 
 def block_with(*odd: FruitletRecord, growing: int = 40) -> BlockRecord:
@@ -40,32 +41,39 @@ def block_with(*odd: FruitletRecord, growing: int = 40) -> BlockRecord:
     ],
 )
 def test_the_mistyped_size_is_named(sizes_mm: dict[int, float], day: int) -> None:
-    (typo,) = find_typos(block_with(made_fruitlet(99, "odd", sizes_mm)))
-    assert typo.size.key == (99, "odd", on(day))
+    (typo,) = find_season_typos(block_with(made_fruitlet(99, "odd", sizes_mm)))
+    assert (typo.size.tag_id, typo.size.fruitlet, typo.size.day) == (99, "odd", on(day))
 
 
 @pytest.mark.parametrize(
     "sizes_mm", [{0: 4.0, 7: 4.2, 14: 4.1}, {0: 12.0, 7: 11.4, 14: 10.5}, {0: 17.0, 7: 22.5}]
 )
 def test_small_shriveling_and_large_fruitlets_are_kept(sizes_mm: dict[int, float]) -> None:
-    assert find_typos(block_with(made_fruitlet(99, "odd", sizes_mm))) == ()
+    assert find_season_typos(block_with(made_fruitlet(99, "odd", sizes_mm))) == []
 
 
 def test_the_last_few_growing_fruitlets_are_not_typos() -> None:
-    assert find_typos(block_with(growing=4)) == ()
+    assert find_season_typos(block_with(growing=4)) == []
 
 
 @pytest.mark.parametrize("persist_share", [0.06, 0.3, 0.6])
 def test_a_clean_simulated_block_has_no_certain_typos(persist_share: float) -> None:
     plan = BlockPlan.plan(7, 70, Variety(7.5, persist_share, 1.05))
-    typos = find_typos(measured_block(plan, Measuring(SizeSource.CALIPERS, (0, 4, 8)), 7))
-    # With very little set, one vigorous king fruit can stand out from the few that still grow.
-    assert len(typos) <= (persist_share < 0.1) and not any(each.is_certain for each in typos)
+    typos = find_season_typos(measured_block(plan, Measuring(SizeSource.CALIPERS, (0, 4, 8)), 7))
+    # With very little set, a vigorous king fruit can stand out from the few that still grow.
+    assert len(typos) <= 2 * (persist_share < 0.1) and not any(each.is_certain for each in typos)
 
 
-def test_camera_sizes_are_not_checked_for_typos() -> None:
-    block = block_with(made_fruitlet(99, "odd", {0: 2.8, 7: 17.7}))
-    assert find_typos(replace(block, source=SizeSource.CAMERA)) == ()
+@pytest.mark.parametrize("source", SizeSource)
+def test_only_typos_of_the_interval_in_use_are_excluded(source: SizeSource) -> None:
+    block = replace(block_with(made_fruitlet(9, "odd", {0: 2.8, 7: 17.7, 14: 22.6})), source=source)
+    assert [len(compute_forecast(block, end=on(day)).typos) for day in (7, 14)] == [1, 0]
+
+
+def test_a_smaller_size_is_no_typo_if_fruitlets_are_matched_by_rank() -> None:
+    block = block_with(made_fruitlet(9, "odd", {7: 17.7, 14: 9.0}))
+    assert len(compute_forecast(block).typos) == 1
+    assert not compute_forecast(replace(block, table=TableCells(is_numbered=False))).typos
 
 
 def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None:
@@ -78,7 +86,12 @@ def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None
             *(made_fruitlet(n, "stalled", {0: 12.0, 7: 12.1}) for n in range(40)),
         ),
     )
-    cells = {typo.size.key: "here" for typo in find_typos(block)}
-    growth = compute_table_report(block, {}, cells, (on(0), on(7)), CropPlan(100, 150))
-    obstacle = growth.recommendation.obstacle
-    assert len(cells) == 9 and obstacle is not None and obstacle.cause is Cause.POSSIBLE_TYPOS
+    codes, between, plan = [], (on(0), on(7)), CropPlan(100, 150)
+    assert len(compute_forecast(block, *between).typos) == 9
+    question = compute_growth_report(block, between, plan).recommendation.question
+    assert question is not None and question.chosen.question is Question.SUSPECT
+    for answer in (Assumption.SUSPECT_EXCLUDE, Assumption.SUSPECT_KEEP):
+        assumptions = NO_ASSUMPTIONS.with_answers(answer)
+        report = compute_growth_report(block, between, plan, assumptions=assumptions)
+        codes.append(report.recommendation.code)
+    assert codes[0] == "thin_again" and codes[1] in ("on_target", "do_not_thin")

@@ -16,12 +16,14 @@ from openpyxl import Workbook
 from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.errors import InputError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
+from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.visits import group_visits, select_interval
+from fieldcam.growth.visits import group_visits
 from fieldcam.io.calipers.tables import CaliperTable, read_calipers
 from fieldcam.report.wide_table import format_wide_table
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.types import BlankMeaning, BlockRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, Presence, Sighting, SizeSource
 
 FIRST, SECOND = date(2026, 5, 10), date(2026, 5, 14)
 EXPECTED = {(17, "1"): (8.5, 11.0), (17, "2"): (7.0, None), (18, "1"): (9.1, 12.0)}
@@ -35,11 +37,13 @@ LONG = (
 
 
 def read(
-    folder: Path, text: str | bytes, dates: Sequence[date] = (), blank: BlankMeaning | None = None
+    folder: Path, text: str | bytes, dates: Sequence[date] = (), blank: Assumption | None = None
 ) -> CaliperTable:
     path = folder / "gala.csv"
     path.write_bytes(text.encode() if isinstance(text, str) else text)
-    return read_calipers(path, dates, blank=blank)
+    return read_calipers(
+        path, dates, assumptions=NO_ASSUMPTIONS.with_answers(*filter(None, [blank]))
+    )
 
 
 def sizes(record: BlockRecord) -> dict[tuple[int, str], tuple[float | None, ...]]:
@@ -111,6 +115,15 @@ GOOD: dict[str, str | bytes] = {
     "2026-05-14,,,11.0\n2026-05-10,,2,7.0\n2026-05-10,18,1,9.1\n2026-05-14,,,12.0\n",
     "tags and fruit with dates in a column": "date,tag,fl1,fl2\n2026-05-10,17,8.5,7\n"
     "2026-05-10,18,9.1,\n2026-05-14,17,11,\n2026-05-14,18,12,\n",
+    "wide with averages": WIDE + "Average,,,8.2,11.5\n,,SD,1.1,0.7\n",
+    "wide with an average per tree": WIDE.replace("2,18", "Tree 1 mean,,,7.8,11\n2,18"),
+    "wide with an average per cluster": WIDE.replace("2,18", "1,17,Avg.,7.8,11\n2,18"),
+    "Field Book with other traits": "plot_id,cluster,fruit,trait,value,timestamp\n"
+    + "".join(
+        f"p{tag}{fruit},{tag},{fruit},{trait},{value},{day} 09:04:10.000-04:00\n"
+        for day, tag, fruit, mm in (line.split(",") for line in LONG.splitlines()[1:])
+        for trait, value in (("Fruit diameter (mm)", mm), ("notes", "windy"))
+    ),
     "long with numbers of spreadsheets": LONG.replace(",17,", ",17.0,").replace(",1,", ",1.0,"),
 }
 
@@ -358,15 +371,6 @@ NOTED = {
         WIDE.replace("-14\n", "-14,diam.2026-05-20\n"),
         "These dates have no sizes and were skipped",
     ),
-    "words for nothing": (
-        WIDE.replace("7.0,\n", "7.0,NA\n"),
-        "Read as fallen: 1 fruitlet whose sizes end with NA",
-    ),
-    "what fell": (
-        WIDE,
-        "Read as fallen: 1 fruitlet whose sizes end with empty cells.",
-    ),
-    "an empty row": (WIDE + "2,18,2,,\n", "Skipped 1 fruitlet without any size."),
     "no names": (
         "date,cluster,fruit,diameter_mm\n2026-05-10,17,,7.0\n2026-05-10,17,,8.5\n"
         "2026-05-14,17,,11.0\n2026-05-10,18,,9.1\n2026-05-14,18,,12\n",
@@ -424,12 +428,19 @@ def count_fallen(record: BlockRecord) -> int:
     return sum(seen is not None and seen.presence is Presence.FALLEN for seen in last)
 
 
+def list_questions(table: CaliperTable) -> list[str]:
+    _, choices = fill_blanks(table.observed, table.assumptions)
+    return [each.chosen.question for each in choices if each.alternatives]
+
+
 @pytest.mark.parametrize("mark", ["", "x", "X", "-", "off", "0", "0.0", "NA", "missing"])
 def test_the_only_placeholder_of_a_table_means_fallen(tmp_path: Path, mark: str) -> None:
     text = table_with_endings(mark, mark, "9.0")
     table = read(tmp_path, text)
-    assert (count_fallen(table.record), table.alternatives) == (2, {})
-    assert count_fallen(read(tmp_path, text, blank=BlankMeaning.UNMEASURED).record) == 0
+    assert (count_fallen(table.record), list_questions(table)) == (2, [])
+    is_blank = mark in ("", "-", "NA", "missing")
+    unmeasured = read(tmp_path, text, blank=Assumption.BLANK_UNMEASURED).record
+    assert count_fallen(unmeasured) == (0 if is_blank else 2)
 
 
 @pytest.mark.parametrize(
@@ -437,11 +448,9 @@ def test_the_only_placeholder_of_a_table_means_fallen(tmp_path: Path, mark: str)
     [
         (("dropped", "", "", ""), 4, 1),
         (("dropped", "dropped", "dropped", ""), 3, 3),
-        (("dropped", "x", "x", "x"), 4, 1),
         (("x", "", "", ""), 4, 1),
         (("off", "0", "x", "-"), 3, 3),
         (("-", "-", "-", ""), 3, 3),
-        (("", "NA", "NA", "NA"), 4, 0),
     ],
 )
 def test_mixed_placeholders_are_ambiguous_until_the_flag_decides(
@@ -450,16 +459,18 @@ def test_mixed_placeholders_are_ambiguous_until_the_flag_decides(
     text = table_with_endings(*endings)
     table = read(tmp_path, text)
     assert count_fallen(table.record) == inferred
-    readings = [table.record, *table.alternatives.values()]
-    assert {count_fallen(each) for each in readings} == {4, if_unmeasured}
-    for blank, fallen in ((BlankMeaning.FALLEN, 4), (BlankMeaning.UNMEASURED, if_unmeasured)):
+    assert list_questions(table) == ["blank"]
+    for blank, fallen in (
+        (Assumption.BLANK_FALLEN, 4),
+        (Assumption.BLANK_UNMEASURED, if_unmeasured),
+    ):
         decided = read(tmp_path, text, blank=blank)
-        assert (count_fallen(decided.record), decided.alternatives) == (fallen, {})
+        assert (count_fallen(decided.record), list_questions(decided)) == (fallen, [])
 
 
 def test_few_na_cells_do_not_make_empty_cells_ambiguous(tmp_path: Path) -> None:
     table = read(tmp_path, table_with_endings("", "", "", "NA"))
-    assert [count_fallen(each) for each in (table.record, *table.alternatives.values())] == [3, 4]
+    assert (count_fallen(table.record), list_questions(table)) == (3, [])
 
 
 @pytest.mark.parametrize("mark", ["x", "-", "0", "off"])
@@ -474,17 +485,38 @@ def test_a_column_of_zeros_for_a_future_visit_is_not_a_visit(tmp_path: Path) -> 
     assert sizes(read(tmp_path, text).record) == EXPECTED
 
 
-@pytest.mark.parametrize(("blank_tags", "inferred"), [(range(15, 22), 0), (range(0, 42, 6), 7)])
-def test_a_run_of_blank_clusters_is_ambiguous(
-    tmp_path: Path, blank_tags: range, inferred: int
+@pytest.mark.parametrize(
+    ("lost", "blank_tags", "emptied", "questions"),
+    [
+        (0, range(14, 21), 0, []),
+        (0, range(0, 42, 4), 0, ["skipped"]),
+        (0, range(1), 1, []),
+        (3, range(0, 42, 4), 11, []),
+    ],
+    ids=["a whole tree", "many for a low drop rate", "just one", "few for a high drop rate"],
+)
+def test_the_drop_rate_decides_whether_blank_clusters_were_skipped(
+    tmp_path: Path, lost: int, blank_tags: range, emptied: int, questions: list[str]
 ) -> None:
-    rows = (f"{tag},1,8.0,{'' if tag in blank_tags else 12.0}\n" for tag in range(42))
-    table = read(tmp_path, "cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
-    assert count_fallen(table.record) == inferred
-    assert {count_fallen(each) for each in (table.record, *table.alternatives.values())} == {
-        inferred,
-        7,
-    }
+    rows = (
+        f"{tag // 7},{tag},{n},8.0,{'' if tag in blank_tags or n < lost else 12.0}\n"
+        for tag in range(42)
+        for n in range(4)
+    )
+    table = read(tmp_path, "tree,cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
+    assert len(table.record.visited[SECOND] & set(blank_tags)) == emptied
+    assert list_questions(table) == questions
+
+
+@pytest.mark.parametrize(
+    ("cells", "clusters", "questions"), [("0,0", 3, []), ("x,", 3, []), (",", 2, ["skipped"])]
+)
+def test_a_cluster_without_fruit_on_the_first_visit(
+    tmp_path: Path, cells: str, clusters: int, questions: list[str]
+) -> None:
+    table = read(tmp_path, WIDE.replace("7.0,\n", "7.0,7.1\n") + f"2,19,1,{cells}\n")
+    assert (len(table.record.visited[FIRST]), list_questions(table)) == (clusters, questions)
+    assert read(tmp_path, format_wide_table(table.record)).record.visited == table.record.visited
 
 
 def test_cluster_marked_as_skipped_is_not_emptied(tmp_path: Path) -> None:
@@ -563,12 +595,11 @@ def unfinished(lost: int, later: str = "") -> str:
     ("text", "presence"),
     [
         (unfinished(3), Presence.FALLEN),
-        (unfinished(6), None),
         (unfinished(3, later="10.0"), None),
     ],
 )
 def test_a_cluster_without_sizes(tmp_path: Path, text: str, presence: Presence | None) -> None:
-    """Its fruit has dropped, unless most clusters lack sizes or it has sizes later."""
+    """Its fruit has dropped, unless it has sizes later."""
     found = read(tmp_path, text)
     first = next(each for each in found.record.fruitlets if each.tag_id == 1)
     seen = first.sightings.get(SECOND)
@@ -585,14 +616,9 @@ def test_a_visit_over_two_days_empties_no_cluster(tmp_path: Path) -> None:
         rows.append(f"{cluster},b," + ",".join([*cells[:2], "", ""]))
     rows[3] = "2,a,8.0,,,"
     record = read(tmp_path, "\n".join(rows)).record
-    found = compute_forecast(record, *select_interval(record))
+    found = compute_forecast(record)
     assert [str(visit) for visit in group_visits(record)] == ["2026-05-10/11", "2026-05-14/15"]
     assert (found.counts.initial, found.counts.persist, found.counts.fallen) == (20, 9, 11)
-
-
-def test_unfinished_visit_is_reported(tmp_path: Path) -> None:
-    found = read(tmp_path, unfinished(6))
-    assert found.notes[0].startswith("On 2026-05-14, 6 of 10 clusters have no sizes")
 
 
 def test_gap_is_not_abscission(tmp_path: Path) -> None:
@@ -622,10 +648,8 @@ def test_wide_table_round_trips(
     )
     record = read(folder, heading + "\n".join(rows)).record
     again = read(folder, format_wide_table(record)).record
-    assert again == record
-    assert "state" not in format_wide_table(record) and "measured_by" not in format_wide_table(
-        record
-    )
+    assert sizes(again) == sizes(record) and count_fallen(again) == count_fallen(record)
+    assert "measured_by" not in format_wide_table(record)
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -1,10 +1,7 @@
-"""Trees with a position and a verdict."""
-
-from datetime import date
+"""Trees with a position and a crop load."""
 
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Counts
-from fieldcam.growth.recommendation import Evidence, recommend
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.types import GeoPoint, TreeLocation
 
@@ -16,10 +13,9 @@ CROP_LOADS = (60.0, 100.0, 160.0)
 
 def tree(label: str, east_m: float, north_m: float, fruit: float = 100.0) -> TreeForecast:
     at = GATE.translate(east_m, north_m)
-    crop = CropForecast(CropPlan(70, 100), fruit, (fruit - 20, fruit + 20), fruit)
-    advice = recommend(Evidence(crop.plan, crop, 5, None, date(2026, 5, 14), None))
+    crop = CropForecast(CropPlan(70, 100), fruit, (fruit - 20, fruit + 20))
     place = TreeLocation(at.latitude_deg, at.longitude_deg, 2.5, 1.0, 4)
-    return TreeForecast(label, 5, Counts(25, 10, 10, 5, 5), (9.0,), advice, place)
+    return TreeForecast(label, 5, Counts(25, 10, 10, 5, 5), 40.0, crop, (9.0,), place)
 
 
 ROWS = [

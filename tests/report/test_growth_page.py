@@ -13,7 +13,6 @@ from support.html import extract_page_text
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
-from fieldcam.growth.visits import rank_by_size
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.report.growth_text import format_reason
 from fieldcam.report.growth_warnings import format_warnings
@@ -44,26 +43,26 @@ def small(*fruitlets: FruitletRecord, source: SizeSource = SizeSource.CALIPERS) 
     days = (day_date(0), day_date(4))
     tags = frozenset(f.tag_id for f in fruitlets)
     block = BlockRecord("one", source, days, dict.fromkeys(days, tags), fruitlets)
-    return compute_growth_report(block, rank_by_size(block))
+    return compute_growth_report(block)
 
 
 def test_page_shows_verdict_warnings_and_assumptions() -> None:
     block = measured()
     sprays = [SprayRecord(date(2026, 5, 12))]
-    growth = compute_growth_report(block, rank_by_size(block), plan=CropPlan(100, 1), sprays=sprays)
+    growth = compute_growth_report(block, plan=CropPlan(100, 1), sprays=sprays)
     found, crop = growth.forecast, growth.crop
     assert crop is not None
     text = extract_page_text(
         render_growth_page(growth, ["Somebody guessed."], {8: JPEG_BYTES}, simulated=True)
     )
     assert f"{crop.fruit:.0f} fruit/tree" in text
-    assert f"NO RECOMMENDATION {format_reason(growth.recommendation)}" in text
+    assert f"NO RECOMMENDATION {format_reason(growth)}" in text
     assert f"Predicted fruit set {found.set_pct:.0f}%" in text
     assert all(warning in text for warning in format_warnings(growth.warnings))
     assert "Somebody guessed." in text and "Simulated data" in text
     assert "The last spray was 6 days before 18 May 2026." in text
     assert "spray 12 May" in text and "target 1" in text
-    assert f"Simpler method: matching by size order {growth.by_size_order.set_pct:.0f}%" in text
+    assert "Baseline: 12 clusters on 2026-05-10" in text
 
 
 @pytest.mark.parametrize(
@@ -124,11 +123,9 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
     assert empty is not None and np.ptp(empty) < 10
 
 
-def test_plot_and_text_round_the_target_alike() -> None:
+def test_plot_and_text_show_the_same_target() -> None:
     block = measured()
     text = extract_page_text(
-        render_growth_page(
-            compute_growth_report(block, rank_by_size(block), plan=CropPlan(100, 90.1873))
-        )
+        render_growth_page(compute_growth_report(block, plan=CropPlan(100, 90.25)))
     )
-    assert text.count("target 90.2") == 2
+    assert text.count("target 90.25") == 2

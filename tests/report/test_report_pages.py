@@ -12,7 +12,6 @@ from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.growth.visits import rank_by_size
 from fieldcam.report.evaluation_page import render_evaluation_page
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.report.page import bullet_list, element, figure, section, table
@@ -34,7 +33,7 @@ onload = () => {
 
 def growth() -> str:
     record = measured_block(BlockPlan.plan(5, 12), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1)
-    return render_growth_page(compute_growth_report(record, rank_by_size(record)), trees=ROWS)
+    return render_growth_page(compute_growth_report(record), trees=ROWS)
 
 
 def browsed(page: Path, *options: str) -> str:
@@ -82,7 +81,7 @@ def test_nothing_is_clipped_on_a_phone(tmp_path: Path, name: str) -> None:
 @pytest.mark.browser
 def test_the_forecast_of_fifty_clusters_prints_on_two_pages(tmp_path: Path) -> None:
     record = measured_block(BlockPlan.plan(5, 50), Measuring(SizeSource.CAMERA, (0, 4, 8)), 1)
-    found = compute_growth_report(record, rank_by_size(record), plan=CropPlan(70, 100, 14, 0.15))
+    found = compute_growth_report(record, plan=CropPlan(70, 100, 14))
     page, printed = tmp_path / "page.html", tmp_path / "page.pdf"
     page.write_text(render_growth_page(found, trees=ROWS, simulated=True), encoding="utf-8")
     browsed(page, f"--print-to-pdf={printed}")

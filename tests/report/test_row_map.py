@@ -6,23 +6,19 @@ from dataclasses import replace
 import pytest
 from mapped_trees import ROWS, tree
 
-from fieldcam.growth.recommendation import recommend
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.report.tree_map import plot_tree_map
-
-NO_PLAN = recommend(replace(ROWS[0].recommendation.evidence, plan=None, crop=None))
 
 
 def extract_svg_texts(svg: str) -> list[str]:
     return re.findall(r"<text[^>]*>([^<]+)</text>", svg)
 
 
-def test_each_tree_shows_its_name_crop_load_and_shape() -> None:
+def test_each_tree_shows_its_name_and_crop_load() -> None:
     drawn = plot_tree_map(ROWS)
     assert drawn is not None
     told = extract_svg_texts(drawn)
     assert {"10: 60", "11: 100", "22: 160", "2 m", "N"} <= set(told)
-    assert {"thin again (4)", "on target (4)", "do not thin (4)"} <= set(told)
 
 
 @pytest.mark.parametrize("trees", [[], [replace(ROWS[0], location=None)]])
@@ -35,7 +31,8 @@ def test_nothing_is_drawn_without_positions(trees: list[TreeForecast]) -> None:
     [
         ROWS[:1],
         [tree("a", 0.0, 0.0), tree("b", 0.0, 0.0)],
-        [replace(each, recommendation=NO_PLAN) for each in ROWS],
+        [replace(each, crop=None) for each in ROWS],
+        [replace(each, crop=None, set_pct=None) for each in ROWS],
         [tree(str(n), 5.0 * (n // 20), 1.5 * (n % 20)) for n in range(100)],
     ],
 )

@@ -15,9 +15,10 @@ from fieldcam.dataset.calipers import CaliperSheet, load_caliper_record, load_ca
 from fieldcam.dataset.clusters import load_cluster_rows, load_tracks
 from fieldcam.dataset.evaluation import evaluate_block
 from fieldcam.dataset.history import load_block_days
+from fieldcam.dataset.numbers import update_fruitlet_numbers
 from fieldcam.errors import InputError
 from fieldcam.growth.report import GrowthReport
-from fieldcam.growth.warnings import MixedInstruments
+from fieldcam.growth.warnings import WarningCode
 from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.setup import WalkSetup
@@ -25,7 +26,7 @@ from fieldcam.session.view import WalkView
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_blocks
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.rows.fruit import CaliperSize
-from fieldcam.store.rows.orchard import Block
+from fieldcam.store.rows.orchard import Block, Spray
 from fieldcam.types import Answer, ClusterState, Presence, SizeSource
 from fieldcam.types import commands as c
 
@@ -173,6 +174,35 @@ def test_a_few_sizes_beside_a_photo_do_not_enter_the_forecast(made: StoredWalk) 
     assert load_cluster_rows(made.store.database, made.block, 11).calipers == ()
 
 
+def test_sql_views_give_growth_across_camera_and_calipers(made: StoredWalk) -> None:
+    made.accept(made.visit(0), 11)
+    enter(open_day(made, 4), [16.0, 15.0, 11.5, 10.25, Answer.FALLEN])
+    update_fruitlet_numbers(made.store)
+    growth = """
+        SELECT b.diameter_mm - a.diameter_mm FROM measurements a JOIN measurements b
+        USING (block_id, tag, fruitlet) WHERE a.date < b.date AND b.measured_by = 'calipers'
+        ORDER BY fruitlet
+    """
+    assert made.store.database.execute(growth).fetchall() == [(3,), (3,), (0.5,), (0.25,)]
+    visits = "SELECT clusters, captures, calipered FROM visits ORDER BY date"
+    assert made.store.database.execute(visits).fetchall() == [(1, 1, 0), (1, 0, 1)]
+
+
+def test_tracked_numbers_are_unknown_instead_of_out_of_date(made: StoredWalk) -> None:
+    def count() -> list[tuple[int, int]]:
+        sql = "SELECT count(*), count(fruitlet) FROM measurements"
+        return made.store.database.execute(sql).fetchall()
+
+    made.accept(made.visit(0), 11)
+    update_fruitlet_numbers(made.store)
+    made.store.append(Spray(made.block, FIRST_DAY, "NAA"))
+    assert count() == [(5, 5)]
+    made.accept(made.visit(4), 11)
+    assert count() == [(10, 0)]
+    update_fruitlet_numbers(made.store)
+    assert count() == [(10, 10)]
+
+
 def test_camera_then_calipers_warns_about_mixed_instruments(made: StoredWalk) -> None:
     for tag_id in made.tags:
         made.accept(made.visit(0), tag_id)
@@ -181,7 +211,7 @@ def test_camera_then_calipers_warns_about_mixed_instruments(made: StoredWalk) ->
     for _ in made.tags:
         enter(view, [16.0, 15.0, 11.2, 10.1, Answer.FALLEN])
     report = forecast(made)
-    assert MixedInstruments(4) in report.warnings
+    assert (WarningCode.MIXED_INSTRUMENTS, 4) in [(w.code, w.value) for w in report.warnings]
     assert report.forecast.counts.persist == 8 and report.forecast.counts.fallen == 4
 
 

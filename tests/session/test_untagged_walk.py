@@ -114,7 +114,7 @@ def test_growth_reports_fruit_set_with_warnings(capsys: Capture, field: Path) ->
     assert code == ExitCode.OK
     assert (found["block"], found["days"], found["fruitlets"]) == (NAME, 9, [])
     assert found["by_sizes"]["clusters"] == [CLUSTERS, CLUSTERS]
-    assert found["warnings"][0]["code"] == "few_clusters_by_sizes"
+    assert found["warnings"][0]["code"] == "too_few_clusters"
     low, high = found["interval90_pct"]
     assert 0 < low < found["set_pct_of_initial"] < high < 100
 
@@ -130,7 +130,7 @@ def test_recent_spray_and_unanalyzed_captures_give_warnings(
         StoredWalk(store, range(900, 910)).take(last.id, 2 * FIRST_UNTAGGED_ID + 99)
     _, out, _ = run(capsys, "growth", "--data", field, "--block", NAME, "--json")
     codes = [each["code"] for each in json.loads(out)["warnings"]]
-    assert codes[:2] == ["unanalyzed_captures", "soon_after_spray"]
+    assert codes == ["unanalyzed_captures", "too_few_clusters", "spray_pending"]
 
 
 def test_text_and_html_report_agree(capsys: Capture, field: Path, tmp_path: Path) -> None:
@@ -154,6 +154,6 @@ def test_growth_screen_shows_untagged_report(field: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(state)
         await driven.press("b", "g")
-        assert "Few clusters were measured" in driven.text and "without tags" in driven.text
+        assert "Too few clusters were measured" in driven.text and "without tags" in driven.text
 
     drive(SMALL, script)

@@ -13,7 +13,6 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from fieldcam.dataset.clusters import load_block_rows
 from fieldcam.dataset.forecast import load_block_record, track_clusters
 from fieldcam.dataset.history import load_block_days, load_cluster_days
-from fieldcam.growth.tracks import Association
 from fieldcam.growth.visits import group_visits
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.connection import fetch_rows
@@ -92,7 +91,7 @@ def test_corrected_date_applies_everywhere(store: Store, setup: WalkSetup) -> No
         for record in day.captures
     ] == days
     known = tuple(track_clusters(database, load_block_rows(database, block(setup)), {}))
-    record = load_block_record(database, block(setup), known, Association.GEOMETRY)
+    record = load_block_record(database, block(setup), known)
     assert [each.first for each in group_visits(record)] == days
     assert sorted({each.day for each in list_named_fruitlets(database, block(setup))}) == days
     assert get_expectation(database, visit, 11).fruitlets == len(START[11])
@@ -116,7 +115,7 @@ def test_two_halves_of_a_day_count_as_one(store: Store, setup: WalkSetup) -> Non
     said = setup.correct_day(wrong_visit(setup), FIRST_DAY)
     assert said.endswith("That day now has two visits, which count as one.")
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block(setup)), {}))
-    record = load_block_record(store.database, block(setup), known, Association.GEOMETRY)
+    record = load_block_record(store.database, block(setup), known)
     assert [each.days for each in group_visits(record)] == [(FIRST_DAY,)]
 
 

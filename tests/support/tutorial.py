@@ -41,6 +41,6 @@ def regenerate_tutorial(season: Path) -> str:
     load_state(season, Answer.FALLEN)
     with redirect_stdout(io.StringIO()) as growth:
         main(["--data", str(season), "growth"])
-    outputs = {"verdict": verdict, "growth": growth.getvalue().partition("\n\nWarnings:")[0]}
+    outputs = {"verdict": verdict, "growth": "\n\n".join(growth.getvalue().split("\n\n")[:3])}
     text = TUTORIAL.read_text(encoding="utf-8")
     return OUTPUT.sub(lambda found: f"{found[1]}{indent(outputs[found[2]], '    ')}\n", text)

@@ -17,6 +17,7 @@ from textual.widgets import OptionList
 
 from fieldcam.dataset.clusters import ClusterRows, load_block_rows
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
+from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.report.growth_text import HEADLINES, Gauge
 from fieldcam.session.view import WalkView
@@ -25,6 +26,7 @@ from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
 from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.screens import growth_screen
 from fieldcam.tui.text.glyphs import render_to_fit
 from fieldcam.tui.text.growth import format_scroll_hint
 from fieldcam.types import Action, Setting
@@ -54,21 +56,14 @@ def grow(made: StoredWalk, tag_id: int, day: int) -> None:
     )
 
 
-def by_id_or_half(
-    rows: ClusterRows,
-    visits: Sequence[ClusterVisit],
-    method: Association = Association.GEOMETRY,
-    size_rule: SizeRule | None = None,
-) -> tuple[Track, ...]:
-    """Track by ID, except that matching by size order finds only half of the fruitlets."""
-    tracks = tracked_by_id(rows, visits)
-    return tracks[3:] if method is Association.SIZE_ORDER else tracks
+def track_by_id(rows: ClusterRows, visits: Sequence[ClusterVisit], *_: object) -> tuple[Track, ...]:
+    return tracked_by_id(rows, visits)
 
 
 @pytest.fixture
 def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", by_id_or_half)
+    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", track_by_id)
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
         for day in DAYS:
@@ -114,25 +109,51 @@ def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) 
     drive(LARGE, script)
 
 
-def test_disagreeing_size_order_gives_warning(grown: Grown) -> None:
+def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     set_up(grown.made, bloom=40, target=70)
+    monkeypatch.setattr(growth_screen, "format_details", lambda _: map("line {}".format, range(50)))
 
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
-        await driven.press("b", "g")
-        assert "size order" not in driven.text
-        await driven.press("t")
+        await driven.press("b", "g", "t")
         pages = [driven.text]
         assert re.search("PgDn: [0-9]+ more lines below", pages[0])
         while "PgDn" in pages[-1] and len(pages) < 12:
             await driven.press("pagedown")
             pages.append(driven.text)
         assert "PgUp: back up" in pages[-1] and "PgDn" not in pages[-1]
-        assert "mismatched" in " ".join(pages[-1].split())
+        assert "line 49" in pages[-1] and "line 0" not in pages[-1]
         await driven.press(*["pageup"] * len(pages))
-        assert "24 fruitlets" in driven.text
+        assert "line 0" in driven.text
 
     drive(SMALL, script)
+
+
+def test_missing_bloom_count_is_entered_from_the_screen(grown: Grown) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(grown.state)
+        await driven.press("b", "g")
+        assert "Press A to answer" in " ".join(driven.text.split())
+        await driven.press("a")
+        assert "Enter the bloom count" in driven.text and "Enter a spray" in driven.text
+
+    drive(SMALL, script)
+
+
+def test_baseline_can_be_changed_and_is_remembered(grown: Grown) -> None:
+    set_up(grown.made, bloom=40, target=70)
+    first, second = (f"4 clusters on {FIRST_DAY + timedelta(day)}" for day in DAYS[:2])
+
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(grown.state)
+        await driven.press("b", "g", "t")
+        assert first in driven.text
+        await driven.press("a", "end", "enter")
+        assert second in driven.text
+        await driven.press("g", "g", "t")
+        assert second in driven.text
+
+    drive(LARGE, script)
 
 
 @pytest.mark.parametrize(("visits", "size"), [(0, LARGE), (1, SMALL)])
@@ -181,13 +202,13 @@ def test_only_changed_clusters_are_tracked_again(
     async def script(driven: AppDriver) -> None:
         await driven.tell(grown.state)
         await driven.press("b", "g")
-        assert sorted(followed) == [11, 11, 12, 12, 21, 21, 22, 22]
+        assert sorted(followed) == [11, 12, 21, 22]
         followed.clear()
         await driven.tell(grown.state)
         assert followed == []
         grow(grown.made, 12, 8)
         await driven.tell(grown.state)
-        assert followed == [12, 12]
+        assert followed == [12]
         followed.clear()
         await driven.press("g", "g")
         assert "Predicted fruit set" in driven.text and followed == []
@@ -341,7 +362,7 @@ def test_target_per_cm2_uses_measured_trunks(grown: Grown) -> None:
     tree = store.ensure_tree(block, "tree 1")
     store.append(BlockSetting(block, Setting.TRUNK_GIRTH_MM, 125.66, tree))
     plan = load_crop_plan(store.database, block)
-    assert plan is not None and plan.target_fruit == pytest.approx(8 * 12.566, abs=0.01)
+    assert plan is not None and plan.target_fruit == round(8 * 12.566)
     store.append(BlockSetting(block, Setting.TARGET_FRUIT_PER_TREE, 90))
     plan = load_crop_plan(store.database, block)
     assert plan is not None and plan.target_fruit == 90
@@ -351,13 +372,14 @@ def test_block_growth_is_computed_from_store(grown: Grown) -> None:
     database, block = grown.made.store.database, grown.made.block
     known = list(track_clusters(database, load_block_rows(database, block), {}))
     growth = build_block_report(database, block, known)
+    assert isinstance(growth, GrowthReport)
     assert (growth.forecast.start.first, growth.forecast.end.first) == (
         FIRST_DAY + timedelta(4),
         FIRST_DAY + timedelta(8),
     )
     assert growth.forecast.counts.initial == 24 and growth.forecast.counts.not_seen == 0
-    assert len(growth.trend) == 2 and len(growth.clusters) == 4
-    assert {each.tree for each in growth.clusters} == {"tree 1", "tree 2"}
+    assert len(growth.trend) == 2 and len(growth.forecast.by_tag) == 4
+    assert set(growth.forecast.block.tree_of.values()) == {"tree 1", "tree 2"}
 
 
 def test_gauge_labels_the_prediction_and_the_target() -> None:

@@ -33,7 +33,7 @@ OPENED = {
         "H      Mark the fruitlet as hidden",
     ),
     "Block": ("G      Growth",),
-    "Growth": ("T      Counts, all warnings and the clusters", "PgDn   Scroll down"),
+    "Growth": ("T      Counts, assumptions and the clusters", "PgDn   Scroll down"),
     "Device": ("R      Restart the analysis",),
     "Log": ("Esc    Back",),
 }

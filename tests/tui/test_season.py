@@ -13,7 +13,6 @@ from fieldcam.cli import main
 from fieldcam.dataset.demo_season import BLOCK
 from fieldcam.dataset.forecast import ForecastOutcome, forecast_block
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.growth.crop import compute_crop_forecast
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import GrowthReport
 from fieldcam.session.setup import WalkSetup
@@ -57,7 +56,7 @@ def test_frost_has_effect_of_second_spray(folder: Path) -> None:
         assert len(list_visits(store.database, block.id)) == 3
         grown: ForecastOutcome = forecast_block(store.database, block.id, {}, None, lambda *_: True)
     assert isinstance(grown.growth, GrowthReport) and grown.growth.crop is not None
-    before_frost = compute_crop_forecast(grown.growth.trend[0], grown.growth.crop.plan)
+    before_frost = grown.growth.trend[0].crop
     assert before_frost and before_frost.interval90_fruit and before_frost.interval90_fruit[0] > 100
     assert grown.growth.recommendation.code is RecommendationCode.ON_TARGET
     codes = {each.code for each in grown.growth.warnings}

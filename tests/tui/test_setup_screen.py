@@ -155,7 +155,7 @@ def test_per_tree_target_is_not_accepted_per_cm2(north: WalkSetup) -> None:
     assert north.get_state().get_setting(Setting.TARGET_FRUIT_PER_CM2) is None
 
 
-def test_trunk_sizes_and_prices_are_parsed_as_entered(north: WalkSetup) -> None:
+def test_trunk_sizes_are_parsed_as_entered(north: WalkSetup) -> None:
     north.set_trees(2)
 
     async def script(driven: AppDriver) -> None:
@@ -171,11 +171,6 @@ def test_trunk_sizes_and_prices_are_parsed_as_entered(north: WalkSetup) -> None:
         await choose(driven, Subject.DENSITY)
         assert "The typical value for young Gala trees is 6." in driven.text
         await driven.type("6")
-        await choose(driven, Subject.PRICE)
-        await driven.type("1,200")
-        assert "1,200 could mean 1200 or a decimal" in driven.text
-        await driven.type("0,12")
-        assert "Price per apple             0.12" in driven.text
 
     drive(SMALL, script, setup=north)
 
@@ -441,7 +436,7 @@ def test_outlier_trunk_needs_confirmation(north: WalkSetup) -> None:
     north.set_trees(5)
     assert north.set_setting(Setting.TRUNK_GIRTH_MM, 126) == "Saved."
     said = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].id)
-    assert "One trunk girth is 82.0 cm, but the median is 12.6 cm" in said
+    assert "far from the other trees': 82 cm" in said
 
 
 def test_switching_blocks_starts_a_new_walk(north: WalkSetup) -> None:

@@ -3,22 +3,26 @@
 Every assumption made while reading is reported in a note. Ambiguous input is rejected.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import date
 from pathlib import Path
 
 from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.errors import InputError
-from fieldcam.growth.typos import SizeKey, find_typos
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.typos import find_season_typos
 from fieldcam.io.calipers.groups import select_group
 from fieldcam.io.calipers.layouts import (
     LAYOUTS_HINT,
+    drop_summary_rows,
     find_caliper_table,
     has_dates,
+    is_summary_row,
     parse_cells,
 )
-from fieldcam.io.calipers.record import interpret
+from fieldcam.io.calipers.record import build_record
 from fieldcam.io.calipers.sizes import (
     FruitOnDay,
     check_sizes,
@@ -31,22 +35,24 @@ from fieldcam.io.tables.dates import parse_dates
 from fieldcam.io.tables.headers import Table
 from fieldcam.io.tables.readers import read_sheets
 from fieldcam.io.tables.sheets import Problems, Sheet
-from fieldcam.types import BlankMeaning, BlockRecord, SizeSource
+from fieldcam.types import BlockRecord, SizeSource
 
 
 @dataclass(frozen=True, slots=True)
 class CaliperTable:
     """A block's caliper measurements, read from a table."""
 
-    record: BlockRecord
+    observed: BlockRecord
+    """What the table states. Its blank cells have no sightings."""
     notes: tuple[str, ...]
     """The assumptions made while reading it."""
-    named: bool
-    """True if the table names its fruitlets; otherwise they are named by size rank."""
-    alternatives: Mapping[BlankMeaning, BlockRecord]
-    """Other plausible interpretations of the blank cells; empty if the table is unambiguous."""
-    cells: Mapping[SizeKey, str]
-    """The location of each size in the file, such as "gala.csv, line 3, column 5/18"."""
+    assumptions: Assumptions = NO_ASSUMPTIONS
+    """The user's answers about the table."""
+
+    @property
+    def record(self) -> BlockRecord:
+        """The measurements with the blank cells filled in."""
+        return fill_blanks(self.observed, self.assumptions)[0]
 
 
 def read_calipers(
@@ -54,7 +60,7 @@ def read_calipers(
     dates: Sequence[date] = (),
     *,
     block: str | None = None,
-    blank: BlankMeaning | None = None,
+    assumptions: Assumptions = NO_ASSUMPTIONS,
 ) -> CaliperTable:
     """Read caliper sizes from a CSV, Excel or OpenDocument file.
 
@@ -63,7 +69,7 @@ def read_calipers(
         dates: The dates of the visits, if the table only numbers them.
         block: The block, variety or treatment to read from a file with several. For a file with
             one, this is the name to give it; the default is the name in the file, or the file's.
-        blank: What blank cells mean, or None to infer it from the table.
+        assumptions: The user's answers, such as what blank cells mean.
 
     Raises:
         InputError: If the file cannot be used. The message lists every problem with its cell.
@@ -71,7 +77,8 @@ def read_calipers(
     name = escape_surrogates(path.name)
     problems = Problems(name)
     tables, sheet_notes = _find_caliper_tables(name, read_sheets(path))
-    tables, group = select_group(name, tables, block)
+    sheet_notes += [note for table in tables for note in _note_summary_rows(table)]
+    tables, group = select_group(name, [*map(drop_summary_rows, tables)], block)
     cells = []
     for table in tables:
         with problems.collect():
@@ -86,12 +93,11 @@ def read_calipers(
     named = name_by_size_rank(numbered, problems)
     if not named:
         problems.raise_if_any()
-    interpreted = interpret(block or group or escape_surrogates(path.stem), named, blank)
-    locations = {(each.cluster, each.fruit, each.day): each.location for each in named}
+    title = block or group or escape_surrogates(path.stem)
+    record = build_record(title, named, is_numbered=all(each.fruit for each in numbered))
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
-        typos = find_typos(interpreted.record)
-        problems.add(*(InputError(format_typo(each, locations[each.size.key])) for each in typos))
+        problems.add(*(InputError(format_typo(each)) for each in find_season_typos(record)))
     problems.raise_if_any()
     notes = (
         f"Only the rows for {group} were read." if block and group and group != block else "",
@@ -100,15 +106,8 @@ def read_calipers(
         tree_note,
         renumbering,
         *_collect_notes(name, numbered),
-        *interpreted.notes,
     )
-    return CaliperTable(
-        interpreted.record,
-        tuple(dict.fromkeys(filter(None, notes))),
-        named=all(each.fruit for each in numbered),
-        alternatives=interpreted.alternatives,
-        cells=locations,
-    )
+    return CaliperTable(record, tuple(dict.fromkeys(filter(None, notes))), assumptions)
 
 
 def _find_caliper_tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]:
@@ -139,6 +138,12 @@ def _note_skipped_sheets(which: str, sheets: Sequence[str]) -> Iterator[str]:
         yield f"Skipped sheets {which}: {', '.join(sheets)}."
 
 
+def _note_summary_rows(table: Table) -> Iterator[str]:
+    if rows := [row for row in table.rows if is_summary_row(row)]:
+        count = format_count(len(rows), "summary row")
+        yield f"Skipped {count}, such as averages. The first is {rows[0].location}."
+
+
 def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     """Yield notes on decimal commas, camera sizes and unnamed fruit in the file `name`."""
     if comma := next((each for each in sizes if "," in each.text), None):
@@ -158,10 +163,6 @@ def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
             f"These dates have no sizes and were skipped: {', '.join(map(str, unused))}."
             " The forecast uses the other dates."
         )
-    named = {(each.cluster, each.fruit) for each in sizes}
-    measured = {(each.cluster, each.fruit) for each in sizes if each.diameter_mm is not None}
-    if never := len(named - measured):
-        yield f"Skipped {format_count(never, 'fruitlet')} without any size."
     days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
     if days != sorted(days):
         yield f"The dates in {name} were out of order and have been sorted."

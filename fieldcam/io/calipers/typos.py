@@ -3,10 +3,11 @@
 from fieldcam.growth.typos import Typo
 
 
-def format_typo(typo: Typo, cell: str) -> str:
+def format_typo(typo: Typo) -> str:
     """Return a sentence that names a suspect size, its cell, and the size it disagrees with."""
     size, other = typo.size, typo.neighbor
     return (
-        f"{cell}: {size.diameter_mm:g} mm looks like a typo; fruitlet {size.fruitlet} of"
-        f" cluster {size.tag_id} measured {other.diameter_mm:g} mm on {other.day}."
+        f"{typo.location or size.day}: {size.diameter_mm:g} mm looks wrong; fruitlet"
+        f" {size.fruitlet} of cluster {size.tag_id} measured {other.diameter_mm:g} mm on"
+        f" {other.day}."
     )

@@ -49,7 +49,7 @@ def parse_number(text: str, most: int = 1_000_000) -> float:
 
 
 def parse_positive(text: str) -> float:
-    """Parse a positive number, such as a count, target or price."""
+    """Parse a positive number, such as a count or a target."""
     found = parse_number(text)
     if not found:
         raise InputError("The value must be greater than 0. Leave it empty if it is unknown.")

@@ -83,7 +83,6 @@ class SetupDialogs:
             Subject.TARGET: self.ask_target,
             Subject.TRUNK: self.ask_trunk,
             Subject.DENSITY: self.ask_density,
-            Subject.PRICE: self.ask_price,
             Subject.SPRAYS: self.ask_sprays,
             Subject.VISITS: self.ask_visit_date,
             Subject.ROUTE: self.ask_route,
@@ -195,11 +194,6 @@ class SetupDialogs:
         name = Setting.TARGET_FRUIT_PER_CM2
         known = self.state.get_setting(name)
         self._ask_number(asked, name, known, lambda text: check_load(answers.parse_positive(text)))
-
-    def ask_price(self) -> None:
-        """Ask for the price per apple."""
-        asked = "What is the price of one apple at harvest? Enter a number, in any currency."
-        self._ask_block_setting(asked, Setting.PRICE_PER_FRUIT)
 
     def ask_sprays(self) -> None:
         """Ask for a spray to add or remove."""

@@ -2,6 +2,7 @@
 
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import date
 from functools import partial
 from typing import ClassVar
@@ -15,14 +16,17 @@ from textual.widgets.option_list import Option
 from textual.worker import get_current_worker
 
 from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.forecast import UncertainMatch, find_uncertain_matches
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.report.growth_text import HEADLINES, format_recommendation
+from fieldcam.report.growth_text import format_headline
+from fieldcam.tui.dialogs.basic import ChoiceDialog
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.glyphs import render_to_fit
 from fieldcam.tui.text.growth import (
     CLUSTERS_HINT,
     MATCHES_HINT,
+    format_advice,
     format_cluster_table,
     format_details,
     format_figures,
@@ -30,16 +34,25 @@ from fieldcam.tui.text.growth import (
     format_match_table,
     format_scroll_hint,
     format_summary,
+    list_answers,
 )
+from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.sizes import ScrollPanel
 from fieldcam.types import EntryId
 from fieldcam.types.commands import Walk
 from fieldcam.types.state import WalkState
 
-ClusterCache = dict[EntryId, dict[int, CachedCluster]]
-"""The tracked clusters by block and tag."""
 TRACKING_MESSAGE = "Tracking fruitlets across visits"
+
+
+@dataclass(frozen=True, slots=True)
+class GrowthMemory:
+    """What outlives the screen until the app is closed, by block."""
+
+    clusters: dict[EntryId, dict[int, CachedCluster]] = field(default_factory=dict)
+    answers: dict[EntryId, Assumptions] = field(default_factory=dict)
+    """These are not stored, because they may not hold for the next visit."""
 
 
 class GrowthScreen(Page):
@@ -53,9 +66,12 @@ class GrowthScreen(Page):
     )
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
-        Binding("t", "details", "Details", tooltip="Counts, all warnings and the clusters"),
+        Binding("a", "answer", "Answer", tooltip="Answer a question, or change an assumption"),
+        Binding("t", "details", "Details", tooltip="Counts, assumptions and the clusters"),
         Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
         Binding("p", "app.report", "Report", tooltip="Write the printable report"),
+        # This does not fit in the footer.
+        Binding("i", "app.device", "Device", show=False),
         # These have priority because the focused cluster list would consume them.
         Binding(
             "pageup",
@@ -74,17 +90,17 @@ class GrowthScreen(Page):
         self,
         walk: Walk,
         state: WalkState | None,
-        known: ClusterCache,
+        memory: GrowthMemory,
         match: UncertainMatch | None = None,
         details: bool = False,
     ) -> None:
         """Create the screen.
 
-        `known` is a cache that outlives the screen and is updated by it. With `match`, the screen
-        opens on the list of uncertain matches, and with `details` on the list of clusters.
+        The screen updates `memory`. With `match`, it opens on the list of uncertain matches, and
+        with `details` on the list of clusters.
         """
         super().__init__(walk, state)
-        self._blocks = known
+        self._memory = memory
         self._block: EntryId | None = None
         self._growth: GrowthReport | UntaggedReport | None = None
         """The latest report, kept for redrawing at another width."""
@@ -132,9 +148,10 @@ class GrowthScreen(Page):
         question = partial(
             forecast_block_cached,
             block=block,
-            before={**self._blocks.setdefault(block, {})},
+            before={**self._memory.clusters.setdefault(block, {})},
             today=None if state.simulated else date.today(),
             on_progress=partial(self._post_progress, block),
+            assumptions=self._memory.answers.get(block, NO_ASSUMPTIONS),
         )
         self.query_store(state.folder, question, self._show_outcome)
 
@@ -150,6 +167,23 @@ class GrowthScreen(Page):
         if self._matches:
             self.selected_match = self._uncertain[event.option_index]
         self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
+
+    def action_answer(self) -> None:
+        """Ask for what the advice needs, or offer to change one of its assumptions."""
+        if self._growth is None or (block := self._block) is None:
+            return
+        given = self._memory.answers.get(block, NO_ASSUMPTIONS)
+        question, answers = list_answers(self._growth, given)
+
+        def apply(index: int | None) -> None:
+            answer = None if index is None else list(answers.values())[index]
+            if isinstance(answer, Subject):
+                self.call_later(self.run_action, f"app.set_up({answer.name!r})")
+            elif answer is not None and self.state is not None:
+                self._memory.answers[block] = answer
+                self.show(self.state)
+
+        self.app.push_screen(ChoiceDialog(question, list(answers)), apply)
 
     def action_details(self) -> None:
         """Switch between the summary and the details."""
@@ -183,7 +217,7 @@ class GrowthScreen(Page):
         self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
     ) -> None:
         """Cache a cluster immediately, because a new state restarts the computation."""
-        self._blocks[block][cluster.rows.tag_id] = cluster
+        self._memory.clusters[block][cluster.rows.tag_id] = cluster
         if block == self._block and self._growth is None:
             line = f"{TRACKING_MESSAGE}, {done} of {clusters}."
             self.query_one("#heading", PlainText).update(line)
@@ -211,8 +245,8 @@ class GrowthScreen(Page):
         self.query_one("#banner").set_classes(f"-{recommendation.code}")
         parts: dict[str, Iterable[str]] = {
             "#heading": [format_heading(growth)],
-            "#banner": render_to_fit(HEADLINES[recommendation.code], width),
-            "#verdict": [format_recommendation(recommendation)],
+            "#banner": render_to_fit(format_headline(recommendation), width),
+            "#verdict": [format_advice(growth)],
             "#numbers": format_figures(growth, width),
         }
         if self.details:
@@ -228,7 +262,7 @@ class GrowthScreen(Page):
             self._show_list(hint, format_match_table(self._uncertain), tags)
         else:
             lines = format_cluster_table(growth)
-            self._show_list(CLUSTERS_HINT, lines, [each.tag_id for each in growth.clusters])
+            self._show_list(CLUSTERS_HINT, lines, list(growth.forecast.by_tag))
 
     def _show_list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
         """Fill the selectable list of clusters or uncertain matches.

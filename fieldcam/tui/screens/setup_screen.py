@@ -32,10 +32,13 @@ class SetUpScreen(FullScreen):
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
     ]
 
-    def __init__(self, setup: WalkSetup, listener: Listener) -> None:
-        """Create the screen. `listener` receives each change's outcome in a worker thread."""
+    def __init__(self, setup: WalkSetup, listener: Listener, ask: Subject | None = None) -> None:
+        """Create the screen, which starts with the dialog for `ask` if that is given.
+
+        `listener` receives each change's outcome in a worker thread.
+        """
         super().__init__()
-        self._setup, self._listener = setup, listener
+        self._setup, self._listener, self._ask = setup, listener, ask
         self.state: SetupState | None = None
 
     def body(self) -> ComposeResult:
@@ -71,6 +74,9 @@ class SetUpScreen(FullScreen):
         options.highlighted = index or 0
         if isinstance(self.app.screen, TreeTable):
             self.app.screen.show(state)
+        if self._ask is not None:
+            options.highlighted, self._ask = options.get_option_index(self._ask.name), None
+            options.action_select()
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         """Open the dialog that edits the selected setting."""

@@ -1,22 +1,32 @@
 """The text and tables of the Growth screen."""
 
 from collections.abc import Iterator, Sequence
-from itertools import chain, zip_longest
+from dataclasses import replace
+from itertools import zip_longest
 
 from fieldcam._util.text import format_count
-from fieldcam.growth.forecast import FruitletState, UncertainMatch
+from fieldcam.growth.assumptions import Assumptions, Choice
+from fieldcam.growth.forecast import FruitletState, UncertainMatch, count_states
 from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.growth.sensitivity import ClusterInfluence
+from fieldcam.growth.visits import group_visits
 from fieldcam.report.growth_text import (
     Gauge,
+    assumption_lines,
     basis_lines,
+    format_recommendation,
     histogram_lines,
     key_figures,
-    sensitivity_lines,
     trend_lines,
     untagged_lines,
 )
-from fieldcam.report.growth_warnings import split_warnings
+from fieldcam.report.growth_warnings import (
+    ANSWERS,
+    QUESTIONS,
+    format_choice,
+    format_day,
+    format_warning,
+)
+from fieldcam.tui.text.setup import Subject
 
 MAX_GAUGE_COLUMNS = 70
 TREND_COLUMNS = 37
@@ -24,10 +34,10 @@ MIN_BAR_ROWS = 8
 """A histogram gets at least this many rows, even if the panel must then scroll."""
 MAX_TREE_CHARS = 6
 """The number of characters of a tree label that fit."""
-CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "without")
+CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "unsized")
 MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
 MATCHES_HINT = "These matches are uncertain. Press Enter to review one."
-CLUSTERS_HINT = "The last column is the forecast without that tag. Enter shows photos."
+CLUSTERS_HINT = "Press Enter to see a cluster."
 
 
 def format_heading(growth: GrowthReport | UntaggedReport) -> str:
@@ -42,6 +52,15 @@ def format_heading(growth: GrowthReport | UntaggedReport) -> str:
     return "   ".join(parts)
 
 
+def format_advice(growth: GrowthReport | UntaggedReport) -> str:
+    """Format the recommendation, followed by the key that supplies a missing answer."""
+    advice, text = growth.recommendation, format_recommendation(growth, names_options=False)
+    plan = advice.evidence.plan
+    if advice.question is not None or plan is None or not plan.target_fruit:
+        return f"{text} Press A to answer."
+    return f"{text} Press A to enter your last spray." if advice.unless_sprayed_since else text
+
+
 def format_figures(growth: GrowthReport | UntaggedReport, width: int) -> Iterator[str]:
     """Yield the key figures in two columns, with a gauge under the crop load."""
     figures = key_figures(growth)
@@ -54,11 +73,8 @@ def format_figures(growth: GrowthReport | UntaggedReport, width: int) -> Iterato
 
 
 def format_summary(growth: GrowthReport | UntaggedReport, columns: int, rows: int) -> Iterator[str]:
-    """Yield the main warnings, then the trend beside the histogram, for a panel of this size."""
-    main, others = split_warnings(growth)
-    lines = [f"! {each.title} {each.remedy}" for each in main]
-    if others:
-        lines.append(f"  Press T for {format_count(len(others), 'more warning')}.")
+    """Yield the warnings, then the trend beside the histogram, for a panel of this size."""
+    lines = [f"! {format_warning(each, in_full=False)}" for each in growth.warnings]
     yield from (*lines, "") if lines else ()
     if isinstance(growth, UntaggedReport):
         yield from untagged_lines(growth)
@@ -75,20 +91,52 @@ def format_summary(growth: GrowthReport | UntaggedReport, columns: int, rows: in
 
 
 def format_details(growth: GrowthReport | UntaggedReport) -> Iterator[str]:
-    """Yield the counts behind the forecast, its sensitivity, and every warning in full."""
+    """Yield the counts behind the forecast, its assumptions, and every warning in full."""
+    yield from basis_lines(growth) if isinstance(growth, GrowthReport) else untagged_lines(growth)
+    for line in (*assumption_lines(growth), *(f"! {format_warning(w)}" for w in growth.warnings)):
+        yield from ("", line)
+
+
+def list_answers(
+    growth: GrowthReport | UntaggedReport, given: Assumptions
+) -> tuple[str, dict[str, Assumptions | Subject]]:
+    """Return a question, and for each answer the new assumptions or the Setup line to open.
+
+    Without an open question, the answers include every other assumption that could be made.
+    """
+    advice, plan = growth.recommendation, growth.recommendation.evidence.plan
+    if advice.question is not None:
+        question = advice.question.chosen.question
+        return QUESTIONS[question].question, {
+            ANSWERS[each].capitalize(): given.with_answers(each)
+            for each in question.answers.values()
+        }
+    answers: dict[str, Assumptions | Subject] = {}
+    if plan is None:
+        answers["Enter the bloom count"] = Subject.BLOOM
+    elif plan.target_fruit is None:
+        answers["Enter the target"] = Subject.TARGET
+    answers["Enter a spray"] = Subject.SPRAYS
+    for choice in advice.evidence.choices:
+        for other in choice.chosen.question.answers.values():
+            if other is not choice.chosen:
+                answers[format_choice(Choice(other, (), choice.count))] = given.with_answers(other)
     if isinstance(growth, GrowthReport):
-        yield from basis_lines(growth)
-        if changes := [*sensitivity_lines(growth.forecast)]:
-            yield from ("", "Sensitivity", *(f"  {line}" for line in changes))
-    else:
-        yield from untagged_lines(growth)
-    for each in chain(*split_warnings(growth)):
-        yield from ("", *(f"! {text}" for text in each.paragraphs))
+        for visit in group_visits(growth.forecast.block)[:-1]:
+            if visit.first != growth.forecast.baseline.first:
+                label = f"Baseline: the visit on {format_day(visit.first)}"
+                answers[label] = replace(given, baseline=visit.first)
+    return "What do you want to enter or change?", answers
 
 
 def format_cluster_table(growth: GrowthReport) -> Iterator[str]:
-    """Format a table of the clusters and their influence on the forecast."""
-    return _align_columns([CLUSTER_COLUMNS, *map(_format_cluster, growth.clusters)])
+    """Format a table of the clusters and their fruitlet counts."""
+    rows: list[Sequence[str]] = [CLUSTER_COLUMNS]
+    for tag, fruitlets in growth.forecast.by_tag.items():
+        counts, tree = count_states(fruitlets), growth.forecast.block.tree_of.get(tag, "")
+        numbers = counts.initial, counts.persist, counts.abscise, counts.not_seen
+        rows.append((str(tag), tree[:MAX_TREE_CHARS], *map(str, numbers)))
+    return _align_columns(rows)
 
 
 def _align_columns(table: Sequence[Sequence[str]]) -> Iterator[str]:
@@ -119,17 +167,6 @@ def format_scroll_hint(lines_below: int, lines_above: int) -> str:
     if lines_below > 0:
         return f"PgDn: {format_count(lines_below, 'more line')} below"
     return "PgUp: back up" if lines_above > 0 else ""
-
-
-def _format_cluster(each: ClusterInfluence) -> tuple[str, ...]:
-    """Return a cluster's cells: tag, tree, fruitlet counts and the fruit set without it."""
-    counts = each.counts
-    return (
-        str(each.tag_id),
-        (each.tree or "")[:MAX_TREE_CHARS],
-        *(str(n) for n in (counts.initial, counts.persist, counts.abscise)),
-        f"{each.set_without_pct:.0f}%",
-    )
 
 
 def _format_untagged_heading(growth: UntaggedReport) -> str:

@@ -36,7 +36,6 @@ class Subject(StrEnum):
     TARGET = "Target apples per tree"
     TRUNK = "Trunk girth"
     DENSITY = "Apples per cm\N{SUPERSCRIPT TWO} TCSA"
-    PRICE = "Price per apple"
     SPRAYS = "Sprays"
     VISITS = "Visit dates"
     ROUTE = "Route"
@@ -64,7 +63,6 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
         Subject.TARGET: _format_number(state.get_setting(Setting.TARGET_FRUIT_PER_TREE)),
         Subject.TRUNK: _format_trunk(state),
         Subject.DENSITY: _format_density(state),
-        Subject.PRICE: _format_number(state.get_setting(Setting.PRICE_PER_FRUIT)),
         Subject.SPRAYS: _format_sprays(state),
         Subject.VISITS: _format_visits(state),
         Subject.ROUTE: _format_route(state),

@@ -1,0 +1,91 @@
+"""The questions that measurements can leave open, and the assumptions that answer them.
+
+Each step of the forecast that meets such a question lists its plausible answers, best first. The
+user's answer takes precedence and leaves no alternatives.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import date
+from enum import Enum, StrEnum
+from typing import Self
+
+
+class Question(StrEnum):
+    """Something that the data can leave open. The value is the name of its command-line option."""
+
+    BLANK = "blank"
+    SKIPPED = "skipped"
+    SUSPECT = "suspect"
+    UNSEEN = "unseen"
+    MATCHES = "matches"
+    REFERENCE = "reference"
+    ODD_TREES = "odd-trees"
+
+    @property
+    def answers(self) -> "dict[str, Assumption]":
+        """Every possible answer, by its name."""
+        return {each.answer: each for each in Assumption if each.question is self}
+
+
+class Assumption(Enum):
+    """One answer to one question."""
+
+    BLANK_FALLEN = Question.BLANK, "fallen"
+    BLANK_UNMEASURED = Question.BLANK, "unmeasured"
+    SKIPPED_LIKELY = Question.SKIPPED, "likely"
+    """Of the clusters without any size, those that the drop rate cannot explain were skipped."""
+    SKIPPED_NONE = Question.SKIPPED, "none"
+    SKIPPED_ALL = Question.SKIPPED, "all"
+    SUSPECT_EXCLUDE = Question.SUSPECT, "exclude"
+    SUSPECT_KEEP = Question.SUSPECT, "keep"
+    UNSEEN_WEAK = Question.UNSEEN, "weak"
+    """Fruitlets that were not seen persist about half as often as others of their size."""
+    UNSEEN_AVERAGE = Question.UNSEEN, "average"
+    UNSEEN_FALLEN = Question.UNSEEN, "fallen"
+    MATCHES_KEEP = Question.MATCHES, "keep"
+    MATCHES_EXCLUDE = Question.MATCHES, "exclude"
+    REFERENCE_TOP20 = Question.REFERENCE, "top20"
+    """The published model: the 20 fastest fruitlets are growing normally."""
+    REFERENCE_GROWING = Question.REFERENCE, "growing"
+    """Fewer than 20 fruitlets are growing normally, and only they form the reference."""
+    ODD_TREES_KEEP = Question.ODD_TREES, "keep"
+    ODD_TREES_MEDIAN = Question.ODD_TREES, "median"
+
+    def __init__(self, question: Question, answer: str) -> None:
+        self.question, self.answer = question, answer
+
+
+@dataclass(frozen=True, slots=True)
+class Choice:
+    """The assumption that a forecast made about one question."""
+
+    chosen: Assumption
+    alternatives: tuple[Assumption, ...]
+    """The other plausible answers."""
+    count: int
+    """The number of cells, fruitlets, clusters or trees concerned."""
+
+
+@dataclass(frozen=True, slots=True)
+class Assumptions:
+    """The user's answers. The forecast chooses the most plausible answer to any other question."""
+
+    answers: frozenset[Assumption] = frozenset()
+    baseline: date | None = None
+    """A day of the visit whose clusters form the sample, or None to choose it automatically."""
+
+    def choose(self, plausible: Sequence[Assumption], count: int) -> Choice:
+        """Return the user's answer to a question, or else the first of its plausible answers."""
+        best, *others = plausible
+        given = next((each for each in self.answers if each.question is best.question), None)
+        return Choice(best, tuple(others), count) if given is None else Choice(given, (), count)
+
+    def with_answers(self, *answers: Assumption) -> Self:
+        """Return these assumptions with some questions answered, replacing earlier answers."""
+        questions = {each.question for each in answers}
+        kept = (each for each in self.answers if each.question not in questions)
+        return replace(self, answers=frozenset((*kept, *answers)))
+
+
+NO_ASSUMPTIONS = Assumptions()
