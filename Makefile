@@ -16,6 +16,7 @@ PYTEST_ARGS ?=
 TORTURE_ARGS ?=
 MEASURE_ARGS ?=
 STUDY_ARGS ?=
+ADVICE_ARGS ?=
 COVERAGE_ARGS ?=
 BENCH_ARGS ?=
 ACCURACY_ARGS ?=
@@ -23,7 +24,7 @@ ACCURACY_ARGS ?=
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-integration test-export test-browser test-runtime test-kernel bench accuracy cameras fuzz torture soak measure sweep-calibrations coverage coverage-sizes growth-speed study reference screenshots docs clean
+.PHONY: demo test lint test-integration test-export test-browser test-runtime test-kernel bench accuracy cameras fuzz torture soak measure sweep-calibrations advice coverage-sizes growth-speed study reference screenshots docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
@@ -92,8 +93,8 @@ study: $(VENV)/.test-ready
 	$(BIN)/python -m export capture-study $(STUDY_ARGS)
 	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
 
-coverage: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.growth_coverage $(COVERAGE_ARGS)
+advice: $(VENV)/.test-ready
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
 
 coverage-sizes: $(VENV)/.test-ready
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.size_coverage $(COVERAGE_ARGS)
