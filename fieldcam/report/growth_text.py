@@ -76,7 +76,9 @@ def format_reason(report: Report, names_options: bool = True) -> str:
         sentences = [format_warning(advice.obstacle)]
         if advice.question is not None:
             sentences.append(QUESTIONS[advice.question.chosen.question].question)
-        return " ".join(filter(None, [*sentences, names_options and _format_options(report)]))
+        if names_options:
+            sentences.append(_format_options(report))
+        return " ".join(filter(None, sentences))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
     if advice.code is RecommendationCode.THIN_AGAIN:
