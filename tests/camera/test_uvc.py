@@ -135,8 +135,9 @@ def test_the_sharpest_frame_of_a_burst_is_kept(
         (JPEG, lambda content: content[: len(content) // 2]),
         (JPEG, lambda content: content[: len(content) // 2] + content[-2:]),
         (YUYV, lambda content: content[:-1280]),
+        (YUYV, lambda content: content[1280 * 100 :] + content[: 1280 * 100]),
     ],
-    ids=["truncated", "lost packets", "short"],
+    ids=["truncated", "lost packets", "short", "wrapped"],
 )
 def test_incomplete_frames_are_skipped_or_reported(
     bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...], cut: Callable[[bytes], bytes]

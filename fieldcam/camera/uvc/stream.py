@@ -8,7 +8,7 @@ import errno
 import math
 import os
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from time import monotonic
 
@@ -17,14 +17,15 @@ import numpy as np
 
 from fieldcam.camera.interface import Preview
 from fieldcam.camera.uvc.devices import USB3_HINT, UvcDevice, to_device_error
+from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
 from fieldcam.camera.uvc.v4l2 import MANUAL_EXPOSURE, Control, Mode, Node, open_node
 from fieldcam.errors import (
     CameraRefusedError,
     CaptureTimeoutError,
-    ImageReadError,
     IncompleteFrameError,
 )
-from fieldcam.io.images_raw import encode_raw, validate_image
+from fieldcam.io.images_raw import encode_raw
+from fieldcam.io.seams import has_seam
 from fieldcam.types import ImageU8
 
 BUFFERS = 4
@@ -215,7 +216,7 @@ class Stream:
                 yield frame
             timestamp_s = self._grab()
         raise IncompleteFrameError(
-            f"{self._device.name} sent {bad} incomplete frames.",
+            f"{self._device.name} sent {bad} incomplete or torn frames.",
             "Retake the photo. If this happens often, use a shorter cable and no hub.",
         )
 
@@ -229,7 +230,7 @@ class Stream:
         return self._video.get(cv2.CAP_PROP_POS_MSEC) / 1000
 
     def _retrieve(self, timestamp_s: float) -> Frame | None:
-        """Return the grabbed frame, or None if it is incomplete."""
+        """Return the grabbed frame, or None if it is incomplete or torn."""
         width, height = self._mode.width_px, self._mode.height_px
         received = self._count_received_bytes()
         is_retrieved, retrieved = self._video.retrieve()
@@ -237,13 +238,13 @@ class Stream:
             return None
         data: ImageU8 = np.asarray(retrieved, np.uint8).ravel()
         if self._mode.fourcc == "MJPG":
-            gray = _decode_complete_jpeg(data, (width, height))
+            gray = decode_complete_jpeg(data.tobytes(), (width, height))
         elif data.size == 2 * width * height and received in (None, data.size):
             data = data.reshape(height, -1)
             gray = data[:, ::2]
         else:
             gray = None
-        if gray is None:
+        if gray is None or has_seam(gray):  # A seam would even look sharp.
             return None
         rows, columns = gray.shape[0] // 4, gray.shape[1] // 8
         center = np.ascontiguousarray(gray[rows : 3 * rows, columns : 3 * columns])
@@ -262,33 +263,3 @@ class Stream:
             return self._exposure is not None and self._exposure.adjust(cv2.mean(frame.center)[0])
         except OSError as error:
             raise to_device_error(self._device.name, error) from error
-
-
-def _decode_complete_jpeg(data: ImageU8, size_px: tuple[int, int]) -> ImageU8 | None:
-    """Decode a JPEG to gray at half size, or return None if any part of it is missing."""
-    try:
-        if validate_image(data.tobytes(), "The frame").size_px != size_px:
-            return None
-    except ImageReadError:
-        return None
-    # If packets were lost but the end marker arrived, libjpeg only prints a warning.
-    with _capture_stderr() as printed:
-        gray = cv2.imdecode(data, cv2.IMREAD_REDUCED_GRAYSCALE_2)
-        complaint = os.pread(printed, 1024, 0)
-    is_padded = b"extraneous bytes" in complaint  # Many cameras pad their intact frames.
-    if gray is None or (b"Corrupt JPEG" in complaint and not is_padded):
-        return None
-    return np.asarray(gray, np.uint8)
-
-
-@contextmanager
-def _capture_stderr() -> Iterator[int]:
-    """Redirect what native libraries print, and yield the descriptor of a file that holds it."""
-    original, printed = os.dup(2), os.memfd_create("stderr")
-    os.dup2(printed, 2)
-    try:
-        yield printed
-    finally:
-        os.dup2(original, 2)
-        os.close(original)
-        os.close(printed)

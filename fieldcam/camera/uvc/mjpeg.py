@@ -1,0 +1,75 @@
+"""Decoding of a camera's JPEG frames, with a check that no packet was lost.
+
+If packets were lost but the end marker arrived, libjpeg fills the rest with gray and only prints a
+warning. It prints just the first one, and many cameras cause one by padding their intact frames.
+"""
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import cv2
+import numpy as np
+
+from fieldcam.errors import ImageReadError
+from fieldcam.io.images_raw import JPEG_MARKER, JPEG_SIGNATURE, START_OF_SCAN, validate_image
+from fieldcam.types import ImageU8
+
+EXTRANEOUS = re.compile(rb"(\d+) extraneous bytes before marker 0x(\w\w)")
+MAX_ALIGNMENT_BYTES = 32
+"""Some cameras put a few arbitrary bytes before each marker, and libjpeg adds up several."""
+FILL_LEVEL, FILL_PX = 128, (4, 32)
+"""The gray that replaces missing blocks, and the rows and columns of eight blocks at half size."""
+
+
+def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | None:
+    """Decode a JPEG of this width and height to gray at half size, or return None if incomplete."""
+    try:
+        if validate_image(content, "The frame").size_px != size_px:
+            return None
+    except ImageReadError:
+        return None
+    content = _remove_header_padding(content)
+    with _capture_stderr() as printed:
+        decoded = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_REDUCED_GRAYSCALE_2)
+        warning = os.pread(printed, 1024, 0)
+    if decoded is None:
+        return None
+    gray = np.asarray(decoded, np.uint8)
+    if b"Corrupt JPEG" not in warning:
+        return gray
+    # Padding hides any later warning, but not the gray fill.
+    filled = cv2.erode((gray == FILL_LEVEL).astype(np.uint8), np.ones(FILL_PX, np.uint8))
+    return gray if _is_padding(warning, content) and not filled.any() else None
+
+
+def _remove_header_padding(content: bytes) -> bytes:
+    """Return a validated JPEG without the bytes between its header segments."""
+    segments, position = [JPEG_SIGNATURE], len(JPEG_SIGNATURE)
+    while (marker := JPEG_MARKER.search(content, position)) and marker[0][1] != START_OF_SCAN:
+        position = marker.end() + int.from_bytes(content[marker.end() : marker.end() + 2])
+        segments.append(content[marker.start() : position])
+    return b"".join([*segments, content[marker.start() :] if marker else b""])
+
+
+def _is_padding(warning: bytes, content: bytes) -> bool:
+    """Return whether libjpeg skipped only padding. After a gap, it may skip image data instead."""
+    if (skipped := EXTRANEOUS.search(warning)) is None:
+        return False
+    count, marker = int(skipped[1]), bytes([0xFF, int(skipped[2], 16)])
+    end = content.find(marker, content.find(bytes([0xFF, START_OF_SCAN])))
+    return count <= MAX_ALIGNMENT_BYTES or len(set(content[end - count : end])) == 1
+
+
+@contextmanager
+def _capture_stderr() -> Iterator[int]:
+    """Redirect what native libraries print, and yield the descriptor of a file that holds it."""
+    original, printed = os.dup(2), os.memfd_create("stderr")
+    os.dup2(printed, 2)
+    try:
+        yield printed
+    finally:
+        os.dup2(original, 2)
+        os.close(original)
+        os.close(printed)
