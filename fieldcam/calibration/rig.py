@@ -47,6 +47,13 @@ class StereoRig:
         return self.rectified.size_px
 
     @property
+    def is_placeholder(self) -> bool:
+        """Whether both lenses have the same round focal length and center, and are parallel."""
+        left, right = self.left.camera_matrix, self.right.camera_matrix
+        is_parallel = np.allclose(self.left.rotation, self.right.rotation, atol=1e-7)
+        return bool(is_parallel and np.allclose(left, right) and np.allclose(left, left.round(1)))
+
+    @property
     def projection(self) -> Array:
         """The (3, 3) camera matrix of both rectified cameras, in pixels."""
         camera = self.rectified

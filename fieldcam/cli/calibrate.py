@@ -134,7 +134,7 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="PATH",
         help=(
             "a folder of <n>_left.png and <n>_right.png pairs, or one with left and right"
-            " subfolders; or a calibration file to install, such as a ZED's SN*.conf"
+            " subfolders; or a calibration file or folder to install, such as a ZED's SN*.conf"
         ),
     )
     parser.add_argument(
@@ -213,10 +213,22 @@ def _run_calibrate(arguments: argparse.Namespace) -> None:
             f"{arguments.folder} does not exist.",
             "Specify a folder of image pairs or a calibration file.",
         )
-    elif arguments.folder.is_file() and not arguments.camera:
+    elif not arguments.camera and _is_calibration(arguments.folder):
         _install_file(arguments)
     else:
         _calibrate_folder(arguments, board)
+
+
+def _is_calibration(path: Path) -> bool:
+    """Return whether a path is a file, or a folder that has calibration files but no images."""
+    from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES
+    from fieldcam.io.capture_folders import IMAGE_SUFFIXES
+
+    if path.is_file():
+        return True
+    has_files = any((path / f"{stem}{suffix}").is_file() for stem in STEMS for suffix in SUFFIXES)
+    images = (each for each in path.rglob("*") if each.suffix.lower() in IMAGE_SUFFIXES)
+    return has_files and all(each.name == COVERAGE_NAME for each in images)
 
 
 def _print_board(arguments: argparse.Namespace, board: Board) -> None:
@@ -237,7 +249,7 @@ def _print_board(arguments: argparse.Namespace, board: Board) -> None:
 def _install_file(arguments: argparse.Namespace) -> None:
     """Convert an existing calibration for the attached camera's resolution, and install it."""
     from fieldcam.calibration.formats.document import CALIBRATION_NAMES
-    from fieldcam.calibration.formats.readers import load_camera
+    from fieldcam.calibration.formats.readers import load_raw_camera
     from fieldcam.calibration.formats.sources import read_serials
     from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.calibration.rig import StereoRig, format_rectified_calibration
@@ -248,7 +260,7 @@ def _install_file(arguments: argparse.Namespace) -> None:
     if arguments.out is not None:
         _check_new(arguments.out)
     attached = None if arguments.out else find_full_resolution(find_data_path(arguments.data))
-    found = load_camera(arguments.folder, attached)
+    found, warnings = load_raw_camera(arguments.folder, attached)
     if isinstance(found, StereoRig):
         camera = found.rectified
         files = format_calibration_files(found, read_serials(arguments.folder))
@@ -262,10 +274,12 @@ def _install_file(arguments: argparse.Namespace) -> None:
         f"Baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px, images of"
         f" {camera.width_px} x {camera.height_px} px.",
         f"Working range: {camera.working_range.label}.",
+        *(f"Warning: {warning}" for warning in warnings),
         f"Wrote {out}. Test it with `fieldcam check-accuracy`.",
     )
     document = {"out": str(out), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
-    emit_either(arguments.json, {**document, "rectified": {"focal_px": camera.focal_px}}, lines)
+    details = {"rectified": {"focal_px": camera.focal_px}, "warnings": warnings}
+    emit_either(arguments.json, document | details, lines)
 
 
 def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:

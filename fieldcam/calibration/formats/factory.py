@@ -21,6 +21,8 @@ ZED_RESOLUTIONS = {"2K": (2208, 1242), "FHD": (1920, 1080), "HD": (1280, 720), "
 OPENCV_COEFFICIENTS = ("k1", "k2", "p1", "p2", "k3", "k4", "k5", "k6")
 DEPTHAI_PINHOLE = 0
 """The `cameraType` of a perspective lens."""
+MIN_CROP_FRACTION = 0.74
+"""A 16:9 mode keeps 75% of a 4:3 sensor. A whole side-by-side frame would keep half."""
 CALIBRATE_HINT = "Calibrate the camera with `fieldcam calibrate` and a printed board instead."
 Size = tuple[int, int]
 
@@ -159,14 +161,17 @@ def _read_depthai_lens(camera: CalibrationDocument, size_px: Size) -> tuple[Arra
     if camera.has("cameraType") and _read_number(camera, "cameraType") != DEPTHAI_PINHOLE:
         raise camera.make_error("describes a fisheye lens, which fieldcam cannot rectify.")
     width, height = _read_sensor_size(camera)
-    if size_px[0] * height != size_px[1] * width:
+    # A mode with another aspect ratio, such as 720p on an 800p sensor, is a centered crop.
+    scale = max(size_px[0] / width, size_px[1] / height)
+    kept = size_px[0] * size_px[1] / (scale**2 * width * height)
+    if kept < MIN_CROP_FRACTION:
         raise camera.make_error(
             f"is for images of {width} x {height}, but these are {_format_size(size_px)}.",
             "Use uncropped images. If one image holds both views, add --side-by-side.",
         )
-    scale = size_px[0] / width
-    shift = (scale - 1) / 2  # Pixel centers are at integer coordinates.
-    resize = np.array([[scale, 0, shift], [0, scale, shift], [0, 0, 1]])
+    # Pixel centers are at integer coordinates.
+    x, y = (np.array(size_px) - 1 - scale * np.array([width - 1, height - 1])) / 2
+    resize = np.array([[scale, 0, x], [0, scale, y], [0, 0, 1]])
     return resize @ camera.matrix((3, 3), "intrinsicMatrix"), camera.numbers("distortionCoeff")
 
 

@@ -48,6 +48,14 @@ NO_ENTRY = ("", "null", "none", "~")
 MATRICES = ("M{}", "K{}", "cameraMatrix{}", "CM{}")
 COEFFICIENTS = ("D{}", "distCoeffs{}", "dist{}")
 """The keys that programs use for cameras 1 and 2."""
+PLACEHOLDER_WARNING = (
+    "This file has only design values, so it is probably a placeholder and not this camera's"
+    " calibration. Check the serial number, or calibrate with a board."
+)
+ONE_LENS_WARNING = (
+    "This file describes only the right camera, so frames will not be rectified. If the camera"
+    " sends raw frames, put the left camera's file beside it and install it again."
+)
 CENTER_TOLERANCE_PX = 0.1
 """A disparity error of 0.1 px changes a size by 0.04%."""
 
@@ -207,6 +215,34 @@ def load_camera(path: Path, size_px: tuple[int, int] | None = None) -> Calibrati
     is_single = len(documents) == 1 and not any(map(_is_opencv_rig, documents.values()))
     load = load_rectified if is_single and not path.is_dir() else load_stereo_rig
     return load(path, size_px)
+
+
+def load_raw_camera(
+    path: Path, size_px: tuple[int, int] | None = None
+) -> tuple[Calibration | StereoRig, list[str]]:
+    """Load the calibration for a camera's own frames, with warnings if it is unlikely to fit them.
+
+    One side's CameraInfo is completed by the other side's file in the same folder.
+    """
+    name = path.name
+    left, right = (path.with_name(name.replace(*s)) for s in ((RIGHT, LEFT), (LEFT, RIGHT)))
+    found: Calibration | StereoRig
+    if left != right and left.is_file() and right.is_file() and _is_raw_lens(right):
+        found = _camera_info_rig(read_document(left), read_document(right), size_px)
+    else:
+        found = load_camera(path, size_px)
+    if isinstance(found, StereoRig):
+        return found, [PLACEHOLDER_WARNING] if found.is_placeholder else []
+    return found, [ONE_LENS_WARNING] if _is_raw_lens(path) else []
+
+
+def _is_raw_lens(path: Path) -> bool:
+    """Return whether a file is one camera's CameraInfo whose images need rectification."""
+    document, *others = open_documents(path).values()
+    if others or not (document.has(*PROJECTION) and document.has(*DISTORTION)):
+        return False
+    rotation = document.rotation(*RECTIFICATION) if document.has(*RECTIFICATION) else np.eye(3)
+    return bool(document.numbers(*DISTORTION).any()) or not np.allclose(rotation, np.eye(3))
 
 
 def _select_right_document(path: Path, documents: Documents) -> CalibrationDocument:
