@@ -21,6 +21,7 @@ class ExitCode(IntEnum):
         return code
 
     OK = 0, "The command succeeded, regardless of the verdict."
+    CHECK_FAILED = 1, "A check ran and printed its result, which is a failure."
     BAD_INPUT = 2, "The arguments or an input file are invalid."
     DEVICE = 3, "The camera or another device failed."
     STORAGE = 4, "The data folder cannot be read or written, or is corrupted."
@@ -44,6 +45,12 @@ class FieldcamError(Exception):
 
     def __str__(self) -> str:
         return f"{self.message} {self.hint}".rstrip()
+
+
+class CheckFailedError(FieldcamError):
+    """A check ran to its end, and the thing that it checked is faulty."""
+
+    exit_code = ExitCode.CHECK_FAILED
 
 
 class InputError(FieldcamError):

@@ -13,7 +13,7 @@ from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json, make_plausible_parser
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit_either, narrate
-from fieldcam.errors import CalibrationError, ImageReadError, IncompleteFrameError
+from fieldcam.errors import CalibrationError, CheckFailedError, ImageReadError, IncompleteFrameError
 from fieldcam.store.folder import find_data_path, resolve_data_path
 from fieldcam.types import DataKind, StereoPair
 from fieldcam.types.accuracy import MIN_MEASUREMENTS, AccuracyOutcome, AccuracyResult, BallSize
@@ -104,6 +104,8 @@ def _run_check(arguments: argparse.Namespace) -> None:
         narrate("Add --plot FILE.png for a plot of the errors.")
     document = {**accuracy_document(result), "plot": plot and str(plot)}
     emit_either(arguments.json, document, format_accuracy(result))
+    if result.outcome is AccuracyOutcome.FAIL:
+        raise CheckFailedError("The accuracy check failed.")
 
 
 def _take_photos(data: Path, name: str) -> Iterator[PairPaths]:
@@ -134,7 +136,7 @@ def _measure_photos(
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
     from fieldcam.calibration.rectification import load_calibrated_camera
-    from fieldcam.io.images import find_incomplete_sides, read_views
+    from fieldcam.io.images import find_damaged_sides, read_views
     from fieldcam.vision.accuracy import measure_balls
     from fieldcam.vision.pipeline import Pipeline
 
@@ -149,8 +151,8 @@ def _measure_photos(
         except ImageReadError as error:
             narrate(f"Photo {photo.name} is skipped: {error}")
             continue
-        torn = find_incomplete_sides({"left": (photo.left, left), "right": (photo.right, right)})
-        pair = StereoPair(left, right, torn)
+        torn = find_damaged_sides({"left": (photo.left, left), "right": (photo.right, right)})
+        pair = StereoPair(left, right, torn, is_one_frame=photo.left == photo.right)
         camera = camera or load_calibrated_camera(calibration, pair.size_px, is_raw)
         found, problems = measure_balls(
             pipeline, photo.name, camera.rectify(pair), camera.calibration

@@ -37,7 +37,7 @@ def test_a_wrong_baseline_fails_and_the_result_stays_with_its_calibration(
     install(capsys, data, replace(CAMERA, baseline_mm=21))
     code, out, _ = run(capsys, *command, "--json")
     result = json.loads(out)
-    assert (code, result["outcome"], result["count"]) == (ExitCode.OK, "fail", 12)
+    assert (code, result["outcome"], result["count"]) == (ExitCode.CHECK_FAILED, "fail", 12)
     assert result["bias_pct"] == pytest.approx(5, abs=1) and result["sd_pct"] < 1
     assert read_image(Path(result["plot"])).std() > 0
     for n in (1, 2):
