@@ -625,7 +625,7 @@ def _load_pair(
 ) -> tuple[StereoPair, Calibration]:
     """Return the rectified pair and its camera. Without `right`, `left` holds both views."""
     from fieldcam.calibration.rectification import load_calibrated_camera
-    from fieldcam.io.images import check_matches_calibration, find_incomplete_sides
+    from fieldcam.io.images import check_matches_calibration, find_damaged_sides
 
     sides = {"left": _load_image("left", left)}
     if right is None:
@@ -644,7 +644,9 @@ def _load_pair(
         raise PairMismatchError(
             f"{' and '.join(sizes)} pixels.", "Pass the two images of one capture."
         )
-    pair = StereoPair(left_image, right_image, find_incomplete_sides(sides))
+    pair = StereoPair(
+        left_image, right_image, find_damaged_sides(sides), is_one_frame=right is None
+    )
     is_raw = rectify or (None if right is None else False)
     camera = load_calibrated_camera(calibration, pair.size_px, is_raw)
     check_matches_calibration(camera.calibration, pair.left)

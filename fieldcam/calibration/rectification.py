@@ -1,16 +1,26 @@
 """Preparation of raw stereo pairs: demosaicing, grayscale conversion and rectification."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from pathlib import Path
 
 import cv2
 import numpy as np
+from cv2.typing import MatLike
 
 from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rig import RigLens, StereoRig
-from fieldcam.types import Calibration, FloatMap, ImageU8, PixelFormat, RawPair, StereoPair
+from fieldcam.types import (
+    Calibration,
+    FloatMap,
+    Floats,
+    ImageU8,
+    PixelFormat,
+    RawPair,
+    StereoPair,
+)
 from fieldcam.types.images import as_rgb, check_size
 
 DEMOSAIC = {
@@ -22,6 +32,9 @@ DEMOSAIC = {
     PixelFormat.BAYER_BG8: cv2.COLOR_BayerBGGR2RGB_EA,
 }
 Maps = tuple[FloatMap, FloatMap]
+FEATURE_WIDTH_PX, FEATURES = 800, 1000
+SAME_ROW_PX = 0.7
+MIN_VOTES = 6
 
 
 def demosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
@@ -52,6 +65,55 @@ class Rectifier:
         return replace(
             pair, left=_remap(left, self.left_maps), right=_remap(right, self.right_maps)
         )
+
+    def is_rectified(self, pair: StereoPair) -> bool:
+        """Return whether a pair's features share their rows now, but would not after `rectify`."""
+        if self.rig.is_swapped or pair.size_px != self.rig.size_px:
+            return False
+        left_px, right_px = _match_features(as_gray(pair.left), as_gray(pair.right))
+        if len(left_px) < MIN_VOTES:
+            return False
+        left, right = (
+            cv2.undistortPoints(
+                points, lens.camera_matrix, lens.distortion, R=lens.rotation, P=self.rig.projection
+            )
+            for points, lens in ((left_px, self.rig.left), (right_px, self.rig.right))
+        )
+        before, after = np.abs([(left_px - right_px)[:, 1], (left - right)[:, 0, 1]]) / SAME_ROW_PX
+        harmed, helped = np.sum((before < 1) & (after > 2)), np.sum((after < 1) & (before > 2))
+        return bool(harmed >= max(MIN_VOTES, 4 * helped))
+
+
+def _match_features(left: ImageU8, right: ImageU8) -> tuple[Floats, Floats]:
+    """Return the (N, 2) subpixel positions of the same features in two (H, W) images."""
+    scale = min(FEATURE_WIDTH_PX / left.shape[1], 1.0)
+    (left_points, left_codes), (right_points, right_codes) = (
+        _describe_corners(np.asarray(cv2.resize(image, None, fx=scale, fy=scale), np.uint8))
+        for image in (left, right)
+    )
+    if min(len(left_points), len(right_points)) < MIN_VOTES:
+        return np.empty((0, 2)), np.empty((0, 2))
+    candidates = cv2.BFMatcher(cv2.NORM_HAMMING).knnMatch(left_codes, right_codes, 2)
+    pairs = [
+        (left_points[best.queryIdx].pt, right_points[best.trainIdx].pt)
+        for best, second in candidates
+        if best.distance < 0.75 * second.distance  # Lowe's ratio test.
+    ]
+    if not pairs:
+        return np.empty((0, 2)), np.empty((0, 2))
+    start, guess = np.array(pairs, np.float32).transpose(1, 0, 2).copy() / scale
+    end, is_found, _ = cv2.calcOpticalFlowPyrLK(
+        left, right, start, guess, maxLevel=0, flags=cv2.OPTFLOW_USE_INITIAL_FLOW
+    )
+    found = is_found.ravel() > 0
+    return start[found].astype(np.float64), end[found].astype(np.float64)
+
+
+def _describe_corners(gray: ImageU8) -> tuple[Sequence[cv2.KeyPoint], MatLike]:
+    """Return corners from all over an image, since ORB's own crowd on the tag, and descriptors."""
+    corners = cv2.goodFeaturesToTrack(gray, FEATURES, 0.001, 8)
+    found = [] if corners is None else corners.reshape(-1, 2).tolist()
+    return cv2.ORB.create().compute(gray, [cv2.KeyPoint(x, y, 31, 0) for x, y in found])
 
 
 def _compute_maps(rig: StereoRig, lens: RigLens) -> Maps:
@@ -92,8 +154,16 @@ class CalibratedCamera:
         return None not in (serials, self.serials) and serials != self.serials
 
     def rectify(self, pair: StereoPair) -> StereoPair:
-        """Rectify a pair, unless it is already rectified."""
-        return pair if self.rectifier is None else self.rectifier.rectify(pair)
+        """Rectify a pair, unless the calibration or the images show that it is rectified already.
+
+        The ZED SDK, for example, saves rectified frames, while the factory file is for raw ones.
+        Such frames keep their sizes, which depend on the baseline but hardly on the focal length.
+        """
+        if self.rectifier is None:
+            return pair
+        if self.rectifier.is_rectified(pair):
+            return replace(pair, was_rectified=True)
+        return self.rectifier.rectify(pair)
 
 
 def load_calibrated_camera(

@@ -23,6 +23,7 @@ from fieldcam.io.images_raw import (
     read_image_file,
     validate_image,
 )
+from fieldcam.io.seams import has_seam
 from fieldcam.types import BoolMask, Calibration, ImageU8, RawPair, SideBySideFrame
 from fieldcam.types.images import as_rgb, check_size, split_frame
 
@@ -150,16 +151,24 @@ def to_8_bits(image: npt.NDArray[np.uint16]) -> ImageU8:
     return np.asarray(np.rint(image * scale), np.uint8)
 
 
-def find_incomplete_sides(images: Mapping[str, tuple[Path, ImageU8]]) -> tuple[str, ...]:
-    """Return the sides whose image lost data in transfer.
+def find_damaged_sides(
+    images: Mapping[str, tuple[Path, ImageU8]], has_all_bytes: bool = False
+) -> tuple[str, ...]:
+    """Return the sides whose image is torn or lost data in transfer.
 
-    `images` maps each side's name to its file path and (H, W) or (H, W, 3) image.
+    Args:
+        images: The file path and (H, W) or (H, W, 3) image of each side, by its name.
+        has_all_bytes: Whether a driver counted the bytes. A saturated sky is then no gap.
     """
-    # An image that is not raw may have been rectified or cropped before it was stored.
+
+    def has_gap(path: Path, image: ImageU8) -> bool:
+        # An image that is not raw may have been rectified or cropped before it was stored.
+        return has_hole(image) or (path.suffix.lower() in RAW_SUFFIXES and is_truncated(image))
+
     return tuple(
         name
         for name, (path, image) in images.items()
-        if has_hole(image) or (path.suffix.lower() in RAW_SUFFIXES and is_truncated(image))
+        if has_seam(image) or (not has_all_bytes and has_gap(path, image))
     )
 
 

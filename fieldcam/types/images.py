@@ -150,11 +150,15 @@ class StereoPair:
     left: ImageU8
     right: ImageU8
     torn: tuple[str, ...] = ()
-    """The sides, `left` or `right`, whose stored image is incomplete."""
+    """The sides, `left` or `right`, whose stored image is torn or incomplete."""
     other_camera: bool = False
     """Whether the cameras' serial numbers differ from those in the calibration file."""
     has_flash: bool = False
     """Whether the camera is known to have a flash, which advice may then mention."""
+    is_one_frame: bool = False
+    """Whether both views come from one side-by-side frame, so that they cannot be out of sync."""
+    was_rectified: bool = False
+    """Whether the images were rectified already, although the calibration is for raw ones."""
 
     @property
     def size_px(self) -> tuple[int, int]:

@@ -55,6 +55,7 @@ class ReasonCode(StrEnum):
     TORN = "torn"
     CALIBRATION_DRIFT = "calibration_drift"
     OTHER_CAMERA = "other_camera"
+    ALREADY_RECTIFIED = "already_rectified"
     UNCERTAIN_FRUIT = "unsure_fruit"
     OTHER_CLUSTER = "other_cluster"
 

@@ -34,6 +34,7 @@ IMAGE_PROBLEMS = {
     ReasonCode.SWAPPED_CAMERAS,
     ReasonCode.MISPAIRED,
     ReasonCode.TORN,
+    ReasonCode.ALREADY_RECTIFIED,
     ReasonCode.CALIBRATION_DRIFT,
 }
 """The verdict reasons that apply to a photo without a cluster."""

@@ -489,7 +489,7 @@ class Pipeline:
                 tag, right_tag, tags, task.expectation, fruitlets, faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 "" if tags or untagged else detect_other_family(pair.left), pair.other_camera,
-                pair.has_flash,
+                pair.has_flash, pair.is_one_frame, pair.was_rectified,
             )  # fmt: skip
             unsure_px = find_uncertain_spots(evidence)
             verdict = judge(evidence, unsure_px)

@@ -259,6 +259,9 @@ class Evidence:
     other_camera: bool = False
     """Whether the calibration file names different cameras than those that took the pair."""
     has_flash: bool = False
+    is_one_frame: bool = False
+    was_rectified: bool = False
+    """These three are as in `StereoPair`."""
 
     @property
     def tag_size_error(self) -> float | None:

@@ -215,6 +215,9 @@ SWAPPED = retake(
 MISPAIRED = retake(
     ReasonCode.MISPAIRED, "The left and right images are out of sync. Retake the photo."
 )
+WRONG_CALIBRATION_TEXT = (
+    "The two views do not fit the calibration. Use this camera's own file, or recalibrate."
+)
 
 
 def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
@@ -296,6 +299,11 @@ def judge_pairing(matches: PatchMatches) -> Finding | None:
 OTHER_CAMERA = confirm(
     ReasonCode.OTHER_CAMERA, "The calibration is for another camera. Run `fieldcam calibrate`."
 )
+ALREADY_RECTIFIED = confirm(
+    ReasonCode.ALREADY_RECTIFIED,
+    "The images look rectified already and were used as they are. This calibration is for raw"
+    " frames, so record those, or use the calibration of the rectified images.",
+)
 
 
 def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
@@ -316,6 +324,8 @@ def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
     findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
     if evidence.other_camera:
         findings.append(OTHER_CAMERA)
+    if evidence.was_rectified:
+        findings.append(ALREADY_RECTIFIED)
     if evidence.expectation.untagged:
         findings += _judge_untagged(evidence)
     else:
@@ -323,7 +333,19 @@ def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
     findings += [*judge_cluster(evidence), *judge_missed_fruit(evidence, unsure_px)]
     if evidence.target:
         findings += judge_count(len(evidence.target), evidence.expectation.fruitlets)
-    return combine_findings(findings)
+    return combine_findings(_remove_useless_retakes(findings, evidence))
+
+
+def _remove_useless_retakes(findings: Sequence[Finding], evidence: Evidence) -> Iterator[Finding]:
+    """Drop or reword the advice to retake a photo if the camera's setup is at fault."""
+    codes = {reason.code for _, reason in findings}
+    is_miscalibrated = ReasonCode.MISPAIRED in codes and evidence.is_one_frame and not evidence.torn
+    for status, reason in findings:
+        if is_miscalibrated and reason.code is ReasonCode.MISPAIRED:
+            text = reason.text.replace(MISPAIRED[1].text, WRONG_CALIBRATION_TEXT)
+            yield status, Reason(reason.code, text)
+        elif reason != NO_DEPTH[1] or not (is_miscalibrated or ReasonCode.SWAPPED_CAMERAS in codes):
+            yield status, reason
 
 
 def combine_findings(findings: Iterable[Finding]) -> Verdict:
@@ -335,12 +357,12 @@ def combine_findings(findings: Iterable[Finding]) -> Verdict:
 
 
 def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
-    """Yield a retake finding if an image lost data in transfer."""
+    """Yield a retake finding if an image is torn or lost data in transfer."""
     if evidence.torn:
         subject = f"The {evidence.torn[0]} image is"
         if len(evidence.torn) > 1:
             subject = "Both images are"
-        yield retake(ReasonCode.TORN, f"{subject} incomplete (corrupted file). Retake the photo.")
+        yield retake(ReasonCode.TORN, f"{subject} torn or incomplete. Retake the photo.")
 
 
 def _judge_image_quality(evidence: Evidence) -> Iterator[Finding]:

@@ -15,7 +15,7 @@ from fieldcam.calibration.rectification import (
     load_calibrated_camera,
 )
 from fieldcam.errors import CalibrationError, ImageReadError
-from fieldcam.io.images import decode_stored, find_incomplete_sides
+from fieldcam.io.images import decode_stored, find_damaged_sides
 from fieldcam.io.images_raw import decode_raw
 from fieldcam.store.captures import CaptureContent, read_capture
 from fieldcam.store.queries.captures import read_tag_size_mm
@@ -146,15 +146,19 @@ class CaptureAnalyzer:
         size, if it is set.
         """
         raw, metadata = content.decode_pair(decode_stored), content.row
+        pair, is_yuyv = demosaic_pair(raw), raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
         files = {
-            "left": (Path(metadata["left_file"]), raw.left),
-            "right": (Path(metadata["right_file"]), raw.right),
+            "left": (Path(metadata["left_file"]), pair.left if is_yuyv else raw.left),
+            "right": (Path(metadata["right_file"]), pair.right if is_yuyv else raw.right),
         }
-        # The driver counted the bytes of a YUYV frame, and a saturated sky would look like a gap.
-        is_whole = raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
-        pair = replace(demosaic_pair(raw), torn=() if is_whole else find_incomplete_sides(files))
         camera = self._get_camera(calibration, pair.size_px)
-        pair = replace(pair, other_camera=camera.differs_from(raw.serials), has_flash=raw.has_flash)
+        pair = replace(
+            pair,
+            torn=find_damaged_sides(files, has_all_bytes=is_yuyv),
+            other_camera=camera.differs_from(raw.serials),
+            has_flash=raw.has_flash,
+            is_one_frame=raw.pixel_format.is_side_by_side,
+        )
         settings = self._get_settings(tag_size_mm)
         return self._pipeline.analyze(
             camera.rectify(pair), camera.calibration, expectation, settings

@@ -1,6 +1,8 @@
 """ZED and depthai factory calibrations give the geometry that their makers intend."""
 
 import json
+import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import cv2
@@ -10,9 +12,13 @@ from support.cli import Capture, run
 
 from fieldcam.calibration.formats.document import SUPPORTED_FORMATS
 from fieldcam.calibration.formats.readers import load_camera, load_stereo_rig
-from fieldcam.calibration.rig import StereoRig
+from fieldcam.calibration.rectification import load_calibrated_camera
+from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.errors import CalibrationError, ExitCode
+from fieldcam.simulator import BlockPlan, render_capture
 from fieldcam.store.calibrations import find_current_calibration
+from fieldcam.types import ImageU8, StereoPair
+from fieldcam.types.cameras import CameraPreset
 
 ZED = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"
 POINT_MM = np.array([[40.0, -70.0, 400.0]])
@@ -142,3 +148,52 @@ def test_real_file_is_installed_without_loss(
     assert copy.projection == pytest.approx(original.projection)
     assert copy.right.distortion == pytest.approx(original.right.distortion)
     assert copy.right.rotation == pytest.approx(original.right.rotation)
+
+
+def test_depthai_720p_is_a_centered_crop() -> None:
+    path = ZED.with_name("oak.json")
+    matrix = load_stereo_rig(path, (1280, 720)).left.camera_matrix
+    assert matrix.tolist() == [[850, 0, 641], [0, 850, 362], [0, 0, 1]]
+    with pytest.raises(CalibrationError, match="side-by-side"):
+        load_stereo_rig(path, (2560, 800))
+
+
+@pytest.mark.parametrize(
+    ("name", "is_rig", "warnings"),
+    [
+        ("zed.conf", True, 0),
+        ("zed_placeholder.conf", True, 1),
+        ("ros_module", True, 0),
+        ("ros_module/left.yaml", True, 0),
+        ("ros_module/right.yaml", True, 0),
+        ("lone.yaml", False, 1),
+    ],
+)
+def test_a_calibration_that_may_not_fit_is_installed_with_a_warning(
+    capsys: Capture, tmp_path: Path, name: str, is_rig: bool, warnings: int
+) -> None:
+    samples = Path(shutil.copytree(ZED.parent, tmp_path / "samples"))
+    shutil.copy(samples / "ros_module" / "right.yaml", samples / "lone.yaml")
+    code, out, _ = run(capsys, "--data", tmp_path / "data", "calibrate", samples / name, "--json")
+    assert (code, len(json.loads(out)["warnings"])) == (ExitCode.OK, warnings)
+    installed = find_current_calibration(tmp_path / "data")
+    assert installed is not None and isinstance(load_camera(installed), StereoRig) == is_rig
+
+
+def test_only_raw_frames_are_rectified() -> None:
+    camera = load_calibrated_camera(ZED.with_name("zed_barrel.conf"))
+    shot = render_capture(replace(BlockPlan.plan(1, 70), camera=CameraPreset.ZED_MINI), 0, 4).pair
+    kept = camera.rectify(StereoPair(shot.left, shot.right))
+    assert kept.was_rectified and kept.left is shot.left
+    assert camera.rectifier is not None
+    rig, (height, width) = camera.rectifier.rig, shot.left.shape[:2]
+    grid = np.mgrid[:width, :height].T.reshape(-1, 1, 2).astype(np.float32)
+
+    def distort(image: ImageU8, lens: RigLens) -> ImageU8:
+        model = lens.camera_matrix, lens.distortion
+        source = cv2.undistortPoints(grid, *model, R=lens.rotation, P=rig.projection)
+        x, y = source.reshape(height, width, 2).transpose(2, 0, 1).copy()
+        return np.asarray(cv2.remap(image, x, y, cv2.INTER_LINEAR), np.uint8)
+
+    raw = StereoPair(distort(shot.left, rig.left), distort(shot.right, rig.right))
+    assert not camera.rectify(raw).was_rectified

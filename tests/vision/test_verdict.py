@@ -269,3 +269,15 @@ def test_one_stray_detection_at_the_border_needs_no_retake(strays: int, wanted: 
 
 def test_dim_but_measurable_fruit_is_accepted() -> None:
     assert codes(evidence(fruit_brightness=40.0, white_level=35.0)) == set()
+
+
+def test_no_retake_is_advised_if_one_frame_does_not_fit_the_calibration() -> None:
+    apart = evidence(right_tag=in_right(make_tag(), rows_px=12.0))
+    assert "Retake" in judged(apart).reasons[0].text
+    (reason,) = judged(replace(apart, is_one_frame=True)).reasons
+    assert reason.code == "mispaired" and "Retake" not in reason.text
+
+
+def test_frames_that_were_rectified_already_need_confirmation() -> None:
+    verdict = judged(evidence(was_rectified=True))
+    assert (verdict.status, verdict.reasons[0].code) == (Status.CONFIRM, "already_rectified")

@@ -8,7 +8,7 @@ from support.factories.evidence import codes, evidence
 from support.fake_pipeline import FakePipeline
 from support.recorded_pairs import save
 
-from fieldcam.io.images import find_incomplete_sides, has_hole, is_truncated
+from fieldcam.io.images import find_damaged_sides, has_hole, is_truncated
 from fieldcam.types import Calibration, Expectation, ImageU8, StereoPair
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.analyzer import VisionBackend
@@ -126,7 +126,7 @@ def test_sensor_margin_at_night_is_not_a_hole(image: ImageU8) -> None:
         margin = image[100:440].copy()
         margin[rows] = 0
         eyes = {"left": (Path("a.ppm"), margin)}
-        assert find_incomplete_sides(eyes) == ()
+        assert find_damaged_sides(eyes) == ()
 
 
 @pytest.mark.parametrize(("channels", "kib"), [(1, 4), (1, 64), (3, 4), (3, 64), (3, 256)])
@@ -186,14 +186,13 @@ def test_black_rectification_margin_is_not_a_hole() -> None:
     margin = night()
     margin[:30] = 0
     eyes = {"left": (Path("a.png"), margin), "right": (Path("a.JPG"), margin)}
-    assert find_incomplete_sides(eyes) == ()
+    assert find_damaged_sides(eyes) == ()
     assert (
-        find_incomplete_sides({eye: (Path("a.ppm"), image) for eye, (_, image) in eyes.items()})
-        == ()
+        find_damaged_sides({eye: (Path("a.ppm"), image) for eye, (_, image) in eyes.items()}) == ()
     )
     margin.reshape(-1)[700_000:] = 0
-    assert find_incomplete_sides(eyes) == ()
-    assert find_incomplete_sides(
+    assert find_damaged_sides(eyes) == ()
+    assert find_damaged_sides(
         {"left": (Path("a.ppm"), night()), "right": (Path("b.PPM"), margin)}
     ) == ("right",)
 

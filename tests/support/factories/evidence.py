@@ -108,7 +108,8 @@ def judged(found: Evidence) -> Verdict:
     """Compute the verdict and check that each reason's text fits the smallest screen."""
     verdict = judge(found, find_uncertain_spots(found))
     for reason in verdict.reasons:
-        lines = 3 if reason.code in ("calibration_drift", "mispaired", "swapped_eyes") else 1
+        of_setup = "calibration_drift", "mispaired", "swapped_eyes", "already_rectified"
+        lines = 3 if reason.code in of_setup else 1
         assert len(reason.text) < 80 * lines and reason.text.endswith((".", "?")), reason.text
     return verdict
 
