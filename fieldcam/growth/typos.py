@@ -17,6 +17,7 @@ from itertools import combinations
 import numpy as np
 
 from fieldcam.growth.rates import NOISE, PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
+from fieldcam.growth.reference import SLOW_MM_PER_DAY
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting
 
@@ -29,7 +30,9 @@ TOO_FAST = 1.5
 TOO_FAST_SD = 5.0
 """...if it also exceeds that rate by this many standard deviations of the sizing error..."""
 HEALTHY_MM_PER_DAY = 1.2
-"""...and this rate. Slower fruitlets may be the last ones that grow in an overthinned block."""
+"""...and this rate."""
+VIGOROUS_MM_PER_DAY = 2.0
+"""The limit instead if few fruitlets grow, because an overthinned block's survivors stand out."""
 FAST_FOR_A_SMALL_FRUITLET = 0.75
 """A fruitlet below the size fence is not expected to reach this fraction of the fastest rate."""
 SHRIVELED_FRACTION, MAX_SHRIVELED_FRACTION = 0.25, 0.38
@@ -71,9 +74,11 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
     days = np.array([(b.day - a.day).days for _, a, b in pairs])
     rates, deviations = (after_mm - before_mm) / days, _compute_deviations(before_mm)
     is_tiny = deviations < -FENCE_IQR
-    fast = np.median(np.sort(rates[~is_tiny])[-min(REFERENCE_COUNT, len(pairs) // 3) :])
+    fastest = np.sort(rates[~is_tiny])[-min(REFERENCE_COUNT, len(pairs) // 3) :]
+    fast, is_group = np.median(fastest), fastest[0] >= SLOW_MM_PER_DAY
     sd_mm = NOISE[block.source].growth_sd_mm(np.median(before_mm), np.median(after_mm))
-    limit = np.maximum(max(TOO_FAST * fast, HEALTHY_MM_PER_DAY), fast + TOO_FAST_SD * sd_mm / days)
+    floor = max(TOO_FAST * fast, HEALTHY_MM_PER_DAY if is_group else VIGOROUS_MM_PER_DAY)
+    limit = np.maximum(floor, fast + TOO_FAST_SD * sd_mm / days)
     # Without numbers, a smaller fruitlet takes the rank of one that fell, which is no error.
     lost_mm = (before_mm - after_mm) * block.table.is_numbered
     shriveled = np.where(lost_mm > SHRIVELED_MM, lost_mm / before_mm, 0.0)

@@ -95,3 +95,16 @@ def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None
         report = compute_growth_report(block, between, plan, assumptions=assumptions)
         codes.append(report.recommendation.code)
     assert codes[0] == "thin_again" and codes[1] in ("on_target", "do_not_thin")
+
+
+@pytest.mark.parametrize("rate_mm_per_day", [1.25, 1.5])
+def test_the_few_growers_of_an_overthinned_block_are_no_typos_in_warm_weather(
+    rate_mm_per_day: float,
+) -> None:
+    rates = [rate_mm_per_day + 0.03 * n for n in range(8)] + [0.001 * n for n in range(292)]
+    fruitlets = [
+        made_fruitlet(n % 75, str(n), {0: 8.0 + n % 7 / 4, 4: 8.0 + n % 7 / 4 + 4 * rate})
+        for n, rate in enumerate(rates)
+    ]
+    forecast = compute_forecast(made_block(fruitlets, SizeSource.CALIPERS))
+    assert (forecast.typos, forecast.counts.persist) == ((), 8)
