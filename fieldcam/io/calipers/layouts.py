@@ -55,7 +55,8 @@ _OLD_FLAGS_COLUMN = "doubt"
 """The heading of `FLAGS_COLUMN` in tables that version 0.1.0 exported."""
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _FRUIT_COLUMN = re.compile(
-    r"(?:f|fl|fruit|fruitlet|l|lat|lateral)[._-]{0,2}\d{1,9}|king(?:_?fruit(?:let)?)?", re.ASCII
+    r"(?:f|fl|fruit|fruitlet|l|lat|lateral)[._-]{0,2}\d{1,9}|k(?:ing)?_?(?:f|fruit|fruitlet)?",
+    re.ASCII,
 )
 _SUMMARY = re.compile(
     r"(?:^|\s)(?:averages?|avg|ave|means?|median|(?:sub)?totals?|sum|count|min(?:imum)?"
@@ -239,6 +240,15 @@ def find_fruit_columns(table: Table) -> list[str]:
     found = [name for name in table.columns if _FRUIT_COLUMN.fullmatch(name)]
     for name in found:
         table.check_unique(name)
+    # Leaving out the king, which usually sets, would lower the crop load by a third.
+    for name in (each for each in table.columns if found and each not in found):
+        is_beside = table.columns[name] + 1 == table.columns[found[0]]
+        sizes = [re.fullmatch(r"\d\d?[.,]\d+", row.cells[name]) for row in table.rows]
+        if is_beside and not is_known_column(name) and sum(map(bool, sizes)) > len(sizes) / 2:
+            raise InputError(
+                f"{table.name}: the column {quote(name)} seems to hold fruitlet sizes.",
+                "If it does, name it king or fruit0. Otherwise, move it to the end.",
+            )
     return found
 
 
