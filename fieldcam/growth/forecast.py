@@ -48,6 +48,12 @@ A camera cannot confirm a drop behind a leaf. In the study of version 0.2.0, the
 """
 MISSED_AGAIN_FACTOR = 0.5
 """Each further photo visit that fails to find a fruitlet makes it this much less likely to set."""
+SIZE_ORDER_FACTORS = (1.0, 1.3)
+"""The range of the true crop load, relative to the forecast from fruitlets matched by size order.
+
+A growing fruitlet that takes the rank of a larger one seems slow. The factor was 1.1 and 1.3 in two
+simulations, in which size predicted a fruitlet's fate well and poorly.
+"""
 MAX_SIZE_CLASSES, MIN_CLASS_FRUITLETS = 8, 20
 
 
@@ -295,7 +301,12 @@ class Forecast:
 
     @cached_property
     def _resampled(self) -> tuple[Floats, Floats]:
-        return self._sample.resample(*self._rules)
+        sets_pct, per_cluster = self._sample.resample(*self._rules)
+        if self.block.table.is_numbered:
+            return sets_pct, per_cluster
+        factors = np.random.default_rng(bootstrap.SEED).uniform(*SIZE_ORDER_FACTORS, len(sets_pct))
+        factors = np.minimum(factors, 100 / np.maximum(sets_pct, 1.0))
+        return sets_pct * factors, per_cluster * factors
 
     @property
     def interval90_pct(self) -> Interval | None:
