@@ -17,11 +17,15 @@ from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting
 
-MAX_EXCESS_SD = 2.0
-"""More standard deviations above the expected number of emptied clusters suggest skipped ones."""
+POSSIBLE_CHI2, LIKELY_CHI2 = 1.6, 3.8
+"""The likelihood ratio statistics at which skipped clusters are plausible, and are assumed.
+
+Without any, they are exceeded on 10% and on 2.5% of the visits.
+"""
+EM_STEPS = 40
 MIN_TREE_CLUSTERS = 3
-TREE_PROBABILITY = 0.001
-"""A tree without any size was skipped if the loss of all its fruit is less likely than this."""
+TREE_PROBABILITY = 0.01
+"""Trees without any size were skipped if so many bare trees are less likely than this."""
 Hanging = Mapping[int, Sequence[tuple[float, bool]]]
 """Each cluster's fruitlets before a visit: the last diameter in mm, and whether it is now gone."""
 
@@ -33,37 +37,51 @@ def fill_blanks(block: BlockRecord, assumptions: Assumptions) -> tuple[BlockReco
     """
     if not block.table.clusters:
         return block, []
-    visits, visited = group_visits(block), dict(block.visited)
-    fruitlets = [replace(each, sightings=dict(each.sightings)) for each in block.fruitlets]
+    visits = group_visits(block)
     blank = _choose_meaning(block, visits, assumptions)
     means_fallen = blank.chosen is Assumption.BLANK_FALLEN
-    answer = assumptions.choose([Assumption.SKIPPED_LIKELY], 0).chosen
+    filled, count, plausible = _fill(block, visits, means_fallen, Assumption.SKIPPED_LIKELY)
+    skipped = assumptions.choose(plausible, count)
+    if skipped.chosen is not Assumption.SKIPPED_LIKELY:
+        filled, other_count, _ = _fill(block, visits, means_fallen, skipped.chosen)
+        skipped = replace(skipped, count=max(count, other_count))
+    return filled, [each for each in (blank, skipped) if each.count]
+
+
+def _fill(
+    block: BlockRecord, visits: Sequence[BlockVisit], means_fallen: bool, answer: Assumption
+) -> tuple[BlockRecord, int, list[Assumption]]:
+    """Return the filled block, the number of clusters in doubt, and the plausible answers."""
+    likely, none = Assumption.SKIPPED_LIKELY, Assumption.SKIPPED_NONE
+    visited, fruitlets = dict(block.visited), list(block.fruitlets)
     unused = block.table.clusters - {tag for each in visits for tag in each.clusters}
-    skipped, doubtful = set(unused), set(unused)
+    on_trees, scattered, chi2 = set[int](), set[int](), 0.0
+    seen = Sighting(Presence.FALLEN if means_fallen else Presence.NOT_SEEN)
     for visit in visits:
         hanging = [k for k, each in enumerate(fruitlets) if _was_hanging(each, visit)]
         blanks = [k for k in hanging if _is_blank(fruitlets[k], visit)]
-        vanished = {fruitlets[k].tag_id for k in blanks} - visit.clusters
+        vanished = {fruitlets[k].tag_id for k in blanks if means_fallen} - visit.clusters
         vanished -= {fruitlets[k].tag_id for k in set(hanging).difference(blanks)}
-        if means_fallen:
-            losses = _list_losses([fruitlets[k] for k in hanging if vanished], visit)
-            on_trees, scattered = _find_skipped(losses, vanished, block.tree_of)
-            skipped |= vanished if answer is Assumption.SKIPPED_ALL else on_trees | scattered
-            doubtful |= scattered
-            emptied = vanished | unused
-            if answer is not Assumption.SKIPPED_NONE:
-                emptied -= skipped
-            visited[visit.days[-1]] |= emptied
-        seen = Sighting(Presence.FALLEN if means_fallen else Presence.NOT_SEEN)
+        if vanished:
+            losses = _list_losses([fruitlets[k] for k in hanging], visit)
+            on_trees |= _find_skipped_trees(losses, vanished, block.tree_of)
+            others = {tag: each for tag, each in losses.items() if tag not in on_trees}
+            excess, statistic = _find_skipped_clusters(others, vanished - on_trees)
+            scattered |= vanished if answer is Assumption.SKIPPED_ALL else excess
+            chi2 = max(chi2, statistic)
+        emptied = vanished | unused if answer is none else vanished - on_trees - scattered
+        visited[visit.days[-1]] |= emptied
         for k in blanks:
             each = fruitlets[k]
             added = {day: seen for day in visit.days if each.tag_id in visited[day]}
             fruitlets[k] = replace(each, sightings={**each.sightings, **added})
-    others = [Assumption.SKIPPED_NONE] if doubtful and means_fallen else []
-    choices = blank, assumptions.choose([Assumption.SKIPPED_LIKELY, *others], len(skipped))
+    # The fruitlets of a weak spur tend to drop together, so scattered clusters remain in doubt.
+    plausible = [likely, none] if scattered or unused else [likely]
+    if scattered and chi2 < LIKELY_CHI2 and not (on_trees or unused):
+        plausible.reverse()
     table = replace(block.table, clusters=frozenset())
     filled = replace(block, visited=visited, fruitlets=tuple(fruitlets), table=table)
-    return filled, [each for each in choices if each.count]
+    return filled, len(on_trees | scattered | unused), plausible
 
 
 def _choose_meaning(
@@ -106,51 +124,63 @@ def _list_losses(fruitlets: Sequence[FruitletRecord], visit: BlockVisit) -> Hang
     return clusters
 
 
-def _find_skipped(
+def _find_skipped_trees(
     hanging: Hanging, vanished: Set[int], tree_of: Mapping[int, str]
-) -> tuple[set[int], set[int]]:
-    """Return the clusters without sizes that the drop rate cannot explain.
-
-    Returns:
-        The clusters of whole trees, and the scattered ones. The second set is less certain, because
-        the fruitlets of a weak spur tend to drop together.
-    """
-    if not vanished:
-        return set(), set()
+) -> set[int]:
+    """Return the clusters of the trees without any size, unless the drop rate explains them."""
     trees: dict[str, set[int]] = {}
     for tag in hanging.keys() & tree_of.keys():
         trees.setdefault(tree_of[tag], set()).add(tag)
-    whole = [tags for tags in trees.values() if len(tags) >= MIN_TREE_CLUSTERS and tags <= vanished]
-    chances = _estimate_chances_of_emptying(hanging, set(hanging).difference(*whole))
-    on_trees = set[int]().union(
-        *(tags for tags in whole if math.prod(map(chances.__getitem__, tags)) < TREE_PROBABILITY)
-    )
-    counted, scattered = set(hanging) - on_trees, set[int]()
-    limit_sd = MAX_EXCESS_SD
-    while candidates := counted & vanished:
-        chances = _estimate_chances_of_emptying(hanging, counted)
-        expected = np.sort([chances[tag] for tag in counted])
-        sd = math.sqrt(expected @ (1 - expected) + 1)
-        if len(candidates) <= expected.sum() + limit_sd * sd + 0.5:
-            break
-        # Once the excess is significant, all of it counts as skipped. Ties are broken by the sizes,
-        # so that the numbering has no effect.
-        least_likely = min(candidates, key=lambda tag: (chances[tag], sorted(hanging[tag])))
-        counted.remove(least_likely)
-        scattered.add(least_likely)
-        limit_sd = 0.0
-    return on_trees, scattered
+    sampled = [tags for tags in trees.values() if len(tags) >= MIN_TREE_CLUSTERS]
+    bare = [tags for tags in sampled if tags <= vanished]
+    clusters = set[int]().union(*bare)
+    chances = _Drops(hanging).fit(np.array([float(tag not in clusters) for tag in hanging]))[0]
+    by_tag = dict(zip(hanging, chances, strict=True))
+    expected = sum(math.prod(by_tag[tag] for tag in tags) for tags in sampled)
+    terms = [math.exp(-expected)]  # The Poisson probabilities of fewer bare trees.
+    for count in range(1, len(bare)):
+        terms.append(terms[-1] * expected / count)
+    return clusters if 1 - sum(terms) < TREE_PROBABILITY else set()
 
 
-def _estimate_chances_of_emptying(hanging: Hanging, counted: Set[int]) -> dict[int, float]:
-    """Return each cluster's probability of losing all fruitlets, from the `counted` clusters.
+def _find_skipped_clusters(hanging: Hanging, vanished: Set[int]) -> tuple[set[int], float]:
+    """Return the clusters without sizes that the drop rate may not explain, and the test statistic.
 
-    Small fruitlets drop more often, so each third of the sizes has its own drop rate.
+    The drop rates and the fraction of skipped clusters are fitted together by expectation
+    maximization, because skipped clusters would inflate the rates and so hide themselves.
     """
-    sizes_mm, gone = np.array([each for cluster in hanging.values() for each in cluster]).T
-    cluster = np.repeat(np.arange(len(hanging)), [len(each) for each in hanging.values()])
-    thirds = np.searchsorted(np.quantile(sizes_mm, [1 / 3, 2 / 3]), sizes_mm)
-    weights: Floats = np.array([float(tag in counted) for tag in hanging])[cluster]
-    rates = (np.bincount(thirds, gone * weights) + 0.5) / (np.bincount(thirds, weights) + 1)
-    chances = np.exp(np.bincount(cluster, np.log(rates[thirds])))
-    return dict(zip(hanging, chances.round(9).tolist(), strict=True))
+    if not vanished:
+        return set(), 0.0
+    drops, is_vanished = _Drops(hanging), np.array([tag in vanished for tag in hanging])
+    skipped = 0.5 * is_vanished
+    for _ in range(EM_STEPS):
+        fraction, (chances, patterns) = skipped.mean(), drops.fit(1 - skipped)
+        likelihoods = (1 - fraction) * patterns + fraction * is_vanished
+        skipped = fraction * is_vanished / likelihoods
+    chi2 = round(2 * float(np.log(likelihoods / drops.fit(np.ones(len(hanging)))[1]).sum()), 6)
+    # Ties are broken by the sizes, so that the numbering has no effect.
+    by_tag = dict(zip(hanging, chances.round(9), strict=True))
+    ranked = sorted(vanished, key=lambda tag: (by_tag[tag], sorted(hanging[tag])))
+    count = round(skipped.sum())  # One cluster can always be the victim of a broken spur.
+    return set(ranked[:count] if count > 1 and chi2 > POSSIBLE_CHI2 else ()), chi2
+
+
+class _Drops:
+    """Independent drops, with one rate for each third of the sizes because small fruit drops."""
+
+    def __init__(self, hanging: Hanging) -> None:
+        sizes_mm, self._gone = np.array([each for tag in hanging for each in hanging[tag]]).T
+        self._cluster = np.repeat(np.arange(len(hanging)), [len(each) for each in hanging.values()])
+        self._thirds = np.searchsorted(np.quantile(sizes_mm, [1 / 3, 2 / 3]), sizes_mm)
+
+    def fit(self, weights: Floats) -> tuple[Floats, Floats]:
+        """Fit the rates to (C,) weighted clusters.
+
+        Returns:
+            Each cluster's probability of losing all its fruitlets, and that of its actual losses.
+        """
+        own, thirds = weights[self._cluster], self._thirds
+        rates = (np.bincount(thirds, self._gone * own) + 0.5) / (np.bincount(thirds, own) + 1)
+        actual = np.where(self._gone, rates[thirds], 1 - rates[thirds])
+        emptying, losses = (np.bincount(self._cluster, np.log(p)) for p in (rates[thirds], actual))
+        return np.exp(emptying), np.exp(losses)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 from support.cli import Capture, run
 
@@ -218,3 +219,54 @@ def test_a_field_book_export_is_read_like_a_plain_table(capsys: Capture) -> None
     folder = ADVICE / "field-book-export"
     exported, plain = (growth(capsys, folder / name) for name in ("database.csv", "plain.csv"))
     assert exported["fruitlets"] == plain["fruitlets"] and round(plain["set_pct_of_initial"]) == 46
+
+
+def write_block(path: Path, later: Callable[[int, int], str], extra: str = "") -> Path:
+    """Write 75 clusters of four fruitlets on 15 trees; `later` gives each second cell."""
+    rows = (
+        f"{tag // 5},{tag},{n},{9 - n / 4},{later(tag, n)}\n" for tag in range(75) for n in range(4)
+    )
+    path.write_text("tree,cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows) + extra)
+    return path
+
+
+def test_clusters_that_are_blank_from_the_start_raise_a_question(
+    capsys: Capture, tmp_path: Path
+) -> None:
+    blank = "".join(f"{tag // 5},{tag},1,,\n" for tag in range(75, 125))
+    path = write_block(tmp_path / "t.csv", lambda _, n: "fallen" if n else "12.2", blank)
+    plan = "--bloom-clusters", "100", "--target", "80"
+    assert growth(capsys, path, *plan)["recommendation"]["question"] == "skipped"
+    for answer, fruit in (("none", 60), ("all", 100)):
+        assert growth(capsys, path, *plan, "--skipped", answer)["crop"]["fruit_per_tree"] == fruit
+
+
+@pytest.mark.parametrize("skipped", [range(50, 75), range(0, 75, 3)], ids=["trees", "scattered"])
+def test_skipped_clusters_are_noticed_despite_a_heavy_drop(
+    capsys: Capture, tmp_path: Path, skipped: range
+) -> None:
+    hangs = np.random.default_rng(0).random((75, 4)) < 0.4
+    path = write_block(
+        tmp_path / "t.csv", lambda tag, n: "12.2" if hangs[tag, n] and tag not in skipped else ""
+    )
+    found = growth(capsys, path, "--bloom-clusters", "100", "--target", "60")
+    assert found["crop"]["fruit_per_tree"] == pytest.approx(100 * hangs.sum() / 75, rel=0.15)
+
+
+def test_a_block_that_has_lost_nearly_all_fruit_is_not_thinned(
+    capsys: Capture, tmp_path: Path
+) -> None:
+    path = write_block(tmp_path / "t.csv", lambda tag, n: "x" if n or tag % 5 else "12.2")
+    found = growth(capsys, path, "--bloom-clusters", "100", "--target", "100")
+    assert found["recommendation"]["code"] == "do_not_thin"
+
+
+@pytest.mark.parametrize(("heading", "code"), [("K", 0), ("Center", 2)])
+def test_the_kings_column_is_never_ignored(
+    capsys: Capture, tmp_path: Path, heading: str, code: int
+) -> None:
+    (path := tmp_path / "t.csv").write_text(
+        f"cluster,date,{heading},L1\n1,2026-05-10,9.1,8.2\n1,2026-05-14,12.3,8.3\n"
+    )
+    status, out, _ = run(capsys, "growth", "--calipers", path, "--json")
+    assert status == code and (code or json.loads(out)["initial"] == 2)
