@@ -40,6 +40,8 @@ WARM_START_DAYS, WARM_END_DAYS = 3, 7
 WARM_MM_PER_DAY = 0.7
 MAX_HALF_WIDTH = 0.25
 """The widest interval that can be called on target, as a fraction of the target."""
+MAX_MORE_CLUSTERS = 400
+"""Measuring more than this takes a day per visit."""
 THINNING_LIMIT_MM = 15.0
 """Thinners other than ethephon have little effect on fruitlets above 15 to 20 mm."""
 SLOWEST_AHEAD_MM_PER_DAY = 0.5
@@ -189,7 +191,7 @@ def decide(evidence: Evidence) -> Recommendation:
         return Recommendation(RecommendationCode.ON_TARGET, evidence)
     # The width of the interval shrinks with the square root of the number of clusters.
     more = 5 * math.ceil(evidence.clusters * ((half_width / allowed) ** 2 - 1) / 5)
-    has_time = evidence.can_spray_in(evidence.min_gap_days)
+    has_time = evidence.can_spray_in(evidence.min_gap_days) and more <= MAX_MORE_CLUSTERS
     code = WarningCode.WIDE_INTERVAL if has_time else WarningCode.WIDE_INTERVAL_TOO_LATE
     obstacle = ForecastWarning(code, value=more, limit=evidence.clusters + more)
     return Recommendation(RecommendationCode.NONE, evidence, obstacle)

@@ -171,10 +171,19 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
         yield ForecastWarning(WarningCode.NO_FORECAST)
     elif tagged < MIN_CLUSTERS or judged < MIN_JUDGED_CLUSTERS:
         yield ForecastWarning(WarningCode.TOO_FEW_CLUSTERS, value=judged, limit=MIN_CLUSTERS)
-    elif len(rated) < REFERENCE_COUNT:
+    elif len(rated) < REFERENCE_COUNT and _could_reach_target(forecast):
         yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
     start_mm = fmean(each.start_mm for each in rated)
     yield from check_growth(forecast.days, start_mm, forecast.reference.rate_mm_per_day)
+
+
+def _could_reach_target(forecast: Forecast) -> bool:
+    """Return whether the target is unknown, or reached if all that has not fallen persists."""
+    plan, counts = forecast.plan, forecast.counts
+    if plan is None or plan.target_fruit is None:
+        return True
+    per_cluster = (counts.initial - counts.fallen) / len(forecast.baseline.clusters)
+    return plan.bloom_clusters * per_cluster >= plan.target_fruit
 
 
 def _find_thinning_window(forecast: Forecast) -> ThinningWindow | None:

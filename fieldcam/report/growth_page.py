@@ -171,7 +171,7 @@ def _summary(report: Report, title: str, subtitle: str) -> Html:
         headline=format_headline(recommendation),
         condition=format_condition(recommendation),
         tone=RECOMMENDATION_CLASSES[recommendation.code],
-        reason=format_reason(report),
+        reason=format_reason(report, names_options=False),
         figures=key_figures(report),
         gauge=None if report.crop is None else Gauge.from_crop(report.crop),
         warnings=[format_warning(each, in_full=False) for each in report.warnings],

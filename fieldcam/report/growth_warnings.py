@@ -91,7 +91,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.IMPLAUSIBLE_REFERENCE: (
         "The fastest fruitlets grew {value:.2f} mm/day, outside the usual"
         f" {PLAUSIBLE_MM_PER_DAY[0]}–{PLAUSIBLE_MM_PER_DAY[1]}.",
-        "Check the dates and units, or measure again after warmer weather.",
+        "Check the dates and units. After a cold spell, measure again in a few days.",
     ),
     Code.OPEN_QUESTION: ("The advice depends on one question.", ""),
     Code.SPRAY_IN_OTHER_SEASON: (
@@ -110,7 +110,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     ),
     Code.WIDE_INTERVAL_TOO_LATE: (
         "The confidence interval is too wide to decide; you need about {value:g} more clusters.",
-        "There is no time for that before thinners stop working. Hand-thin if needed.",
+        "There is no time for that before thinners stop working. Count the fruit after the drop.",
     ),
 }
 """Each problem and its remedy. Fields such as `{clusters}` count the warning's value."""
@@ -199,7 +199,7 @@ def format_choice(choice: Choice) -> str:
     """Return what a forecast assumed about one question, without a final period."""
     subject = QUESTIONS[choice.chosen.question].subject.format(**_count_nouns(choice.count))
     if choice.chosen is Assumption.SKIPPED_LIKELY:
-        return f"{subject}: {choice.count} skipped, because the drop rate does not explain them"
+        return f"{subject}: {choice.count} were probably skipped"
     return f"{subject}: {ANSWERS[choice.chosen]}"
 
 

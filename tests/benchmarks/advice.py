@@ -24,7 +24,7 @@ from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.types import SizeSource
 
-FIRST_SEED = 9_000_000
+FIRST_SEED = 9_100_000
 
 
 @dataclass(frozen=True, slots=True)

@@ -85,7 +85,8 @@ def advise(
         (100, 150, ON_TARGET),
         (50, 100, ON_TARGET),
         (74, 125, Code.WIDE_INTERVAL),
-        (50, 300, Code.WIDE_INTERVAL),
+        (50, 150, Code.WIDE_INTERVAL),
+        (50, 300, Code.WIDE_INTERVAL_TOO_LATE),
     ],
 )
 def test_confidence_interval_determines_the_recommendation(
