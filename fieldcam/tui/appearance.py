@@ -9,13 +9,10 @@ colors have their own themes, because their red lacks contrast and only black is
 their gray.
 """
 
-import re
-import sys
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from importlib import import_module
 from pathlib import Path
 
 from textual.theme import Theme
@@ -23,6 +20,7 @@ from textual.theme import Theme
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
 from fieldcam.io.atomic import write_durably
+from fieldcam.tui.terminal import Graphics, load_image_widgets, query_graphics
 from fieldcam.tui.text.glyphs import has_utf8
 
 DARK = Theme(
@@ -94,9 +92,6 @@ OPPOSITE_THEME = {
 }
 """The day or night counterpart of each theme."""
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
-MIN_KITTY_VERSION = (0, 28)
-"""Older versions, such as Debian 12's, report graphics but can't place images in text cells."""
-QUERY_TIMEOUT_S = 0.5
 
 
 class ImageStyle(StrEnum):
@@ -127,43 +122,12 @@ class Appearance:
     color: bool = True
 
 
-def detect_image_style() -> ImageStyle:
-    """Query the terminal's graphics support. This reads stdin, so call it before the app runs."""
-    at_a_terminal = all(stream.isatty() for stream in (sys.stdin, sys.stdout))
-    if not at_a_terminal:
-        return ImageStyle.BLOCKS
-    from textual_image import renderable
-
-    known = {renderable.TGPImage: ImageStyle.KITTY, renderable.SixelImage: ImageStyle.SIXEL}
-    style = known.get(renderable.Image, ImageStyle.BLOCKS)
-    is_unusable = style is ImageStyle.KITTY and _is_old_kitty(_query_terminal_version())
-    return ImageStyle.BLOCKS if is_unusable else style
-
-
-def _query_terminal_version() -> str:
-    """Return the terminal's answer to XTVERSION, such as "kitty(0.26.5)", or "" without one."""
-    from textual_image._terminal import TerminalError, capture_terminal_response
-
-    try:
-        with capture_terminal_response("\x1bP>|", "\x1b\\", QUERY_TIMEOUT_S) as response:
-            sys.stdout.write("\x1b[>q")
-            sys.stdout.flush()
-    except (TerminalError, TimeoutError):
-        return ""
-    return str(response.sequence)
-
-
-def _is_old_kitty(version: str) -> bool:
-    found = re.search(r"kitty\((\d+)\.(\d+)", version)
-    return found is not None and (int(found[1]), int(found[2])) < MIN_KITTY_VERSION
-
-
 def choose_appearance(
-    environ: Mapping[str, str], ask: Callable[[], ImageStyle] = detect_image_style
+    environ: Mapping[str, str], ask: Callable[[], Graphics] = query_graphics
 ) -> Appearance:
     """Choose the image style and colors from the environment variables.
 
-    If they leave the image style open, `ask` is called to detect it.
+    If pixel graphics are possible, `ask` is called to query the terminal.
     """
     terminal = environ.get("TERM", "")
     if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
@@ -173,12 +137,17 @@ def choose_appearance(
         return Appearance(
             ImageStyle.NONE if named == ImageStyle.NONE else ImageStyle.CELLS, CONSOLE.name
         )
-    style = ImageStyle(named) if named in tuple(ImageStyle) else ask()
+    style = ImageStyle(named) if named in tuple(ImageStyle) else None
+    graphics = ask() if style in (None, *PIXEL_STYLES) else Graphics()
+    # Konsole and WezTerm report kitty graphics, but only their sixels work. Sixels do not scale.
+    if style is None and graphics.has_sixel:
+        style = ImageStyle.SIXEL if graphics.cell_px else ImageStyle.BLOCKS
+    elif style is None:
+        style = ImageStyle.KITTY if graphics.has_kitty else ImageStyle.BLOCKS
     if style is ImageStyle.BLOCKS and not has_utf8(environ):
         style = ImageStyle.CELLS
     if style in PIXEL_STYLES:
-        # The import queries the terminal's cell size, so it must precede the app.
-        import_module("textual_image.widget")
+        load_image_widgets(graphics.cell_px)
     return Appearance(style, CONSOLE.name if _has_only_16_colors(environ) else DARK.name)
 
 

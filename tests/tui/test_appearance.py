@@ -1,10 +1,8 @@
 """The app's appearance on terminals with different capabilities."""
 
-import sys
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
-from types import ModuleType
 
 import cv2
 import numpy as np
@@ -21,8 +19,8 @@ from fieldcam.tui.appearance import (
     Appearance,
     ImageStyle,
     choose_appearance,
-    detect_image_style,
 )
+from fieldcam.tui.terminal import Graphics, KeyDecoder
 from fieldcam.tui.widgets.capture_view import HALF_BLOCK, CaptureView
 from fieldcam.types import PixelFormat, Status
 from fieldcam.types.state import WalkState
@@ -54,45 +52,41 @@ CONSOLE_GLYPHS = set(map(chr, range(0x20, 0x7F))) | set("█─│┌┐└┘�
 def test_appearance_depends_on_terminal(
     environ: dict[str, str], expected: Appearance, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    loaded: list[str] = []
-    monkeypatch.setattr(appearance, "import_module", loaded.append)
-    assert choose_appearance(environ, lambda: ImageStyle.SIXEL) == expected
-    assert loaded == ["textual_image.widget"] * (expected.image_style is ImageStyle.SIXEL)
+    loaded: list[object] = []
+    monkeypatch.setattr(appearance, "load_image_widgets", loaded.append)
+    assert choose_appearance(environ, lambda: Graphics(True, True, (9, 18))) == expected
+    assert loaded == [(9, 18)] * (expected.image_style is ImageStyle.SIXEL)
 
 
-def test_only_real_terminal_is_queried(monkeypatch: pytest.MonkeyPatch) -> None:
-    # Querying would raise ImportError or write to the terminal.
-    monkeypatch.setitem(sys.modules, "textual_image", None)
-    monkeypatch.setattr("sys.stdin.isatty", lambda: False)
-    assert detect_image_style() is ImageStyle.BLOCKS
+KITTY, PLAIN, SIXEL = "\x1b_Gi=31;OK\x1b\\", "\x1b[?62;22c", "\x1b[?62;4;22c"
 
 
 @pytest.mark.parametrize(
-    ("version", "kitty_style"),
+    ("answers", "style"),
     [
-        ("kitty(0.26.5)", ImageStyle.BLOCKS),
-        ("kitty(0.28.0)", ImageStyle.KITTY),
-        ("kitty(1.0.0)", ImageStyle.KITTY),
-        ("ghostty 1.1.3", ImageStyle.KITTY),
-        ("", ImageStyle.KITTY),
+        (f"\x1bP>|kitty(0.26.5)\x1b\\{KITTY}{PLAIN}", ImageStyle.BLOCKS),
+        (f"\x1bP>|kitty(0.28.0)\x1b\\{KITTY}{PLAIN}", ImageStyle.KITTY),
+        (f"\xc3\xa9{KITTY}x{PLAIN}", ImageStyle.KITTY),
+        (f"{KITTY}\x1b[6;18;9t{SIXEL}", ImageStyle.SIXEL),
+        (SIXEL, ImageStyle.BLOCKS),
+        (f"\x1b[6;0;0t{SIXEL}", ImageStyle.BLOCKS),
+        ("", ImageStyle.BLOCKS),
     ],
 )
-def test_terminal_reports_its_capabilities(
-    monkeypatch: pytest.MonkeyPatch, version: str, kitty_style: ImageStyle
+def test_answers_decide_the_image_style(
+    monkeypatch: pytest.MonkeyPatch, answers: str, style: ImageStyle
 ) -> None:
-    monkeypatch.setattr(appearance, "_query_terminal_version", lambda: version)
-    library, renderable = ModuleType("textual_image"), ModuleType("textual_image.renderable")
-    vars(renderable).update(TGPImage="tgp", SixelImage="sixel", Image="tgp")
-    vars(library).update(renderable=renderable)
-    monkeypatch.setitem(sys.modules, "textual_image", library)
-    for stream in ("stdin", "stdout"):
-        monkeypatch.setattr(f"sys.{stream}.isatty", lambda: True)
-    found = {}
-    for known in ("tgp", "sixel", "halfcell"):
-        vars(renderable).update(Image=known)
-        found[known] = detect_image_style()
-    expected = (kitty_style, ImageStyle.SIXEL, ImageStyle.BLOCKS)
-    assert tuple(found.values()) == expected
+    monkeypatch.setattr(appearance, "load_image_widgets", lambda _: None)
+    chosen = choose_appearance({"TERM": "xterm-256color"}, lambda: Graphics.parse(answers))
+    assert chosen.image_style is style
+
+
+@pytest.mark.parametrize("answer", [KITTY, SIXEL, "\x1b[6;18;9t", "\x1bP>|foot(1.13)\x1b\\"])
+def test_late_answers_are_not_keys(answer: str) -> None:
+    received = f"a{answer}é\x1b[6;5~\x1b".encode()
+    for cut in range(5, len(received)):
+        decoder = KeyDecoder()
+        assert decoder.decode(received[:cut]) + decoder.decode(received[cut:]) == "aé\x1b[6;5~\x1b"
 
 
 def test_no_color_mode_uses_only_text(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

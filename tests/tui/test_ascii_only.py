@@ -10,6 +10,7 @@ from slow_walk import walk_in
 from support.terminals import Terminal
 
 from fieldcam.tui.appearance import Appearance, ImageStyle, choose_appearance
+from fieldcam.tui.terminal import Graphics
 from fieldcam.tui.text.glyphs import has_utf8, to_ascii
 
 UMLAUT_IN_LATIN_1 = "\udcfc"
@@ -34,7 +35,7 @@ UMLAUT_IN_LATIN_1 = "\udcfc"
 )
 def test_utf8_is_detected_from_locale(environ: dict[str, str], expected: bool) -> None:
     assert has_utf8(environ) is expected
-    look = choose_appearance({"TERM": "xterm-256color", **environ}, lambda: ImageStyle.BLOCKS)
+    look = choose_appearance({"TERM": "xterm-256color", **environ}, Graphics)
     assert look == Appearance(ImageStyle.BLOCKS if expected else ImageStyle.CELLS)
 
 

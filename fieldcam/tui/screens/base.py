@@ -310,7 +310,7 @@ class ClusterPage(Page):
 def create_capture_view(image_style: ImageStyle) -> CaptureView:
     """Create the capture view for an image style."""
     if image_style in PIXEL_STYLES:
-        # This import queries the terminal.
+        # This import must follow `load_image_widgets`.
         from fieldcam.tui.widgets.pixel_view import KittyCaptureView, SixelCaptureView
 
         return SixelCaptureView() if image_style is ImageStyle.SIXEL else KittyCaptureView()
