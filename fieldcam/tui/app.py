@@ -156,6 +156,16 @@ class NavigationApp(BaseApp[None]):
         """Return True if the navigation guard held this key back to ask for confirmation."""
         return self.navigation_guard.intercept(key)
 
+    @property
+    def expects_readings(self) -> bool:
+        """Whether the Calipers screen is open, perhaps under a question."""
+        return any(isinstance(screen, CaliperScreen) for screen in self.screen_stack)
+
+    def add_to_reading(self, character: str) -> None:
+        """Pass a letter of a caliper reading to the Calipers screen, if that is on top."""
+        if isinstance(self.screen, CaliperScreen):
+            self.screen.add_to_unit(character)
+
     def action_route(self) -> None:
         """Open the Route screen."""
         self.open_page(RouteScreen)

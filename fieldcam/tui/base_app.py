@@ -8,11 +8,11 @@ import asyncio
 import os
 import signal
 import sys
-from codecs import IncrementalDecoder, getincrementaldecoder
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
+from time import monotonic
 from types import FrameType
 from typing import Any, Generic, TextIO, TypeVar, cast
 
@@ -22,9 +22,12 @@ from textual.driver import Driver
 from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 from textual.events import Event, Key, Paste
+from textual.widgets import Input
 from textual.worker import WorkerFailed
 
 from fieldcam.errors import SignalInterrupt
+from fieldcam.tui.readings import BURST_GAP_S, TERMINATORS, Burst
+from fieldcam.tui.terminal import KeyDecoder
 from fieldcam.tui.text.glyphs import has_utf8, to_ascii
 
 ROUNDS = 3
@@ -44,24 +47,38 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
 
     def __init__(self, ansi_color: bool | None = None) -> None:
         super().__init__(ansi_color=ansi_color)
-        self._pending_keys: deque[Key | Paste] = deque()
-        """The queued keys. The first one is being processed."""
+        self._pending_keys: deque[tuple[Key | Paste, Burst]] = deque()
+        """The queued keys with their bursts. The first one is being processed."""
+        self._burst = Burst()
 
     async def on_event(self, event: Event) -> None:
         """Queue key and paste events so that each is fully handled before the next."""
-        if isinstance(event, Key | Paste) and not event.is_forwarded:
-            self._pending_keys.append(event)
-            if len(self._pending_keys) == 1:
-                await self._process_next_key()
-        else:
+        if not isinstance(event, Key | Paste) or event.is_forwarded:
             await super().on_event(event)
+            return
+        # Only a real terminal gives keys their true times.
+        if isinstance(event, Key) and not self.is_headless:
+            self._burst = self._burst.extend(event.key, event.character, event.time)
+            if event.key in TERMINATORS and self._burst.is_reading and self._burst.terminators > 1:
+                return
+        self._pending_keys.append((event, self._burst))
+        if len(self._pending_keys) == 1:
+            await self._process_next_key()
 
     def simulate_key(self, key: str) -> None:
         """Queue a key ahead of the waiting ones, because it replaces the current key."""
         if self._pending_keys:
-            self._pending_keys.insert(1, Key(key, None))
+            self._pending_keys.insert(1, (Key(key, None), Burst()))
         else:
             super().simulate_key(key)
+
+    @property
+    def expects_readings(self) -> bool:
+        """Whether the current screen is for calipers; subclasses override this."""
+        return False
+
+    def add_to_reading(self, character: str) -> None:
+        """Take a letter or space of a caliper reading, which is never a shortcut."""
 
     def intercept_key(self, key: str) -> bool:
         """Return True to keep a key from its widgets and bindings; subclasses override this."""
@@ -69,8 +86,16 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
 
     async def _process_next_key(self) -> None:
         """Dispatch the first queued key, and arrange for the next once it has been handled."""
-        key = self._pending_keys[0]
-        if not (isinstance(key, Key) and self.intercept_key(key.key)):
+        key, burst = self._pending_keys[0]
+        character = (key.character or "") if isinstance(key, Key) else ""
+        is_letter = character.isalpha() or character == " "
+        may_start_reading = is_letter and self.expects_readings and not burst.is_reading
+        if may_start_reading and not burst.terminators and monotonic() < burst.last_s + BURST_GAP_S:
+            self.set_timer(BURST_GAP_S, self._process_next_key)
+            return
+        if is_letter and burst.is_reading and not isinstance(self.focused, Input):
+            self.add_to_reading(character)
+        elif not (isinstance(key, Key) and self.intercept_key(key.key)):
             await super().on_event(key)
         self._queue_behind(key, self._iter_focus_path())
         self.set_timer(KEY_TIMEOUT_S, partial(self._finish_key, key))
@@ -90,7 +115,7 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
 
     async def _finish_key(self, key: Event) -> None:
         """Remove a handled key from the head of the queue and dispatch the next one."""
-        if self._pending_keys and self._pending_keys[0] is key:
+        if self._pending_keys and self._pending_keys[0][0] is key:
             self._pending_keys.popleft()
             if self._pending_keys:
                 await self._process_next_key()
@@ -121,15 +146,8 @@ class SafeOutput:
         return self._terminal.fileno()
 
 
-def _make_lenient_decoder(encoding: str) -> Callable[[], IncrementalDecoder]:
-    """Return a decoder factory that replaces invalid bytes instead of raising.
-
-    Textual's own decoder crashes on a key sent in another encoding.
-    """
-    return partial(getincrementaldecoder(encoding), errors="replace")
-
-
-vars(linux_driver)["getincrementaldecoder"] = _make_lenient_decoder
+# Textual's decoder crashes on a key in another encoding, and takes an unknown answer for keys.
+vars(linux_driver)["getincrementaldecoder"] = lambda _: KeyDecoder
 
 
 class TerminalDriver(LinuxDriver):

@@ -155,6 +155,8 @@ class EnterCaliper:
     """The fruitlet's number. None means the next one without an entry, or else a new one."""
     may_be_tag: bool = False
     """Whether the value was typed as an integer, which between clusters is the next tag."""
+    is_from_inches: bool = False
+    """Whether the size, which is in mm, was converted."""
 
 
 @dataclass(frozen=True, slots=True)

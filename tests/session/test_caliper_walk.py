@@ -174,6 +174,16 @@ def test_a_few_sizes_beside_a_photo_do_not_enter_the_forecast(made: StoredWalk) 
     assert load_cluster_rows(made.store.database, made.block, 11).calipers == ()
 
 
+def test_closed_calipers_offer_to_mark_a_fruitlet_as_dropped(made: StoredWalk) -> None:
+    enter(open_day(made, 0), [9.0, 8.0], finish=True)
+    view = open_day(made, 4)
+    with pytest.raises(ConfirmationRequiredError):
+        enter(view, [0.0])
+    apply_command(view, c.EnterCaliper(-0.01), confirmed=True)
+    entered = load_sheet(made, 4).rows[0].entered
+    assert entered is not None and entered.presence is Presence.FALLEN
+
+
 def test_sql_views_give_growth_across_camera_and_calipers(made: StoredWalk) -> None:
     made.accept(made.visit(0), 11)
     enter(open_day(made, 4), [16.0, 15.0, 11.5, 10.25, Answer.FALLEN])

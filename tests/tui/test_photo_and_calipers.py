@@ -168,6 +168,30 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
     ]
 
 
+@pytest.mark.parametrize(
+    ("typed", "expected"),
+    [
+        ("8,520", EnterCaliper(8.52)),
+        ("01A+0008.52", EnterCaliper(8.52)),
+        ("0.3350 in", EnterCaliper(8.51, is_from_inches=True)),
+        ('.335"', EnterCaliper(8.51, is_from_inches=True)),
+        ("0,3350", EnterCaliper(8.51, is_from_inches=True)),
+        ("0.85 cm", None),
+    ],
+)
+def test_readings_of_usb_calipers(
+    state: WalkState, typed: str, expected: EnterCaliper | None
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(state)
+        await driven.press("m", *typed, "enter", "tab")
+        assert driven.app.screen.title == "Calipers"
+
+    asked = drive(SMALL, script).walk.asked
+    entered = [each for each in asked if isinstance(each, EnterCaliper | FinishCalipers)]
+    assert entered == ([expected] if expected else [])
+
+
 def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(replace(state, tag_id=None, shown=None, learning=True))

@@ -19,6 +19,9 @@ from fieldcam.types import Answer, ClusterState, SizeSource, cluster_name
 from fieldcam.types.commands import EnterCaliper
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
+CLOSED_MM = 0.1
+"""Closed calipers read less than this."""
+
 
 def enter_caliper(view: WalkView, command: EnterCaliper, confirmed: bool) -> str:
     """Record one fruitlet's caliper size or absence, and return a status message.
@@ -34,20 +37,23 @@ def enter_caliper(view: WalkView, command: EnterCaliper, confirmed: bool) -> str
     row = next((row for row in sheet.rows if row.number == wanted), None)
     if row is None:
         raise CommandRefusedError(f"This cluster has no fruitlet {wanted}.")
-    fruit, entry = str(row.number), list[Row]()
-    if isinstance(command.value, Answer):
+    fruit, entry, value = str(row.number), list[Row](), command.value
+    if not isinstance(value, Answer) and abs(value) < CLOSED_MM and row.is_known:
+        if not confirmed:
+            raise ConfirmationRequiredError(f"The size is 0. Has fruitlet {fruit} dropped?")
+        value = Answer.FALLEN
+    if isinstance(value, Answer):
         if not row.is_known:
             raise CommandRefusedError(f"Fruitlet {fruit} is new, so it cannot be missing.")
-        entry.append(CaliperAbsence(view.visit, sheet.tag_id, fruit, command.value))
-        message = (
-            f"Fruitlet {fruit}: {'dropped' if command.value is Answer.FALLEN else 'not found'}."
-        )
+        entry.append(CaliperAbsence(view.visit, sheet.tag_id, fruit, value))
+        message = f"Fruitlet {fruit}: {'dropped' if value is Answer.FALLEN else 'not found'}."
     else:
-        check_diameter(command.value)
-        if not confirmed and (question := _question_size(row, command.value, day)):
+        check_diameter(value)
+        if not confirmed and (question := _question_size(row, value, day)):
             raise ConfirmationRequiredError(question)
-        entry.append(CaliperSize(view.get_route().block, sheet.tag_id, day, fruit, command.value))
-        message = f"Fruitlet {fruit}: {command.value:.2f} mm."
+        entry.append(CaliperSize(view.get_route().block, sheet.tag_id, day, fruit, value))
+        message = f"Fruitlet {fruit}: {value:.2f} mm."
+        message += " The calipers are set to inches." if command.is_from_inches else ""
     # The operator found this fruitlet by its number in the photo, so that number must not change.
     if (ref := row.in_photo) and ref.fruitlet not in get_fruit_names(
         view.store.database, ref.result

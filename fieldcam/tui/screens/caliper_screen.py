@@ -8,13 +8,13 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.events import Key, Resize
 
-from fieldcam._util.text import parse_decimal
 from fieldcam.dataset.calipers import CaliperSheet, SheetRow
 from fieldcam.dataset.comparison import load_sheet_and_photo
 from fieldcam.errors import InputError
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog
 from fieldcam.tui.keys import FRUITLET_BINDINGS
+from fieldcam.tui.readings import TERMINATORS, parse_reading
 from fieldcam.tui.screens.base import RoutePage, create_capture_view
 from fieldcam.tui.text.calipers import build_caliper_banner, format_sheet
 from fieldcam.tui.text.notices import Notice
@@ -55,7 +55,7 @@ class CaliperScreen(RoutePage):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "app.pop_screen", "Back", tooltip="Back to the camera"),
         Binding(
-            "enter,tab",
+            "enter",
             "save",
             "Save",
             show=False,
@@ -80,7 +80,7 @@ class CaliperScreen(RoutePage):
         super().__init__(walk, state)
         self._sheet: CaliperSheet | None = None
         self._photo: DisplayedCapture | None = None
-        self._typed = ""
+        self._typed, self._unit = "", ""
         self._picked: int | None = None
         """The number of the fruitlet that the operator selected, or None for the next one."""
 
@@ -115,24 +115,40 @@ class CaliperScreen(RoutePage):
         self.call_after_refresh(self._redraw)
 
     def on_key(self, event: Key) -> None:
-        """Edit the number that is being typed."""
+        """Edit the number that is being typed. Letters after a number are its unit."""
         if self.too_small:
             return
-        if event.character in NUMBER_CHARACTERS:
-            self._typed = f"{self._typed}{event.character}"[:MAX_TYPED]
+        character = event.character or ""
+        if character in NUMBER_CHARACTERS:
+            # Letters between digits are a typo, or the end of a prefix such as the channel `01A`.
+            has_prefix = self._unit and character in "+-"
+            self._typed, self._unit = ("" if has_prefix else self._typed) + character, ""
+            self._typed = self._typed[:MAX_TYPED]
         elif event.key == "backspace":
-            self._typed = self._typed[:-1]
+            self._typed, self._unit = self._typed if self._unit else self._typed[:-1], ""
+        elif self._typed and (character.isalpha() or character in (" ", '"')):
+            self.add_to_unit(character)
+        elif self._typed and event.key in TERMINATORS:
+            self.action_save()
         else:
             return
         event.stop()
+        event.prevent_default()
         self._redraw()
+
+    def add_to_unit(self, character: str) -> None:
+        """Append a letter to the unit of the number that is being typed, if there is one."""
+        if self._typed:
+            self._unit = (self._unit + character.strip())[:MAX_TYPED]
 
     def action_save(self) -> None:
         """Submit the typed size or tag number, or finish the cluster if nothing was typed."""
-        typed, self._typed = self._typed, ""
+        typed, unit = self._typed, self._unit
+        self._typed, self._unit = "", ""
         try:
             if typed:
-                self._enter(parse_decimal(typed.removeprefix("+")), may_be_tag=typed.isdigit())
+                diameter_mm, is_inches = parse_reading(typed, unit)
+                self._enter(diameter_mm, typed.isdigit() and not unit, is_inches)
             else:
                 self.walk.submit(FinishCalipers())
         except InputError as error:
@@ -175,8 +191,10 @@ class CaliperScreen(RoutePage):
         self._typed = ""
         self.app.push_screen(FormDialog("Which cluster?", [Field("Tag")], _parse_tag), answered)
 
-    def _enter(self, value: float | Answer, may_be_tag: bool = False) -> None:
-        self.walk.submit(EnterCaliper(value, self._picked, may_be_tag))
+    def _enter(
+        self, value: float | Answer, may_be_tag: bool = False, is_inches: bool = False
+    ) -> None:
+        self.walk.submit(EnterCaliper(value, self._picked, may_be_tag, is_inches))
         self._typed, self._picked = "", None
 
     @property
@@ -195,12 +213,13 @@ class CaliperScreen(RoutePage):
         if (state := self.state) is None:
             return
         row, table, sketch = self._selected, self.query_one("#sheet", PlainText), None
-        self.query_one(BannerView).show(build_caliper_banner(state, row, self._typed), "")
+        typed = self._typed and self._typed + self._unit
+        self.query_one(BannerView).show(build_caliper_banner(state, row, typed), "")
         self.query_one("#progress", PlainText).update(format_progress(state))
         if row is None or self._sheet is None:
             table.update("")
         else:
-            table.update(format_sheet(self._sheet, row, self._typed, table.size.height))
+            table.update(format_sheet(self._sheet, row, typed, table.size.height))
             if (photo := self._photo) is not None:
                 chosen = None if row.in_photo is None else row.in_photo.fruitlet
                 sketch = CaptureSketch(photo, chosen, title=f"{photo.record.day:%d %b}".upper())

@@ -1,0 +1,49 @@
+"""What a real terminal sends: bursts from calipers, early keys and late answers."""
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+from support.terminals import Terminal
+
+from fieldcam.cli import main
+from fieldcam.store.read_only import run_query
+from fieldcam.tui.readings import Burst
+
+
+def test_a_pause_or_a_new_number_ends_a_burst() -> None:
+    burst = first = Burst().extend("8", "8", 1.0)
+    for key, character in [("full_stop", "."), ("5", "5"), ("enter", "\r"), ("tab", "\t")]:
+        burst = burst.extend(key, character, burst.last_s + 0.01)
+    assert burst is first and (burst.is_reading, burst.terminators) == (True, 2)
+    assert not burst.extend("f", "f", burst.last_s + 0.01).is_reading
+    assert burst.extend("enter", "\r", burst.last_s + 0.3).terminators == 1
+
+
+@pytest.mark.integration
+def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> None:
+    (route := tmp_path / "route.csv").write_text("tree,tag\n1,31\n1,32\n")
+    data = ["--data", str(tmp_path / "data")]
+    assert main([*data, "route", "import", str(route), "--block", "South"]) == 0
+
+    def run() -> None:
+        os.environ.update(TERM="xterm-256color", LANG="C.UTF-8")
+        os.execv(sys.executable, [sys.executable, "-m", "fieldcam", *data])
+
+    with Terminal(run) as terminal:
+        terminal.press("é")
+        terminal.wait_for("Who is the operator")
+        terminal.press("\x1b[?62;4;22cAnn\r")
+        terminal.wait_for("Calipers")
+        terminal.press("m")
+        for number, reading in enumerate(["8.52\t\r", "IN 0.3583\r\r", "+007,350 mm\r\n"], 1):
+            terminal.wait_for(f"diameter of fruitlet {number}")
+            terminal.press(reading)
+        terminal.wait_for("diameter of fruitlet 4")
+    sql = (
+        "SELECT name, tag_id, diameter_mm FROM caliper_size JOIN entry USING (id)"
+        " JOIN operator ON operator.id = entry.operator ORDER BY fruit"
+    )
+    stored = run_query(tmp_path / "data", lambda database: database.execute(sql).fetchall())
+    assert stored == [("Ann", 31, 8.52), ("Ann", 31, 9.1), ("Ann", 31, 7.35)]
