@@ -5,10 +5,12 @@ numbered without gaps even with several writing processes.
 """
 
 import json
+import logging
 import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum
 from pathlib import Path
 from socket import gethostname
 from typing import Any
@@ -36,7 +38,13 @@ from fieldcam.store.rows.base import (
 )
 from fieldcam.store.rows.orchard import Device
 from fieldcam.store.rows.registry import KIND_BY_TABLE
-from fieldcam.store.signing import ENTRY_COLUMNS, SigningKey, compute_row_checksum, sign_row
+from fieldcam.store.signing import (
+    ENTRY_COLUMNS,
+    SigningKey,
+    compute_row_checksum,
+    get_key_path,
+    sign_row,
+)
 from fieldcam.types import EntryId
 
 Clock = Callable[[], Moment]
@@ -212,15 +220,31 @@ def _iter_pushed_logs(data: Path) -> Iterator[str]:
             yield from msgspec.json.decode(path.read_bytes(), type=_PushedLogs).sent
 
 
+class IdentityChange(Enum):
+    """The evidence for which a data folder gets a new identity."""
+
+    LOST_ROWS = "has lost records that it had already synced"
+    LOST_KEY = "has lost its key"
+    OTHER_MACHINE = "was last used on another computer"
+    OTHER_FILES = "was copied or restored"
+
+    @property
+    def message(self) -> str:
+        """The explanation for the user."""
+        restore = " Run `fieldcam sync --pull` to restore them." * (self is self.LOST_ROWS)
+        return (
+            f"This data folder {self.value}, so it has a new fingerprint.{restore} Pair it with its"
+            " office or its laptops again."
+        )
+
+
 @dataclass(frozen=True, slots=True)
 class Identity:
     """The device that writes to this database on this machine."""
 
     key: SigningKey
-    copied: bool = False
-    """Whether the identity was just created because the data folder is a copy or was restored."""
-    lacks_rows: bool = False
-    """Whether the database has fewer rows than were pushed, as after recovery or a restore."""
+    change: IdentityChange | None = None
+    """Set if this identity has just replaced an earlier one."""
 
     @property
     def device(self) -> EntryId:
@@ -228,37 +252,43 @@ class Identity:
         return self.key.device
 
 
-def identify(database: Database, key_file: Path, clock: Clock = now) -> Identity:
-    """Return this data folder's device identity, creating one if necessary.
+def identify(database: Database, folder: Path, clock: Clock = now) -> Identity:
+    """Return the device identity whose key is in `folder`, creating one if necessary.
 
-    A copied or restored folder, or one that lost its last rows, gets a new key and ID. Otherwise
-    different rows would get the same sequence numbers, and new rows would count as already pushed.
+    A copy, or a folder that lost its last rows, gets a new key and ID. Otherwise different rows
+    would get the same sequence numbers, and new rows would count as already pushed.
     """
     with write_transaction(database):
         last = fetch_rows(database, "SELECT * FROM local_device ORDER BY rowid DESC LIMIT 1")
-        key, has_origin = SigningKey.load(key_file), bool(last and last[0]["origin"])
-        lacks_rows = bool(last) and _lacks_rows(database, last[0]["device"])
-        if key is not None and last and not lacks_rows:
-            expected = {"device": key.device, "origin": _describe_origin(database, key_file)}
-            if last[0] == expected:
+        change = None
+        if last and _lacks_rows(database, last[0]["device"]):
+            change = IdentityChange.LOST_ROWS
+        elif last and last[0]["origin"]:  # Version 0.1.0 had neither a key nor an origin.
+            device, origin = last[0]["device"], last[0]["origin"]
+            files = origin.removeprefix(f"{get_machine_id()} ")
+            if (key := SigningKey.load(folder, device)) is None:
+                change = IdentityChange.LOST_KEY
+            elif files == origin:
+                change = IdentityChange.OTHER_MACHINE
+            elif files.split()[:2] != _identify_files(database, folder, device):
+                change = IdentityChange.OTHER_FILES
+            else:
                 return Identity(key)
-        key = SigningKey.create(key_file)
+        key = SigningKey.create(folder)
         add_missing_checksums(database, key)
-        append(
-            database, key, Draft(Device(get_machine_id(), gethostname()), key.device), clock=clock
-        )
-        insert(
-            database,
-            "local_device",
-            {"device": key.device, "origin": _describe_origin(database, key_file)},
-        )
-    return Identity(key, copied=has_origin and not lacks_rows, lacks_rows=lacks_rows)
+        row = Draft(Device(get_machine_id(), gethostname()), key.device)
+        append(database, key, row, why=change and change.value, clock=clock)
+        origin = " ".join([get_machine_id(), *_identify_files(database, folder, key.device)])
+        insert(database, "local_device", {"device": key.device, "origin": origin})
+    if change is not None:
+        logging.getLogger(__name__).warning(change.message)
+    return Identity(key, change)
 
 
-def _describe_origin(database: Database, key_file: Path) -> str:
-    """Describe the machine and the files. No copy can keep the key file's change time."""
-    key, file = key_file.stat(), get_database_path(database).stat()
-    return f"{get_machine_id()} {file.st_ino} {key.st_ino} {key.st_ctime_ns}"
+def _identify_files(database: Database, folder: Path, device: EntryId) -> list[str]:
+    """Return the inodes of the database and the key, which only copying them changes."""
+    paths = get_database_path(database), get_key_path(folder, device)
+    return [str(path.stat().st_ino) for path in paths]
 
 
 def _lacks_rows(database: Database, device: EntryId) -> bool:

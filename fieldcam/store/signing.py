@@ -46,28 +46,41 @@ class SigningKey:
         self.device = _derive_device(self._public)
 
     @classmethod
-    def create(cls, path: Path) -> Self:
-        """Generate a key and write it to a file that only this user can read."""
-        private = Ed25519PrivateKey.generate()
-        write_durably(path, private.private_bytes_raw(), mode=0o600)
-        return cls(private)
+    def create(cls, folder: Path) -> Self:
+        """Generate a key in a new file that only this user can read. No key is ever replaced."""
+        key = cls(Ed25519PrivateKey.generate())
+        path = folder / KEY_NAME
+        if path.exists():
+            path = path.with_stem(f"{path.stem}-{key.device}")
+        write_durably(path, key._private.private_bytes_raw(), mode=0o600)
+        return key
 
     @classmethod
-    def load(cls, path: Path) -> Self | None:
-        """Read a key, or return None if its file is missing or invalid."""
+    def load(cls, folder: Path, device: EntryId) -> Self | None:
+        """Read a device's key from a data folder, or return None if it is missing or invalid."""
+        path = get_key_path(folder, device)
         try:
-            return cls(Ed25519PrivateKey.from_private_bytes(path.read_bytes()))
+            key = cls(Ed25519PrivateKey.from_private_bytes(path.read_bytes()))
         except (FileNotFoundError, ValueError):
             return None
         except OSError as error:
             raise StorageError(
                 f"Cannot read {path}: {error.strerror}.",
-                "Run fieldcam as the user who owns the data folder.",
+                "Run fieldcam as the user who owns the data folder. To share the folder with a"
+                f" group, that user can run `chmod -R g+rwX {folder}`.",
             ) from error
+        return key if key.device == device else None
 
     def sign(self, message: bytes) -> str:
         """Return the public key and the signature of a message, in Base64."""
         return b64encode(self._public + self._private.sign(message)).decode()
+
+
+def get_key_path(folder: Path, device: EntryId) -> Path:
+    """Return a device's key file. Only the first key of a data folder has no ID in its name."""
+    first = folder / KEY_NAME
+    later = first.with_stem(f"{first.stem}-{device}")
+    return later if later.exists() else first
 
 
 def find_signer(message: bytes, signature: str) -> EntryId | None:

@@ -63,7 +63,6 @@ from fieldcam.store.rows.walk import (
     Visit,
 )
 from fieldcam.store.schema import migrate
-from fieldcam.store.signing import KEY_NAME
 from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture, SideBySideFrame
 
 _Params = ParamSpec("_Params")
@@ -79,10 +78,9 @@ class Store:
         lock: FolderLock,
         space: DiskSpace,
         clock: Clock = now,
-        key_file: Path | None = None,
+        key_folder: Path | None = None,
     ) -> None:
-        """Open the database. `key_file` is needed only if it will be moved to another folder."""
-        key_file = key_file or folder.path / KEY_NAME
+        """Open the database. `key_folder` is needed only if it will be moved to that folder."""
         self.folder = folder
         self.lock = lock
         self.space = space
@@ -104,7 +102,7 @@ class Store:
                 raise
             migrate(self.database, self.database_path)
         self.identity: Identity = self._with_reserve(
-            lambda: identify(self.database, key_file, clock)
+            lambda: identify(self.database, key_folder or folder.path, clock)
         )
 
     @property

@@ -192,7 +192,7 @@ def test_later_clock_wins_between_concurrent_devices(
     database = walk.store.database
     (known,) = walk.store.append(CaliperIdentity(reading, 0, "known to both"))
     (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", known)
-    other = identify(database, walk.store.folder.path / "other.key").device
+    other = identify(database, walk.store.folder.path / "other").device
     for device, hour, name in ((other, 12, "late"), (walk.store.identity.device, 10, "early")):
         new = {
             "id": name,

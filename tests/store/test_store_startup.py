@@ -2,6 +2,7 @@
 
 import gc
 import os
+import shutil
 import sqlite3
 import stat
 from collections.abc import Callable
@@ -22,6 +23,7 @@ from fieldcam.errors import (
 from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DiskSpace
+from fieldcam.store.journal import IdentityChange
 from fieldcam.store.queries.walks import find_saved_capture, list_pending_captures
 from fieldcam.store.recovery.integrity import FileFault, full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
@@ -245,10 +247,30 @@ def test_cloned_disk_gets_new_device_id(tmp_path: Path, monkeypatch: pytest.Monk
     monkeypatch.setattr("fieldcam.store.journal.get_machine_id", lambda: "another machine")
     with small_store(tmp_path) as store:
         there = store.identity
-    assert (here.copied, there.copied) == (False, True)
+    assert (here.change, there.change) == (None, IdentityChange.OTHER_MACHINE)
     assert here.device != there.device
     with small_store(tmp_path) as store:
-        assert (store.identity.device, store.identity.copied) == (there.device, False)
+        assert (store.identity.device, store.identity.change) == (there.device, None)
+
+
+def test_only_a_copy_gets_a_new_identity_and_no_key_is_replaced(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    def identify(folder: Path) -> tuple[str, IdentityChange | None]:
+        with small_store(folder) as store:
+            return store.identity.device, store.identity.change
+
+    first = identify(tmp_path / "data")
+    key = tmp_path / "data" / "device.key"
+    secret = key.read_bytes()
+    key.chmod(0o660)
+    shutil.copytree(key.parent, tmp_path / "snapshot", copy_function=os.link)
+    assert identify(key.parent.rename(tmp_path / "moved")) == first and not caplog.messages
+    copy = Path(shutil.copytree(tmp_path / "moved", tmp_path / "copy"))
+    device, change = identify(copy)
+    assert device != first[0] and caplog.messages == [IdentityChange.OTHER_FILES.message]
+    assert (change, identify(copy)) == (IdentityChange.OTHER_FILES, (device, None))
+    assert (copy / key.name).read_bytes() == secret
 
 
 def test_clock_set_back_is_reported(tmp_path: Path) -> None:

@@ -50,7 +50,6 @@ from fieldcam.store.recovery.orphans import rebuild_captures
 from fieldcam.store.recovery.startup import StartupReport, run_startup_check
 from fieldcam.store.rows.base import Draft, EntryReason
 from fieldcam.store.rows.orchard import Operator
-from fieldcam.store.signing import KEY_NAME
 from fieldcam.store.store import Store, open_unchecked
 from fieldcam.store.temp_copy import open_pristine
 from fieldcam.store.upgrade import find_table_name, upgrade_row
@@ -328,7 +327,7 @@ def _rebuild_database(path: Path, kind: DataKind) -> tuple[RepairCounts, str]:
             (folder / "objects").symlink_to(path.resolve() / "objects")
             (folder / "old").mkdir()
             new, space = DataFolder(folder, kind), DiskSpace(path)
-            with Store(new, FolderLock(folder), space, key_file=path / KEY_NAME) as store:
+            with Store(new, FolderLock(folder), space, key_folder=path) as store:
                 repair = _fill_database(store, file, folder / "old")
             _fsync_file(folder / DATABASE_NAME)
             backup_name = _back_up_database(file)

@@ -189,13 +189,8 @@ def _iter_messages(report: StartupReport) -> Iterator[str]:
         yield (
             f"{format_corrupt_results(report.corrupt_results)} Their photos will be analyzed again."
         )
-    if report.identity.copied:
-        yield (
-            "This data folder was copied or restored, so it has a new device ID. If it syncs to an"
-            " office, admit it there again."
-        )
-    if report.identity.lacks_rows:
-        yield "Some synced records are missing here. Run `fieldcam sync --pull` to restore them."
+    if report.identity.change is not None:
+        yield report.identity.change.message
     if cleanup.postponed:
         images = format_count(cleanup.postponed, "image")
         yield f"The disk is full. {images} left by a crash will be recovered once there is space."
