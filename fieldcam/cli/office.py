@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
@@ -11,7 +12,7 @@ from typing import TYPE_CHECKING
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
-from fieldcam.cli.sync import add_accept_unsigned, format_pull_result, reconcile
+from fieldcam.cli.sync import add_accept_unsigned, format_pull_result, reconcile, retire_fingerprint
 from fieldcam.errors import MissingExtraError
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def _register_ingest(actions: Subparsers[Parser]) -> None:
-    """Register the `office ingest`, `name`, `status` and `resolve` commands."""
+    """Register the `office ingest`, `name`, `retire`, `status` and `resolve` commands."""
     parser = add_command(
         actions, "ingest", "import the data that the laptops have synced", _run_ingest
     )
@@ -33,6 +34,8 @@ def _register_ingest(actions: Subparsers[Parser]) -> None:
         "device", metavar="FINGERPRINT", help="as `fieldcam sync --status` shows it on the laptop"
     )
     parser.add_argument("name", type=parse_name, metavar="NAME", help="such as Crew 2")
+    parser = add_command(actions, "retire", "stop trusting a lost laptop or office", _run_retire)
+    parser.add_argument("device", metavar="FINGERPRINT", help="as `office status` shows it")
     parser = add_command(
         actions, "status", "show what arrived, what is missing and what conflicts", _run_status
     )
@@ -62,7 +65,8 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
         if is_other_office(store, inbox):
             narrate(
                 f"This inbox has receipts from another office, so {database} will act as a second"
-                " office."
+                " office. If it replaces that one, run `fieldcam office retire` with the old"
+                " fingerprint."
             )
         found = ingest_inbox(store, inbox, arguments.accept_unsigned)
         for line in (*format_pull_result(found), *reconcile(store)):
@@ -89,6 +93,12 @@ def _run_name(arguments: argparse.Namespace) -> None:
         " will include its data.\nOn that laptop, run once:\n"
         f"  fieldcam sync --trust-office {format_fingerprint(store.identity.device)}"
     )
+
+
+def _run_retire(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam office retire`: accept nothing more from a device."""
+    retire_fingerprint(resolve_office_database(arguments).parent, arguments.device)
+    narrate("The laptops that trust this office learn it from the receipts of the next ingest.")
 
 
 def _run_status(arguments: argparse.Namespace) -> None:
@@ -149,16 +159,24 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
     if not found:
         yield "No device has synced yet."
     for each in found:
+        fingerprint = format_fingerprint(each.device)
+        if each.is_retired:
+            yield f"{fingerprint} is retired. Its earlier data is kept, and newer data is ignored."
+            continue
+        if not each.name and each.earlier_name:
+            yield f"{each.earlier_name} is paired with another office. To accept it here, run:"
+            yield f"  fieldcam office name {fingerprint} {shlex.quote(each.earlier_name)}"
+            continue
         if not each.name and has_key(each.device):
             yield "An unknown device has synced. If `fieldcam sync --status` on one of your laptops"
             yield "shows this fingerprint, run:"
-            yield f"  fieldcam office name {format_fingerprint(each.device)} NAME"
+            yield f"  fieldcam office name {fingerprint} NAME"
             continue
         seen = "nothing yet"
         if each.rows.last_at is not None:
             seen = f"{format_count(each.rows.captures, 'photo')}, last seen"
             seen += f" {each.rows.last_at.astimezone():%d %b %Y %H:%M}"
-        yield f"{each.name or 'A laptop of version 0.1.0'} ({each.device[:8]}): {seen}"
+        yield f"{each.name or 'A laptop of version 0.1.0'} ({fingerprint}): {seen}"
         yield from (f"  missing: records {first} to {last}" for first, last in each.gaps)
         if each.missing:
             yield f"  missing: {format_count(each.missing, 'image file')}"

@@ -50,6 +50,11 @@ def register(commands: Subparsers[Parser]) -> None:
         help="accept this office's receipts from now on; `office status` shows its fingerprint",
     )
     parser.add_argument(
+        "--retire",
+        metavar="FINGERPRINT",
+        help="accept no more receipts or data from this lost office or laptop",
+    )
+    parser.add_argument(
         "--trust",
         action="append",
         default=[],
@@ -88,6 +93,8 @@ def _run_sync(arguments: argparse.Namespace) -> None:
         )
     if arguments.trust_office is not None:
         trust_office(open_existing_folder(data).path, parse_fingerprint(arguments.trust_office))
+    if arguments.retire is not None:
+        retire_fingerprint(data, arguments.retire)
     if arguments.forget:
         _forget(data, arguments.target)
     elif arguments.target is not None and not arguments.status:
@@ -101,6 +108,39 @@ def _run_sync(arguments: argparse.Namespace) -> None:
         emit_json(_status_to_dict(status))
     else:
         emit("\n".join(format_status(status)))
+
+
+def retire_fingerprint(data: Path, fingerprint: str) -> None:
+    """Retire a device, and say what that means."""
+    from fieldcam.store.store import open_store
+    from fieldcam.sync.office import retire_device
+
+    with open_store(data) as store:
+        laptops = retire_device(store, fingerprint)
+    narrate(f"Retired {fingerprint}. The data that it has already sent is kept.")
+    if laptops:
+        narrate(f"This office now accepts its laptops: {', '.join(laptops)}.")
+        narrate(f"On each, run once: {_format_trust_command(store)}")
+
+
+def _format_trust_command(store: Store) -> str:
+    from fieldcam.store.signing import format_fingerprint
+
+    return f"fieldcam sync --trust-office {format_fingerprint(store.identity.device)}"
+
+
+def _explain_restored_offices(store: Store) -> Iterator[str]:
+    """Yield how a folder that was restored from an office's backup takes that office's place."""
+    from fieldcam.store.queries.devices import list_device_namings
+    from fieldcam.store.signing import format_fingerprint, has_key
+    from fieldcam.sync.state import read_trusted_offices
+
+    offices = {row["office"] for row in list_device_namings(store.database)}
+    known = {format_fingerprint(store.identity.device), *read_trusted_offices(store.folder.path)}
+    for office in sorted({format_fingerprint(each) for each in offices if has_key(each)} - known):
+        yield "This includes an office's data. If this folder replaces that office, pair it again:"
+        yield f"  here, to take over its laptops: fieldcam office retire {office}"
+        yield f"  on each laptop: {_format_trust_command(store)}"
 
 
 def _forget(data: Path, target: str | None) -> None:
@@ -170,7 +210,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
     """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
     from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
-    from fieldcam.store.ingest import Trust
+    from fieldcam.store.ingest import RowOutcome, Trust
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
     from fieldcam.sync.push import refresh_remote_state
@@ -189,7 +229,11 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
         trust = Trust(_make_confirmation(store, confirmed), accept_unsigned)
         found = pull_remote(store, transport, trust)
         refresh_remote_state(store.folder.path, store.database, transport, target)
-        for line in (*format_pull_result(found), *reconcile(store)):
+        has_new_device = any(
+            log.first == 1 and each.rows[RowOutcome.NEW] for log, each in found.ingested.items()
+        )
+        restored = _explain_restored_offices(store) if has_new_device else ()
+        for line in (*format_pull_result(found), *reconcile(store), *restored):
             narrate(line)
     unknown = {
         format_fingerprint(log.device) for log, why in found.refused.items() if why == NOT_ADMITTED
@@ -259,6 +303,10 @@ def format_status(status: SyncStatus) -> Iterator[str]:
         f"{format_count(status.captures, 'photo')}: {status.confirmed:,} confirmed by an"
         f" office, {status.waiting:,} only on this disk."
     )
+    yield (
+        f"{format_count(status.records, 'record')}, such as caliper sizes: "
+        f"{status.records_confirmed:,} confirmed, {status.records_waiting:,} only on this disk."
+    )
     if status.absent:
         photos = format_count(status.absent, "photo")
         yield f"{photos} arrived without images, and no known remote has them."
@@ -271,6 +319,8 @@ def format_status(status: SyncStatus) -> Iterator[str]:
         seen.add(each.target)
         yield f"{each.target.removesuffix(':')}{other}: {_format_reached(each)}"
         yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
+        if each.records_waiting:
+            yield f"  {format_count(each.records_waiting, 'record')} waiting"
         if each.shares_disk:
             yield "  on the same disk as the data folder or in memory, so it is not a backup"
         yield from (f"  rejected: {reason}" for reason in each.refused)

@@ -58,6 +58,8 @@ class SyncSummary:
     reached_at: datetime | None
     refused: tuple[str, ...]
     """The reasons why an office rejected logs."""
+    records_waiting: int = 0
+    """The number of records, such as caliper sizes, that exist only on this disk."""
 
 
 def summarize_sync(database: Database) -> SyncSummary:
@@ -71,6 +73,7 @@ def summarize_sync(database: Database) -> SyncSummary:
         target="" if last is None else last.target,
         reached_at=None if last is None else last.reached_at,
         refused=() if last is None else last.refused,
+        records_waiting=found.records_waiting,
     )
 
 

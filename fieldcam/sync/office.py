@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from itertools import starmap
 from pathlib import Path
 from socket import gethostname
 
@@ -29,8 +30,10 @@ from fieldcam.store.queries.devices import (
     get_device_names,
     get_ingested_logs,
     get_own_devices,
+    list_device_namings,
     summarize_device,
 )
+from fieldcam.store.rows.annotations import Undo
 from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.signing import format_fingerprint, has_key, parse_fingerprint
 from fieldcam.store.store import Store, open_store
@@ -49,7 +52,16 @@ from fieldcam.sync.remotes import (
     get_office_path,
     read_remote_id,
 )
-from fieldcam.sync.state import Receipt, dump_receipt, read_receipt
+from fieldcam.sync.state import (
+    Receipt,
+    dump_receipt,
+    load_all_states,
+    read_receipt,
+    read_retired,
+    read_trusted_offices,
+    reinstate,
+    retire,
+)
 from fieldcam.sync.transport import FolderTransport, Inbox
 from fieldcam.types import DataKind, EntryId
 
@@ -82,6 +94,9 @@ class DeviceStatus:
     missing: int
     """The number of missing image files."""
     refused: tuple[str, ...]
+    is_retired: bool = False
+    earlier_name: str = ""
+    """The name that another office gave it, such as the one whose backup this folder is."""
 
 
 @contextmanager
@@ -119,6 +134,7 @@ def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> P
         office=gethostname(),
         folder=get_office_path(inbox, data),
         place=ensure_remote_id(FolderTransport(data)),
+        retired=read_retired(data),
         written_at=max(
             [datetime.now(UTC), *(each + timedelta(microseconds=1) for each in earlier)]
         ),
@@ -131,8 +147,15 @@ def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> P
     damaged = [log.path for log, reason in result.refused.items() if reason == CORRUPT_LOG]
     partial = [log.path for log, reason in result.refused.items() if reason == INCOMPLETE_LOG]
     damaged += filter(inbox.is_settled, (*partial, *map(get_object_path, result.incomplete)))
+    # A restored office may lack what it confirmed under its earlier identity.
+    gone = {
+        *header.retired,
+        *map(format_fingerprint, get_own_devices(store.database) - {key.device}),
+    }
     try:
-        for path in (*damaged, *map(get_object_path, result.corrupt)):
+        names = filter(None, map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER)))
+        void = [name.path for name in names if format_fingerprint(name.office) in gone]
+        for path in (*damaged, *void, *map(get_object_path, result.corrupt)):
             inbox.quarantine(path)
         for path, content in receipts.items():
             inbox.write(path, content)
@@ -144,7 +167,8 @@ def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> P
 def is_other_office(store: Store, inbox: Inbox) -> bool:
     """Return whether only other offices have receipts in an inbox, which suggests a typo."""
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
-    offices = {name.office for name in names if name}
+    retired = read_retired(store.folder.path)
+    offices = {n.office for n in names if n and format_fingerprint(n.office) not in retired}
     own = {*get_own_devices(store.database), read_remote_id(FolderTransport(store.folder.path))}
     return bool(offices) and offices.isdisjoint(own)
 
@@ -152,14 +176,59 @@ def is_other_office(store: Store, inbox: Inbox) -> bool:
 def name_device(store: Store, typed: str, name: str) -> EntryId:
     """Name and admit the device with this fingerprint, among those seen in an inbox."""
     fingerprint, seen = parse_fingerprint(typed), read_office_receipts(store.folder.path)
-    device = next((each for each in seen if format_fingerprint(each) == fingerprint), None)
+    known = *seen, *get_last_seqs(store.database).keys() - get_own_devices(store.database)
+    device = next((each for each in known if format_fingerprint(each) == fingerprint), None)
     if device is None:
         raise InputError(
             f"No device with the fingerprint {fingerprint} has synced to this office.",
             "Check it on the laptop with `fieldcam sync --status`, and ingest its data first.",
         )
     store.append(DeviceName(device, name))
+    reinstate(store.folder.path, fingerprint)
     return device
+
+
+def retire_device(store: Store, typed: str) -> list[str]:
+    """Accept nothing more from a laptop or an office, and keep what it has already sent.
+
+    The laptops of a retired office whose data is in this folder are admitted under their names.
+
+    Returns:
+        Those names.
+
+    Raises:
+        InputError: If the fingerprint is invalid, unknown or this folder's own.
+    """
+    database, data, fingerprint = store.database, store.folder.path, parse_fingerprint(typed)
+    if fingerprint == format_fingerprint(store.identity.device):
+        raise InputError(f"{fingerprint} is this machine.", "Retire it on another one.")
+    namings, admitted = list_device_namings(database), get_admitted_devices(database)
+    offices = (each for state in load_all_states(data) for each in state.unknown_offices)
+    known = *get_last_seqs(database), *admitted, *read_office_receipts(data), *offices
+    if fingerprint not in {
+        *map(format_fingerprint, known),
+        *read_trusted_offices(data),
+        *read_retired(data),
+    }:
+        raise InputError(
+            f"This machine knows no device with the fingerprint {fingerprint}.",
+            "`fieldcam office status` lists the laptops.",
+        )
+    retire(data, {fingerprint})
+    retired = read_retired(data)
+    adopted = {
+        row["device"]: row["name"]
+        for row in namings
+        if format_fingerprint(row["office"]) == fingerprint
+        and row["device"] not in admitted
+        and format_fingerprint(row["device"]) not in retired
+    }
+    # Revoking its name keeps the laptop out of an office that is restored from a backup.
+    revoked = [
+        Undo(row["id"]) for row in namings if format_fingerprint(row["device"]) == fingerprint
+    ]
+    store.append(*revoked, *starmap(DeviceName, adopted.items()), why="a device was retired")
+    return list(adopted.values())
 
 
 def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, ...]:
@@ -172,8 +241,8 @@ def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, 
         for device in get_last_seqs(database).keys() - get_own_devices(database)
         if not has_key(device)
     }
-    admitted = get_admitted_devices(database)
-    names |= {key: name for key, name in get_device_names(database).items() if key in admitted}
+    admitted, given = get_admitted_devices(database), get_device_names(database)
+    names |= {key: name for key, name in given.items() if key in admitted}
     # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in receipts.values() for path in receipt.refused)
     numbers = SeqRanges.from_logs({*get_ingested_logs(database), *refused})
@@ -187,6 +256,8 @@ def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, 
             gaps=numbers.find_gaps(device),
             missing=missed[device],
             refused=_list_reasons(receipts.get(device, Receipt()), named=device in names),
+            is_retired=format_fingerprint(device) in read_retired(data),
+            earlier_name="" if device in names else given.get(device, ""),
         )
         for device in sorted({*names, *receipts}, key=lambda each: (names.get(each, ""), each))
     )

@@ -7,7 +7,7 @@ as missing.
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from shutil import rmtree
@@ -30,10 +30,11 @@ from fieldcam.store.journal import STAGING_FOLDER, SYNC_STATE_FOLDER
 from fieldcam.store.queries.devices import StoredObject, get_ingested_logs, list_stored_objects
 from fieldcam.store.recovery.integrity import FileFault, FileProblem
 from fieldcam.store.recovery.orphans import has_pulled_files
-from fieldcam.store.signing import has_key
+from fieldcam.store.signing import format_fingerprint, has_key
 from fieldcam.store.store import Store
 from fieldcam.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
 from fieldcam.sync.logs import InvalidLogError, parse_header, parse_log
+from fieldcam.sync.state import read_retired
 from fieldcam.sync.transport import Transport, get_regular_file_size
 from fieldcam.types import DataKind, EntryId
 
@@ -43,6 +44,7 @@ LOGS_PER_BATCH = 20
 MAX_PROBED_LOGS = 5
 """The number of logs read to detect a remote's kind of data."""
 NOT_ADMITTED = "this device has not been admitted"
+RETIRED = "this device was retired"
 ZERO_TAIL = bytes(4096)
 """Some programs give a file its full size before they copy it, so it ends in zeros meanwhile."""
 NO_FILE = "it is a link or cannot be read"
@@ -107,7 +109,10 @@ class PullResult:
 
 def pull_remote(store: Store, transport: Transport, trust: Trust) -> PullResult:
     """Fetch a remote's new, trusted rows and their files into the store; return the outcome."""
-    result = PullResult()
+    result, retired, admits = PullResult(), read_retired(store.folder.path), trust.admits
+    trust = replace(
+        trust, admits=lambda each: format_fingerprint(each) not in retired and admits(each)
+    )
     with _open_staging(store) as folder:
         _pull_rows(store, transport, trust, folder, result)
         _pull_objects(store, transport, folder, result)
@@ -163,17 +168,19 @@ def _list_new_logs(
     store: Store, transport: Transport, result: PullResult, trust: Trust
 ) -> list[LogName]:
     """Return the remote's logs to ingest, noting the refused ones in `result`."""
-    sizes = transport.list(LOG_FOLDER)
+    sizes, retired = transport.list(LOG_FOLDER), read_retired(store.folder.path)
+    ingested = set(map(LogName.parse, get_ingested_logs(store.database)))
     names = sorted(filter(None, map(LogName.parse, sizes)))
     result.devices = frozenset(name.device for name in names)
     result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
     result.refused |= {
-        name: NOT_ADMITTED
+        name: RETIRED if format_fingerprint(name.device) in retired else NOT_ADMITTED
         for name in names
-        if has_key(name.device) and not trust.admits(name.device)
+        if has_key(name.device)
+        and not (name in ingested and format_fingerprint(name.device) in retired)
+        and not trust.admits(name.device)
     }
-    known = result.refused.keys() | set(map(LogName.parse, get_ingested_logs(store.database)))
-    return [name for name in names if name not in known]
+    return [name for name in names if name not in result.refused and name not in ingested]
 
 
 def _pull_rows(

@@ -44,6 +44,7 @@ from fieldcam.sync.state import (
     is_known,
     read_receipt,
     read_trusted_offices,
+    record_receipts,
     save_state,
 )
 from fieldcam.sync.transport import Prefetcher, Transport, get_regular_file_size
@@ -88,6 +89,9 @@ def refresh_remote_state(
         if name and name.office not in own and name.device in devices
     ]
     wanted = [name for name in names if format_fingerprint(name.office) in trusted]
+    receipts = _fetch_receipts(transport, wanted[:MAX_RECEIPTS])
+    record_receipts(data, state.receipts)  # Version 0.2.0 remembered them only there.
+    record_receipts(data, receipts)
     state = replace(
         state,
         reached_at=datetime.now(UTC),
@@ -95,25 +99,18 @@ def refresh_remote_state(
         sent=frozenset(log_bytes),
         log_bytes=log_bytes,
         lacking=_find_lacking(database, listing, SeqRanges.from_logs(log_bytes)),
-        receipts=_fetch_receipts(transport, wanted[:MAX_RECEIPTS], state.receipts),
+        receipts=receipts,
         unknown_offices=frozenset(name.office for name in names) - {name.office for name in wanted},
     )
     save_if_used(data, state, arrived=False)
     return state
 
 
-def _fetch_receipts(
-    transport: Transport, names: Sequence[ReceiptName], saved: Mapping[str, Receipt]
-) -> dict[str, Receipt]:
-    """Download and verify receipts, keyed by path. An old one cannot replace a `saved` one."""
+def _fetch_receipts(transport: Transport, names: Sequence[ReceiptName]) -> dict[str, Receipt]:
+    """Download and verify receipts, keyed by path."""
     with TemporaryDirectory() as folder:
         fetched = set(transport.get([name.path for name in names], Path(folder)))
-        found = {n.path: read_receipt(Path(folder), n) for n in names if n.path in fetched}
-    for path in found.keys() & saved.keys():
-        before, after = saved[path].written_at, found[path].written_at
-        if before and after and before > after:
-            found[path] = saved[path]
-    return found
+        return {n.path: read_receipt(Path(folder), n) for n in names if n.path in fetched}
 
 
 def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:

@@ -3,6 +3,7 @@
 Two USB drives that are mounted at the same path in turn count as two remotes.
 """
 
+from collections.abc import Mapping, Set
 from datetime import datetime
 from hashlib import sha256
 from pathlib import Path
@@ -18,6 +19,8 @@ from fieldcam.sync.layout import ReceiptName, SeqRanges
 
 RECEIPT_FORMAT = 2
 _OFFICES_FILE = f"{SYNC_STATE_FOLDER}/offices.txt"
+_RETIRED_FILE = f"{SYNC_STATE_FOLDER}/retired.txt"
+_NEWEST_FILE = f"{SYNC_STATE_FOLDER}/newest-receipts"
 
 
 class Receipt(msgspec.Struct, frozen=True):
@@ -37,7 +40,13 @@ class Receipt(msgspec.Struct, frozen=True):
     """The referenced objects that are missing or arrived corrupted."""
     refused: dict[str, str] = {}
     """The reason for each rejected log, by path."""
+    retired: frozenset[str] = frozenset()
+    """The fingerprints of the laptops and offices that nobody should trust any longer."""
     form: int = RECEIPT_FORMAT
+
+    def is_older_than(self, other: "Receipt") -> bool:
+        """Return whether the office wrote this receipt before another."""
+        return bool(self.written_at and other.written_at and self.written_at < other.written_at)
 
 
 class _SignedReceipt(msgspec.Struct, frozen=True):
@@ -70,18 +79,64 @@ def read_receipt(folder: Path, name: ReceiptName) -> Receipt:
     return receipt
 
 
+def load_newest_receipts(data: Path) -> dict[str, Receipt]:
+    """Return the newest receipt of each path that this folder has ever seen on any remote."""
+    try:
+        return msgspec.json.decode((data / _NEWEST_FILE).read_bytes(), type=dict[str, Receipt])
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+        return {}
+
+
+def record_receipts(data: Path, receipts: Mapping[str, Receipt]) -> None:
+    """Remember the trusted receipts that are newer than the known ones, and whom they retire."""
+    known = load_newest_receipts(data)
+    newer = {
+        path: each
+        for path, each in receipts.items()
+        if each.written_at and (path not in known or known[path].is_older_than(each))
+    }
+    if retired := frozenset().union(*(each.retired for each in newer.values())):
+        retire(data, retired)
+    if newer:
+        write_durably(data / _NEWEST_FILE, msgspec.json.encode(known | newer))
+
+
 def trust_office(data: Path, fingerprint: str) -> None:
     """Accept the receipts of the office with this fingerprint from now on."""
-    lines = sorted({*read_trusted_offices(data), fingerprint})
-    write_durably(data / _OFFICES_FILE, "".join(f"{line}\n" for line in lines).encode())
+    _write_fingerprints(data / _OFFICES_FILE, {*read_trusted_offices(data), fingerprint})
+    reinstate(data, fingerprint)
 
 
 def read_trusted_offices(data: Path) -> frozenset[str]:
     """Return the fingerprints of the offices whose receipts count."""
+    return _read_fingerprints(data / _OFFICES_FILE) - read_retired(data)
+
+
+def retire(data: Path, fingerprints: Set[str]) -> None:
+    """Accept no more records or receipts from these devices."""
+    _write_fingerprints(data / _RETIRED_FILE, read_retired(data) | fingerprints)
+
+
+def reinstate(data: Path, fingerprint: str) -> None:
+    """Reverse the retirement of a device, if it was retired."""
+    if fingerprint in (retired := read_retired(data)):
+        _write_fingerprints(data / _RETIRED_FILE, retired - {fingerprint})
+
+
+def read_retired(data: Path) -> frozenset[str]:
+    """Return the fingerprints of the retired laptops and offices."""
+    return _read_fingerprints(data / _RETIRED_FILE)
+
+
+def _read_fingerprints(path: Path) -> frozenset[str]:
     try:
-        return frozenset((data / _OFFICES_FILE).read_text("ascii", "replace").split())
+        return frozenset(path.read_text("ascii", "replace").split())
     except OSError:
         return frozenset()
+
+
+def _write_fingerprints(path: Path, fingerprints: Set[str]) -> None:
+    write_durably(path, "".join(f"{each}\n" for each in sorted(fingerprints)).encode())
 
 
 class RemoteState(msgspec.Struct, frozen=True):

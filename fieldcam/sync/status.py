@@ -1,11 +1,12 @@
-"""The sync status of a data folder's captures."""
+"""The sync status of a data folder's captures and other records."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
 from sqlite_utils import Database
 
 from fieldcam.store.folder import Objects, read_offloaded_images
@@ -13,12 +14,20 @@ from fieldcam.store.queries.devices import (
     StoredCapture,
     get_local_device,
     get_own_devices,
+    list_record_numbers,
     list_stored_captures,
 )
 from fieldcam.store.signing import format_fingerprint, has_key
 from fieldcam.sync.layout import SeqRanges
 from fieldcam.sync.remotes import UNKNOWN_DISK, identify_disk, identify_office_disk
-from fieldcam.sync.state import RemoteState, load_all_states, read_trusted_offices
+from fieldcam.sync.state import (
+    Receipt,
+    RemoteState,
+    load_all_states,
+    load_newest_receipts,
+    read_retired,
+    read_trusted_offices,
+)
 from fieldcam.types import EntryId
 
 
@@ -46,6 +55,8 @@ class RemoteStatus:
     """The number of such files that are offloaded, so that they cannot be pushed again."""
     unknown_offices: tuple[str, ...] = ()
     """The fingerprints of the offices whose receipts are ignored because they are not trusted."""
+    records_waiting: int = 0
+    """The number of records, such as caliper sizes and decisions, that the remote lacks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +77,11 @@ class SyncStatus:
     fingerprint: str = ""
     earlier_fingerprints: tuple[str, ...] = ()
     """Those that signed this folder's rows before it was copied or restored."""
+    records: int = 0
+    """The number of records, such as caliper sizes and decisions."""
+    records_confirmed: int = 0
+    records_waiting: int = 0
+    """The number of records that exist on no other disk."""
 
 
 class ConfirmingOffice(NamedTuple):
@@ -87,7 +103,17 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
     confirmed: set[EntryId] = set()
     safe: set[EntryId] = set()
     targets, trusted = [], read_trusted_offices(data)
-    for state in load_all_states(data):
+    newest, retired = load_newest_receipts(data), read_retired(data)
+    records = list_record_numbers(database)
+    confirmed_logs: set[str] = set()
+    safe_logs: set[str] = set()
+    for saved in load_all_states(data):
+        state = replace(saved, receipts=dict(_limit_receipts(saved.receipts, newest, retired)))
+        safe_logs |= frozenset() if state.shares_disk else state.sent
+        for receipt in state.receipts.values():
+            confirmed_logs |= (taken := receipt.taken & state.sent)
+            if identify_office_disk(state.target, receipt) not in (None, UNKNOWN_DISK, disk):
+                safe_logs |= taken
         on_remote = {each.id for each in filter_in_logs(captures, state.sent, state.lacking)}
         offices = find_confirmations(state, captures)
         known = offices.keys()
@@ -117,8 +143,10 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
                     sorted(
                         set(map(format_fingerprint, filter(has_key, state.unknown_offices)))
                         - trusted
+                        - retired
                     )
                 ),
+                records_waiting=len(records) - _count_in_logs(records, state.sent),
             )
         )
     expected = {each.id for each in captures if offloaded.isdisjoint(each.files)}
@@ -135,7 +163,26 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
             for each in sorted(get_own_devices(database) - {own})
             if has_key(each)
         ),
+        records=len(records),
+        records_confirmed=_count_in_logs(records, confirmed_logs),
+        records_waiting=len(records) - _count_in_logs(records, safe_logs),
     )
+
+
+def _limit_receipts(
+    receipts: Mapping[str, Receipt], newest: Mapping[str, Receipt], retired: frozenset[str]
+) -> Iterator[tuple[str, Receipt]]:
+    """Yield the receipts of offices that still exist, without what they have withdrawn since."""
+    for path, receipt in receipts.items():
+        if format_fingerprint(path.split("/")[1]) not in retired:
+            last = newest.get(path, receipt)
+            taken, missing = receipt.taken & last.taken, receipt.missing | last.missing
+            yield path, replace(receipt, taken=taken, missing=missing)
+
+
+def _count_in_logs(records: Sequence[tuple[EntryId, int]], paths: Iterable[str]) -> int:
+    numbers = SeqRanges.from_logs(paths)
+    return sum(each in numbers for each in records)
 
 
 def find_confirmations(

@@ -8,18 +8,21 @@ from uuid import UUID
 
 import pytest
 from support.read_only_folders import read_only
-from support.sync import Laptop, Office, content, images
+from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
+from support.walks.stored import FIRST_DAY
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.folder import find_database
+from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.verify import verify_folder
+from fieldcam.store.rows.fruit import CaliperSize
 from fieldcam.store.signing import KEY_NAME
 from fieldcam.sync.layout import ReceiptName
 from fieldcam.sync.office import list_device_statuses
-from fieldcam.sync.pull import NOT_ADMITTED
-from fieldcam.sync.state import Receipt, dump_receipt
+from fieldcam.sync.pull import NOT_ADMITTED, RETIRED
+from fieldcam.sync.state import Receipt, dump_receipt, trust_office
 
 pytestmark = pytest.mark.integration
 
@@ -223,9 +226,84 @@ def test_replayed_receipt_cannot_confirm_an_image_that_the_office_lost(
     next(office.path.glob("objects/*/*.pgm")).unlink()
     office.ingest(inbox)
     laptop.send(inbox)
+    receipt.unlink()
+    laptop.send(inbox)
     receipt.write_bytes(earlier)
     laptop.send(inbox)
     assert laptop.get_sync_status().confirmed == 1
+
+
+def test_restored_office_takes_over_and_retires_the_dead_one(
+    tmp_path: Path, laptop: Laptop, office: Office, capsys: Capture
+) -> None:
+    inbox, restored = tmp_path / "inbox", Office(tmp_path / "restored")
+    office.ingest(inbox)
+    office.send(tmp_path / "backup")
+    laptop.walk(21)
+    laptop.send(inbox)
+    office.ingest(inbox)
+    (receipt,) = inbox.glob("receipts/*/*")
+    last_words = receipt.read_bytes()
+    data = ["--data", str(restored.path)]
+    trust = ["--trust", office.fingerprint, "--trust", laptop.fingerprint]
+    assert main([*data, "sync", str(tmp_path / "backup"), "--pull", *trust]) == ExitCode.OK
+    assert f"fieldcam office retire {office.fingerprint}" in capsys.readouterr().err
+    assert main([*data, "office", "retire", office.fingerprint]) == ExitCode.OK
+    shutil.rmtree(inbox / "objects")
+    assert restored.ingest(inbox).new and not receipt.exists()
+    trust_office(laptop.path, restored.fingerprint)
+    receipt.write_bytes(last_words)
+    laptop.send(inbox)
+    assert laptop.get_sync_status().confirmed == 2
+    with restored.opened() as store:
+        assert "one" in [each.name for each in list_device_statuses(store.database, restored.path)]
+
+
+def test_office_that_was_copied_back_withdraws_its_earlier_receipts(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox, restored = tmp_path / "inbox", Office(Path(shutil.copytree(office.path, tmp_path / "b")))
+    office.ingest(inbox)
+    shutil.rmtree(inbox / "objects")
+    restored.ingest(inbox)
+    laptop.send(inbox)
+    assert laptop.get_sync_status().confirmed == 0
+
+
+def test_retired_laptop_is_refused_by_the_office_and_by_its_other_laptops(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox, other = tmp_path / "inbox", Laptop(tmp_path / "two")
+    office.admit(other)
+    other.send(inbox)
+    other.pull(inbox)
+    office.ingest(inbox)
+    data = ["--data", str(office.path)]
+    assert main([*data, "office", "retire", office.fingerprint]) == ExitCode.BAD_INPUT
+    assert main([*data, "office", "retire", laptop.fingerprint]) == ExitCode.OK
+    laptop.walk(21)
+    laptop.send(inbox)
+    assert set(office.ingest(inbox).refused.values()) == {RETIRED}
+    other.send(inbox)
+    assert other.pull(inbox).new == 0 and len(images(office.path)) == 4
+    assert main([*data, "office", "name", laptop.fingerprint, "found"]) == ExitCode.OK
+    assert office.ingest(inbox).new
+
+
+def test_status_counts_records_without_photos(
+    tmp_path: Path, laptop: Laptop, office: Office, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    give_each_folder_its_disk(monkeypatch)
+    laptop.send(tmp_path / "inbox")
+    with laptop.opened() as store:
+        store.append(CaliperSize(list_blocks(store.database)[0].id, 11, FIRST_DAY, "1", 9.0))
+    status = laptop.get_sync_status()
+    assert (status.waiting, status.records_waiting, status.targets[0].records_waiting) == (0, 1, 1)
+    laptop.send(tmp_path / "inbox")
+    office.ingest(tmp_path / "inbox")
+    laptop.send(tmp_path / "inbox")
+    status = laptop.get_sync_status()
+    assert (status.records_waiting, status.records_confirmed) == (0, status.records)
 
 
 def test_private_key_stays_in_the_data_folder(tmp_path: Path, laptop: Laptop) -> None:

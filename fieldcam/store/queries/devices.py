@@ -67,11 +67,23 @@ def get_device_names(database: Database) -> dict[EntryId, str]:
 
 def get_admitted_devices(database: Database) -> frozenset[EntryId]:
     """Return this folder's own devices and those that it has named. Others' names do not count."""
+    own = get_own_devices(database)
+    return own.union(row["device"] for row in list_device_namings(database) if row["office"] in own)
+
+
+def list_device_namings(database: Database) -> list[dict[str, Any]]:
+    """Return the `id`, `office`, `device` and `name` of each active naming, oldest first."""
     sql = (
-        "SELECT named.device FROM device_name AS named JOIN active_entry AS entry USING (id)"
-        " WHERE entry.device IN (SELECT device FROM local_device)"
+        "SELECT id, entry.device AS office, named.device, name FROM device_name AS named"
+        " JOIN active_entry AS entry USING (id) ORDER BY logical_time"
     )
-    return get_own_devices(database).union(row["device"] for row in fetch_rows(database, sql))
+    return fetch_rows(database, sql)
+
+
+def list_record_numbers(database: Database) -> list[tuple[EntryId, int]]:
+    """Return the device and sequence number of each row that holds somebody's work."""
+    sql = "SELECT device, seq FROM entry WHERE kind NOT IN ('device', 'operator', 'event')"
+    return [(row["device"], row["seq"]) for row in fetch_rows(database, sql)]
 
 
 def count_missing_rows(database: Database) -> int:

@@ -69,6 +69,8 @@ def describe_sync(summary: SyncSummary, sync: SyncProgress) -> Iterator[StatusLi
     """Yield the numbers of unsynced and confirmed captures, and the last sync."""
     photos = f"{summary.waiting:,} of {format_count(summary.captures, 'photo')} only on this disk"
     yield StatusLine("sync", f"{photos}; {summary.confirmed:,} confirmed by an office")
+    if summary.records_waiting:
+        yield StatusLine("", f"{format_count(summary.records_waiting, 'record')} only on this disk")
     if sync.running:
         yield StatusLine("", f"syncing to {sync.target}: {sync.done:,} of {sync.total:,}")
     elif sync.error:
