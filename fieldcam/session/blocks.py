@@ -13,8 +13,8 @@ from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.store.queries.blocks import (
     find_block,
     get_cluster_entries,
-    get_removed_trees,
     get_tag_size_mm,
+    get_tree_members,
     get_tree_settings,
     get_trees,
     list_visits,
@@ -79,16 +79,11 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
             partial(import_route, store, block, route, confirmed=True),
         )
 
-    # A tree that an earlier route removed gets its values back when a route names it again.
-    sources = {
-        normalize_name(label): tree for tree, label in get_removed_trees(database, block).items()
-    }
-    sources |= predecessors
     copied = [
         BlockSetting(block, setting, value, tree)
         for label, tree in new.items()
-        if label in sources
-        for setting, value in get_tree_settings(database, sources[label]).items()
+        if label in predecessors
+        for setting, value in get_tree_settings(database, predecessors[label]).items()
     ]
     block_tags = kept_tags | label_of_tag.keys()
     dropped = [entry for entry, cluster in clusters.items() if cluster.tag_id not in block_tags]
@@ -96,7 +91,8 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     store.append(
         *(Draft(Tree(block, label), tree) for label, tree in new.items()),
         *copied,
-        *map(Undo, (*removed, *dropped)),
+        *(Undo(each) for tree in removed for each in get_tree_members(database, tree)),
+        *map(Undo, dropped),
         *(Cluster(block, tag_id, tree_ids[label]) for tag_id, label in label_of_tag.items()),
         Route(block, tuple(label_of_tag)),
     )

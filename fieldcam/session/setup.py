@@ -25,6 +25,7 @@ from fieldcam.store.queries.blocks import (
     find_block,
     get_block_members,
     get_day_corrections,
+    get_merged_block,
     get_settings,
     get_tag_size_mm,
     get_tree_by_tag,
@@ -151,11 +152,20 @@ class WalkSetup:
         """Rows written before this logical time cannot be undone here."""
         self.today = today or (lambda: to_visit_date(now()))
         self.operator: str | None = None
-        self.block: EntryId | None = None
+        self._block: EntryId | None = None
         self.visit: EntryId | None = None
         """The current visit, or None until one is opened in this block."""
         self._opened_on = self.today()
         """The date on which the visit was opened or last confirmed."""
+
+    @property
+    def block(self) -> EntryId | None:
+        """The chosen block, or the one that it has since been merged into."""
+        return self._block and get_merged_block(self._store.database, self._block)
+
+    @block.setter
+    def block(self, block: EntryId | None) -> None:
+        self._block = block
 
     def resume(self) -> None:
         """Restore the last operator and block, and open today's visit if the date is plausible.

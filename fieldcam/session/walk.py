@@ -370,5 +370,5 @@ class WalkConfig:
 
 def with_block_tag_size(setup: WorkerConfig, database: Database, visit: EntryId) -> WorkerConfig:
     """Return a worker configuration with the block's tag size, which previews use too."""
-    size_mm = get_tag_size_mm(database, get_row(database, "visit", visit)["block"])
+    size_mm = get_tag_size_mm(database, get_row(database, "current_visit", visit)["block"])
     return replace(setup, settings=replace(setup.settings, tag_size_mm=size_mm))

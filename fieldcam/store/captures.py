@@ -203,7 +203,7 @@ def fetch_packed_result(database: Database, key: EntryId) -> ResultSchema:
         database,
         ManualFruitlet,
         "SELECT manual.* FROM result JOIN current_manual_fruitlet AS manual USING (capture)"
-        " WHERE result.id = ? ORDER BY manual.fruitlet",
+        " WHERE result.id = ? ORDER BY manual.logical_time, manual.id",
         key,
     )
     detected = (

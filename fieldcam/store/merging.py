@@ -1,16 +1,25 @@
-"""What two crews' rows mean together: merged blocks, duplicates and conflicts.
+"""What two crews' rows mean together.
 
-Stored rows never change. The tables `block_group` and `duplicate` are derived from them, in the
-same way on every machine, and the `current_` views apply these tables.
+The same four rules apply to every kind of row:
 
-Two rows are concurrent if neither device had the other's row when it wrote its own. Concurrent rows
-that say the same count once. Those that disagree are a conflict, in which the row with the later
-logical time counts until someone resolves it.
+1. Things are identified by their natural keys: a block by its details, a tree by its block and
+   label, a cluster by its block and tag, a visit by its block and day, and a fruitlet that someone
+   pointed at by its position.
+2. Additions from both crews are kept.
+3. Equal statements count once.
+4. Unequal statements about one fact are a conflict, in which the later one counts until someone
+   resolves it.
+
+The last two apply to concurrent rows, where neither device had the other's row when it wrote its
+own. A row that was written in the knowledge of another adds to it or corrects it.
+
+Stored rows never change. The tables in `DERIVED_TABLES` are computed from them, in the same way on
+every machine, and the `current_` views apply these tables.
 """
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 from typing import Any
@@ -21,40 +30,48 @@ from fieldcam._util.text import normalize_name
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.annotations import Decision, TagCorrection, TargetCorrection
 from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.fruit import CaliperAbsence, CaliperIdentity, CaliperSize, ManualMatch
+from fieldcam.store.rows.fruit import (
+    CaliperAbsence,
+    CaliperIdentity,
+    CaliperSize,
+    ManualFruitlet,
+    ManualMatch,
+)
 from fieldcam.store.rows.orchard import BlockDetails, BlockMerge, BlockName, BlockSetting, Cluster
+from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.rows.walk import VisitDay
 from fieldcam.types import EntryId, FruitletNumbers
 
-DERIVED_TABLES = ("block_group", "duplicate", "fruitlet_number")
+DERIVED_TABLES = ("block_group", "tree_group", "duplicate", "fruitlet_number")
 UNTRACKED_TABLES = frozenset(
     {"device", "device_name", "operator", "block", "tree", "cluster", "route", "spray", "position"}
     | {"object_file", "accuracy_check", "event", "note"}
 )
 """The tables in which a new row cannot change which fruitlet has which number."""
 SOURCE_TABLES = frozenset(
-    {"block", BlockDetails.table, BlockName.table, BlockMerge.table, VisitDay.table, "undo"}
+    {"block", "tree", BlockDetails.table, BlockName.table, BlockMerge.table, VisitDay.table, "undo"}
 )
 """The tables in which a local row can change the derived ones. Local rows are never duplicates."""
-CONTESTED_KINDS: Mapping[type[Row], str] = {
-    Decision: "the decision on a photo",
-    TagCorrection: "the tag of a photo",
-    TargetCorrection: "the target cluster of a photo",
-    ManualMatch: "a match of fruitlets",
-    CaliperIdentity: "the name of a fruitlet",
-    CaliperSize: "a caliper size",
-    CaliperAbsence: "a fruitlet without a caliper size",
-    VisitDay: "the date of a visit",
-    Cluster: "the tree of a tag",
-    BlockSetting: "a setting",
-    BlockDetails: "the block's details",
-    BlockName: "the block's name",
-    BlockMerge: "merging the block",
+FACTS: Mapping[type[Row], tuple[str, ...]] = {
+    Decision: ("the decision on a photo", "action", "answer"),
+    TagCorrection: ("the tag of a photo", "tag_id"),
+    TargetCorrection: ("the target cluster of a photo", "cluster"),
+    ManualFruitlet: ("an added fruitlet", "diameter_mm"),
+    ManualMatch: ("a match of fruitlets", "one_fruitlet", "other_fruitlet"),
+    CaliperIdentity: ("the name of a fruitlet", "fruitlet", "fruit"),
+    CaliperSize: ("a caliper size", "diameter_mm"),
+    CaliperAbsence: ("a caliper size", "answer"),
+    VisitDay: ("the date of a visit", "day"),
+    Cluster: ("the tree of a tag", "tree"),
+    BlockSetting: ("a setting", "value"),
+    BlockDetails: ("the block's details", "orchard", "variety", "season"),
+    BlockName: ("the block's name", "name"),
+    BlockMerge: ("merging the block", "target"),
 }
-"""The kinds of rows that replace each other and affect a forecast, with their subjects."""
+"""The kinds of rows that replace each other and affect a forecast: their subject and its values."""
 _ORDER = "ORDER BY entry.logical_time, entry.at_utc, entry.id"
 _ENTRY = (
-    "entry.id, entry.device, entry.seq, entry.vector_clock,"
+    "entry.id, entry.kind, entry.device, entry.seq, entry.vector_clock,"
     " EXISTS (SELECT 1 FROM active_entry WHERE active_entry.id = entry.id) AS is_active"
 )
 _ON_VISIT = "JOIN current_visit AS visit ON visit.id = own.visit"
@@ -67,6 +84,13 @@ _COUNTED = (
     " FROM spray AS own JOIN block_group USING (block)"
 )
 """The rows that add up instead of replacing each other, with what they count."""
+_CALIPER_ENTRIES = (
+    "SELECT id, json_array(canonical, day, tag_id, fruit) AS fact"
+    " FROM caliper_size JOIN block_group USING (block)"
+    " UNION ALL SELECT own.id, json_array(visit.block, visit.day, own.tag_id, own.fruit)"
+    f" FROM caliper_absence AS own {_ON_VISIT}"
+)
+"""A size and an absence are statements about the same fact, although they are in two tables."""
 Entry = dict[str, Any]
 
 
@@ -79,9 +103,15 @@ def knew(later: Entry, earlier: Entry) -> bool:
     )
 
 
+def filter_latest(rows: Sequence[Entry]) -> list[Entry]:
+    """Return the entries that none of the others knew. Several of them are concurrent."""
+    return [row for row in rows if not any(knew(other, row) for other in rows)]
+
+
 def refresh_derived_tables(database: Database) -> None:
     """Recompute the derived tables, inside the caller's transaction."""
     _replace_rows(database, "block_group", _group_blocks(database))
+    _replace_rows(database, "tree_group", _group_trees(database))
     _replace_rows(database, "duplicate", dict(_find_duplicates(database)))
 
 
@@ -134,6 +164,19 @@ def _group_blocks(database: Database) -> dict[EntryId, EntryId]:
     return {key: next(each for each in ranked if each in group) for key, group in groups.items()}
 
 
+def _group_trees(database: Database) -> dict[EntryId, EntryId]:
+    """Return the tree that stands for each: the oldest active one with its block and label."""
+    sql = (
+        f"SELECT {_ENTRY}, canonical, label FROM tree JOIN block_group USING (block)"
+        f" JOIN entry USING (id) {_ORDER}"
+    )
+    first: dict[tuple[EntryId, str], EntryId] = {}
+    return {
+        tree["id"]: first.setdefault((tree["canonical"], normalize_name(tree["label"])), tree["id"])
+        for tree in sorted(fetch_rows(database, sql), key=lambda tree: not tree["is_active"])
+    }
+
+
 def _find_duplicates(database: Database) -> Iterator[tuple[EntryId, int]]:
     """Yield each row whose count, or a part of it, repeats a concurrent row's, with that part.
 
@@ -178,35 +221,35 @@ def find_conflicts(database: Database, block: EntryId | None = None) -> tuple[Co
     """Return the unresolved conflicts of one block, or of all."""
     if len(fetch_rows(database, "SELECT 1 FROM device LIMIT 2")) < 2:
         return ()
-    found = [each for kind in CONTESTED_KINDS for each in _find_contradictions(database, kind)]
+    statements = [
+        f"SELECT other.id, own.id AS fact FROM current_{kind.table} AS own"
+        f" JOIN {kind.table} AS other ON ({kind.get_current_key()})"
+        for kind in FACTS
+        if kind not in (CaliperSize, CaliperAbsence)
+    ]
+    found = [
+        each
+        for sql in (*statements, _CALIPER_ENTRIES)
+        for each in _find_contradictions(database, sql)
+    ]
     found += _find_fallen_or_hidden(database)
     return tuple(each for each in found if block in (None, each.block))
 
 
-def _find_contradictions(database: Database, kind: type[Row]) -> Iterator[Conflict]:
-    """Yield the current rows of a kind that replaced a different, concurrent row."""
-    sql = (
-        f"SELECT own.id AS winner, {_ENTRY} FROM current_{kind.table} AS own"
-        f" JOIN {kind.table} AS other ON ({kind.get_current_key()})"
-        f" JOIN entry ON entry.id = other.id {_ORDER}"
-    )
-    for rows in _group_by((row for row in fetch_rows(database, sql) if row["is_active"]), "winner"):
-        latest = [row for row in rows if not any(knew(other, row) for other in rows)]
-        if len(latest) > 1:
-            stored = [_fetch_row(database, kind.table, row["id"]) for row in latest]
-            differing = [name for name in stored[0] if len({each[name] for each in stored}) > 1]
-            if shown := [name for name in differing if name not in ("id", "source")]:
-                claims = (
-                    Claim(
-                        row["id"],
-                        row["device"],
-                        ", ".join(
-                            f"{k} {'none' if values[k] is None else values[k]}" for k in shown
-                        ),
-                    )
-                    for row, values in zip(latest, stored, strict=True)
-                )
-                yield _locate(database, CONTESTED_KINDS[kind], stored[0], claims)
+def _find_contradictions(database: Database, statements: str) -> Iterator[Conflict]:
+    """Yield the facts whose latest statements differ. The SQL gives each one's `id` and `fact`."""
+    sql = f"SELECT fact, {_ENTRY} FROM ({statements}) JOIN entry USING (id) {_ORDER}"
+    for rows in _group_by((row for row in fetch_rows(database, sql) if row["is_active"]), "fact"):
+        if len(latest := filter_latest(rows)) < 2:
+            continue
+        claims = []
+        for row in latest:
+            subject, *columns = FACTS[KIND_BY_TABLE[row["kind"]]]
+            stored = _fetch_row(database, row["kind"], row["id"])
+            values = (f"{k} {'none' if stored[k] is None else stored[k]}" for k in columns)
+            claims.append(Claim(row["id"], row["device"], ", ".join(values)))
+        if len({claim.value for claim in claims}) > 1:
+            yield _locate(database, subject, stored, claims)
 
 
 def _find_fallen_or_hidden(database: Database) -> Iterator[Conflict]:
@@ -230,7 +273,7 @@ def _find_fallen_or_hidden(database: Database) -> Iterator[Conflict]:
 
 
 def _fetch_row(database: Database, table: str, key: EntryId) -> Entry:
-    """Return a row with its merged block and its tree's label, which are the same for all crews."""
+    """Return a row in the form that is the same for all crews, such as with its tree's label."""
     (row,) = fetch_rows(database, f"SELECT * FROM {table} WHERE id = ?", key)
     for column, sql in (
         ("block", "SELECT canonical FROM block_group WHERE block = ?"),
@@ -238,6 +281,10 @@ def _fetch_row(database: Database, table: str, key: EntryId) -> Entry:
     ):
         if row.get(column):
             (row[column],) = database.execute(sql, [row[column]]).fetchone()
+    if row.get("diameter_mm") and table == ManualFruitlet.table:
+        row["diameter_mm"] = round(row["diameter_mm"], 1)  # Two clicks never give equal outlines.
+    if row.get("other_fruitlet") is not None and row["one_result"] > row["other_result"]:
+        row["one_fruitlet"], row["other_fruitlet"] = row["other_fruitlet"], row["one_fruitlet"]
     return row
 
 

@@ -44,6 +44,7 @@ Grant = tuple[str, str | None, bool]
 """A view, a role that may read it (None for everyone), and whether it may pass that right on."""
 _DERIVED_TABLES: tuple[LiteralString, ...] = (
     'block_group (block text COLLATE "C" PRIMARY KEY, canonical text COLLATE "C")',
+    'tree_group (tree text COLLATE "C" PRIMARY KEY, canonical text COLLATE "C")',
     'duplicate (id text COLLATE "C" PRIMARY KEY, count bigint)',
     'fruitlet_number (result text COLLATE "C", fruitlet bigint, number bigint)',
 )
@@ -279,6 +280,13 @@ def _connect(address: str) -> Iterator[Connection]:
         raise RemoteUnreachableError(
             f"Lost the connection to {where}: {_extract_reason(error)}", hint
         ) from error
+    except psycopg.errors.DependentObjectsStillExist as error:
+        uses = "; ".join((error.diag.message_detail or "").splitlines())
+        raise RemoteError(
+            f"The mirror's views must be updated, but other objects use them: {uses}.",
+            "Save their definitions (`\\sv NAME` in psql), drop them, run this command again, and"
+            " then create them again. docs/reference/sql.md lists the current views.",
+        ) from error
     except psycopg.errors.UntranslatableCharacter as error:
         raise RemoteError(
             f"The database's encoding cannot store some of the text: {_extract_reason(error)}",
@@ -413,6 +421,7 @@ def _update_derived_tables(connection: Connection, source: Database) -> None:
     """Replace the derived rows of the source's blocks and entries; others may share the mirror."""
     own = {
         "block_group": ("block", "block"),
+        "tree_group": ("tree", "tree"),
         "duplicate": ("id", "entry"),
         "fruitlet_number": ("result", "result"),
     }
@@ -429,6 +438,7 @@ def _update_derived_tables(connection: Connection, source: Database) -> None:
             for row in source.execute(f"SELECT * FROM {table}"):
                 copy.write_row(row)
     connection.execute("INSERT INTO block_group SELECT id, id FROM block ON CONFLICT DO NOTHING")
+    connection.execute("INSERT INTO tree_group SELECT id, id FROM tree ON CONFLICT DO NOTHING")
 
 
 def _copy_documents(connection: Connection, source: Database) -> None:

@@ -28,9 +28,9 @@ from fieldcam.store.connection import (
 from fieldcam.store.journal import add_missing_checksums, create_trigger
 from fieldcam.store.merging import DERIVED_TABLES, refresh_derived_tables
 from fieldcam.store.rows.annotations import Decision, FruitletMark, TagCorrection
-from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.base import Row, select_merged_tree
 from fieldcam.store.rows.fruit import MissingFruitlet
-from fieldcam.store.rows.orchard import BlockDetails, Spray
+from fieldcam.store.rows.orchard import BlockDetails, Spray, Tree
 from fieldcam.store.rows.registry import KINDS
 from fieldcam.store.rows.walk import ResultRow
 
@@ -59,6 +59,10 @@ def _select_current(kind: type[Row]) -> str:
     if kind.follows_merges:
         columns["block"] = "block_group.canonical AS block"
         source += " JOIN block_group ON block_group.block = own.block"
+        if "tree" in columns:
+            columns["tree"] = f"{select_merged_tree('own.tree')} AS tree"
+    if kind is Tree:
+        condition = f"own.id = {select_merged_tree('own.id')}"
     if kind in (FruitletMark, MissingFruitlet, Spray):
         repeated = "coalesce((SELECT count FROM duplicate WHERE duplicate.id = own.id), 0)"
         condition = f"{columns.get('count', 1)} > {repeated}"
@@ -66,6 +70,7 @@ def _select_current(kind: type[Row]) -> str:
             columns["count"] = f"own.count - {repeated} AS count"
     if kind.key:
         key = kind.get_current_key().replace("= own.block)", "= block_group.canonical)")
+        key = key.replace("coalesce(own.tree,", f"coalesce({select_merged_tree('own.tree')},")
         condition = f"own.id = ({select_latest(kind, key)})"
     return (
         f"SELECT own.id, {', '.join(columns.values())}, entry.logical_time FROM {source}"
@@ -320,15 +325,12 @@ GROUP BY block.name, block.variety, block.season, visit.day, block.id, visit.id
 """
 """One row per visit, with the numbers of measured clusters, captures and calipered clusters."""
 
-_FRUITLET_NUMBER = """
-CREATE TABLE IF NOT EXISTS fruitlet_number (
-    result TEXT NOT NULL,
-    fruitlet INTEGER NOT NULL,
-    number INTEGER NOT NULL,
-    PRIMARY KEY (result, fruitlet)
-) STRICT
-"""
-"""The table that `fieldcam.dataset.numbers` fills. It is derived, so it is made with the views."""
+_NEWER_DERIVED_TABLES = (
+    "tree_group (tree TEXT PRIMARY KEY, canonical TEXT NOT NULL)",
+    "fruitlet_number (result TEXT NOT NULL, fruitlet INTEGER NOT NULL, number INTEGER NOT NULL,"
+    " PRIMARY KEY (result, fruitlet))",
+)
+"""These hold nothing of their own, so they are made with the views and need no schema version."""
 
 
 @cache
@@ -361,11 +363,14 @@ def renew_views(database: Database) -> None:
     """Recreate the views that are missing or outdated."""
     if find_stale_views(database):
         with write_transaction(database):
-            database.execute(_FRUITLET_NUMBER)
+            for table in _NEWER_DERIVED_TABLES:
+                database.execute(f"CREATE TABLE IF NOT EXISTS {table} STRICT")
             # Another process may have done it while this one waited for the lock.
             for name in find_stale_views(database):
                 database.execute(f"DROP VIEW IF EXISTS {name}")
                 database.execute(build_views()[name])
+            database.execute("DELETE FROM fruitlet_number")
+            refresh_derived_tables(database)
 
 
 def find_stale_views(database: Database) -> list[str]:
@@ -441,7 +446,6 @@ def _build_schema(database: Database, version: int) -> None:
         for action in ("UPDATE", "DELETE"):
             create_trigger(database, table, action)
     renew_views(database)
-    refresh_derived_tables(database)
     database.execute(f"PRAGMA application_id={APPLICATION_ID}")
     database.execute(f"PRAGMA user_version={SCHEMA_VERSION}")
 

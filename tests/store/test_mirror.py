@@ -197,6 +197,15 @@ def test_a_mirror_made_by_version_0_1_0_is_upgraded(tmp_path: Path, address: str
         assert connection.execute("SELECT to_regclass('reading')").fetchone() == (None,)
 
 
+def test_a_readers_view_that_stops_an_upgrade_is_named(tmp_path: Path, address: str) -> None:
+    folder = unpack_old_version(tmp_path) / "laptop"
+    with psycopg.connect(address, autocommit=True) as connection:
+        connection.execute((tmp_path / "mirror.sql").read_bytes())
+        connection.execute("CREATE VIEW public.mine AS SELECT * FROM fieldcam.fruitlet_now")
+    with small_store(folder) as store, pytest.raises(RemoteError, match=r"view public\.mine"):
+        update_mirror(store.database, DataKind.FIELD, address)
+
+
 def test_restored_folder_is_mirrored_completely(tmp_path: Path, address: str) -> None:
     folder, copy = tmp_path / "laptop", tmp_path / "yesterday"
     small_store(folder).close()

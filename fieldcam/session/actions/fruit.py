@@ -11,7 +11,7 @@ from fieldcam.store.captures import fetch_packed_result, fetch_result
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import find_capture_of_result
 from fieldcam.store.queries.measurements import (
-    count_manual_fruitlets,
+    choose_manual_index,
     get_fruit_names,
     list_named_fruitlets,
 )
@@ -122,7 +122,8 @@ def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> st
     if found is None:
         raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
     database, (_, summary) = view.store.database, require_result(view, capture)
-    row = ManualFruitlet.from_fruitlet(capture, count_manual_fruitlets(database, capture), found)
+    index = choose_manual_index(database, capture, found.center_px)
+    row = ManualFruitlet.from_fruitlet(capture, index, found)
     counted = {seen.id for seen in summary.target if seen.living}
     same = [
         each
@@ -150,7 +151,8 @@ def add_spanned_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | Non
     """
     assert found is not None and found.diameter_mm is not None  # A span gives a size or an error.
     database, (_, summary) = view.store.database, require_result(view, capture)
-    row = ManualFruitlet.from_fruitlet(capture, count_manual_fruitlets(database, capture), found)
+    index = choose_manual_index(database, capture, found.center_px)
+    row = ManualFruitlet.from_fruitlet(capture, index, found)
     counted = {seen.id for seen in summary.target if seen.living}
     replaced = [
         each

@@ -10,7 +10,7 @@ from sqlite_utils import Database
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError, StorageError
 from fieldcam.store.connection import fetch_as, fetch_rows
-from fieldcam.store.rows.base import from_columns, select_block_members
+from fieldcam.store.rows.base import from_columns, select_block_members, select_merged_tree
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.types import (
     TAG_SIZE_MM,
@@ -52,7 +52,7 @@ def list_stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
         database,
         BlockSummary,
         "SELECT block.*,"
-        " (SELECT count(DISTINCT label) FROM current_tree WHERE block = block.id) AS trees,"
+        " (SELECT count(*) FROM current_tree WHERE block = block.id) AS trees,"
         " (SELECT count(*) FROM current_cluster WHERE block = block.id) AS clusters,"
         " (SELECT count(DISTINCT day) FROM current_visit WHERE block = block.id) AS visits"
         " FROM current_block AS block JOIN active_entry USING (id)"
@@ -68,6 +68,12 @@ def list_stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
         )
         for block in stored
     )
+
+
+def get_merged_block(database: Database, block: EntryId) -> EntryId:
+    """Return the block that now stands for a block, which a pull can change at any time."""
+    found = fetch_rows(database, "SELECT canonical FROM block_group WHERE block = ?", block)
+    return found[0]["canonical"] if found else block
 
 
 def get_block_members(database: Database, block: EntryId) -> tuple[EntryId, ...]:
@@ -235,14 +241,10 @@ def get_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
     return {row["id"]: row["label"] for row in fetch_rows(database, sql, block)}
 
 
-def get_removed_trees(database: Database, block: EntryId) -> dict[EntryId, str]:
-    """Return the labels of the block's trees that were removed or undone, oldest first."""
-    sql = (
-        "SELECT id, label FROM tree JOIN entry USING (id)"
-        f" WHERE block IN {select_block_members('?1')}"
-        " AND id NOT IN (SELECT id FROM current_tree WHERE block = ?1) ORDER BY logical_time"
-    )
-    return {row["id"]: row["label"] for row in fetch_rows(database, sql, block)}
+def get_tree_members(database: Database, tree: EntryId) -> list[EntryId]:
+    """Return the active rows for which a tree stands, because each crew may have written one."""
+    sql = "SELECT tree FROM tree_group JOIN active_entry ON id = tree WHERE canonical = ?"
+    return [row["tree"] for row in fetch_rows(database, sql, tree)]
 
 
 def get_tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]:
@@ -254,7 +256,8 @@ def get_tree_settings(database: Database, tree: EntryId) -> dict[Setting, float]
 def get_cluster_entries(database: Database, block: EntryId) -> dict[EntryId, Cluster]:
     """Return all tag assignments that were not undone, oldest first; a tag's last one counts."""
     sql = (
-        "SELECT id, canonical AS block, tag_id, tree FROM cluster JOIN block_group USING (block)"
+        f"SELECT id, canonical AS block, tag_id, {select_merged_tree('cluster.tree')} AS tree"
+        " FROM cluster JOIN block_group USING (block)"
         " JOIN active_entry USING (id) WHERE canonical = ? ORDER BY logical_time, at_utc, id"
     )
     return {row["id"]: from_columns(Cluster, row) for row in fetch_rows(database, sql, block)}

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from typing import Any
+from zlib import crc32
 
 from sqlite_utils import Database
 
@@ -12,7 +13,7 @@ from fieldcam.growth.tracks import SizeRule
 from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.rows.base import from_columns
-from fieldcam.store.rows.fruit import CaliperSize, ManualMatch, MissingFruitlet
+from fieldcam.store.rows.fruit import FIRST_MANUAL_ID, CaliperSize, ManualMatch, MissingFruitlet
 from fieldcam.store.schema import sum_over_target
 from fieldcam.types import (
     Answer,
@@ -22,6 +23,7 @@ from fieldcam.types import (
     MatchAnnotation,
     parse_fruit_number,
 )
+from fieldcam.types.results import PointPx
 
 MAX_VIEWS = 2
 """The number of captures per cluster and visit that are used."""
@@ -326,10 +328,16 @@ def list_named_fruitlets(database: Database, block: EntryId) -> tuple[NamedFruit
     )
 
 
-def count_manual_fruitlets(database: Database, capture: EntryId) -> int:
-    """Count the fruitlets that were ever added to a capture, including those that were undone."""
-    sql = "SELECT count(*) AS fruitlets FROM manual_fruitlet WHERE capture = ?"
-    return int(fetch_rows(database, sql, capture)[0]["fruitlets"])
+def choose_manual_index(database: Database, capture: EntryId, center_px: PointPx) -> int:
+    """Return an index for a manual fruitlet that its capture has never used.
+
+    It comes from the position, so that two crews who add different fruitlets get different IDs.
+    """
+    sql = "SELECT fruitlet FROM manual_fruitlet WHERE capture = ?"
+    used = {row["fruitlet"] - FIRST_MANUAL_ID for row in fetch_rows(database, sql, capture)}
+    start = crc32(b"%d %d" % center_px)
+    indices = ((start + step) % FIRST_MANUAL_ID for step in range(FIRST_MANUAL_ID))
+    return next((index for index in indices if index not in used), 0)
 
 
 def get_fruit_names(database: Database, result_id: EntryId) -> dict[int, str]:

@@ -4,6 +4,7 @@ import json
 from dataclasses import dataclass
 from datetime import date
 from hashlib import sha256
+from itertools import chain
 from typing import Any
 
 from sqlite_utils import Database
@@ -11,10 +12,18 @@ from sqlite_utils import Database
 from fieldcam._util.text import normalize_name
 from fieldcam.store.connection import fetch_rows, get_database_path
 from fieldcam.store.folder import locate_capture
+from fieldcam.store.merging import filter_latest, knew
 from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.calipers import list_caliper_visits
 from fieldcam.store.queries.captures import get_row
-from fieldcam.store.rows.base import Moment, from_columns, seconds_between
+from fieldcam.store.rows.base import (
+    Moment,
+    from_columns,
+    seconds_between,
+    select_block_members,
+    select_merged_tree,
+    select_same_day_visits,
+)
 from fieldcam.store.rows.walk import EventKind
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,
@@ -39,8 +48,8 @@ _MAX_LOGICAL_TIME = 1 << 62
 
 
 def load_route(database: Database, visit: EntryId) -> WalkRoute:
-    """Return a visit's route with the state of each cluster."""
-    block = get_row(database, "visit", visit)["block"]
+    """Return a visit's route with the state of each cluster, including other crews' work."""
+    block = get_row(database, "current_visit", visit)["block"]
     captures = _group_captures_by_tag(database, visit)
     skipped = _get_latest_times(database, "current_skip", visit)
     calipered = _get_latest_times(database, "current_calipered_cluster", visit)
@@ -139,23 +148,28 @@ def _count_hidden(database: Database, visit: EntryId, tag_id: int) -> int:
 
 
 def _order_clusters(database: Database, block: EntryId) -> list[dict[str, Any]]:
-    """Return tags, trees and labels in walking order: planned ones, then those learned later."""
+    """Return tags, trees and labels in walking order: planned ones, then those learned later.
+
+    A route replaces the routes and clusters that its device knew. Concurrent routes are joined.
+    """
     clusters = fetch_rows(
         database,
-        "SELECT cluster.tag_id, cluster.tree, tree.label, cluster.logical_time FROM"
-        " current_cluster AS cluster LEFT JOIN tree ON tree.id = cluster.tree WHERE cluster.block"
-        " = ? ORDER BY cluster.logical_time",
+        "SELECT cluster.tag_id, cluster.tree, tree.label, device, seq"
+        " FROM current_cluster AS cluster JOIN entry ON entry.id = cluster.id"
+        " LEFT JOIN tree ON tree.id = cluster.tree WHERE cluster.block = ?"
+        " ORDER BY cluster.logical_time, cluster.tag_id",
         block,
     )
-    planned = fetch_rows(
-        database, "SELECT tag_ids, logical_time FROM current_route WHERE block = ?", block
+    sql = (
+        "SELECT tag_ids, device, seq, vector_clock FROM route JOIN active_entry USING (id)"
+        f" WHERE block IN {select_block_members('?')}"
     )
+    routes = filter_latest(fetch_rows(database, sql, block))
     known = {cluster["tag_id"]: cluster for cluster in clusters}
-    tags = list(dict.fromkeys(json.loads(planned[0]["tag_ids"]))) if planned else []
-    since = planned[0]["logical_time"] if planned else 0
+    tags = dict.fromkeys(chain(*sorted(json.loads(route["tag_ids"]) for route in routes)))
     entries = [known.get(tag, _make_treeless_entry(tag)) for tag in tags]
     for learned in clusters:
-        if learned["logical_time"] > since and learned["tag_id"] not in tags:
+        if learned["tag_id"] not in tags and not any(knew(route, learned) for route in routes):
             entries.insert(_find_insert_index(entries, learned["tree"]), learned)
     return entries
 
@@ -180,8 +194,8 @@ def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list
         database,
         "SELECT id, tag_id, action, result, logical_time,"
         " (SELECT status FROM result WHERE id = current_capture.result) AS status FROM"
-        " current_capture WHERE visit = ? AND tag_id IS NOT NULL AND action IS NOT 'discard' ORDER"
-        " BY logical_time",
+        f" current_capture WHERE visit IN {select_same_day_visits('?')} AND tag_id IS NOT NULL"
+        " AND action IS NOT 'discard' ORDER BY logical_time",
         visit,
     )
     by_tag: dict[int, list[dict[str, Any]]] = {}
@@ -192,7 +206,10 @@ def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list
 
 def _get_latest_times(database: Database, view: str, visit: EntryId) -> dict[int, int]:
     """Return the logical time of each cluster's latest row of a view on a visit, by tag."""
-    sql = f"SELECT tag_id, max(logical_time) AS latest FROM {view} WHERE visit = ? GROUP BY tag_id"
+    sql = (
+        f"SELECT tag_id, max(logical_time) AS latest FROM {view}"
+        f" WHERE visit IN {select_same_day_visits('?')} GROUP BY tag_id"
+    )
     return {row["tag_id"]: row["latest"] for row in fetch_rows(database, sql, visit)}
 
 
@@ -337,8 +354,8 @@ def find_tree_at_capture(database: Database, visit: EntryId, capture: EntryId) -
     """Return the tree that was current when a capture was requested."""
     fired = fetch_rows(
         database,
-        f"SELECT tree FROM event WHERE capture = ? AND event = '{EventKind.SHUTTER}'"
-        " AND tree IS NOT NULL",
+        f"SELECT {select_merged_tree('event.tree')} AS tree FROM event"
+        f" WHERE capture = ? AND event = '{EventKind.SHUTTER}' AND tree IS NOT NULL",
         capture,
     )
     if fired:
@@ -371,14 +388,18 @@ def _find_last_location(
 ) -> dict[str, Any] | None:
     """Return the row of a visit's latest move or capture with a known tag, or None.
 
-    Only rows with a logical time less than `before` are considered.
+    Only rows with a logical time less than `before` are considered. This machine's own rows come
+    first, so that a pull does not move the operator to where another crew is.
     """
+    visits = select_same_day_visits("?1")
     sql = (
-        "SELECT tag_id, tree, NULL AS action, logical_time FROM event JOIN active_entry USING (id)"
-        f" WHERE visit = ?1 AND event = '{EventKind.WENT_TO}' AND logical_time < ?2"
-        " UNION ALL SELECT tag_id, NULL, action, logical_time FROM current_capture"
-        " WHERE visit = ?1 AND tag_id IS NOT NULL AND logical_time < ?2 ORDER BY logical_time DESC"
-        " LIMIT 1"
+        f"SELECT * FROM (SELECT tag_id, {select_merged_tree('event.tree')} AS tree, NULL AS action,"
+        " logical_time, device FROM event JOIN active_entry USING (id)"
+        f" WHERE visit IN {visits} AND event = '{EventKind.WENT_TO}'"
+        " UNION ALL SELECT tag_id, NULL, action, entry.logical_time, device FROM current_capture"
+        f" JOIN entry USING (id) WHERE visit IN {visits} AND tag_id IS NOT NULL)"
+        " WHERE logical_time < ?2"
+        " ORDER BY device IN (SELECT device FROM local_device) DESC, logical_time DESC LIMIT 1"
     )
     return next(iter(fetch_rows(database, sql, visit, before)), None)
 

@@ -151,6 +151,19 @@ def select_block_members(block: str) -> str:
     return f"(SELECT member.block FROM block_group AS member WHERE member.canonical = {block})"
 
 
+def select_merged_tree(tree: str) -> str:
+    """Return a SQL subquery for the tree that stands for the one in the expression `tree`."""
+    return f"(SELECT merged.canonical FROM tree_group AS merged WHERE merged.tree = {tree})"
+
+
+def select_same_day_visits(visit: str) -> str:
+    """Return a SQL subquery for all crews' visits to the block and on the day of `visit`."""
+    return (
+        "(SELECT same.id FROM current_visit AS given JOIN current_visit AS same"
+        f" ON same.block = given.block AND same.day = given.day WHERE given.id = {visit})"
+    )
+
+
 VISIT_SUBJECT = ClusterSubject(
     "item.tag_id",
     "(item.tag_id = here.tag_id"
@@ -174,13 +187,16 @@ class Row:
     key: ClassVar[str] = ""
     """The SQL condition under which the rows `own` and `other` supersede each other."""
     follows_merges: ClassVar[bool] = False
-    """Whether the row's `current_` view shows the merged block in the column `block`."""
+    """Whether the row's `current_` view shows the merged block and tree in their columns."""
 
     @classmethod
     def get_current_key(cls) -> str:
         """Return `key` for an `own` that is from the `current_` view."""
-        members = f"other.block IN {select_block_members('own.block')}"
-        return cls.key.replace(match_columns("block"), members) if cls.follows_merges else cls.key
+        if not cls.follows_merges:
+            return cls.key
+        blocks = f"other.block IN {select_block_members('own.block')}"
+        trees = f"coalesce({select_merged_tree('other.tree')}, '') = coalesce(own.tree, '')"
+        return cls.key.replace(match_columns("block"), blocks).replace(match_columns("tree"), trees)
 
     def describe(self, name: NameLookup) -> str:
         """Return the row as text for a cluster's list of annotations.

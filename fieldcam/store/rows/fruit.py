@@ -67,7 +67,7 @@ class ManualFruitlet(Row):
 
     @classmethod
     def from_fruitlet(cls, capture: EntryId, index: int, fruitlet: Fruitlet) -> ManualFruitlet:
-        """Build the row for a fruitlet. `index` counts the capture's earlier manual fruitlets."""
+        """Build the row for a fruitlet. `index` tells it from the capture's other manual ones."""
         fruitlet = replace(fruitlet, id=FIRST_MANUAL_ID + index)
         return cls(
             capture,
