@@ -175,7 +175,7 @@ def test_machines_that_share_a_key_lose_no_row(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A disk that was cloned with its operating system cannot be told from the original."""
-    monkeypatch.setattr("fieldcam.store.journal._describe_origin", lambda *_: "the same")
+    monkeypatch.setattr("fieldcam.store.journal._identify_files", lambda *_: ["1", "2"])
     one = Laptop(tmp_path / "one")
     one.walk(11)
     copytree(one.path, tmp_path / "two")
