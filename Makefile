@@ -24,7 +24,7 @@ ACCURACY_ARGS ?=
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-integration test-export test-browser test-runtime test-kernel bench accuracy cameras fuzz torture soak measure sweep-calibrations advice coverage-sizes growth-speed study reference screenshots docs clean
+.PHONY: demo test lint test-integration test-export test-browser test-runtime test-kernel test-windows bench accuracy cameras fuzz torture soak measure sweep-calibrations advice coverage-sizes growth-speed study reference screenshots docs clean
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
@@ -63,6 +63,9 @@ test-runtime: $(VENV)/.test-ready
 
 test-kernel: $(VENV)/.test-ready
 	$(BIN)/python -m pytest -m kernel $(PYTEST_ARGS)
+
+test-windows: $(VENV)/.test-ready
+	$(BIN)/python -m pytest -m windows --timeout 3600 $(PYTEST_ARGS)
 
 bench: $(VENV)/.export-ready
 	$(BIN)/python -m export benchmark $(BENCH_ARGS)
@@ -114,11 +117,11 @@ $(VENV)/.created:
 	touch $@
 
 $(VENV)/.demo-ready: pyproject.toml constraints.txt | $(VENV)/.created
-	$(INSTALL) '.[simulator,report]'
+	$(INSTALL) .
 	touch $@
 
 $(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
-	$(INSTALL) '.[simulator,serve,gps,report,cluster,mirror,s3,test]'
+	$(INSTALL) '.[cluster,mirror,s3,test]'
 	touch $@ $(VENV)/.demo-ready
 
 $(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
@@ -127,5 +130,5 @@ $(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
 
 $(VENV)/.export-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	@echo "Installing the export extra, which includes PyTorch (about 5 GB)." >&2
-	$(INSTALL) '.[simulator,serve,gps,report,cluster,mirror,s3,test,export]'
+	$(INSTALL) '.[cluster,mirror,s3,test,export]'
 	touch $@ $(VENV)/.test-ready $(VENV)/.demo-ready

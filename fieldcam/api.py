@@ -303,7 +303,7 @@ class Forecast:
         return [{key: each[key] for key in keys} for each in self.to_dict()["fruitlets"]]
 
     def to_html(self) -> str:
-        """Return the printable page of `fieldcam growth --report`; it needs the `report` extra."""
+        """Return the printable page of `fieldcam growth --report`."""
         from fieldcam.report.growth_page import render_forecast_page
 
         return render_forecast_page(self.details)

@@ -92,6 +92,19 @@ class CameraSettingsError(InputError):
 class MissingExtraError(InputError):
     """An optional dependency is not installed."""
 
+    @classmethod
+    def for_package(cls, purpose: str, package: str) -> "MissingExtraError":
+        """Build the error for a Python package that only some offices need."""
+        return cls(
+            f"{purpose} needs the package {package}.",
+            f'Install fieldcam again, adding `--with "{package}"` to `uv tool install`, or run'
+            f' `pipx inject fieldcam "{package}"`.',
+        )
+
+
+class UnsupportedSystemError(InputError):
+    """A feature does not exist on this operating system."""
+
 
 class DeviceError(FieldcamError):
     """A camera or another device failed."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import gc
 import json
 import os
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING
 import cv2
 import numpy as np
 import pytest
+from filelock import FileLock
 from hypothesis import HealthCheck, settings
 from support.cli import CAMERA_INFO, HEIGHT, WIDTH
 from support.factories.results import CAMERA
@@ -55,7 +55,8 @@ ROOM_BYTES = 8_000_000_000
 
 def pytest_configure() -> None:
     """Isolate the run from inherited signal handling, and keep temporary files in memory."""
-    stop_inheriting_signal_handling()
+    if os.name == "posix":
+        stop_inheriting_signal_handling()
     # Workers and subprocesses inherit this. Every core is busy, so BLAS threads would only spin.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Every file is written with fsync, which takes 8 ms on a disk and no time in memory.
@@ -78,8 +79,7 @@ def demo_season(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
     base = tmp_path_factory.getbasetemp()
     shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
-    with (shared / "season.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with FileLock(shared / "season.lock"):
         if not (shared / "season").exists():
             partial_season = tmp_path_factory.mktemp("season") / "season"
             write_season(partial_season)

@@ -1,6 +1,7 @@
 """Logging of unexpected exceptions for bug reports."""
 
 import logging
+import os
 import sys
 from pathlib import Path
 
@@ -55,4 +56,4 @@ def _append_to_log(error: Exception) -> Path:
         logger.removeHandler(handler)
         handler.close()
         return path
-    return Path("/dev/null")
+    return Path(os.devnull)

@@ -1,8 +1,6 @@
 """Resource limits for untrusted files, and readers that enforce them."""
 
 import os
-import resource
-import signal
 import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -10,7 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, TypeVar
 
-from fieldcam._util.subprocesses import SubprocessExitedError, limit_memory, run_task
+from fieldcam._util import system
+from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import (
     CalibrationError,
     CameraSettingsError,
@@ -23,6 +22,8 @@ from fieldcam.errors import (
 Parsed = TypeVar("Parsed")
 
 MIB = 2**20
+IN_USE_HINT = "If another program, such as Excel, has it open, close it. Or check its permissions."
+"""Windows reports an open file as a permission error."""
 WAIT_PER_CPU_S = 6
 """Wall-clock seconds that a parser gets per CPU second, because the machine may be busy."""
 
@@ -130,8 +131,7 @@ def open_untrusted(path: Path, limits: FileLimits) -> Iterator[BinaryIO]:
     Pipes and devices are rejected because they may block or never end.
     """
     try:
-        # Without O_NONBLOCK, opening a pipe blocks until there is a writer.
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+        descriptor = system.open_descriptor(path)
         with open(descriptor, "rb") as file:  # noqa: PTH123 (it is a descriptor)
             status = os.fstat(descriptor)
             _check_regular_file(path, status.st_mode, limits)
@@ -142,6 +142,8 @@ def open_untrusted(path: Path, limits: FileLimits) -> Iterator[BinaryIO]:
         raise limits.make_error(f"The {limits.name} {path} does not exist.") from error
     except IsADirectoryError as error:
         raise _make_folder_error(path, limits) from error
+    except PermissionError as error:
+        raise limits.make_error(f"Cannot read {path}: {error.strerror}.", IN_USE_HINT) from error
     except OSError as error:
         raise limits.make_error(f"Cannot read {path}: {error.strerror}.") from error
     except ValueError as error:  # The path contains a NUL.
@@ -188,7 +190,7 @@ def read_in_subprocess(read: Callable[[Path], Parsed], path: Path, limits: FileL
         too_large = f"{path} is too large to be {limits.name_with_article} when unpacked."
         raise limits.make_error(too_large) from error
     except SubprocessExitedError as error:
-        out_of_cpu = error.status in (-signal.SIGXCPU, -signal.SIGKILL)
+        out_of_cpu = error.status in system.OVER_LIMIT_STATUSES
         raise limits.make_error(too_slow if out_of_cpu else crashed) from error
     except Exception as error:  # A hostile file can make a parser raise anything.
         raise limits.make_error(crashed) from error
@@ -196,6 +198,5 @@ def read_in_subprocess(read: Callable[[Path], Parsed], path: Path, limits: FileL
 
 def _read_within_limits(read: Callable[[Path], Parsed], path: Path, limits: FileLimits) -> Parsed:
     """Apply the CPU and memory limits to this process, then call `read` on the file."""
-    resource.setrlimit(resource.RLIMIT_CPU, (limits.max_cpu_s, limits.max_cpu_s + 1))
-    limit_memory(limits.max_memory_bytes)
+    system.limit_resources(limits.max_memory_bytes, limits.max_cpu_s)
     return read(path)

@@ -1,4 +1,4 @@
-"""The user's folders according to the XDG Base Directory Specification."""
+"""The user's standard folders, and the folders that come with fieldcam."""
 
 import os
 from enum import Enum
@@ -30,7 +30,13 @@ def get_user_folder(which: UserFolder) -> Path | None:
 
 def get_temp_folder() -> Path:
     """Return the temporary folder without `tempfile`'s write test, which fails on a full disk."""
-    return Path(os.environ.get("TMPDIR") or "/tmp")
+    return Path(os.environ.get("TMPDIR") or os.environ.get("TEMP") or "/tmp")
+
+
+def find_bundled_folder(name: str) -> Path:
+    """Return a folder that is inside the package in a wheel, and next to it in a checkout."""
+    package = Path(__file__).parents[1]
+    return package / name if (package / name).is_dir() else package.parent / name
 
 
 def expand_user(path: Path) -> Path:

@@ -8,16 +8,14 @@ child's. Requests are pickled. Each gets one reply, which is preceded by its fou
 multiprocessing, because it would import the script of whoever calls fieldcam's API a second time.
 """
 
-import ctypes
 import os
 import pickle
-import resource
-import select
 import signal
 import struct
 import sys
 import threading
 import traceback
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -25,6 +23,8 @@ from queue import SimpleQueue
 from subprocess import PIPE, Popen, TimeoutExpired
 from time import monotonic
 from typing import IO, Any, BinaryIO, Self, TypeVar, TypeVarTuple, cast
+
+from fieldcam._util import system
 
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
@@ -37,8 +37,7 @@ _LENGTH = struct.Struct(">I")
 _CHUNK_BYTES = 1 << 20
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9
-"""A process that has not exited this long after SIGKILL is abandoned."""
-_PR_SET_PDEATHSIG = 1
+"""A process that has not exited this long after being killed is abandoned."""
 
 
 class ProtocolError(Exception):
@@ -115,35 +114,27 @@ class Wakeup:
     """An event that interrupts a thread's wait for a subprocess, for new work or for shutdown."""
 
     def __init__(self) -> None:
-        self._descriptor = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        self.changed = threading.Condition()
+        """Notified for a wakeup, and for the output of a subprocess."""
+        self.is_set = False
         self.closing = threading.Event()
-
-    def fileno(self) -> int:
-        """Return the descriptor to poll."""
-        return self._descriptor
 
     def wake(self) -> None:
         """Wake the waiting thread."""
-        os.eventfd_write(self._descriptor, 1)
-
-    def clear(self) -> None:
-        """Reset the event. Call this only after being woken by it."""
-        os.eventfd_read(self._descriptor)
+        with self.changed:
+            self.is_set = True
+            self.changed.notify_all()
 
     def close(self) -> None:
         """Signal shutdown and wake the waiting thread."""
         self.closing.set()
         self.wake()
 
-    def dispose(self) -> None:
-        """Close the descriptor. No thread may still be waiting on it."""
-        os.close(self._descriptor)
-
 
 class Subprocess:
     """A running subprocess that answers one request at a time.
 
-    The kernel kills the process when the thread that started it ends. Methods that wait raise
+    On Linux, the process is killed when the thread that started it ends. Methods that wait raise
     SubprocessExitedError if the process has died, ProtocolError if its output is invalid, and
     ShutdownError once the wakeup is closed.
     """
@@ -161,15 +152,20 @@ class Subprocess:
                 [*command, str(os.getpid())], stdin=PIPE, stdout=PIPE, stderr=output
             )
         assert self._process.stdin and self._process.stdout  # Both are pipes.
-        self._requests, self._replies = self._process.stdin, self._process.stdout
-        self._frames = FrameDecoder()
+        self._requests = self._process.stdin
         self.last_output_s = monotonic()
         """The time of the last output from the process, or of its start."""
-        self._wakeup, self._woken = wakeup, False
-        self._poll = select.poll()
-        self._poll.register(self._replies, select.POLLIN)
-        if wakeup is not None:
-            self._poll.register(wakeup, select.POLLIN)
+        self._wakeup = wakeup or Wakeup()
+        self._output: deque[bytes | ProtocolError | EOFError] = deque()
+        """The replies, and last the reason why no more will come."""
+        # Windows cannot wait for a pipe with a timeout, so a thread reads it.
+        self._reader = threading.Thread(target=self._read, args=[self._process.stdout], daemon=True)
+        self._reader.start()
+
+    @property
+    def status(self) -> int | None:
+        """The exit status, or None while the process is running."""
+        return self._process.poll()
 
     def request(self, request: object, timeout_s: float | None = None) -> bytes:
         """Send a picklable request and return the reply.
@@ -177,29 +173,31 @@ class Subprocess:
         Raises:
             TimeoutError: If there is no reply in time. The process must then be killed.
         """
-        until_s = None if timeout_s is None else monotonic() + timeout_s
         try:
             self._requests.write(pickle.dumps(request))
             self._requests.flush()
         except OSError as error:
             raise self._make_exit_error() from error
-        while (left_s := None if until_s is None else until_s - monotonic()) is None or left_s > 0:
-            if self._poll_output(left_s) and (reply := self._read_reply()) is not None:
-                return reply
-        raise TimeoutError
+        with self._wakeup.changed:
+            is_closing = self._wakeup.closing.is_set
+            self._wakeup.changed.wait_for(lambda: self._output or is_closing(), timeout_s)
+        if (reply := self._take_reply()) is None:
+            raise TimeoutError
+        return reply
 
     def wait_idle(self, timeout_s: float) -> bool:
         """Watch the process between requests until the wakeup fires, returning False on timeout.
 
         A timeout of zero only checks that the process is alive and has sent nothing.
         """
-        until_s = monotonic() + timeout_s
-        while True:
-            if self._poll_output(max(0.0, until_s - monotonic())):
-                self._read_reply()
-                raise ProtocolError("The process sent a reply without a request.")
-            if self._woken or monotonic() >= until_s:
-                return self._woken
+        with self._wakeup.changed:
+            self._wakeup.changed.wait_for(lambda: self._output or self._wakeup.is_set, timeout_s)
+            was_woken, self._wakeup.is_set = self._wakeup.is_set, False
+        if self._take_reply() is not None:
+            raise ProtocolError("The process sent a reply without a request.")
+        if self.status is not None:  # The reader may not have noticed yet.
+            raise self._make_exit_error()
+        return was_woken
 
     def kill(self) -> None:
         """Kill the process. Any thread may call this, even during a request."""
@@ -210,9 +208,9 @@ class Subprocess:
         self._process.kill()
         with suppress(TimeoutExpired):
             self._process.wait(_EXIT_TIMEOUT_S)
-        for pipe in (self._requests, self._replies):
-            with suppress(OSError):  # A request that was never read may still be buffered.
-                pipe.close()
+            self._reader.join(_EXIT_TIMEOUT_S)
+        with suppress(OSError):  # A request that was never read may still be buffered.
+            self._requests.close()
 
     def __enter__(self) -> Self:
         return self
@@ -220,28 +218,36 @@ class Subprocess:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _read_reply(self) -> bytes | None:
-        """Read the available output and return the reply that it completes, if any."""
-        chunk = os.read(self._replies.fileno(), _CHUNK_BYTES)
-        if not chunk:
-            raise self._make_exit_error()
-        self.last_output_s = monotonic()
-        replies = list(self._frames.feed(chunk))
-        if len(replies) > 1:
-            raise ProtocolError("The process sent more than one reply.")
-        return replies[0] if replies else None
+    def _read(self, pipe: IO[bytes]) -> None:
+        """Move replies from the pipe to the output queue until it closes or is misused."""
+        frames = FrameDecoder()
+        end: ProtocolError | EOFError = EOFError()
+        with pipe, suppress(OSError):
+            try:
+                while chunk := os.read(pipe.fileno(), _CHUNK_BYTES):
+                    self.last_output_s = monotonic()
+                    replies = list(frames.feed(chunk))
+                    if len(self._output) + len(replies) > 1:
+                        raise ProtocolError("The process sent more than one reply.")
+                    with self._wakeup.changed:
+                        self._output.extend(replies)
+                        self._wakeup.changed.notify_all()
+            except ProtocolError as error:
+                end = error
+        with self._wakeup.changed:
+            self._output.append(end)
+            self._wakeup.changed.notify_all()
 
-    def _poll_output(self, timeout_s: float | None) -> bool:
-        """Wait for output or a wakeup, and return whether there is output."""
-        timeout_ms = None if timeout_s is None else timeout_s * 1000
-        ready = {descriptor for descriptor, _ in self._poll.poll(timeout_ms)}
-        if self._wakeup is not None:
-            self._woken = self._wakeup.fileno() in ready
-            if self._woken:
-                self._wakeup.clear()
-            if self._wakeup.closing.is_set():
-                raise ShutdownError
-        return self._replies.fileno() in ready
+    def _take_reply(self) -> bytes | None:
+        """Return the reply that has arrived, if any, or raise the reason why none will."""
+        if self._wakeup.closing.is_set():
+            raise ShutdownError
+        first = self._output[0] if self._output else None
+        if isinstance(first, Exception):
+            raise first if isinstance(first, ProtocolError) else self._make_exit_error()
+        if first is not None:
+            self._output.popleft()
+        return first
 
     def _make_exit_error(self) -> SubprocessExitedError:
         """Wait briefly for the process to end, and return an error with its exit status.
@@ -279,7 +285,7 @@ class FunctionProcess:
         """
         with self._lock:
             if self._closed:
-                raise SubprocessExitedError(-signal.SIGKILL)
+                raise SubprocessExitedError(self._process.status)
             try:
                 reply = self._process.request((function, arguments), timeout_s)
             except TimeoutError:
@@ -315,29 +321,11 @@ def run_task(
 # The remaining functions run in the subprocess.
 
 
-def exit_with_parent(parent_pid: int, number: int = signal.SIGKILL) -> None:
-    """Have the kernel send a signal when the parent dies, or exit if it already has.
-
-    The parent is the thread that started this process. End-of-file on a pipe is not enough, because
-    it goes unnoticed while a native library holds the interpreter.
-    """
-    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, number)
-    if os.getppid() != parent_pid:
-        os._exit(1)
-
-
 def prepare_child(parent_pid: int) -> None:
     """Make this process die with its parent, ignore Ctrl+C and write no core dumps."""
-    exit_with_parent(parent_pid)
+    system.exit_with_parent(parent_pid)
+    system.make_expendable()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-
-
-def limit_memory(max_bytes: int) -> None:
-    """Limit this process's heap, unless a lower limit is already in force."""
-    hard = resource.getrlimit(resource.RLIMIT_DATA)[1]
-    if hard == resource.RLIM_INFINITY or hard > max_bytes:
-        resource.setrlimit(resource.RLIMIT_DATA, (max_bytes, hard))
 
 
 def serve(answer: Callable[[Any], bytes]) -> None:

@@ -15,14 +15,13 @@ from enum import StrEnum
 from hashlib import sha256
 from pathlib import Path
 
-import fieldcam
-from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam._util.paths import UserFolder, find_bundled_folder, get_user_folder
 from fieldcam.errors import ExitCode
 from fieldcam.io.atomic import make_folder, write_durably
 
 PINGS_PER_PERIOD = 3
 """The number of pings per watchdog period."""
-BUNDLED_FOLDER = Path(fieldcam.__file__).parent / "systemd"
+BUNDLED_FOLDER = find_bundled_folder("systemd")
 UNITS = Path("etc/systemd/system")
 RULES = Path("etc/udev/rules.d")
 _BY_FOLDER = (Path("etc/sysusers.d"), Path("etc/tmpfiles.d"))

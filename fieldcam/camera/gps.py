@@ -22,10 +22,11 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from threading import Event, Thread
-from time import CLOCK_BOOTTIME, clock_gettime, monotonic
+from time import monotonic
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.errors import GpsError
 from fieldcam.types import GeoPoint, GpsStatus, Position
@@ -68,7 +69,6 @@ STUCK = "The GPS receiver keeps reporting an old fix. Unplug and reconnect it."
 JUMPED = "The GPS position jumped {:.1f} km and will be ignored until it stabilizes."
 SILENT = "No data from the GPS receiver. Check that it is plugged in and that gpsd detects it."
 LOST = "The GPS receiver stopped responding. Retrying."
-NOT_INSTALLED = "To use the GPS receiver, run: pip install 'fieldcam[gps]'."
 SPEEDS = (9_600, 4_800, 38_400, 115_200)
 """Baud rates, most common first. Over USB, most receivers accept any rate."""
 MAX_SENTENCE_BYTES = 256
@@ -237,8 +237,6 @@ class Receiver:
                     return ""
                 self._error = self._validate(fix)
                 self._notify()
-        except ModuleNotFoundError:
-            return NOT_INSTALLED
         except GpsError as gps_error:
             return str(gps_error)
         except TimeoutError:
@@ -290,7 +288,7 @@ class Receiver:
 
 def _now_s() -> float:
     """Return the time of a clock that keeps running while the laptop is suspended."""
-    return clock_gettime(CLOCK_BOOTTIME)
+    return system.get_uptime_ns() / 1e9
 
 
 def nmea_fixes(path: Path, speeds: deque[int]) -> Iterator[Fix | None]:

@@ -8,17 +8,16 @@ rendering library.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from concurrent.futures import TimeoutError as FutureTimeout
-from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
 from fieldcam.camera.interface import Preview
 from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
-from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, MissingExtraError
+from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
 from fieldcam.types import Calibration, RawPair
 from fieldcam.types.cameras import CameraPreset
 
@@ -123,28 +122,16 @@ def plan_block(
     seed: int, clusters: int, camera: CameraPreset = CameraPreset.FLASH_RIG
 ) -> BlockPlan:
     """Plan a simulated block, raising MissingExtraError if the simulator is not installed."""
-    with _require_simulator():
-        from fieldcam.simulator import BlockPlan
+    from fieldcam.simulator import BlockPlan
+
     return replace(BlockPlan.plan(seed=seed, clusters=clusters), camera=camera)
 
 
 def plan_season() -> BlockPlan:
     """Plan the demo season's block."""
-    with _require_simulator():
-        from fieldcam.simulator.plan import plan_demo_block
+    from fieldcam.simulator.plan import plan_demo_block
+
     return plan_demo_block()
-
-
-@contextmanager
-def _require_simulator() -> Iterator[None]:
-    """Turn a missing module inside the `with` block into MissingExtraError."""
-    try:
-        yield
-    except ModuleNotFoundError as error:
-        raise MissingExtraError(
-            f"The simulated orchard needs the module {error.name}.",
-            "Install it with: pip install 'fieldcam[simulator]'",
-        ) from error
 
 
 def _render(block: BlockPlan, visit: SimulatedVisit) -> SimulatedCapture:

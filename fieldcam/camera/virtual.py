@@ -4,7 +4,6 @@ It can inject the faults of a real camera on command. Captures are prepared in a
 subprocess so that the UI process loads no imaging library.
 """
 
-import os
 import threading
 from collections import Counter
 from collections.abc import Callable, Mapping
@@ -16,6 +15,7 @@ from typing import Protocol, Self, TypeVar, TypeVarTuple
 
 import numpy as np
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.camera.interface import Preview
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
@@ -319,7 +319,7 @@ class CaptureProcess:
         pair = self.call(make, *arguments)
         if not self._has_captured:
             self._has_captured = True
-            self.call(os.nice, NICENESS)
+            self.call(system.lower_priority, NICENESS)
         return pair
 
     def close(self) -> None:

@@ -1,7 +1,6 @@
 """Console output and progress: results go to stdout, and everything else to stderr."""
 
 import json
-import os
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -9,6 +8,7 @@ from shutil import get_terminal_size
 from time import monotonic
 from typing import Any, TypeVar
 
+from fieldcam._util import system
 from fieldcam._util.text import format_count
 from fieldcam.errors import OutputError
 
@@ -23,8 +23,8 @@ Item = TypeVar("Item")
 
 def is_terminal() -> bool:
     """Return whether all standard streams are a terminal that can show the app."""
-    drawable = os.environ.get("TERM", "") not in ("", "dumb", "unknown")
-    return drawable and all(stream.isatty() for stream in (sys.stdin, sys.stdout, sys.stderr))
+    streams = sys.stdin, sys.stdout, sys.stderr
+    return all(stream.isatty() for stream in streams) and system.can_draw_app()
 
 
 def get_screen_width() -> int | None:

@@ -6,7 +6,6 @@ import argparse
 import os
 import platform
 import shutil
-import sys
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import asdict, dataclass
@@ -17,12 +16,13 @@ from typing import TYPE_CHECKING
 from uuid import uuid4
 
 from fieldcam import __version__
+from fieldcam._util import system
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
 from fieldcam.cli.console import emit_either, format_table, sanitize
 from fieldcam.errors import FieldcamError, UsbLibraryError
 from fieldcam.io.atomic import write_durably
-from fieldcam.store.folder import resolve_data_path
+from fieldcam.store.folder import check_not_in_cloud, resolve_data_path
 from fieldcam.types import Calibration
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.vision.model_registry import Models, find_models, verify_model
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 MIN_FREE_GB = 2.0
 """A day's walk of 70 clusters with retakes takes 0.3 GB of raw images."""
+SUPPORTED_MACHINES = (("Linux", "x86_64"), ("Windows", "AMD64"), ("Darwin", "arm64"))
 SLOW_S = 1.5
 GPS_TIMEOUT_S = 8.0
 """The time that a GPS receiver gets to report a position or an error."""
@@ -88,15 +89,15 @@ def run_checks(data: Path) -> Iterator[Check]:
     yield (calibration := check_calibration(data))
     if calibration.health is Health.GOOD:
         yield check_accuracy(data)
-    yield _check_simulator()
-    yield from check_cameras(data)
+    if system.IS_LINUX:
+        yield from check_cameras(data)
     yield from check_gps()
 
 
 def _check_machine() -> Check:
-    """Report the software versions, with a warning unless this is x86-64 Linux."""
+    """Report the software versions, with a warning for an unsupported kind of machine."""
     text = f"fieldcam {__version__}, Python {platform.python_version()}, {platform.platform()}"
-    known = platform.machine() == "x86_64" and sys.platform == "linux"
+    known = (platform.system(), platform.machine()) in SUPPORTED_MACHINES
     return Check("machine", Health.GOOD if known else Health.WARNING, text)
 
 
@@ -117,6 +118,7 @@ def check_data_folder(data: Path) -> Check:
     probe = data / f".probe-{uuid4().hex}"
     started = perf_counter()
     try:
+        check_not_in_cloud(data)
         write_durably(probe, b"fieldcam")
         probe.unlink()
         took_ms = (perf_counter() - started) * 1000
@@ -207,17 +209,6 @@ def check_accuracy(data: Path) -> Check:
         return Check("accuracy", Health.WARNING, "not checked yet; run `fieldcam check-accuracy`")
     health = {AccuracyOutcome.PASS: Health.GOOD, AccuracyOutcome.FAIL: Health.BAD}
     return Check("accuracy", health.get(found.outcome, Health.WARNING), found.label)
-
-
-def _check_simulator() -> Check:
-    """Check that the simulator's optional `embreex` dependency is installed."""
-    from importlib.util import find_spec
-
-    if find_spec("embreex") is None:
-        return Check(
-            "simulator", Health.WARNING, "not installed; run pip install 'fieldcam[simulator]'"
-        )
-    return Check("simulator", Health.GOOD, "installed")
 
 
 def check_cameras(data: Path | None = None) -> Iterator[Check]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from datetime import date
@@ -201,7 +202,7 @@ def _format_section(
 
 def _format_problem(folder: Path, problem: FolderProblem) -> str:
     """Format a problem with its path, both relative to the folder."""
-    relative, text = problem.path.relative_to(folder), problem.text.replace(f"{folder}/", "")
+    relative, text = problem.path.relative_to(folder), problem.text.replace(f"{folder}{os.sep}", "")
     return text if str(relative) in text else f"{relative}: {text}"
 
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from fieldcam import __version__
+from fieldcam._util import system
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam._util.safe_path import enable_safe_path
 from fieldcam.cli import (
@@ -103,7 +104,7 @@ def entry_point() -> None:
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit status."""
     _open_closed_streams()
-    _tolerate_encoding_errors()
+    _configure_output()
     try:
         return _run(argv)
     except OutputError as error:
@@ -147,10 +148,12 @@ def _open_closed_streams() -> None:
             setattr(sys, name, Path(os.devnull).open("w"))  # noqa: SIM115 (it is the stream)
 
 
-def _tolerate_encoding_errors() -> None:
-    """Replace characters that stdout cannot encode, as in camera or file names."""
+def _configure_output() -> None:
+    """Replace characters that stdout cannot encode, and write the same bytes on every system."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
+        if system.IS_WINDOWS and not sys.stdout.isatty():
+            sys.stdout.reconfigure(encoding="utf-8", errors="replace", newline="\n")
 
 
 def _discard_output() -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, parse_port
 from fieldcam.cli.console import is_terminal, narrate
-from fieldcam.errors import FieldcamError, InputError, MissingExtraError
+from fieldcam.errors import FieldcamError, InputError
 from fieldcam.store.folder import resolve_data_path
 
 LOOPBACK = "127.0.0.1"
@@ -44,17 +44,10 @@ def _run_monitor(arguments: argparse.Namespace) -> None:
 
 
 def _run_serve(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam serve`: serve a read-only web page of the walk until stopped.
+    """Run `fieldcam serve`: serve a read-only web page of the walk until stopped."""
+    from fieldcam.web.access import Gate, get_page_url, is_loopback, listen
+    from fieldcam.web.server import PhoneServer, redirect_logs, run_server
 
-    Raise MissingExtraError if the web server's dependencies are not installed.
-    """
-    try:
-        from fieldcam.web.access import Gate, get_page_url, is_loopback, listen
-        from fieldcam.web.server import PhoneServer, redirect_logs, run_server
-    except ImportError as error:
-        raise MissingExtraError(
-            "The web server is not installed.", "Install it with `pip install 'fieldcam[serve]'`."
-        ) from error
     data = resolve_data_path(arguments.data)
     with listen(arguments.host, arguments.port) as listener:
         narrate(f"Serving the walk at {get_page_url(listener)} (Ctrl+C stops).")

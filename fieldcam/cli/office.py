@@ -248,10 +248,7 @@ def _run_mirror(arguments: argparse.Namespace) -> None:
     try:
         from fieldcam.store.postgres import SCHEMA, describe_server, update_mirror
     except ImportError as error:
-        raise MissingExtraError(
-            "Mirroring requires the `mirror` extra.",
-            "Install it with `pip install 'fieldcam[mirror]'`.",
-        ) from error
+        raise MissingExtraError.for_package("Mirroring", "psycopg[binary]") from error
     # Check this first, so that no other error can print a password.
     server = describe_server(arguments.address)
     path = resolve_office_database(arguments)

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fieldcam._util import system
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.cli.arguments import (
     Parser,
@@ -204,9 +205,9 @@ def _open_pool(
         from fieldcam.worker.batch import dask_pool
 
         return dask_pool(setup, arguments.scheduler)
-    from fieldcam.worker.batch import count_cores, local_pool
+    from fieldcam.worker.batch import local_pool
 
-    return local_pool(setup, arguments.workers or count_cores(), log)
+    return local_pool(setup, arguments.workers or system.count_cores(), log)
 
 
 def _format_summary(done: _RunSummary) -> Iterator[str]:

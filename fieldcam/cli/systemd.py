@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.systemd import (
     RULES,
@@ -69,6 +70,7 @@ def _run_install(arguments: argparse.Namespace) -> None:
     On the real system root, also create the service's users and folders and reload systemd and
     udev.
     """
+    system.require_linux("systemd")
     root, program = arguments.root.absolute(), _get_program()
     _check_permissions(root, "install", program)
     _report([*install_units(root, program), link_program(root, program)])
@@ -86,6 +88,7 @@ def _run_install(arguments: argparse.Namespace) -> None:
 
 def _run_remove(arguments: argparse.Namespace) -> None:
     """Run `fieldcam systemd remove`: disable and stop the units, and delete their files."""
+    system.require_linux("systemd")
     root, program = arguments.root.absolute(), _get_program()
     _check_permissions(root, "remove", program)
     enabled = [file.path.name for file in load_unit_files() if "\n[Install]\n" in file.text]

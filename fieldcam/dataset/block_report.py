@@ -107,7 +107,7 @@ def write_block_report(
     The date is that of the last visit. A report with the same name is replaced.
 
     Raises:
-        InputError: If the block has no forecast yet, or the `report` extra is not installed.
+        InputError: If the block has no forecast yet.
         StorageError: If the file cannot be written.
     """
     from fieldcam.report.growth_page import render_forecast_page

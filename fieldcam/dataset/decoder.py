@@ -3,7 +3,6 @@
 The UI process must not load OpenCV.
 """
 
-import os
 from functools import lru_cache
 from io import BytesIO
 from pathlib import Path
@@ -12,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
@@ -123,7 +123,7 @@ def _load_source_pixels(calibration: Path, width: int, height: int) -> SourcePix
 
 def _compute_source_pixels(calibration: Path, width: int, height: int) -> SourcePixels | None:
     """Lower this process's priority and round the left camera's rectification maps."""
-    os.nice(NICENESS)
+    system.lower_priority(NICENESS)
     from fieldcam.calibration.rectification import load_calibrated_camera
 
     try:
@@ -162,7 +162,7 @@ def _decode_in_subprocess(path: Path) -> ImageU8:
 
 def _decode(path: Path) -> ImageU8:
     """Lower this process's priority and decode an image with OpenCV."""
-    os.nice(NICENESS)
+    system.lower_priority(NICENESS)
     from fieldcam.io.images import read_image
 
     return read_image(path)

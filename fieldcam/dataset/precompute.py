@@ -3,7 +3,6 @@
 Tracking runs in a low-priority subprocess because it would delay key presses.
 """
 
-import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -11,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Self
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.dataset.forecast import precompute_cluster
 from fieldcam.errors import FieldcamError
@@ -87,7 +87,6 @@ def _get_accepted_tags(state: WalkState) -> set[int]:
 
 def track_cluster(folder: Path, block: EntryId, tag_id: int) -> None:
     """Lower this process's priority, then track and cache the fruitlets of one cluster."""
-    with suppress(PermissionError):  # The priority may already be lower.
-        os.setpriority(os.PRIO_PROCESS, 0, NICENESS)
+    system.lower_priority(NICENESS)
     with suppress(FieldcamError):
         run_query(folder, partial(precompute_cluster, block=block, tag_id=tag_id))

@@ -14,6 +14,8 @@ from pathlib import Path
 from shutil import rmtree
 from uuid import uuid4
 
+from fieldcam._util import system
+from fieldcam._util.limits import IN_USE_HINT
 from fieldcam.errors import InputError, StorageError, StorageFullError
 
 TEMP_FILE_GLOB = f".{'[0-9a-f]' * 32}.part"
@@ -33,7 +35,6 @@ _HINTS = {
     errno.ENODEV: _UNPLUGGED_HINT,
     errno.ENXIO: _UNPLUGGED_HINT,
 }
-_NO_FOLDER_SYNC = (errno.EINVAL, errno.ENOTSUP)
 CHUNK_BYTES = 1 << 18
 _BAD_PATH_ERRNOS = {
     errno.EACCES,
@@ -56,7 +57,7 @@ def write_durably(path: Path, content: bytes, mode: int = 0o666) -> None:
         make_folder(path.parent)
         with atomic_replace(path) as temporary:
             _write_and_sync(temporary, content, mode)
-        fsync_folder(path.parent)
+        system.flush_folder(path.parent)
 
 
 @contextmanager
@@ -65,7 +66,7 @@ def atomic_replace(path: Path) -> Iterator[Path]:
     temporary = make_temp_path(path)
     try:
         yield temporary
-        temporary.replace(path)
+        system.rename(temporary, path)
     finally:
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
@@ -105,9 +106,11 @@ def atomic_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
         yield write
         with translate_disk_errors(folder):
             for each in (temporary, *temporary.rglob("*/")):
-                fsync_folder(each)
-            temporary.rename(folder)
-            fsync_folder(folder.parent)
+                system.flush_folder(each)
+            if folder.is_dir():
+                folder.rmdir()  # It is empty, but Windows would not replace it.
+            system.rename(temporary, folder)
+            system.flush_folder(folder.parent)
     finally:
         rmtree(temporary, ignore_errors=True)
 
@@ -126,7 +129,7 @@ def _write_and_sync(path: Path, content: bytes, mode: int = 0o666) -> None:
     with open(path, "wb", opener=partial(os.open, mode=mode)) as stream:
         stream.write(content)
         stream.flush()
-        os.fsync(stream.fileno())
+        system.flush_file(stream.fileno())
 
 
 def make_folder(*folders: Path) -> None:
@@ -139,7 +142,7 @@ def make_folder(*folders: Path) -> None:
     for each in missing:
         each.mkdir(exist_ok=True)
     for parent in {each.parent for each in missing}:
-        fsync_folder(parent)
+        system.flush_folder(parent)
 
 
 def to_storage_error(path: Path, error: OSError) -> StorageError:
@@ -148,6 +151,8 @@ def to_storage_error(path: Path, error: OSError) -> StorageError:
         return StorageFullError(
             f"There is not enough disk space to write {path}.", "Free some space and try again."
         )
+    if problem := system.find_name_problem(path):
+        return StorageError(f"Cannot write {path}. {problem}", "Choose another name or folder.")
     if error.errno in _OBSTACLES:
         return StorageError(
             f"Cannot write {path}: {_OBSTACLES[error.errno]} is in the way.",
@@ -158,19 +163,6 @@ def to_storage_error(path: Path, error: OSError) -> StorageError:
     return StorageError(f"Cannot write {path}: {reason}.", hint)
 
 
-def fsync_folder(folder: Path) -> None:
-    """Flush a folder's entries to disk."""
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    except OSError as error:
-        # Some network file systems do not support syncing a folder.
-        if error.errno not in _NO_FOLDER_SYNC:
-            raise
-    finally:
-        os.close(descriptor)
-
-
 class SourceReadError(OSError):
     """The source of a copy cannot be read. Any other OSError concerns the destination."""
 
@@ -178,7 +170,7 @@ class SourceReadError(OSError):
 def copy_durably(source: Path, target: Path) -> None:
     """Copy a file atomically and sync it, without following symbolic links.
 
-    The new name is durable once `fsync_folder` has been called on its folder.
+    The new name is durable once `flush_folder` has been called on its folder.
 
     Raises:
         SourceReadError: If the source cannot be read.
@@ -187,12 +179,12 @@ def copy_durably(source: Path, target: Path) -> None:
     chunk = memoryview(bytearray(CHUNK_BYTES))
     with atomic_replace(target) as temporary:
         with _translate_source_errors():
-            descriptor = os.open(source, os.O_RDONLY | os.O_NOFOLLOW)
+            descriptor = system.open_descriptor(source, follow_links=False)
         with os.fdopen(descriptor, "rb", buffering=0) as read, temporary.open("wb") as written:
             while size := _read_into(chunk, read):
                 written.write(chunk[:size])
             written.flush()
-            os.fsync(written.fileno())
+            system.flush_file(written.fileno())
 
 
 def _read_into(chunk: memoryview, stream: FileIO) -> int:
@@ -213,7 +205,7 @@ def _translate_source_errors() -> Iterator[None]:
 def hash_from_disk(path: Path) -> str:
     """Compute a file's SHA-256 from the disk, bypassing the page cache where possible."""
     with path.open("rb") as stream:
-        os.posix_fadvise(stream.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        system.drop_cached_pages(stream.fileno())
         return file_digest(stream, "sha256").hexdigest()
 
 
@@ -224,6 +216,7 @@ def check_target(path: Path, suffix: str, reason: str) -> None:
     """
     if path.suffix.lower() != suffix:
         raise InputError(f"{path} must end in {suffix}: {reason}.")
+    _check_name(path)
     if path.is_dir():
         raise InputError(f"{path} is a folder.")
     if not path.parent.is_dir():
@@ -252,11 +245,18 @@ def check_new_targets(paths: Iterable[Path], suffix: str, reason: str) -> None:
 
 def check_new_folder(path: Path) -> None:
     """Raise InputError unless `path` is an empty folder or one that can be created."""
+    _check_name(path)
     if os.path.lexists(path) and not _is_empty_folder(path):
         raise InputError(f"{path} already exists.", "Choose a new folder name.")
     if not path.absolute().parent.is_dir():
         raise InputError(f"Cannot create {path.name}: the folder {path.parent} does not exist.")
     _check_access(path)
+
+
+def _check_name(path: Path) -> None:
+    """Raise InputError for a name like `con.csv`, which Windows takes for a device."""
+    if problem := system.find_name_problem(path):
+        raise InputError(f"Cannot write {path}. {problem}", "Choose another name or folder.")
 
 
 def _check_access(path: Path) -> None:
@@ -280,6 +280,7 @@ def write_target(path: Path, content: bytes) -> None:
         InputError: If the path is invalid.
         StorageError: If the disk fails.
     """
+    _check_name(path)
     try:
         target = Path(os.path.realpath(path))
         if not target.parent.is_dir():
@@ -296,5 +297,6 @@ def _make_write_error(path: Path, error: OSError | StorageError) -> InputError |
     """Return an InputError if a write failed due to a bad path, or else a StorageError."""
     cause = error if isinstance(error, OSError) else error.__cause__
     if isinstance(cause, OSError) and cause.errno in _BAD_PATH_ERRNOS:
-        return InputError(f"Cannot write {path}: {cause.strerror}.")
+        hint = IN_USE_HINT if isinstance(cause, PermissionError) and os.path.lexists(path) else ""
+        return InputError(f"Cannot write {path}: {cause.strerror}.", hint)
     return to_storage_error(path, error) if isinstance(error, OSError) else error

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from fieldcam.errors import MissingExtraError
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState
@@ -92,14 +91,9 @@ def draw_placeholder(axes: Axes, text: str) -> None:
 
 @contextmanager
 def _plot_style() -> Iterator[None]:
-    """Apply the report's matplotlib style, or raise MissingExtraError without matplotlib."""
-    try:
-        from matplotlib import rc_context
-    except ModuleNotFoundError as error:
-        raise MissingExtraError(
-            f"Reports with plots need the module {error.name}.",
-            "Install it with: pip install 'fieldcam[report]'",
-        ) from error
+    """Apply the report's matplotlib style."""
+    from matplotlib import rc_context
+
     with rc_context(_STYLE):
         yield
 

@@ -20,6 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
+from fieldcam._util import system
 from fieldcam.camera.interface import Preview
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import decode_raw, encode_raw
@@ -102,7 +103,8 @@ class PreviewFile:
         self.folder.mkdir(parents=True, exist_ok=True)
         path, part = self.folder / name, self.folder / f".{name}.part"
         part.write_bytes(content)
-        return part.replace(path)
+        system.rename(part, path)
+        return path
 
 
 def _parse_cue(document: dict[str, Any]) -> Cue:

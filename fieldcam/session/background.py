@@ -4,10 +4,9 @@ Syncing runs in a low-priority thread, and verification checks only a few files 
 neither delays input, capture or analysis.
 """
 
-import os
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
@@ -15,6 +14,7 @@ from time import monotonic
 
 from sqlite_utils import Database
 
+from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import Receiver, Source
@@ -119,8 +119,7 @@ class BackgroundSync:
 
     def _run(self, targets: Sequence[str]) -> None:
         """Push to each remote in the low-priority sync thread and report the results."""
-        with suppress(OSError):
-            os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), SYNC_NICENESS)
+        system.lower_priority(SYNC_NICENESS, thread_only=True)
         results = tuple(self._try_to_send(target) for target in targets)
         errors = (f"{each.target}: {each.error}" for each in results if each.error)
         self.state = replace(self.state, running=False, error=" ".join(errors))

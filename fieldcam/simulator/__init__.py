@@ -1,7 +1,6 @@
 """A synthetic orchard: tagged clusters that grow over days, rendered with ground truth.
 
-It is used for the demo, for tests and for training the networks. It needs the `simulator` extra
-(Embree). All output is determined by seeds.
+It is used for the demo, for tests and for training the networks. All output is determined by seeds.
 """
 
 from fieldcam.simulator.capture import SimulatedCapture, get_calibration, render_capture

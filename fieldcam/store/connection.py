@@ -5,6 +5,7 @@ connection.
 """
 
 import os
+import re
 import shutil
 import sqlite3
 from collections.abc import Iterator
@@ -52,10 +53,11 @@ def get_wal_index_path(path: Path) -> Path:
     return path.with_name(f"{path.name}-shm")
 
 
-def connect(path: Path) -> Database:
+def connect(path: Path, original: Path | None = None) -> Database:
     """Open a writable connection, creating the file if necessary.
 
-    Only one thread at a time may use the connection, but any thread may close it.
+    Only one thread at a time may use the connection, but any thread may close it. If the file is a
+    copy, `get_database_path` returns `original`, so that the photos next to that are found.
     """
     with translate_sqlite_errors(path):
         connection = sqlite3.connect(
@@ -70,6 +72,8 @@ def connect(path: Path) -> Database:
         except BaseException:
             database.close()
             raise
+    if original is not None:
+        _FILES[database] = original.resolve()
     return database
 
 
@@ -201,7 +205,7 @@ def _make_durable(database: Database, path: Path) -> None:
     """Enable write-ahead logging, full fsync and foreign keys, or raise StorageError."""
     if _fetch_with_retry(database.conn, "PRAGMA journal_mode=WAL", BUSY_TIMEOUT_S) != "wal":
         raise _make_wal_error(path)
-    for pragma, wanted in (("synchronous", _FULL), ("foreign_keys", 1)):
+    for pragma, wanted in (("synchronous", _FULL), ("fullfsync", 1), ("foreign_keys", 1)):
         database.execute(f"PRAGMA {pragma}={wanted}")
         if database.execute(f"PRAGMA {pragma}").fetchone()[0] != wanted:
             raise StorageError(f"SQLite did not accept the {pragma} setting for {path}.")
@@ -221,7 +225,8 @@ def _fetch_with_retry(connection: sqlite3.Connection, sql: str, busy_timeout_s: 
 
 def _open_read_only(path: Path, options: str, busy_timeout_s: float) -> Database:
     """Open a query-only connection with these SQLite URI options, and test it with a read."""
-    uri = f"{path.resolve().as_uri()}?{options}"
+    # SQLite takes the server of a Windows network path only as part of the path.
+    uri = f"{re.sub('^file://(?!/)', 'file:////', path.resolve().as_uri())}?{options}"
     connection = sqlite3.connect(
         uri, uri=True, timeout=busy_timeout_s, isolation_level=None, check_same_thread=False
     )
@@ -246,7 +251,7 @@ def _make_wal_error(path: Path) -> StorageError:
     """Return the error for a disk without WAL support, such as some network drives."""
     return StorageError(
         f"The disk that holds {path} does not support SQLite's write-ahead log.",
-        "Use a data folder on a local disk that is formatted for Linux (ext4).",
+        "Use a data folder on this computer's own disk.",
     )
 
 

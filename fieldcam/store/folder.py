@@ -10,9 +10,10 @@ they describe only this disk and must survive a lost database.
 """
 
 import errno
-import fcntl
 import json
 import os
+import re
+import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -24,10 +25,10 @@ from typing import Any
 import msgspec
 from sqlite_utils import Database
 
+from fieldcam._util import system
 from fieldcam._util.paths import UserFolder, expand_user, get_user_folder
 from fieldcam.errors import ImageOffloadedError, InputError, StorageError, StorageFullError
 from fieldcam.io.atomic import (
-    fsync_folder,
     make_folder,
     to_storage_error,
     translate_disk_errors,
@@ -49,6 +50,10 @@ NEEDED_BYTES = 64 << 20
 """The free space required to start a capture, enough for about ten with results."""
 RESERVE_BYTES = 8 << 20
 RESERVE_NAME = "reserve.bin"
+_CLOUD_FOLDER = re.compile(
+    r"(?i)(OneDrive|Dropbox|Google ?Drive|iCloud ?Drive|Nextcloud)( ?[-(].*)?"
+    r"|My Drive|Shared drives|Mobile Documents|CloudStorage"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +69,7 @@ class Objects:
         if self.is_intact(path.name):
             # The earlier writer may have crashed before syncing the folder.
             with translate_disk_errors(path):
-                fsync_folder(path.parent)
+                system.flush_folder(path.parent)
         else:
             write_durably(path, content)
         return path
@@ -213,6 +218,7 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
     """
     found = read_data_kind(path)
     if found is None:
+        check_not_in_cloud(path)
         _make_private(path)
         named = {} if database == DATABASE_NAME else {"database": database}
         content = json.dumps({"schema": 1, "kind": kind, **named}).encode() + b"\n"
@@ -225,12 +231,25 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
     return DataFolder(path, kind)
 
 
+def check_not_in_cloud(path: Path) -> None:
+    """Raise StorageError if a path is inside the folder of a known cloud storage service.
+
+    Such services copy a database and its log at different times, which corrupts the copies.
+    """
+    if service := next(filter(_CLOUD_FOLDER.fullmatch, path.parts), None):
+        raise StorageError(
+            f"{path} is inside {service}, whose syncing can corrupt a database.",
+            "Keep the data folder elsewhere. It is safe to sync to a cloud folder, with"
+            " `fieldcam sync FOLDER`.",
+        )
+
+
 def _make_private(path: Path) -> None:
     """Create a folder for this user only. An existing folder keeps its permissions."""
     with translate_disk_errors(path / MARKER_NAME):
         make_folder(path.parent)
         path.mkdir(mode=0o700, exist_ok=True)
-        fsync_folder(path.parent)
+        system.flush_folder(path.parent)
 
 
 def open_existing_folder(path: Path) -> DataFolder:
@@ -338,7 +357,7 @@ class FolderLock:
     def __init__(self, folder: Path) -> None:
         path = folder / LOCK_NAME
         try:
-            self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
+            self._descriptor = system.open_descriptor(path, os.O_RDWR | os.O_CREAT)
         except OSError as error:
             if error.errno in (errno.EROFS, errno.EACCES, errno.EPERM):
                 raise StorageError(
@@ -349,7 +368,7 @@ class FolderLock:
                 ) from error
             raise to_storage_error(path, error) from error
         # An exclusive lock is held for seconds at most.
-        fcntl.flock(self._descriptor, fcntl.LOCK_SH)
+        system.lock_file(self._descriptor, exclusive=False)
 
     @contextmanager
     def try_exclusive(self) -> Iterator[bool]:
@@ -358,14 +377,9 @@ class FolderLock:
         On exit the lock is held in shared mode.
         """
         try:
-            fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            acquired = True
-        except BlockingIOError:
-            acquired = False
-        try:
-            yield acquired
+            yield system.lock_file(self._descriptor, exclusive=True)
         finally:
-            fcntl.flock(self._descriptor, fcntl.LOCK_SH)
+            system.lock_file(self._descriptor, exclusive=False)
 
     def close(self) -> None:
         """Release the lock. This is idempotent."""
@@ -388,8 +402,7 @@ class DiskSpace:
     @property
     def free_bytes(self) -> int:
         """The space available to an unprivileged process."""
-        found = os.statvfs(self._folder)
-        return found.f_bavail * found.f_frsize
+        return shutil.disk_usage(self._folder).free
 
     @property
     def reserve_bytes(self) -> int:
@@ -405,10 +418,7 @@ class DiskSpace:
 
     def check(self) -> None:
         """Raise StorageFullError if there is too little space for a capture."""
-        found = os.statvfs(self._folder)
-        free = found.f_bavail * found.f_frsize
-        out_of_inodes = found.f_files > 0 and found.f_favail == 0
-        if free < self._needed or out_of_inodes:
+        if (free := self.free_bytes) < self._needed or system.is_out_of_inodes(self._folder):
             raise StorageFullError(
                 f"Only {free / 1e6:.0f} MB is free for {self._folder}.",
                 "Free some space before taking the next photo.",
@@ -446,9 +456,9 @@ class DiskSpace:
 
     def _allocate(self) -> None:
         """Create the file that reserves emergency disk space and allocate its blocks."""
-        descriptor = os.open(self._reserve, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o644)
+        descriptor = system.open_descriptor(self._reserve, os.O_RDWR | os.O_CREAT | os.O_EXCL)
         try:
-            os.posix_fallocate(descriptor, 0, self._reserve_bytes)
-            os.fsync(descriptor)
+            system.allocate(descriptor, self._reserve_bytes)
+            system.flush_file(descriptor)
         finally:
             os.close(descriptor)

@@ -15,8 +15,9 @@ from pathlib import Path
 
 from sqlite_utils import Database
 
+from fieldcam._util import system
 from fieldcam.errors import DatabaseVersionError, StorageError
-from fieldcam.io.atomic import fsync_folder, translate_disk_errors
+from fieldcam.io.atomic import translate_disk_errors
 from fieldcam.store import upgrade
 from fieldcam.store.connection import (
     APPLICATION_ID,
@@ -468,7 +469,7 @@ def _copy_database(source: Path, target: Path) -> None:
             partial.unlink(missing_ok=True)
             with closing(sqlite3.connect(source)) as old, closing(sqlite3.connect(partial)) as new:
                 old.backup(new)
-            partial.replace(target)
-            fsync_folder(target.parent)
+            system.rename(partial, target)
+            system.flush_folder(target.parent)
         finally:
             partial.unlink(missing_ok=True)

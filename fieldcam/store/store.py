@@ -78,13 +78,13 @@ class Store:
         lock: FolderLock,
         space: DiskSpace,
         clock: Clock = now,
-        key_folder: Path | None = None,
+        destination: Path | None = None,
     ) -> None:
-        """Open the database. `key_folder` is needed only if it will be moved to that folder."""
+        """Open the database. `destination` has the keys and photos, if it will be moved there."""
         self.folder = folder
         self.lock = lock
         self.space = space
-        self.objects = Objects(folder.path)
+        self.objects = Objects(destination or folder.path)
         self.database_path = find_database(folder.path)
         self.operator: EntryId | None = None
         """The author of new rows, or None if unknown."""
@@ -102,7 +102,7 @@ class Store:
                 raise
             migrate(self.database, self.database_path)
         self.identity: Identity = self._with_reserve(
-            lambda: identify(self.database, key_folder or folder.path, clock)
+            lambda: identify(self.database, destination or folder.path, clock)
         )
 
     @property

@@ -18,9 +18,6 @@ from fieldcam.store.connection import connect, connect_pristine, get_wal_index_p
 from fieldcam.store.queries.devices import get_local_device
 from fieldcam.store.schema import is_schema_current, migrate
 
-_SIBLING_FOLDERS = ("objects", "elsewhere", "calibrations")
-"""The folders that are expected next to the database."""
-
 
 def lacks_index(file: Path) -> bool:
     """Return whether a database has a write-ahead log but not the log's index file.
@@ -66,9 +63,7 @@ class TempCopy:
                 log = get_wal_path(file)
                 if log.exists():
                     shutil.copyfile(log, get_wal_path(copy))
-                for name in _SIBLING_FOLDERS:
-                    copy.with_name(name).symlink_to(file.parent.resolve() / name)
-            self.database: Database = connect(copy)
+            self.database: Database = connect(copy, original=file)
             migrate(self.database, copy, keep_copy=False)
         except BaseException:
             self._folder.cleanup()

@@ -283,7 +283,7 @@ def _list_reasons(receipt: Receipt, *, named: bool) -> tuple[str, ...]:
 def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:
     """Return the office's latest receipt for each device. Other folders have none."""
     paths = sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"), key=lambda path: path.stat().st_mtime)
-    names = filter(None, (ReceiptName.parse(str(path.relative_to(data))) for path in paths))
+    names = filter(None, (ReceiptName.parse(path.relative_to(data).as_posix()) for path in paths))
     return {name.device: read_receipt(data, name) for name in names if has_key(name.office)}
 
 

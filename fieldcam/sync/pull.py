@@ -15,11 +15,11 @@ from tempfile import TemporaryDirectory
 
 from sqlite_utils import Database
 
+from fieldcam._util import system
 from fieldcam._util.limits import IMAGE, LOG, read_untrusted
 from fieldcam.errors import InputError, StorageBusyError, StorageError
 from fieldcam.io.atomic import (
     TEMP_FILE_GLOB,
-    fsync_folder,
     make_folder,
     to_storage_error,
     write_durably,
@@ -252,7 +252,7 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
                 (result.incomplete if is_partial else result.corrupt).add(name)
                 (folder / path).unlink()
         for each in folders:
-            fsync_folder(each)
+            system.flush_folder(each)
     except OSError as error:
         raise to_storage_error(Path(error.filename2 or data), error) from error
 

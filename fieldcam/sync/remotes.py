@@ -13,6 +13,7 @@ from uuid import UUID, uuid4
 
 from fieldcam._util.limits import REMOTE_ID_FILE, read_untrusted
 from fieldcam._util.paths import expand_user
+from fieldcam._util.system import UNKNOWN_DISK, identify_disk, is_media_path, require_linux
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError, RemoteUnreachableError
 from fieldcam.store.folder import read_data_kind
@@ -30,26 +31,26 @@ _PASSWORD = re.compile(r"[\w+.-]+://[^/]*:.*@")
 _TRAILING_SLASHES = re.compile(r"(?<=[^:/])/+$")
 """Makes `office:inbox/` equal to `office:inbox`."""
 _ADDRESS_HINT = "Specify a folder, HOST:FOLDER for SSH, or s3://BUCKET/FOLDER."
-_MEDIA = tuple(map(Path, ("/media", "/run/media", "/mnt")))
-"""The usual mount points of removable and network drives."""
-MOUNTS = Path("/proc/self/mounts")
-UNKNOWN_DISK = ""
-"""Stands for memory, and for a view of other folders, which may be on any disk."""
-_VIEW_OR_MEMORY = re.compile(
-    r"tmpfs|ramfs|devtmpfs|overlay|ecryptfs|fuse(\.(?!sshfs|s3fs|glusterfs).*)?"
-)
 
 
 def open_remote(name: str) -> Transport:
     """Open a normalized address, raising RemoteUnreachableError if its drive is not mounted."""
-    return SshTransport(name) if _HOST.fullmatch(name) else open_inbox(name)
+    if not _is_host(name):
+        return open_inbox(name)
+    require_linux("Syncing over SSH")
+    return SshTransport(name)
+
+
+def _is_host(text: str) -> bool:
+    """Return whether an address names an SSH host, and not a Windows drive such as `E:`."""
+    return not Path(text).drive and _HOST.fullmatch(text) is not None
 
 
 def open_inbox(name: str) -> Inbox:
     """Open a normalized address as an office's inbox, which cannot be an SSH host."""
     if name.startswith(_OBJECT_STORE):
         return ObjectStoreTransport(name)
-    if _HOST.fullmatch(name):
+    if _is_host(name):
         raise InputError(
             f"{name} is on another machine.",
             "Run the office on the machine that has the inbox folder.",
@@ -71,7 +72,7 @@ def normalize_address(text: str) -> str:
     if _ADDRESS.fullmatch(text) and not text.startswith(_OBJECT_STORE):
         raise InputError(f"{text} is an unsupported kind of address.", _ADDRESS_HINT)
     folder = expand_user(Path(text)).absolute()
-    if not folder.exists() and (text.startswith(_OBJECT_STORE) or _HOST.fullmatch(text)):
+    if not folder.exists() and (text.startswith(_OBJECT_STORE) or _is_host(text)):
         return _TRAILING_SLASHES.sub("", text)
     if folder.exists() and not folder.is_dir():
         raise InputError(f"{folder} is a file, not a folder.")
@@ -88,18 +89,13 @@ def normalize_existing_address(text: str) -> str:
 
 def is_mounted(folder: Path) -> bool:
     """Return whether a folder is on a mounted removable or network drive."""
-    return any(each.is_mount() and _is_media_path(each) for each in (folder, *folder.parents))
+    return any(os.path.ismount(each) and is_media_path(each) for each in (folder, *folder.parents))
 
 
 def _check_mounted(folder: Path) -> None:
     """Raise if a drive is not mounted, so that its folder is not created on the local disk."""
-    if not folder.exists() and _is_media_path(folder) and not is_mounted(folder):
+    if not folder.exists() and is_media_path(folder) and not is_mounted(folder):
         raise RemoteUnreachableError(f"{folder} does not exist.", "Plug in or mount the drive.")
-
-
-def _is_media_path(folder: Path) -> bool:
-    """Return whether a path is under a usual mount point for removable or network drives."""
-    return any(folder.is_relative_to(each) for each in _MEDIA)
 
 
 def read_remote_id(transport: Transport) -> str:
@@ -191,8 +187,9 @@ def is_on_same_disk(data: Path, target: str) -> bool:
 def get_office_path(inbox: Transport, data: Path) -> str:
     """Return the office's data folder relative to the inbox, which survives remounting."""
     if isinstance(inbox, FolderTransport):
-        return escape_surrogates(os.path.relpath(data.resolve(), inbox.folder.resolve()))
-    return escape_surrogates(str(data))
+        with suppress(ValueError):  # No relative path leads to another Windows drive.
+            data = Path(os.path.relpath(data.resolve(), inbox.folder.resolve()))
+    return escape_surrogates(data.as_posix())
 
 
 def identify_office_disk(target: str, receipt: Receipt) -> str | None:
@@ -205,28 +202,3 @@ def identify_office_disk(target: str, receipt: Receipt) -> str | None:
     if office and read_remote_id(FolderTransport(folder)) == office:
         return identify_disk(folder)
     return None if receipt.office == gethostname() else office
-
-
-def identify_disk(folder: Path) -> str:
-    """Identify the physical drive that holds a folder. All its partitions count as one."""
-    source, file_system = _find_mount(folder)
-    if _VIEW_OR_MEMORY.fullmatch(file_system):
-        return UNKNOWN_DISK
-    number = folder.stat().st_dev
-    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
-    if not device.exists() and source.is_relative_to("/dev"):  # btrfs has virtual numbers.
-        device = Path("/sys/class/block") / source.resolve().name
-    device = device.resolve()
-    with suppress(OSError):  # A disk image lives on another disk.
-        return identify_disk(Path((device / "loop/backing_file").read_text().strip()).parent)
-    while below := next((device / "slaves").glob("*"), None):  # An encrypted or logical volume.
-        device = below.resolve()
-    return str(device.parent if (device / "partition").exists() else device)
-
-
-def _find_mount(folder: Path) -> tuple[Path, str]:
-    """Return the source and the type of the file system that holds a folder."""
-    lines = map(str.split, MOUNTS.read_text(errors="surrogateescape").splitlines())
-    mounted, top = {line[1]: (Path(line[0]), line[2]) for line in lines}, folder.resolve()
-    candidates = (str(each).replace(" ", r"\040") for each in (top, *top.parents))
-    return next((mounted[each] for each in candidates if each in mounted), (Path(), ""))

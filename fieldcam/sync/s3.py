@@ -39,10 +39,7 @@ class ObjectStoreTransport:
         try:
             from obstore.store import S3Store
         except ImportError as error:
-            raise MissingExtraError(
-                "Syncing to an object store requires the s3 extra, which is not installed.",
-                "Install it with `pip install 'fieldcam[s3]'`.",
-            ) from error
+            raise MissingExtraError.for_package("Syncing to an object store", "obstore") from error
         with _translate_errors():
             self._store: S3Store = S3Store.from_url(
                 url,

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 from sqlite_utils import Database
 
+from fieldcam._util.system import UNKNOWN_DISK, identify_disk
 from fieldcam.store.folder import Objects, read_offloaded_images
 from fieldcam.store.queries.devices import (
     StoredCapture,
@@ -19,7 +20,7 @@ from fieldcam.store.queries.devices import (
 )
 from fieldcam.store.signing import format_fingerprint, has_key
 from fieldcam.sync.layout import SeqRanges
-from fieldcam.sync.remotes import UNKNOWN_DISK, identify_disk, identify_office_disk
+from fieldcam.sync.remotes import identify_office_disk
 from fieldcam.sync.state import (
     Receipt,
     RemoteState,

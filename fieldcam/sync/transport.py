@@ -12,12 +12,12 @@ from pathlib import Path, PurePath
 from time import time
 from typing import Generic, Protocol, TypeVar
 
+from fieldcam._util import system
 from fieldcam.errors import InputError, StorageFullError, TargetFullError
 from fieldcam.io.atomic import (
     TEMP_FILE_GLOB,
     SourceReadError,
     copy_durably,
-    fsync_folder,
     make_folder,
     to_storage_error,
     write_durably,
@@ -137,7 +137,7 @@ class FolderTransport:
             _check_inside(self.folder, each)
         try:
             make_folder(target.parent)
-            (self.folder / path).replace(target)
+            system.rename(self.folder / path, target)
         except FileNotFoundError:
             return  # Another office has moved it.
         except OSError as error:
@@ -154,7 +154,7 @@ class FolderTransport:
 
         Disk corruption can leave these in the way of `paths`. A file at the top is the user's.
         """
-        above = {str(folder) for path in paths for folder in PurePath(path).parents[:-2]}
+        above = {folder.as_posix() for path in paths for folder in PurePath(path).parents[:-2]}
         for folder in sorted(above):
             if (self.folder / folder).is_file():
                 self.quarantine(folder)
@@ -259,6 +259,6 @@ def _transfer_all(
             _remove_stale_temp_files(folder)
         yield from transfer_in_parallel(lambda path: transfer(source / path, target / path), paths)
         for folder in folders:
-            fsync_folder(folder)
+            system.flush_folder(folder)
     except OSError as error:
         raise to_storage_error(target, error) from error

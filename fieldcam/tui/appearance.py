@@ -17,10 +17,11 @@ from pathlib import Path
 
 from textual.theme import Theme
 
+from fieldcam._util import system
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
 from fieldcam.io.atomic import write_durably
-from fieldcam.tui.terminal import Graphics, load_image_widgets, query_graphics
+from fieldcam.tui.terminal import Graphics, load_image_widgets
 from fieldcam.tui.text.glyphs import has_utf8
 
 DARK = Theme(
@@ -122,8 +123,16 @@ class Appearance:
     color: bool = True
 
 
+def _ask_terminal() -> Graphics:
+    if system.IS_WINDOWS:
+        return Graphics()
+    from fieldcam.tui.posix_terminal import query_graphics
+
+    return query_graphics()
+
+
 def choose_appearance(
-    environ: Mapping[str, str], ask: Callable[[], Graphics] = query_graphics
+    environ: Mapping[str, str], ask: Callable[[], Graphics] = _ask_terminal
 ) -> Appearance:
     """Choose the image style and colors from the environment variables.
 

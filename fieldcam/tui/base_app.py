@@ -7,35 +7,30 @@ the alternate screen.
 import asyncio
 import os
 import signal
-import sys
 from collections import deque
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import partial
 from time import monotonic
 from types import FrameType
-from typing import Any, Generic, TextIO, TypeVar, cast
+from typing import Any, Generic, TypeVar
 
 from textual.app import App, ReturnType
 from textual.dom import DOMNode
 from textual.driver import Driver
-from textual.drivers import linux_driver
-from textual.drivers.linux_driver import LinuxDriver
 from textual.events import Event, Key, Paste
 from textual.widgets import Input
 from textual.worker import WorkerFailed
 
+from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
 from fieldcam.tui.readings import BURST_GAP_S, TERMINATORS, Burst
-from fieldcam.tui.terminal import KeyDecoder
-from fieldcam.tui.text.glyphs import has_utf8, to_ascii
 
 ROUNDS = 3
 """The passes from the focused widget to the app: the key, its message and a new screen."""
 KEY_TIMEOUT_S = 2.0
 """A widget that never responds must not block the keyboard."""
 Result = TypeVar("Result")
-SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 
 
 class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
@@ -121,45 +116,6 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
                 await self._process_next_key()
 
 
-class SafeOutput:
-    """A terminal output stream that ignores write errors and falls back to ASCII.
-
-    If the terminal closed, Textual's writer thread would otherwise die and the app would hang.
-    """
-
-    def __init__(self, terminal: TextIO) -> None:
-        self._terminal = terminal
-        self._has_utf8 = has_utf8(os.environ) and terminal.encoding.lower() in ("utf-8", "utf8")
-
-    def write(self, text: str) -> None:
-        """Write text, converted to ASCII if the terminal lacks UTF-8."""
-        with suppress(OSError):
-            self._terminal.write(text if self._has_utf8 else to_ascii(text))
-
-    def flush(self) -> None:
-        """Flush the terminal, ignoring errors."""
-        with suppress(OSError):
-            self._terminal.flush()
-
-    def fileno(self) -> int:
-        """Return the terminal's file descriptor."""
-        return self._terminal.fileno()
-
-
-# Textual's decoder crashes on a key in another encoding, and takes an unknown answer for keys.
-vars(linux_driver)["getincrementaldecoder"] = lambda _: KeyDecoder
-
-
-class TerminalDriver(LinuxDriver):
-    """Textual's Linux driver, made tolerant of a closed terminal."""
-
-    def start_application_mode(self) -> None:
-        """Start application mode with the error-tolerant output stream."""
-        assert sys.__stderr__ is not None  # The app always runs in a terminal.
-        self._file = cast(Any, SafeOutput(sys.__stderr__))
-        super().start_application_mode()  # type: ignore[no-untyped-call]
-
-
 class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     """An app that can be asked to exit at any time, even before it runs."""
 
@@ -175,7 +131,11 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     def get_driver_class(self) -> type[Driver]:
         """Return the driver class, substituting `TerminalDriver` for the Linux driver."""
         found = super().get_driver_class()
-        return TerminalDriver if found is LinuxDriver else found
+        if found.__name__ != "LinuxDriver":
+            return found
+        from fieldcam.tui.posix_terminal import TerminalDriver
+
+        return TerminalDriver
 
     def on_mount(self) -> None:
         """Record the event loop for signal handlers, and exit if a signal already arrived."""
@@ -213,11 +173,11 @@ def exit_on_signals(app: BaseApp[Any]) -> Iterator[None]:
         received.append(number)
         app.request_exit()
 
-    before = {number: signal.signal(number, handle_signal) for number in SIGNALS}
+    before = {number: signal.signal(number, handle_signal) for number in system.TERMINATION_SIGNALS}
     try:
         yield
     except OSError:
-        if signal.SIGHUP not in received:
+        if system.HANGUP not in received:
             raise  # After SIGHUP, write errors are expected because the terminal is gone.
     finally:
         for number, handler in before.items():

@@ -13,6 +13,7 @@ from itertools import groupby
 from pathlib import Path
 from shutil import rmtree
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import run_task
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import GPS_VARIABLE
@@ -21,7 +22,7 @@ from fieldcam.camera.simulated import OrchardDay, OrchardProcess, plan_block, pl
 from fieldcam.camera.virtual import CONNECTION_FAULTS, CameraFault, CaptureProcess, VirtualCamera
 from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import InputError
-from fieldcam.io.atomic import fsync_folder, make_temp_path
+from fieldcam.io.atomic import make_temp_path
 from fieldcam.io.capture_folders import CaptureFile, read_capture_folder
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.setup import WalkSetup
@@ -325,8 +326,10 @@ def ensure_season(path: Path) -> None:
     temp_path = make_temp_path(path)
     try:
         run_task(_write_season, temp_path)  # Rendering loads OpenCV, which the UI must not.
-        temp_path.replace(path)
-        fsync_folder(path.parent)
+        if path.is_dir():
+            path.rmdir()  # It is empty, but Windows would not replace it.
+        system.rename(temp_path, path)
+        system.flush_folder(path.parent)
     finally:
         rmtree(temp_path, ignore_errors=True)
 

@@ -6,15 +6,10 @@ after the question. textual-image's own queries fail in those cases, so they are
 
 import codecs
 import io
-import os
 import re
-import select
-import struct
 import sys
-from contextlib import suppress
 from dataclasses import dataclass
 from importlib import import_module
-from time import monotonic
 from typing import Self
 
 QUERIES = b"\x1b[>q\x1b_Gi=31,s=1,v=1,a=q,t=d,f=24;AAAA\x1b\\\x1b[16t\x1b[c"
@@ -23,12 +18,12 @@ TIMEOUT_S = 0.5
 MIN_KITTY_VERSION = (0, 28)
 """Older versions, such as Debian 12's, report graphics but can't place images in text cells."""
 DEFAULT_CELL_PX = (10, 20)
-_ATTRIBUTES = re.compile(r"\x1b\[\?([\d;]*)c")
+ATTRIBUTES = re.compile(r"\x1b\[\?([\d;]*)c")
 _CELL_SIZE = re.compile(r"\x1b\[6;(\d{1,4});(\d{1,4})t")
 _ANSWER = re.compile(
-    rf"{_ATTRIBUTES.pattern}|{_CELL_SIZE.pattern}|\x1b(?:P>\||_G)[^\x1b]{{0,200}}\x1b\\"
+    rf"{ATTRIBUTES.pattern}|{_CELL_SIZE.pattern}|\x1b(?:P>\||_G)[^\x1b]{{0,200}}\x1b\\"
 )
-_ANSWER_START = re.compile(r"\x1b(?:\[\?[\d;]*|\[6;[\d;]*|(?:P>\||_G)[^\x1b]{0,200}\x1b?)\Z")
+ANSWER_START = re.compile(r"\x1b(?:\[\?[\d;]*|\[6;[\d;]*|(?:P>\||_G)[^\x1b]{0,200}\x1b?)\Z")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +38,7 @@ class Graphics:
     @classmethod
     def parse(cls, answers: str, cell_px: tuple[int, int] | None = None) -> Self:
         """Read the answers to `QUERIES`, ignoring keys. `cell_px` is the kernel's cell size."""
-        attributes, size = _ATTRIBUTES.search(answers), _CELL_SIZE.search(answers)
+        attributes, size = ATTRIBUTES.search(answers), _CELL_SIZE.search(answers)
         kitty = re.search(r"kitty\((\d{1,9})\.(\d{1,9})", answers)
         is_old = kitty is not None and (int(kitty[1]), int(kitty[2])) < MIN_KITTY_VERSION
         sizes = cell_px, size and (int(size[2]), int(size[1]))
@@ -52,42 +47,6 @@ class Graphics:
             has_kitty="\x1b_Gi=31;OK" in answers and not is_old,
             cell_px=next((each for each in sizes if each and all(each)), None),
         )
-
-
-def query_graphics() -> Graphics:
-    """Ask the terminal. This discards keys that were typed so far, so call it before the app."""
-    if sys.platform == "win32" or not (sys.stdin.isatty() and sys.stdout.isatty()):
-        return Graphics()
-    import fcntl
-    import termios
-    import tty
-
-    keyboard, screen, answers, cell_px = sys.stdin.fileno(), sys.stdout.fileno(), "", None
-    with suppress(OSError, termios.error):
-        size = fcntl.ioctl(screen, termios.TIOCGWINSZ, bytes(8))
-        rows, columns, width_px, height_px = struct.unpack("4H", size)
-        cell_px = (width_px // columns, height_px // rows) if rows and columns else None
-        settings = termios.tcgetattr(keyboard)
-        tty.setcbreak(keyboard, termios.TCSANOW)
-        try:
-            # Some terminals print a query that they do not know, so the line is erased.
-            os.write(screen, QUERIES + b"\r\x1b[K")
-            answers = _read_answers(keyboard)
-        finally:
-            termios.tcsetattr(keyboard, termios.TCSANOW, settings)
-    return Graphics.parse(answers, cell_px)
-
-
-def _read_answers(keyboard: int) -> str:
-    """Read until the last answer or the timeout, allowing more time for one that has begun."""
-    answers, start_s = "", monotonic()
-    while not _ATTRIBUTES.search(answers):
-        left_s = start_s + TIMEOUT_S * (4 if _ANSWER_START.search(answers) else 1) - monotonic()
-        is_ready = left_s > 0 and select.select([keyboard], [], [], left_s)[0]
-        if not is_ready or not (received := os.read(keyboard, 1024)):
-            break
-        answers += received.decode("latin-1")
-    return answers
 
 
 def load_image_widgets(cell_px: tuple[int, int] | None) -> None:
@@ -111,6 +70,6 @@ class KeyDecoder:
     def decode(self, received: bytes, final: bool = False) -> str:
         """Decode more bytes, holding back the beginning of an answer."""
         text = _ANSWER.sub("", self._held + self._utf8.decode(received, final))
-        start = _ANSWER_START.search(text)
+        start = ANSWER_START.search(text)
         self._held = start[0] if start else ""
         return text.removesuffix(self._held)

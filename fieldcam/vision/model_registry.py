@@ -16,13 +16,14 @@ from types import MappingProxyType
 from typing import Any
 
 from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
+from fieldcam._util.paths import find_bundled_folder
 from fieldcam.errors import InputError, ModelError
 from fieldcam.io.atomic import write_durably
 from fieldcam.types.results import Uncertainty
 
 MANIFEST_NAME = "manifest.json"
 MANIFEST_SCHEMA = 1
-BUNDLED_FOLDER = Path(__file__).parents[1] / "models_onnx"
+BUNDLED_FOLDER = find_bundled_folder("models_onnx")
 BACKBONE_PATH = BUNDLED_FOLDER / "backbone.onnx"
 """The frozen backbone that the bundled segmentation network and its adapted versions share."""
 PRECISION_VARIABLE = "FIELDCAM_PRECISION"

@@ -230,11 +230,6 @@ class Pool:
         raise error if isinstance(error, FieldcamError) else self.explain(error)
 
 
-def count_cores() -> int:
-    """Return the number of cores that this process may use."""
-    return len(os.sched_getaffinity(0))
-
-
 @contextmanager
 def local_pool(setup: WorkerConfig, size: int, log: Path) -> Iterator[Pool]:
     """Run a pool of local processes whose output goes to `log`.
@@ -305,9 +300,7 @@ def dask_pool(setup: WorkerConfig, address: str) -> Iterator[Pool]:
     try:
         from distributed import Client
     except ImportError as error:
-        raise MissingExtraError(
-            "Using a cluster requires the `cluster` extra.", "Install `fieldcam[cluster]`."
-        ) from error
+        raise MissingExtraError.for_package("Using a cluster", "distributed") from error
     for name in _NOISY_LOGGERS:
         logging.getLogger(name).setLevel(logging.CRITICAL + 1)
     try:

@@ -6,14 +6,11 @@ This module imports nothing heavy, so that the resource limits apply before the 
 from __future__ import annotations
 
 import faulthandler
-import os
 import sys
 from collections.abc import Callable
-from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fieldcam._util import subprocesses
+from fieldcam._util import subprocesses, system
 
 if TYPE_CHECKING:
     from fieldcam.types.state import WorkerConfig
@@ -36,12 +33,9 @@ def serve(open_backend: Callable[[WorkerConfig], Backend], parent_pid: int) -> N
 def prepare_worker(parent_pid: int) -> None:
     """Tie this process to its parent, lower its priority and limit its memory."""
     subprocesses.prepare_child(parent_pid)
-    subprocesses.limit_memory(_MEMORY_BYTES)
-    os.nice(NICENESS)
+    system.limit_resources(_MEMORY_BYTES)
+    system.lower_priority(NICENESS)
     faulthandler.enable()
-    with suppress(OSError):
-        # If memory still runs out, the kernel should kill this process first.
-        Path("/proc/self/oom_score_adj").write_text("800")
 
 
 def _open_vision_backend(setup: WorkerConfig) -> Backend:

@@ -393,9 +393,7 @@ class Supervisor:
         if self._thread is threading.current_thread():
             return
         self._thread.join(self._limits.close_s)
-        if not self._thread.is_alive():
-            self._wakeup.dispose()
-        elif self._process is not None:
+        if self._thread.is_alive() and self._process is not None:
             self._process.subprocess.kill()
 
     def __enter__(self) -> Self:

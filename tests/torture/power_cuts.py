@@ -159,8 +159,7 @@ FLAWS: dict[str, dict[str, Callable[..., object]]] = {
     "rows": {"fieldcam.store.store.connect": _with_lazy_log},
     "images": {"fieldcam.io.atomic.os.fsync": _nothing},
     "names": {
-        "fieldcam.io.atomic.fsync_folder": _nothing,
-        "fieldcam.store.folder.fsync_folder": _nothing,
+        "fieldcam._util.system.flush_folder": _nothing,
     },
 }
 """For each flaw, the functions that are replaced so that something is not made durable."""

@@ -19,6 +19,7 @@ import usb.core
 import usb.util
 from usb.backend import IBackend, libusb1
 
+from fieldcam._util import system
 from fieldcam.camera.usb3vision.descriptors import (
     INTERFACE_CLASS,
     INTERFACE_SUBCLASS,
@@ -186,6 +187,7 @@ def find_camera_devices(
     Each call uses a new libusb context. A long-lived one relies on hotplug events and never sees a
     device whose event was lost.
     """
+    system.require_linux("A live camera")
     with translate_usb_errors():
         for device in _devices(backend or _new_libusb_context()):
             # An unrelated device may disconnect or withhold its descriptors.

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from fieldcam._util import system
 from fieldcam.camera.uvc.v4l2 import Mode, open_node
 from fieldcam.errors import (
     CameraBusyError,
@@ -109,6 +110,7 @@ class UvcDevice:
 
 def list_devices() -> tuple[UvcDevice, ...]:
     """List the attached USB cameras, including webcams, without starting them."""
+    system.require_linux("A live camera")
     found = (_inspect(entry) for entry in _list_folder(SYSFS) if entry.name.startswith("video"))
     return tuple(sorted(filter(None, found), key=lambda device: device.path))
 

@@ -4,7 +4,6 @@ The numbers and layouts are those of `linux/videodev2.h`.
 """
 
 import errno
-import fcntl
 import os
 import struct
 from collections.abc import Iterator
@@ -150,6 +149,8 @@ class Node:
 
     def _call(self, number: int, argument: bytes, direction: int = _READ_WRITE) -> bytes:
         request = direction << 30 | len(argument) << 16 | ord("V") << 8 | number
+        import fcntl  # Windows lacks it, but imports this module for its types.
+
         return fcntl.ioctl(self._descriptor, request, argument)
 
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import argparse
-from pathlib import Path
 
-import fieldcam
+from fieldcam._util.paths import find_bundled_folder
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json
 from fieldcam.cli.camera import features, grab, probe
 from fieldcam.cli.camera.devices import camera_to_dict, format_camera, format_uvc, uvc_to_dict
 from fieldcam.cli.console import emit, emit_either, narrate
 
 GROUPS = (probe, grab, features)
-RULE = Path(fieldcam.__file__).parent / "systemd/60-fieldcam-camera.rules"
+RULE = find_bundled_folder("systemd") / "60-fieldcam-camera.rules"
 NO_CAMERA = "No stereo camera is attached."
 
 

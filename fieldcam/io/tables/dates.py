@@ -189,8 +189,8 @@ def _infer_order(
         possible = _filter_single_season(possible, parsed)
     for text, candidates in parsed.items():
         if len({candidates[order] for order in possible}) > 1:
-            form = "%B %-d" if _lacks_year(text) else "%Y-%m-%d"
-            both = " or ".join(f"{candidates[order]:{form}} ({order})" for order in possible)
+            form = "{0:%B} {0.day}" if _lacks_year(text) else "{0}"
+            both = " or ".join(f"{form.format(candidates[order])} ({order})" for order in possible)
             message = (
                 f"{first[text].location}: {text!r} could be {both}, and no other date"
                 " resolves the ambiguity."

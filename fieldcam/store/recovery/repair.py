@@ -17,9 +17,10 @@ from typing import Any
 
 from sqlite_utils import Database
 
+from fieldcam._util import system
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, MissingRowsError, StorageBusyError, StorageError
-from fieldcam.io.atomic import fsync_folder, to_storage_error
+from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.captures import iter_sidecars
 from fieldcam.store.connection import (
     connect_pristine,
@@ -87,7 +88,7 @@ def _run_sqlite_recover(copy: Path, target: Path) -> Path | None:
     command = shutil.which(SQLITE_COMMAND)
     if command is None:
         return None
-    start = [command, "-batch", "-init", "/dev/null"]
+    start = [command, "-batch", "-init", os.devnull]
     try:
         dump = subprocess.run(
             [*start, str(copy), ".recover"],
@@ -99,7 +100,7 @@ def _run_sqlite_recover(copy: Path, target: Path) -> Path | None:
             [*start, str(target)],
             input=dump.stdout, capture_output=True, timeout=RECOVER_TIMEOUT_S, check=False,
         )  # fmt: skip
-        with sqlite3.connect(target) as database:
+        with closing(sqlite3.connect(target)) as database:
             found = database.execute("SELECT count(*) FROM entry").fetchone()[0]
     except (subprocess.TimeoutExpired, sqlite3.DatabaseError, OSError):
         return None
@@ -324,18 +325,17 @@ def _rebuild_database(path: Path, kind: DataKind) -> tuple[RepairCounts, str]:
     try:
         with TemporaryDirectory(dir=path, prefix=".recovery-") as name:
             folder = Path(name)
-            (folder / "objects").symlink_to(path.resolve() / "objects")
             (folder / "old").mkdir()
             new, space = DataFolder(folder, kind), DiskSpace(path)
-            with Store(new, FolderLock(folder), space, key_folder=path) as store:
+            with Store(new, FolderLock(folder), space, destination=path) as store:
                 repair = _fill_database(store, file, folder / "old")
             _fsync_file(folder / DATABASE_NAME)
             backup_name = _back_up_database(file)
             for part in (get_wal_path(file), get_wal_index_path(file)):
                 # SQLite would apply the old WAL to the new file.
                 part.unlink(missing_ok=True)
-            (folder / DATABASE_NAME).replace(file)
-            fsync_folder(path)
+            system.rename(folder / DATABASE_NAME, file)
+            system.flush_folder(path)
     except OSError as error:
         raise to_storage_error(file, error) from error
     return repair, backup_name
@@ -367,14 +367,14 @@ def _back_up_database(file: Path) -> str:
                 _fsync_file(target)
             except OSError as error:
                 raise to_storage_error(target, error) from error
-    fsync_folder(file.parent)
+    system.flush_folder(file.parent)
     return copy.name
 
 
 def _fsync_file(path: Path) -> None:
     """Flush a file's content to disk."""
-    with path.open("rb") as stream:
-        os.fsync(stream.fileno())
+    with path.open("r+b") as stream:
+        system.flush_file(stream.fileno())
 
 
 def format_recovery(result: RecoveryResult) -> Iterator[str]:

@@ -10,23 +10,20 @@ Subjects are SQL expressions in which the row has the alias `item`.
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 from datetime import UTC, date, datetime
 from enum import Enum, StrEnum
 from functools import cache, partial
 from hashlib import sha256
-from pathlib import Path
 from socket import gethostname
 from types import NoneType
 from typing import Any, ClassVar, TypeVar, get_args, get_origin, get_type_hints
 from uuid import uuid4
 
+from fieldcam._util import system
 from fieldcam.types import EntryId
 
-_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
-_MACHINE_IDS = (Path("/etc/machine-id"), Path("/var/lib/dbus/machine-id"))
 _CAPTURES_SQL = "(SELECT value FROM json_each(here.captures))"
 _RESULTS_SQL = f"(SELECT id FROM result WHERE capture IN {_CAPTURES_SQL})"
 _DataclassT = TypeVar("_DataclassT")
@@ -55,8 +52,7 @@ def now() -> Moment:
     local = datetime.now().astimezone()
     offset = local.utcoffset()
     minutes = 0 if offset is None else round(offset.total_seconds() / 60)
-    boot_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
-    return Moment(local.astimezone(UTC), minutes, _read_boot_id(), boot_ns)
+    return Moment(local.astimezone(UTC), minutes, system.read_boot_id(), system.get_uptime_ns())
 
 
 def seconds_between(earlier: Moment, later: Moment) -> float | None:
@@ -78,23 +74,7 @@ def format_utc(when: datetime) -> str:
 @cache
 def get_machine_id() -> str:
     """Return a hash of the machine ID, which itself must stay confidential."""
-    for path in _MACHINE_IDS:
-        try:
-            identifier = path.read_text(encoding="ascii").strip()
-        except (OSError, UnicodeDecodeError):
-            continue
-        if identifier:
-            return sha256(f"fieldcam {identifier}".encode()).hexdigest()
-    return sha256(f"fieldcam {gethostname()}".encode()).hexdigest()
-
-
-@cache
-def _read_boot_id() -> str:
-    """Return the kernel's ID of the current boot, or "" if it cannot be read."""
-    try:
-        return _BOOT_ID.read_text(encoding="ascii").strip()
-    except OSError:
-        return ""
+    return sha256(f"fieldcam {system.read_machine_id() or gethostname()}".encode()).hexdigest()
 
 
 @dataclass(frozen=True, slots=True)

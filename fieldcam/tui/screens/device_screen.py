@@ -1,7 +1,6 @@
 """The Device screen, with the status of camera, networks, disk, battery and analysis."""
 
 from functools import partial
-from pathlib import Path
 from typing import ClassVar
 
 from rich.table import Table
@@ -10,6 +9,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
+from fieldcam._util.system import MEDIA_FOLDERS
 from fieldcam.calibration.drift import TagSizes
 from fieldcam.session.device_status import (
     Equipment,
@@ -37,7 +37,6 @@ from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import Models
 
 GPS_REFRESH_S = 2.0
-MEDIA_FOLDERS = (Path("/run/media"), Path("/media"))
 REMOTE_QUESTION = (
     "Where do you want to sync? Choose a folder, such as a USB drive, HOST:FOLDER or"
     " s3://BUCKET/FOLDER."

@@ -1,0 +1,310 @@
+"""The differences between Linux, macOS and Windows.
+
+A lint rule keeps system-specific calls out of all other modules, except for the camera drivers
+and the two modules that control a POSIX terminal. Linux uses the kernel's own mechanisms. The other
+systems use psutil where they lack one, which is imported late because Linux never needs it.
+"""
+
+import ctypes
+import errno
+import os
+import re
+import signal
+import sys
+import threading
+import time
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+from fieldcam.errors import UnsupportedSystemError
+
+if sys.platform == "win32":
+    import msvcrt
+    import winreg
+
+    TERMINATION_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGBREAK)
+    HANGUP = signal.SIGBREAK
+    OVER_LIMIT_STATUSES = (errno.ETIMEDOUT,)
+else:
+    import fcntl
+    import resource
+
+    TERMINATION_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    HANGUP = signal.SIGHUP
+    """The signal for a closed terminal."""
+    OVER_LIMIT_STATUSES = (errno.ETIMEDOUT, -signal.SIGXCPU, -signal.SIGKILL)
+    """The exit statuses of a process that exceeded `limit_resources`."""
+
+IS_LINUX, IS_WINDOWS = sys.platform == "linux", sys.platform == "win32"
+RENAME_DELAYS_S = (0.01, 0.03, 0.1, 0.3, 0.6, 1.0) if IS_WINDOWS else ()
+"""Windows can't rename an open file, and virus scanners open every new one for a moment."""
+MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
+"""The usual mount points of removable and network drives."""
+MOUNTS = Path("/proc/self/mounts")
+UNKNOWN_DISK = ""
+"""Stands for memory, and for a view of other folders, which may be on any disk."""
+_VIEW_OR_MEMORY = re.compile(
+    r"tmpfs|ramfs|devtmpfs|overlay|ecryptfs|fuse(\.(?!sshfs|s3fs|glusterfs).*)?"
+)
+_RESERVED_NAME = re.compile(r'(?i)(con|prn|aux|nul|com\d|lpt\d) *(\..*)?|.*[<>:"|?*].*|.*[. ]')
+_MAX_WINDOWS_PATH = 259
+_PR_SET_PDEATHSIG = 1
+
+
+def require_linux(what: str) -> None:
+    """Raise UnsupportedSystemError on another system. `what` is the message's subject."""
+    if not IS_LINUX:
+        raise UnsupportedSystemError(
+            f"{what} works only on Linux.",
+            "Calipers, spreadsheets, saved photos and syncing to a folder work on this computer.",
+        )
+
+
+# Files
+
+
+def open_descriptor(path: Path, flags: int = os.O_RDONLY, follow_links: bool = True) -> int:
+    """Open a file in binary mode, without waiting for the other end if it is a pipe."""
+    if sys.platform == "win32":
+        if path.is_dir():
+            raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
+        return os.open(path, flags | os.O_BINARY, 0o644)
+    return os.open(path, flags | os.O_NONBLOCK | (0 if follow_links else os.O_NOFOLLOW), 0o644)
+
+
+def flush_file(descriptor: int) -> None:
+    """Wait until a file is on the disk. On Windows, it must be open for writing."""
+    if sys.platform == "darwin":
+        with suppress(OSError):  # Some file systems support only fsync, which skips the cache.
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            return
+    os.fsync(descriptor)
+
+
+def flush_folder(folder: Path) -> None:
+    """Wait until a folder's entries are on the disk. Windows leaves this to its journal."""
+    if sys.platform != "win32":
+        descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            flush_file(descriptor)
+        except OSError as error:
+            if error.errno not in (errno.EINVAL, errno.ENOTSUP):  # Some network drives can't.
+                raise
+        finally:
+            os.close(descriptor)
+
+
+def rename(source: Path, target: Path) -> None:
+    """Move a file or folder atomically, replacing a file at `target`."""
+    for delay_s in RENAME_DELAYS_S:
+        with suppress(PermissionError):
+            source.replace(target)
+            return
+        time.sleep(delay_s)
+    source.replace(target)
+
+
+def drop_cached_pages(descriptor: int) -> None:
+    """Make the next read of a flushed file come from the disk. Only Linux can do this."""
+    if sys.platform == "linux":
+        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def allocate(descriptor: int, size_bytes: int) -> None:
+    """Make an empty file occupy this much disk space."""
+    if sys.platform == "linux":
+        os.posix_fallocate(descriptor, 0, size_bytes)
+    else:
+        os.write(descriptor, bytes(size_bytes))
+
+
+def lock_file(descriptor: int, exclusive: bool) -> bool:
+    """Replace the lock on an open file, and return whether that succeeded.
+
+    A shared lock is waited for, but an exclusive one is not. Either ends with the process. The
+    filelock library is of no use here, because its shared locks write to a disk that may be full.
+    """
+    if sys.platform == "win32":
+        handle = ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))
+        from_start, exclusive_at_once = ctypes.create_string_buffer(32), 3
+        # The byte is beyond the end of the empty file, so the lock blocks no reader.
+        ctypes.windll.kernel32.UnlockFileEx(handle, 0, 1, 0, from_start)
+        flags = exclusive_at_once if exclusive else 0
+        return bool(ctypes.windll.kernel32.LockFileEx(handle, flags, 0, 1, 0, from_start))
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB if exclusive else fcntl.LOCK_SH)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def find_name_problem(path: Path) -> str:
+    """Return why Windows may refuse a path, or an empty string if it won't or is not in use."""
+    if IS_WINDOWS and _RESERVED_NAME.fullmatch(path.name):
+        return f"Windows does not allow the name {path.name}."
+    if IS_WINDOWS and len(str(path.absolute())) > _MAX_WINDOWS_PATH:
+        return "The path is too long for Windows."
+    return ""
+
+
+# Drives
+
+
+def is_out_of_inodes(folder: Path) -> bool:
+    """Return whether a folder's file system can't hold another file, however small."""
+    if sys.platform == "win32":
+        return False
+    found = os.statvfs(folder)
+    return found.f_files > 0 and found.f_favail == 0
+
+
+def is_media_path(path: Path) -> bool:
+    """Return whether an absolute path is where removable and network drives appear."""
+    if IS_WINDOWS:
+        return path.drive.upper() != os.environ.get("SYSTEMDRIVE", "C:").upper()
+    return any(path.is_relative_to(each) for each in MEDIA_FOLDERS)
+
+
+def identify_disk(folder: Path) -> str:
+    """Identify the drive that holds a folder. On Linux, all its partitions count as one."""
+    number = folder.stat().st_dev
+    if sys.platform != "linux":
+        return f"volume {number}"
+    lines = map(str.split, MOUNTS.read_text(errors="surrogateescape").splitlines())
+    mounted, top = {line[1]: (Path(line[0]), line[2]) for line in lines}, folder.resolve()
+    candidates = (str(each).replace(" ", r"\040") for each in (top, *top.parents))
+    source, kind = next((mounted[each] for each in candidates if each in mounted), (Path(), ""))
+    if _VIEW_OR_MEMORY.fullmatch(kind):
+        return UNKNOWN_DISK
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
+    if not device.exists() and source.is_relative_to("/dev"):  # btrfs has virtual numbers.
+        device = Path("/sys/class/block") / source.resolve().name
+    device = device.resolve()
+    with suppress(OSError):  # A disk image lives on another disk.
+        return identify_disk(Path((device / "loop/backing_file").read_text().strip()).parent)
+    while below := next((device / "slaves").glob("*"), None):  # An encrypted or logical volume.
+        device = below.resolve()
+    return str(device.parent if (device / "partition").exists() else device)
+
+
+# The machine
+
+
+def read_machine_id() -> str:
+    """Return the confidential ID of this installation, or an empty string if it has none."""
+    if sys.platform == "win32":
+        path = r"SOFTWARE\Microsoft\Cryptography"
+        with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, path) as key:
+            return str(winreg.QueryValueEx(key, "MachineGuid")[0])
+    if sys.platform == "darwin":
+        uuid, timeout = ctypes.create_string_buffer(16), (ctypes.c_long * 2)(5, 0)
+        if ctypes.CDLL(None).gethostuuid(uuid, timeout) == 0:
+            return uuid.raw.hex()
+    for name in ("/etc/machine-id", "/var/lib/dbus/machine-id"):
+        with suppress(OSError, UnicodeDecodeError):
+            if identifier := Path(name).read_text(encoding="ascii").strip():
+                return identifier
+    return ""
+
+
+@cache
+def read_boot_id() -> str:
+    """Return text that changes when the machine restarts."""
+    with suppress(OSError):
+        return Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
+    import psutil
+
+    return f"booted at {psutil.boot_time():.0f}"
+
+
+def get_uptime_ns() -> int:
+    """Return the time of a monotonic clock that keeps running while the machine is suspended."""
+    if sys.platform == "win32":
+        return time.monotonic_ns()
+    return time.clock_gettime_ns(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+
+
+def count_cores() -> int:
+    """Return the number of cores that this process may use."""
+    if sys.platform == "linux":
+        return len(os.sched_getaffinity(0))
+    return os.cpu_count() or 1
+
+
+def can_draw_app() -> bool:
+    """Return whether the terminal understands escape sequences, enabling them on Windows."""
+    if sys.platform == "win32":
+        kernel, mode, escape_sequences = ctypes.windll.kernel32, ctypes.c_ulong(), 4
+        console = ctypes.c_void_p(msvcrt.get_osfhandle(1))
+        is_console = kernel.GetConsoleMode(console, ctypes.byref(mode))
+        return bool(is_console and kernel.SetConsoleMode(console, mode.value | escape_sequences))
+    return os.environ.get("TERM", "") not in ("", "dumb", "unknown")
+
+
+# Processes
+
+
+def lower_priority(niceness: int, thread_only: bool = False) -> None:
+    """Give this process a niceness from 1 to 19. Only Linux can lower a single thread's."""
+    with suppress(OSError):  # It may be lower already.
+        if sys.platform == "linux":
+            os.setpriority(os.PRIO_PROCESS, threading.get_native_id() * thread_only, niceness)
+        elif not thread_only:
+            import psutil
+
+            psutil.Process().nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", niceness))
+
+
+def exit_with_parent(parent_pid: int, gracefully: bool = False) -> None:
+    """End this process when its parent does, or now if that has happened.
+
+    On Linux, the parent is the thread that started this process, and the kernel acts even while a
+    native library holds the interpreter. With `gracefully`, it sends SIGTERM, not SIGKILL.
+    """
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM if gracefully else signal.SIGKILL)
+        if os.getppid() != parent_pid:
+            os._exit(1)
+        return
+    import psutil
+
+    def watch() -> None:
+        with suppress(psutil.NoSuchProcess):
+            psutil.Process(parent_pid).wait()
+        os._exit(1)
+
+    threading.Thread(target=watch, daemon=True).start()
+
+
+def make_expendable() -> None:
+    """Write no core dumps, and be the first process to be killed when memory runs out."""
+    if sys.platform != "win32":
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        with suppress(OSError):
+            Path("/proc/self/oom_score_adj").write_text("800")
+
+
+def limit_resources(memory_bytes: int, cpu_s: int | None = None) -> None:
+    """Limit this process's memory and CPU time.
+
+    Linux raises MemoryError at the memory limit. In all other cases, the process ends with one of
+    `OVER_LIMIT_STATUSES`.
+    """
+    if sys.platform == "linux":
+        if cpu_s is not None:
+            resource.setrlimit(resource.RLIMIT_CPU, (cpu_s, cpu_s + 1))
+        hard = resource.getrlimit(resource.RLIMIT_DATA)[1]
+        if hard == resource.RLIM_INFINITY or hard > memory_bytes:
+            resource.setrlimit(resource.RLIMIT_DATA, (memory_bytes, hard))
+        return
+    import psutil
+
+    def watch(process: psutil.Process, until_s: float) -> None:
+        while process.memory_info().rss < memory_bytes and time.process_time() < until_s:
+            time.sleep(0.05)
+        os._exit(errno.ETIMEDOUT)
+
+    # Starting Python is slow on Windows, so it does not count.
+    until_s = float("inf") if cpu_s is None else time.process_time() + cpu_s
+    threading.Thread(target=watch, args=(psutil.Process(), until_s), daemon=True).start()

@@ -1,0 +1,89 @@
+"""The terminal driver and graphics query for Linux and macOS, which Windows cannot import."""
+
+import fcntl
+import os
+import select
+import struct
+import sys
+import termios
+import tty
+from contextlib import suppress
+from time import monotonic
+from typing import Any, TextIO, cast
+
+from textual.drivers import linux_driver
+from textual.drivers.linux_driver import LinuxDriver
+
+from fieldcam.tui.terminal import ANSWER_START, ATTRIBUTES, QUERIES, TIMEOUT_S, Graphics, KeyDecoder
+from fieldcam.tui.text.glyphs import has_utf8, to_ascii
+
+
+def query_graphics() -> Graphics:
+    """Ask the terminal. This discards keys that were typed so far, so call it before the app."""
+    if not (sys.stdin.isatty() and sys.stdout.isatty()):
+        return Graphics()
+    keyboard, screen, answers, cell_px = sys.stdin.fileno(), sys.stdout.fileno(), "", None
+    with suppress(OSError, termios.error):
+        size = fcntl.ioctl(screen, termios.TIOCGWINSZ, bytes(8))
+        rows, columns, width_px, height_px = struct.unpack("4H", size)
+        cell_px = (width_px // columns, height_px // rows) if rows and columns else None
+        settings = termios.tcgetattr(keyboard)
+        tty.setcbreak(keyboard, termios.TCSANOW)
+        try:
+            # Some terminals print a query that they do not know, so the line is erased.
+            os.write(screen, QUERIES + b"\r\x1b[K")
+            answers = _read_answers(keyboard)
+        finally:
+            termios.tcsetattr(keyboard, termios.TCSANOW, settings)
+    return Graphics.parse(answers, cell_px)
+
+
+def _read_answers(keyboard: int) -> str:
+    """Read until the last answer or the timeout, allowing more time for one that has begun."""
+    answers, start_s = "", monotonic()
+    while not ATTRIBUTES.search(answers):
+        left_s = start_s + TIMEOUT_S * (4 if ANSWER_START.search(answers) else 1) - monotonic()
+        is_ready = left_s > 0 and select.select([keyboard], [], [], left_s)[0]
+        if not is_ready or not (received := os.read(keyboard, 1024)):
+            break
+        answers += received.decode("latin-1")
+    return answers
+
+
+class SafeOutput:
+    """A terminal output stream that ignores write errors and falls back to ASCII.
+
+    If the terminal closed, Textual's writer thread would otherwise die and the app would hang.
+    """
+
+    def __init__(self, terminal: TextIO) -> None:
+        self._terminal = terminal
+        self._has_utf8 = has_utf8(os.environ) and terminal.encoding.lower() in ("utf-8", "utf8")
+
+    def write(self, text: str) -> None:
+        """Write text, converted to ASCII if the terminal lacks UTF-8."""
+        with suppress(OSError):
+            self._terminal.write(text if self._has_utf8 else to_ascii(text))
+
+    def flush(self) -> None:
+        """Flush the terminal, ignoring errors."""
+        with suppress(OSError):
+            self._terminal.flush()
+
+    def fileno(self) -> int:
+        """Return the terminal's file descriptor."""
+        return self._terminal.fileno()
+
+
+# Textual's decoder crashes on a key in another encoding, and takes an unknown answer for keys.
+vars(linux_driver)["getincrementaldecoder"] = lambda _: KeyDecoder
+
+
+class TerminalDriver(LinuxDriver):
+    """Textual's Linux driver, made tolerant of a closed terminal."""
+
+    def start_application_mode(self) -> None:
+        """Start application mode with the error-tolerant output stream."""
+        assert sys.__stderr__ is not None  # The app always runs in a terminal.
+        self._file = cast(Any, SafeOutput(sys.__stderr__))
+        super().start_application_mode()  # type: ignore[no-untyped-call]
