@@ -89,6 +89,23 @@ class CameraSettingsError(InputError):
     """The camera settings file is invalid."""
 
 
+class SeveralGroupsError(InputError):
+    """A caliper table has several blocks, of which one must be chosen."""
+
+    def __init__(self, message: str, hint: str = "", names: tuple[str, ...] = ()) -> None:
+        super().__init__(message, hint)
+        self.names = names
+
+
+class MissingDatesError(InputError):
+    """The dates that were given for a caliper table do not fit its numbered visits."""
+
+    def __init__(self, message: str, hint: str = "", visits: int = 0) -> None:
+        """Store how many dates are needed, which is 0 if the table has its own."""
+        super().__init__(message, hint)
+        self.visits = visits
+
+
 class MissingExtraError(InputError):
     """An optional dependency is not installed."""
 

@@ -13,6 +13,7 @@ class UserFolder(Enum):
     CACHE = "user_cache_path"
     CONFIG = "user_config_path"
     DATA = "user_data_path"
+    DOCUMENTS = "user_documents_path"
     STATE = "user_state_path"
 
 

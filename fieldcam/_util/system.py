@@ -232,6 +232,11 @@ def count_cores() -> int:
     return os.cpu_count() or 1
 
 
+def has_desktop() -> bool:
+    """Return whether a browser can open in a window, instead of taking over the terminal."""
+    return not IS_LINUX or any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY")))
+
+
 def can_draw_app() -> bool:
     """Return whether the terminal understands escape sequences, enabling them on Windows."""
     if sys.platform == "win32":

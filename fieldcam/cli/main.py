@@ -6,6 +6,7 @@ import os
 import signal
 import sys
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from fieldcam import __version__
@@ -66,23 +67,32 @@ COMMANDS = (
     systemd.register,
 )
 """The functions that register the subcommands."""
-COMMAND_GROUPS = {
-    "field": ("demo", "route", "tags-print", "monitor", "serve"),
-    "analysis": ("growth", "size", "evaluate", "reprocess"),
-    "data": ("block", "import", "export", "sync", "backup", "office"),
-    "setup": ("camera", "calibrate", "check-accuracy", "models", "systemd", "completion"),
-    "diagnostics": ("doctor", "verify", "recover", "tags", "segment", "disparity"),
+COMMON_COMMANDS = {
+    "everyone": ("growth", "demo", "sync", "backup", "export", "doctor"),
+    "with a camera": ("camera", "calibrate", "tags-print", "route"),
 }
-"""The subcommands by the heading under which `--help` lists them."""
+"""The subcommands that `--help` lists, by heading."""
+OTHER_COMMANDS = {
+    "field": ("monitor", "serve", "check-accuracy"),
+    "analysis": ("size", "evaluate", "reprocess"),
+    "data": ("block", "import", "office"),
+    "setup": ("models", "systemd", "completion"),
+    "diagnostics": ("verify", "recover", "tags", "segment", "disparity"),
+}
 DESCRIPTION = """\
-Measure apple fruitlets with a stereo camera and predict fruit set.
+Measure apple fruitlets with calipers or a stereo camera, and predict fruit set.
 
-Run `fieldcam` without a command to open the app for the orchard.
+Run `fieldcam` without a command to open the app.
 Run `fieldcam COMMAND --help` for the options of a command."""
+EPILOG = "Run `fieldcam --help-all` to list the commands for offices and researchers too."
 
 
 class GroupedHelpFormatter(argparse.RawDescriptionHelpFormatter):
-    """A help formatter that lists the subcommands under the headings of `COMMAND_GROUPS`."""
+    """A help formatter that lists some subcommands under headings."""
+
+    def __init__(self, prog: str, groups: Mapping[str, Sequence[str]] = COMMON_COMMANDS) -> None:
+        super().__init__(prog)
+        self._groups = groups
 
     def _format_action(self, action: argparse.Action) -> str:
         if not isinstance(action.choices, Mapping):
@@ -90,9 +100,16 @@ class GroupedHelpFormatter(argparse.RawDescriptionHelpFormatter):
         groups = (
             f"  {heading}:\n"
             + "".join(f"    {name:<16}{action.choices[name].description}\n" for name in names)
-            for heading, names in COMMAND_GROUPS.items()
+            for heading, names in self._groups.items()
         )
         return "\n".join(groups)
+
+
+def _print_all_commands(arguments: argparse.Namespace) -> None:
+    parser = arguments.whole_parser
+    parser.formatter_class = partial(GroupedHelpFormatter, groups=COMMON_COMMANDS | OTHER_COMMANDS)
+    parser.epilog = None
+    parser.print_help()
 
 
 def entry_point() -> None:
@@ -133,7 +150,9 @@ def _run(argv: Sequence[str] | None) -> int:
     """Parse the arguments and run the subcommand, or open the app if there is none."""
     parser = build_parser()
     arguments = parser.parse_args(argv)
-    if arguments.handler is None:
+    if arguments.help_all:
+        _print_all_commands(arguments)
+    elif arguments.handler is None:
         launcher.open_app(arguments.data, parser)
     else:
         arguments.handler(arguments)
@@ -166,9 +185,11 @@ def build_parser() -> Parser:
     parser = Parser(
         prog="fieldcam",
         description=DESCRIPTION,
+        epilog=EPILOG,
         formatter_class=GroupedHelpFormatter,
     )
     parser.set_defaults(handler=None, whole_parser=parser)
+    parser.add_argument("--help-all", action="store_true", help="list all commands")
     parser.add_argument("--version", action="version", version=f"fieldcam {__version__}")
     parser.add_argument(
         "--data",

@@ -116,9 +116,13 @@ def write_block_report(
         forecast = forecast_stored_block(
             store, block, (None, None), None, None, assumptions=assumptions, with_thumbnails=True
         )
-    name = re.sub(r"[^\w-]+", "-", forecast.block_name).strip("-")[:60]
-    path = (
-        folder / REPORTS_FOLDER / f"{name}-{forecast.report.recommendation.evidence.visits[1]}.html"
-    )
+    path = get_report_path(folder, forecast.block_name, forecast)
     write_durably(path, render_forecast_page(forecast).encode())
     return path
+
+
+def get_report_path(folder: Path, name: str, forecast: BlockForecast) -> Path:
+    """Return where a report belongs in a data folder, under a name that every system allows."""
+    stem = re.sub(r"[^\w-]+", "-", name).strip("-")[:60]
+    last_visit = forecast.report.recommendation.evidence.visits[1]
+    return folder / REPORTS_FOLDER / f"{stem}-{last_visit}.html"

@@ -21,7 +21,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from enum import StrEnum
-from typing import Self
+from typing import Self, cast
 
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
@@ -38,6 +38,7 @@ SPRAY_ACTS_AFTER_DAYS = 9
 WARM_START_DAYS, WARM_END_DAYS = 3, 7
 """In warm weather, visits this long after a spray are enough. This is the paper's protocol."""
 WARM_MM_PER_DAY = 0.7
+VISIT_SLACK_DAYS = 2
 MAX_HALF_WIDTH = 0.25
 """The widest interval that can be called on target, as a fraction of the target."""
 MAX_MORE_CLUSTERS = 400
@@ -227,6 +228,26 @@ def check_spray(evidence: Evidence) -> Iterator[ForecastWarning]:
         needed_days = min(needed_days, max(WARM_END_DAYS, end_days + evidence.min_gap_days))
     measure_on = _add_days(sprayed_on, needed_days)
     yield ForecastWarning(WarningCode.SPRAY_PENDING, (sprayed_on, measure_on))
+
+
+def plan_next_visit(
+    last_visit: date, sprayed_on: date | None, advice: Recommendation | None
+) -> tuple[date, date]:
+    """Return the first and last day on which the next visit is most useful.
+
+    A spray needs one visit once it has begun to act, and another once it has acted.
+    """
+    first = _add_days(last_visit, MIN_DAYS)
+    if sprayed_on is not None:
+        acted_on = _add_days(sprayed_on, SPRAY_ACTS_AFTER_DAYS)
+        if advice is not None:  # It knows whether the weather allows an earlier visit.
+            pending = (
+                w for w in check_spray(advice.evidence) if w.code is WarningCode.SPRAY_PENDING
+            )
+            acted_on = next((cast(date, each.items[1]) for each in pending), first)
+        begun_on = _add_days(sprayed_on, WARM_START_DAYS)
+        first = max(first, begun_on if last_visit < begun_on else acted_on)
+    return first, _add_days(first, VISIT_SLACK_DAYS)
 
 
 def check_growth(days: float, start_mm: float, rate_mm_per_day: float) -> Iterator[ForecastWarning]:

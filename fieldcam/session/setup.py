@@ -63,6 +63,8 @@ from fieldcam.types.events import DateChange
 from fieldcam.types.plausibility import format_setting_warning
 
 MAX_TREES = 10_000
+MAX_SAMPLED_TREES = 50
+"""Protocols sample 4 to 10 trees, so a larger number is probably that of the whole block."""
 USUAL_PER_CM2 = {"Gala": 6, "McIntosh": 6, "Empire": 6, "Honeycrisp": 4, "Fuji": 4}
 """The typical fruit per cm2 TCSA for trees in their second to seventh leaf.
 
@@ -167,15 +169,19 @@ class WalkSetup:
     def block(self, block: EntryId | None) -> None:
         self._block = block
 
+    def resume_operator(self) -> None:
+        """Sign in the last operator, if there is one."""
+        name = find_last_operator(self._store.database, self._store.identity.device)
+        if name is not None:
+            self._store.sign_in(name)
+            self.operator = name
+
     def resume(self) -> None:
         """Restore the last operator and block, and open today's visit if the date is plausible.
 
         Without an unfinished walk, the newest block is chosen, such as one just imported.
         """
-        name = find_last_operator(self._store.database, self._store.identity.device)
-        if name is not None:
-            self._store.sign_in(name)
-            self.operator = name
+        self.resume_operator()
         last = load_resume_state(self._store.database)
         newest = list_recent_blocks(self._store.database)
         self.block = next(iter(newest), None) if last is None else last.block
@@ -244,18 +250,24 @@ class WalkSetup:
         )
         return "Saved."
 
-    def set_trees(self, count: int) -> str:
+    def set_trees(self, count: int, confirmed: bool = False) -> str:
         """Add numbered trees until the block has `count`, and return a status message.
 
-        Raise CommandRefusedError if it has more already or a planned route defines its trees.
+        Raise CommandRefusedError if it has more already or a planned route defines its trees,
+        and SetupConfirmationError if there are implausibly many and they are not `confirmed`.
         """
         block = self._require_block()
         labels = set(get_trees(self._store.database, block).values())
         check_trees(count, len(labels), is_planned(self._store.database, block))
+        if count > MAX_SAMPLED_TREES and not confirmed:
+            raise SetupConfirmationError(
+                f"{count} sampled trees are unusually many. Count only those that you measure.",
+                partial(self.set_trees, count, confirmed=True),
+            )
         free = (str(n) for n in range(1, 2 * count + 1) if str(n) not in labels)
         new = [Tree(block, next(free)) for _ in range(count - len(labels))]
         self._store.append(*new)
-        return f"The block has {format_count(count, 'tree')}."
+        return f"The block has {format_count(count, 'sampled tree')}."
 
     def set_setting(
         self,

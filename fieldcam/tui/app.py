@@ -15,11 +15,9 @@ from textual.events import Key
 from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
-from fieldcam._util.crash_log import log_internal_error
-from fieldcam._util.subprocesses import run_task
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
 from fieldcam.dataset.block_report import write_block_report
-from fieldcam.errors import FieldcamError, StorageError
+from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS
 from fieldcam.session.aiming import AutoCapture, has_advanced
 from fieldcam.session.setup import WalkSetup
@@ -38,6 +36,7 @@ from fieldcam.tui.keys import (
     set_key_labels,
 )
 from fieldcam.tui.palette import ExtraCommand, iter_palette_commands
+from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.aim_screen import AimScreen
 from fieldcam.tui.screens.base import CapturePage, FullScreen, Page
 from fieldcam.tui.screens.block_screen import BlockScreen
@@ -151,6 +150,8 @@ class NavigationApp(BaseApp[None]):
         self._left_growth_details = False
         """Whether a cluster is being viewed from the Growth screen's list, to which G returns."""
         self.navigation_guard = NavigationGuard(self)
+        self.home: Page | None = None
+        """The screen under all others during a walk."""
 
     def intercept_key(self, key: str) -> bool:
         """Return True if the navigation guard held this key back to ask for confirmation."""
@@ -179,6 +180,7 @@ class NavigationApp(BaseApp[None]):
         """Open the Calipers screen over the Walk screen."""
         if not isinstance(self.screen, CaliperScreen):
             self.back_to_walk()
+        if not isinstance(self.screen, CaliperScreen):
             self.open_page(CaliperScreen)
 
     def action_cluster(self) -> None:
@@ -195,6 +197,13 @@ class NavigationApp(BaseApp[None]):
     def action_block(self) -> None:
         """Open the Block screen."""
         self.open_page(BlockScreen)
+
+    def action_leave_page(self) -> None:
+        """Go from the Growth screen to the Block screen, or close the Calipers screen."""
+        if isinstance(self.screen, GrowthScreen):
+            self.action_block()
+        else:
+            self.pop_screen()
 
     def action_growth(self) -> None:
         """Open the Growth screen."""
@@ -242,7 +251,7 @@ class NavigationApp(BaseApp[None]):
 
     def back_to_walk(self) -> None:
         """Close all screens above the Walk screen."""
-        while self.walk is not None and not isinstance(self.screen, WalkScreen):
+        while self.walk is not None and self.home is not None and self.screen is not self.home:
             self.pop_screen()
         if self.walk is not None:
             self.walk.submit(Refresh())
@@ -268,6 +277,11 @@ class FieldcamApp(NavigationApp):
     """The field app. `start` creates a walk that sends its events to the given listener."""
 
     TITLE = "fieldcam"
+    hidden_subjects: ClassVar[frozenset[Subject]] = frozenset()
+    """The lines that the Setup screen leaves out."""
+    opens_on_setup = False
+    opens_on_advice = False
+    """Whether the Growth screen opens as soon as a walk has started."""
     CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
@@ -332,11 +346,14 @@ class FieldcamApp(NavigationApp):
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
         self.set_keymap({**self.custom_keymap, "capture": self._get_shutter_keys()})
         set_key_labels(chain(*BINDING_GROUPS), self.custom_keymap)
-        if self._setup is None or self._setup.visit is not None:
+        if self._setup is None or (self._setup.visit is not None and not self.opens_on_setup):
             self._begin_walk()
         else:
-            self.push_screen(SetUpScreen(self._setup, self._post_walk_event))
-            if self._setup.block is not None:
+            ask = Subject.BLOCK if self.opens_on_setup and self._setup.block is None else None
+            self.push_screen(
+                SetUpScreen(self._setup, self._post_walk_event, ask, self.hidden_subjects)
+            )
+            if self._setup.block is not None and not self.opens_on_setup:
                 self.action_walk()
         if self.log_lines:
             self.push_screen(NoticeDialog(self.log_lines))
@@ -383,7 +400,9 @@ class FieldcamApp(NavigationApp):
         if self._setup is not None and isinstance(self.screen, Page):
             self.back_to_walk()
             ask = Subject[subject] if subject else None
-            self.push_screen(SetUpScreen(self._setup, self._post_walk_event, ask))
+            self.push_screen(
+                SetUpScreen(self._setup, self._post_walk_event, ask, self.hidden_subjects)
+            )
 
     def action_walk(self) -> None:
         """Go to the walk of the current block, asking first if the date is implausible."""
@@ -426,15 +445,9 @@ class FieldcamApp(NavigationApp):
 
     @work(thread=True, group="report")
     def _write_report(self, folder: Path, block: EntryId) -> None:
-        """Write the report in a subprocess, which loads OpenCV and matplotlib, and say where."""
+        """Write the report, open it in the browser and say where it is."""
         answers = self._growth_memory.answers.get(block, NO_ASSUMPTIONS)
-        try:
-            notice = Notice(f"Wrote {run_task(write_block_report, folder, block, answers)}")
-        except FieldcamError as error:
-            notice = Notice(str(error), bad=True)
-        except Exception as error:  # A failed report must not end the walk.
-            notice = Notice(f"The report was not written: {log_internal_error(error)}", bad=True)
-        self.call_later(self._announce, notice)
+        self.call_later(self._announce, publish_report(write_block_report, folder, block, answers))
 
     def action_restart_analysis(self) -> None:
         """Restart the analysis worker."""
@@ -454,6 +467,10 @@ class FieldcamApp(NavigationApp):
         """Return the commands for the palette."""
         return iter_palette_commands(self, screen, self._extra_commands, self._run_extra_command)
 
+    def create_home(self, walk: Walk) -> Page:
+        """Return the screen that lies under all others during a walk."""
+        return WalkScreen(walk)
+
     def _begin_walk(self) -> None:
         """Start a walk and replace all screens with its Walk screen."""
         while len(self.screen_stack) > 1:
@@ -461,10 +478,13 @@ class FieldcamApp(NavigationApp):
         self.walk = self._start(self._post_walk_event)
         # Forget the clusters that were captured automatically on the previous visit.
         self.automatic = AutoCapture(self.automatic.on)
-        self.push_screen(self.configure_page(WalkScreen(self.walk)))
+        self.home = self.configure_page(self.create_home(self.walk))
+        self.push_screen(self.home)
+        if self.opens_on_advice:
+            self.action_growth()
         if self._setup is not None:
             self._walk_key = self._setup.walk_key
-            if self._setup.operator is None:
+            if self._setup.operator is None and not self.opens_on_advice:
                 SetupDialogs(
                     self, self._setup, self._setup.get_state(), self._apply_change
                 ).ask_operator()

@@ -184,3 +184,14 @@ def exit_on_signals(app: BaseApp[Any]) -> Iterator[None]:
             signal.signal(number, handler)
     if received:
         raise SignalInterrupt(received[0])
+
+
+def run_to_answer(app: BaseApp[Result]) -> Result | None:
+    """Run an app and return its result, or None if the user quit.
+
+    Raise SignalInterrupt on a signal and RuntimeError if the app crashed.
+    """
+    with exit_on_signals(app):
+        answer = app.run()
+    app.raise_if_crashed()
+    return answer

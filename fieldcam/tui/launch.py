@@ -2,38 +2,54 @@
 
 import os
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from fieldcam._util import system
 from fieldcam.camera.discovery import CameraFinder, check_camera_present
 from fieldcam.camera.gps import find_receiver
+from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import camera_log
 from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import (
+    CameraUnpluggedError,
     CorruptDatabaseError,
     DeviceError,
     MissingImagesError,
     MissingRowsError,
     StorageError,
+    UnsupportedSystemError,
 )
+from fieldcam.io.atomic import write_durably
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
-from fieldcam.store.folder import find_database
+from fieldcam.store.folder import find_database, open_data_folder
 from fieldcam.store.recovery.integrity import check_images, check_rows
 from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.tui.base_app import run_to_answer
 from fieldcam.tui.dialogs.startup import (
     StartChoice,
+    ask_for_camera,
     confirm_missing_images,
     confirm_recovery,
-    offer_demo,
 )
-from fieldcam.tui.runner import run_app
+from fieldcam.tui.palette import ExtraCommand
+from fieldcam.tui.runner import load_appearance, run_app
+from fieldcam.tui.start_app import StartApp
 from fieldcam.types import DataKind
 from fieldcam.types.events import Listener
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import Models
+
+NO_CAMERA_NAME = "no-camera"
+"""The file whose presence in a data folder means that its user has no camera."""
+LINUX_ONLY = (
+    "Taking photos needs a Linux laptop. This computer can size saved photos, be the office, and"
+    " work with calipers."
+)
 
 
 def run_field_app(path: Path, models: Models | None, problems: Sequence[str] = ()) -> None:
@@ -58,13 +74,39 @@ def run_field_app(path: Path, models: Models | None, problems: Sequence[str] = (
             assert setup.visit is not None  # The app starts a walk only once a visit is open.
             return rig.start_walk(store, setup.visit, listener, setup)
 
-        run_app(start, [*problems, *found], models=models, setup=setup)
+        def forget_camera() -> str:
+            write_durably(path / NO_CAMERA_NAME, b"")
+            return "From the next start, fieldcam will open for calipers unless it finds a camera."
+
+        switch = ExtraCommand("Work without a camera", "Calipers and spreadsheets", forget_camera)
+        run_app(start, [*problems, *found], extra_commands=[switch], models=models, setup=setup)
+
+
+def run_without_camera(path: Path, problems: Sequence[str] = ()) -> None:
+    """Alternate between the start screen and caliper walks until the user quits."""
+
+    def open_no_camera() -> StereoCamera:
+        raise CameraUnpluggedError("This computer has no camera.")
+
+    def start(setup: WalkSetup, listener: Listener) -> LiveWalk:
+        assert setup.visit is not None  # The app starts a walk only once a visit is open.
+        config = WalkConfig(open_no_camera, WorkerConfig(None, data=path))
+        return config.start_walk(store, setup.visit, listener, setup)
+
+    with open_numbered_store(path, DataKind.FIELD) as store:
+        lines = [*problems, *run_startup_check(store).messages]
+        while chosen := run_to_answer(StartApp(path, load_appearance(), lines)):
+            setup, lines = WalkSetup(store), []
+            setup.resume_operator()
+            if chosen.block is not None:
+                setup.choose_block(chosen.block)
+            run_app(partial(start, setup), setup=setup, task=chosen.task)
 
 
 def launch_app(
     path: Path, networks: Callable[[], tuple[Models | None, list[str]]], demo: Callable[[], None]
 ) -> None:
-    """Run the app, or the demo if there is no camera and the operator chooses it.
+    """Run the app with or without a camera, or the demo if the user chooses it.
 
     `networks` returns the verified models, or None with error messages. A database error is raised
     if the operator declines recovery.
@@ -79,19 +121,35 @@ def launch_app(
     except MissingImagesError as error:
         if not confirm_missing_images(error):
             raise
-    no_camera = "" if find_database(path).exists() else _get_camera_error(path)
-    if no_camera:
-        choice = offer_demo(no_camera)
-        if choice is None:
-            return
-        if choice is StartChoice.DEMO:
-            demo()
-            return
-    models, problems = networks()
+    if (choice := _choose_start(path)) is StartChoice.DEMO:
+        demo()
+    if choice in (None, StartChoice.DEMO):
+        return
+    if choice is StartChoice.CAMERA and system.IS_LINUX:
+        models, problems = networks()
+        run = partial(run_field_app, path, models)
+    else:
+        problems = [LINUX_ONLY] if choice is StartChoice.CAMERA else []
+        open_data_folder(path, DataKind.FIELD)
+        write_durably(path / NO_CAMERA_NAME, b"")
+        run = partial(run_without_camera, path)
     try:
-        run_field_app(path, models, [*problems, *lines])
+        run([*problems, *lines])
     except CorruptDatabaseError as error:
-        run_field_app(path, models, [*problems, *_offer_recovery(path, error)])
+        run([*problems, *_offer_recovery(path, error)])
+
+
+def _choose_start(path: Path) -> StartChoice | None:
+    """Return how to start, asking only in a new data folder with no camera attached."""
+    is_new = not find_database(path).exists()
+    has_camera = system.IS_LINUX and not (path / NO_CAMERA_NAME).exists()
+    if has_camera and not is_new:
+        return StartChoice.CAMERA
+    with suppress(DeviceError, UnsupportedSystemError):
+        check_camera_present(path)
+        (path / NO_CAMERA_NAME).unlink(missing_ok=True)
+        return StartChoice.CAMERA
+    return ask_for_camera() if is_new else StartChoice.CALIPERS
 
 
 def _offer_recovery(path: Path, error: StorageError) -> list[str]:
@@ -99,12 +157,3 @@ def _offer_recovery(path: Path, error: StorageError) -> list[str]:
     if not confirm_recovery(error):
         raise error
     return list(format_recovery(recover(path)))
-
-
-def _get_camera_error(data: Path) -> str:
-    """Return the reason why no camera is available, or an empty string if one is."""
-    try:
-        check_camera_present(data)
-    except DeviceError as error:
-        return str(error)
-    return ""

@@ -13,15 +13,18 @@ from fieldcam.session.walk import LiveWalk
 from fieldcam.tui import appearance, sound
 from fieldcam.tui.app import BINDING_GROUPS, FieldcamApp
 from fieldcam.tui.appearance import (
+    Appearance,
     apply_theme,
     choose_appearance,
     load_saved_theme,
     save_chosen_theme,
 )
 from fieldcam.tui.base_app import exit_on_signals
+from fieldcam.tui.caliper_app import CaliperApp
 from fieldcam.tui.keys import load_custom_keys
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import VARIABLE, choose_sound
+from fieldcam.tui.start_app import Task
 from fieldcam.types.events import Listener
 from fieldcam.types.state import CameraState
 from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
@@ -55,26 +58,34 @@ def iter_variable_warnings(environ: Mapping[str, str]) -> Iterator[str]:
             )
 
 
+def load_appearance() -> Appearance:
+    """Ask the terminal what it can show, and apply the saved theme. Call this before each app."""
+    found = choose_appearance(os.environ)
+    if not found.color:
+        # Textual reads this when the app is created.
+        os.environ["NO_COLOR"] = "1"
+    return apply_theme(found, load_saved_theme())
+
+
 def run_app(
     start: Callable[[Listener], LiveWalk],
     lines: Sequence[str] = (),
     extra_commands: Sequence[ExtraCommand] = (),
     models: Models | None = None,
     setup: WalkSetup | None = None,
+    task: Task | None = None,
 ) -> None:
     """Run the app, and close the walk however the app ends.
+
+    With a `task` from the start screen, the app has no camera.
 
     Raises:
         SignalInterrupt: If a signal ended it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    appearance = choose_appearance(os.environ)
-    if not appearance.color:
-        # Textual reads this when the app is created.
-        os.environ["NO_COLOR"] = "1"
-    appearance = apply_theme(appearance, load_saved_theme())
+    appearance = load_appearance()
     precomputer, custom_keys = Precomputer(), load_custom_keys(BINDING_GROUPS)
-    app = FieldcamApp(
+    app = (FieldcamApp if task is None else CaliperApp)(
         lambda listener: start(precomputer.wrap(listener)),
         lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
         extra_commands=extra_commands,
@@ -83,6 +94,7 @@ def run_app(
         setup=setup,
         save_theme=save_chosen_theme,
     )
+    app.opens_on_setup, app.opens_on_advice = task is Task.SET_UP, task is Task.ADVICE
     app.custom_keymap = custom_keys.keymap
     app.sound = choose_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
     app.manager = get_service_manager(os.environ)

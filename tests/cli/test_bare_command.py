@@ -20,7 +20,12 @@ from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store, open_store
-from fieldcam.tui.dialogs.startup import DemoPrompt, MissingImagesPrompt, RecoverPrompt, StartChoice
+from fieldcam.tui.dialogs.startup import (
+    CameraPrompt,
+    MissingImagesPrompt,
+    RecoverPrompt,
+    StartChoice,
+)
 from fieldcam.types import DataKind
 
 Capture = pytest.CaptureFixture[str]
@@ -58,14 +63,14 @@ def data(tmp_path: Path) -> Path:
 
 
 def choose(monkeypatch: pytest.MonkeyPatch, choice: StartChoice | None) -> list[str]:
-    """Answer the demo offer with `choice` and return the messages that it showed."""
+    """Answer the first question with `choice`, and return a list of the times it was asked."""
     shown: list[str] = []
 
-    def offered(no_camera: str) -> StartChoice | None:
-        shown.append(no_camera)
+    def offered() -> StartChoice | None:
+        shown.append("asked")
         return choice
 
-    monkeypatch.setattr("fieldcam.tui.launch.offer_demo", offered)
+    monkeypatch.setattr("fieldcam.tui.launch.ask_for_camera", offered)
     return shown
 
 
@@ -121,7 +126,7 @@ def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPa
     assert console.is_terminal() == (term in ("xterm", "linux"))
 
 
-@pytest.mark.parametrize("choice", [StartChoice.DEMO, StartChoice.SET_UP, None])
+@pytest.mark.parametrize("choice", [StartChoice.DEMO, StartChoice.CAMERA, None])
 def test_without_camera_and_data_the_demo_is_offered(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -137,25 +142,39 @@ def test_without_camera_and_data_the_demo_is_offered(
     shown = choose(monkeypatch, choice)
     folder = tmp_path / "data"
     assert main(["--data", str(folder)]) == ExitCode.OK
-    assert shown[0].startswith("No camera is plugged in.")
+    assert shown == ["asked"]
     assert demos == ([tmp_path / "data-demo"] if choice is StartChoice.DEMO else [])
-    assert len(opened) == (choice is StartChoice.SET_UP)
-    assert folder.exists() == (choice is StartChoice.SET_UP)
+    assert len(opened) == (choice is StartChoice.CAMERA)
+    assert folder.exists() == (choice is StartChoice.CAMERA)
+
+
+def test_having_no_camera_is_remembered_until_one_is_attached(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, opened: list[Sequence[str]]
+) -> None:
+    starts: list[object] = []
+    monkeypatch.setattr("fieldcam.tui.launch.run_to_answer", starts.append)
+    asked = choose(monkeypatch, StartChoice.CALIPERS)
+    for _ in range(2):
+        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
+    assert (len(asked), len(starts), len(opened)) == (1, 2, 0)
+    monkeypatch.setattr("fieldcam.tui.launch.check_camera_present", lambda data: None)
+    assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
+    assert (len(asked), len(starts), len(opened)) == (1, 2, 1)
 
 
 @pytest.mark.parametrize(
     ("key", "choice"),
     [
-        ("enter", StartChoice.DEMO),
+        ("n", StartChoice.CALIPERS),
         ("d", StartChoice.DEMO),
-        ("e", StartChoice.SET_UP),
+        ("y", StartChoice.CAMERA),
         ("q", None),
         ("ctrl+c", None),
     ],
 )
-def test_demo_offer_is_answered_with_one_key(key: str, choice: StartChoice | None) -> None:
+def test_first_question_is_answered_with_one_key(key: str, choice: StartChoice | None) -> None:
     async def press() -> StartChoice | None:
-        offer = DemoPrompt("No camera: none was found.")
+        offer = CameraPrompt("Do you have a camera?")
         async with offer.run_test(size=(80, 24)) as pilot:
             await pilot.press(key)
         return offer.return_value
@@ -296,7 +315,7 @@ def test_file_as_data_folder_is_rejected_immediately(
     command: list[str],
     inside: str,
 ) -> None:
-    shown = choose(monkeypatch, StartChoice.SET_UP)
+    shown = choose(monkeypatch, StartChoice.CAMERA)
     file = tmp_path / "data"
     file.write_text("not a fieldcam file")
     assert main(["--data", str(file / inside), *command]) == ExitCode.STORAGE

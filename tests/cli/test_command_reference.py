@@ -3,7 +3,9 @@
 import re
 from pathlib import Path
 
-from fieldcam.cli.main import build_parser
+import pytest
+
+from fieldcam.cli.main import build_parser, main
 from fieldcam.cli.reference import build_reference
 from fieldcam.errors import ExitCode
 
@@ -29,8 +31,12 @@ def test_options_with_their_values_and_choices() -> None:
     assert "%(" not in page
 
 
-def test_help_lists_every_command_once_under_a_heading() -> None:
-    parser = build_parser()
+def test_help_is_short_and_says_how_to_list_every_command(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    parser, command = build_parser(), re.compile(r"^    (\S+)  +\S", re.MULTILINE)
     (commands,) = (each.choices for each in parser._actions if isinstance(each.choices, dict))
-    listed = re.findall(r"^    (\S+)  +\S", parser.format_help(), re.MULTILINE)
-    assert sorted(listed) == sorted(commands)
+    assert len(command.findall(parser.format_help())) <= 10
+    assert "fieldcam --help-all" in parser.format_help()
+    assert main(["--help-all"]) == 0
+    assert sorted(command.findall(capsys.readouterr().out)) == sorted(commands)

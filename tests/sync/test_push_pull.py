@@ -8,6 +8,7 @@ from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
 from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
 from support.walks.stored import raw_pair
 
+from fieldcam._util.system import identify_disk
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
 from fieldcam.session.results import ResultRecorder
@@ -22,7 +23,6 @@ from fieldcam.store.rows.orchard import DeviceName
 from fieldcam.store.store import open_store
 from fieldcam.sync.office import list_device_statuses
 from fieldcam.sync.pull import NOT_ADMITTED
-from fieldcam._util.system import identify_disk
 from fieldcam.sync.state import trust_office
 from fieldcam.types import DataKind, Expectation
 

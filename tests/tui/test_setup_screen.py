@@ -357,7 +357,6 @@ WRONG: list[tuple[Callable[[str], object], str, str]] = [
         "x" * 61,
         "The block can have at most 60 characters.",
     ),
-    (answers.parse_day, "19.5.", "Enter the date as year-month-day, such as 2026-05-19."),
 ]
 
 

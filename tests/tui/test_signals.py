@@ -16,7 +16,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.tui.dialogs.startup import offer_demo
+from fieldcam.tui.dialogs.startup import ask_for_camera
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
 pytestmark = pytest.mark.integration
@@ -71,7 +71,7 @@ def test_screen_crash_is_logged(
 
 
 def test_signal_during_demo_offer() -> None:
-    with Terminal(lambda: offer_demo("No camera: none was found.")) as terminal:
+    with Terminal(ask_for_camera) as terminal:
         terminal.wait_for("DEMO")
         os.kill(terminal.pid, signal.SIGTERM)
         terminal.ended()

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from fieldcam._util.text import normalize_name
-from fieldcam.errors import InputError
+from fieldcam.errors import SeveralGroupsError
 from fieldcam.io.calipers.layouts import CLUSTER, DATE, is_known_column, visit_columns
 from fieldcam.io.tables.dates import is_date_like, strip_time
 from fieldcam.io.tables.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
@@ -82,7 +82,8 @@ def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Grou
         return matches[0]
     if len(groups) == 1 and not any("block" in heading for heading, _ in groups[0]):
         return groups[0]  # The file does not name its block, so `--block` does.
-    listed = [f'"{_label(group) or _UNNAMED}"' for group in matches or groups]
+    labels = tuple(_label(group) or _UNNAMED for group in matches or groups)
+    listed = [f'"{label}"' for label in labels]
     names = ", ".join(listed[:MAX_LISTED_GROUPS]) + (", ..." if listed[MAX_LISTED_GROUPS:] else "")
     headings = " and ".join(dict.fromkeys(heading for group in groups for heading, _ in group))
     message = (
@@ -93,7 +94,7 @@ def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Grou
     hint = f"Choose one, for example with --block {listed[0]}."
     if len(matches) > 1 and "sheet" not in headings:
         hint += " If they are one block, delete that column."
-    raise InputError(f"{message} {names}.", hint)
+    raise SeveralGroupsError(f"{message} {names}.", hint, labels)
 
 
 def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:

@@ -14,7 +14,7 @@ from enum import IntEnum
 from functools import partial
 
 from fieldcam._util.text import format_count
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, MissingDatesError
 from fieldcam.io.tables.dates import DateCell, is_date_like
 from fieldcam.io.tables.headers import (
     ROW,
@@ -398,8 +398,14 @@ def _detect_layout(
             _dates_from_option(table, visits, dates),
         )
     if dates:
-        raise InputError(f"{table.name} already contains dates.", "Omit --dates.")
+        raise MissingDatesError(f"{table.name} already contains dates.", "Omit --dates.")
     if visits:
+        # A form keeps a numbered, empty column for each visit that is still to come.
+        visits = {
+            visit: column
+            for visit, column in visits.items()
+            if not is_visit_number(visit) or any(row.cells[column] for row in table.rows)
+        }
         return partial(
             _wide_layout, table, _require_column(table, FRUIT), _dates_from_headers(table, visits)
         )
@@ -505,18 +511,22 @@ def _dates_from_option(
     """Map numbered size columns to the dates given with `--dates`, in visit order."""
     columns = [visits[number] for number in sorted(visits, key=int)]
     used = [column for column in columns if any(row.cells[column] for row in table.rows)]
+    if not used:
+        raise InputError(f"{table.name} has no sizes yet.", "Enter them, and save the file.")
     if not dates:
-        raise InputError(
+        raise MissingDatesError(
             f"{table.name} has numbered visits ({', '.join(columns)}), but their dates are"
             " missing.",
             "Specify them with --dates 2026-05-21,2026-05-25 and so on.",
+            len(used),
         )
     if list(dates) != sorted(set(dates)):
         raise InputError(f"The dates {', '.join(map(str, dates))} are not in order.")
     if len(dates) not in (len(used), len(columns)):
-        raise InputError(
+        raise MissingDatesError(
             f"{table.name} has sizes for {format_count(len(used), 'visit')}, but --dates lists"
-            f" {len(dates)}."
+            f" {len(dates)}.",
+            visits=len(used),
         )
     named = columns if len(dates) == len(columns) else used
     return {

@@ -128,7 +128,7 @@ class Problems:
             lines.append(f"  {text.removeprefix(f'{self._file_name}, ')}")
         if len(errors) > MAX_LISTED:
             lines.append(f"  ... and {len(errors) - MAX_LISTED:,} more.")
-        raise InputError("\n".join([*lines, "Correct them and run the command again."]))
+        raise InputError("\n".join([*lines, "Correct them and try again."]))
 
 
 def quote(text: str) -> str:

@@ -147,6 +147,11 @@ def _count_hidden(database: Database, visit: EntryId, tag_id: int) -> int:
     return int(fetch_rows(database, sql, visit, tag_id)[0]["hidden"])
 
 
+def list_route_clusters(database: Database, block: EntryId) -> tuple[tuple[str, int], ...]:
+    """Return each cluster's tree label and tag in walking order. An unknown label is empty."""
+    return tuple((each["label"] or "", each["tag_id"]) for each in _order_clusters(database, block))
+
+
 def _order_clusters(database: Database, block: EntryId) -> list[dict[str, Any]]:
     """Return tags, trees and labels in walking order: planned ones, then those learned later.
 

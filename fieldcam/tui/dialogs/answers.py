@@ -1,13 +1,18 @@
 """Parsers for typed answers. Each raises InputError for invalid text."""
 
-from datetime import date
+from collections.abc import Sequence
+from datetime import date, timedelta
 from pathlib import Path
 
 from fieldcam._util.paths import expand_user
 from fieldcam._util.text import is_valid_name, normalize_name, parse_decimal
 from fieldcam.errors import InputError
+from fieldcam.io.tables.dates import DateCell, parse_dates
+from fieldcam.io.tables.sheets import Problems
 
 MAX_NAME_CHARS = 60
+YEARLESS_AHEAD = timedelta(days=30)
+"""A spray may be entered before it is applied."""
 TAG_SIZES_MM = (5.0, 200.0)
 """Smaller tags cannot be decoded at 30 cm."""
 
@@ -71,16 +76,21 @@ def parse_size_mm(text: str) -> float | None:
     return parse_number(text, most=100) if text.strip() else None
 
 
-def parse_day(text: str) -> date:
-    """Parse an ISO 8601 date."""
-    try:
-        return date.fromisoformat(text.strip())
-    except ValueError as error:
-        raise InputError("Enter the date as year-month-day, such as 2026-05-19.") from error
+def parse_days(texts: Sequence[str], today: date) -> tuple[date, ...]:
+    """Parse dates as a table's are, so that one of them can settle the order of day and month."""
+    cells, problems = [DateCell(text.strip(), "Date") for text in texts], Problems("The entry")
+    days = parse_dates(cells, problems, today).days
+    problems.raise_if_any()
+    return tuple(days[cell.text] for cell in cells)
+
+
+def parse_day(text: str, today: date) -> date:
+    """Parse a date in any format that a table may use. Without a year, it is the nearest one."""
+    return parse_days([text], today + YEARLESS_AHEAD)[0]
 
 
 def parse_path(text: str) -> Path:
-    """Parse a file path, expanding `~`."""
-    if not text.strip():
+    """Parse a file path, expanding `~` and dropping the quotes that Windows adds to a copy."""
+    if not (name := text.strip().strip('"')):
         raise InputError("Enter a file name.")
-    return expand_user(Path(text.strip()))
+    return expand_user(Path(name))

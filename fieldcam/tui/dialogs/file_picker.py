@@ -31,8 +31,8 @@ class FolderTree(DirectoryTree):
         self._suffixes = tuple(suffixes)
 
     def filter_paths(self, paths: Iterable[Path]) -> Iterable[Path]:
-        """Return the folders and matching files, excluding hidden ones."""
-        seen = (path for path in paths if not path.name.startswith("."))
+        """Return the folders and matching files, excluding hidden ones and Excel's locks."""
+        seen = (path for path in paths if not path.name.startswith((".", "~$")))
         return [path for path in seen if path.is_dir() or path.suffix.lower() in self._suffixes]
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from datetime import date
 from functools import partial
 
 from textual.app import App
@@ -159,14 +160,15 @@ class SetupDialogs:
         )
 
     def ask_trees(self) -> None:
-        """Ask for the number of trees."""
+        """Ask for the number of sampled trees."""
 
         def change(count: str) -> Change:
             wanted = answers.parse_count(count, 1, MAX_TREES)
             check_trees(wanted, len(self.state.trees), self.state.planned)
             return partial(self.setup.set_trees, wanted)
 
-        self._ask_form("How many trees does the block have?", [Field("Trees")], change)
+        question = "How many trees are sampled? Count only those with clusters that you measure."
+        self._ask_form(question, [Field("Trees")], change)
 
     def ask_bloom(self) -> None:
         """Ask for the bloom count of all trees and of each one."""
@@ -201,7 +203,7 @@ class SetupDialogs:
 
         def ask_new() -> None:
             today = self.state.day.isoformat() if self.state.day >= EARLIEST_DAY else ""
-            day = Field("Date", today, answers.parse_day)
+            day = Field("Date", today, self._parse_day)
             product = Field("Product", check=partial(answers.parse_name, what="The product"))
             fields = [day, product, Field("Rate, with unit")]
             self._ask_form("Thinning spray:", fields, self._make_spray_change)
@@ -228,13 +230,13 @@ class SetupDialogs:
             visit = known[index]
 
             def change(day: str, reason: str) -> Change:
-                corrected = answers.parse_day(day)
+                corrected = self._parse_day(day)
                 return partial(
                     self.setup.correct_day, visit.id, corrected, answers.parse_text(reason)
                 )
 
             fields = [
-                Field("Date", visit.day.isoformat(), answers.parse_day),
+                Field("Date", visit.day.isoformat(), self._parse_day),
                 Field("Reason (optional)"),
             ]
             self._ask_form(
@@ -253,7 +255,7 @@ class SetupDialogs:
         question = (
             "Choose a table (CSV, .xlsx, .ods) with the columns tree and tag, in walking"
             " order. Without one, each tag is added to the route when it is first"
-            " photographed."
+            " visited."
         )
         self.app.push_screen(FileDialog(question, change, TABLE_SUFFIXES), self._submit_answer)
 
@@ -269,6 +271,9 @@ class SetupDialogs:
         details = self._parse_details(orchard, variety, season)
         return partial(self.setup.correct_block, *details, answers.parse_text(reason))
 
+    def _parse_day(self, text: str) -> date:
+        return answers.parse_day(text, self.state.day)
+
     def _parse_details(self, orchard: str, variety: str, season: str) -> tuple[str, str, int]:
         """Parse form texts into (orchard, variety, season year), or raise InputError."""
         return (
@@ -280,9 +285,7 @@ class SetupDialogs:
     def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
         """Validate the spray form and return a function that records the spray."""
         found = answers.parse_name(product, "The product")
-        return partial(
-            self.setup.add_spray, answers.parse_day(day), found, answers.parse_text(rate)
-        )
+        return partial(self.setup.add_spray, self._parse_day(day), found, answers.parse_text(rate))
 
     def _ask_block_setting(self, question: str, name: Setting) -> None:
         """Ask for a block-wide setting."""

@@ -1,4 +1,4 @@
-"""Prompts before the app starts, for a missing camera or a damaged data folder."""
+"""Prompts before the app starts, for the first start or a damaged data folder."""
 
 from enum import StrEnum
 from pathlib import PurePath
@@ -10,15 +10,16 @@ from textual.containers import Horizontal, Vertical
 
 from fieldcam.errors import RECOVERY_EXPLANATION, StorageError
 from fieldcam.tui.appearance import DARK
-from fieldcam.tui.base_app import BaseApp, Result, exit_on_signals
+from fieldcam.tui.base_app import BaseApp, Result, run_to_answer
 from fieldcam.tui.widgets.basic import BigButton, PlainText
 
 
 class StartChoice(StrEnum):
-    """The operator's choice when there is no camera and no data."""
+    """The user's choice at the first start."""
 
+    CALIPERS = "calipers"
+    CAMERA = "camera"
     DEMO = "demo"
-    SET_UP = "set_up"
 
 
 class StartupPrompt(BaseApp[Result], Generic[Result]):
@@ -47,21 +48,23 @@ class StartupPrompt(BaseApp[Result], Generic[Result]):
             yield PlainText(self.footnote)
 
 
-class DemoPrompt(StartupPrompt[StartChoice]):
-    """The prompt for when there is neither a camera nor data."""
+class CameraPrompt(StartupPrompt[StartChoice]):
+    """The question at the first start."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter,d", "choose('demo')", "Demo"),
-        Binding("e", "choose('set_up')", "Set up"),
+        Binding("n,N", "choose('calipers')", "Calipers"),
+        Binding("y,Y", "choose('camera')", "Camera"),
+        Binding("d,D", "choose('demo')", "Demo"),
     ]
     buttons = (
-        ("DEMO  Enter", "choose('demo')", "-good"),
-        ("SET UP  E", "choose('set_up')", "-busy"),
+        ("NO  N", "choose('calipers')", "-good"),
+        ("YES  Y", "choose('camera')", "-busy"),
+        ("DEMO  D", "choose('demo')", ""),
         ("QUIT  Q", "quit", ""),
     )
     footnote = (
-        "The demo walks a simulated orchard and uses a separate folder. To work with calipers"
-        " and no camera, choose SET UP."
+        "Choose NO if you measure with calipers. The demo photographs a simulated orchard and keeps"
+        " its data separate."
     )
 
     def action_choose(self, choice: str) -> None:
@@ -93,33 +96,18 @@ class MissingImagesPrompt(StartupPrompt[bool]):
         self.exit(True)
 
 
-def offer_demo(no_camera: str) -> StartChoice | None:
-    """Ask whether to run the demo or the setup, showing the camera error `no_camera`.
-
-    Raises:
-        SignalInterrupt: If a signal ends the prompt.
-    """
-    return _run_prompt(DemoPrompt(f"{no_camera}\n\nThere is no data here yet."))
+def ask_for_camera() -> StartChoice | None:
+    """Ask whether the user has a camera, raising SignalInterrupt on a signal."""
+    return run_to_answer(CameraPrompt("Welcome to fieldcam. Do you have a stereo camera?"))
 
 
 def confirm_recovery(problem: StorageError) -> bool:
     """Ask whether to recover the data folder, raising SignalInterrupt on a signal."""
-    wanted = _run_prompt(RecoverPrompt(problem.message))
+    wanted = run_to_answer(RecoverPrompt(problem.message))
     return bool(wanted)
 
 
 def confirm_missing_images(problem: StorageError) -> bool:
     """Ask whether to continue with missing images, raising SignalInterrupt on a signal."""
-    wanted = _run_prompt(MissingImagesPrompt(str(problem)))
+    wanted = run_to_answer(MissingImagesPrompt(str(problem)))
     return bool(wanted)
-
-
-def _run_prompt(prompt: StartupPrompt[Result]) -> Result | None:
-    """Run a prompt as its own app and return the answer, or None if there is none.
-
-    Raise SignalInterrupt on a signal and RuntimeError if the prompt crashed.
-    """
-    with exit_on_signals(prompt):
-        answer = prompt.run()
-    prompt.raise_if_crashed()
-    return answer

@@ -53,7 +53,7 @@ class CaliperScreen(RoutePage):
     )
     DATA_ACTIONS = frozenset({"save", "dropped", "not_found", "undo", "next_tree"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape", "app.pop_screen", "Back", tooltip="Back to the camera"),
+        Binding("escape", "app.leave_page", "Back", tooltip="Back"),
         Binding(
             "enter",
             "save",
@@ -72,12 +72,14 @@ class CaliperScreen(RoutePage):
         Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last entry"),
         # These do not fit in the footer.
+        Binding("g", "app.growth", "Growth", show=False, tooltip="Growth: the advice"),
         Binding("v", "app.cluster", "Cluster", show=False),
         Binding("i", "app.device", "Device", show=False),
     ]
 
-    def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
+    def __init__(self, walk: Walk, state: WalkState | None = None, has_camera: bool = True) -> None:
         super().__init__(walk, state)
+        self._has_camera = has_camera
         self._sheet: CaliperSheet | None = None
         self._photo: DisplayedCapture | None = None
         self._typed, self._unit = "", ""
@@ -214,7 +216,9 @@ class CaliperScreen(RoutePage):
             return
         row, table, sketch = self._selected, self.query_one("#sheet", PlainText), None
         typed = self._typed and self._typed + self._unit
-        self.query_one(BannerView).show(build_caliper_banner(state, row, typed), "")
+        self.query_one(BannerView).show(
+            build_caliper_banner(state, row, typed, self._has_camera), ""
+        )
         self.query_one("#progress", PlainText).update(format_progress(state))
         if row is None or self._sheet is None:
             table.update("")
@@ -223,6 +227,7 @@ class CaliperScreen(RoutePage):
             if (photo := self._photo) is not None:
                 chosen = None if row.in_photo is None else row.in_photo.fruitlet
                 sketch = CaptureSketch(photo, chosen, title=f"{photo.record.day:%d %b}".upper())
+        self.query_one(CaptureView).display = self._has_camera
         self.query_one(CaptureView).draw(sketch)
 
 

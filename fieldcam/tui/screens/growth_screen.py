@@ -15,13 +15,13 @@ from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 from textual.worker import get_current_worker
 
-from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
+from fieldcam.dataset.forecast import CachedCluster, forecast_block_cached
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.forecast import UncertainMatch, find_uncertain_matches
 from fieldcam.growth.report import GrowthReport, UntaggedReport
 from fieldcam.report.growth_text import format_headline
 from fieldcam.tui.dialogs.basic import ChoiceDialog
-from fieldcam.tui.screens.base import Page
+from fieldcam.tui.screens.base import FullScreen, Page
 from fieldcam.tui.text.glyphs import render_to_fit
 from fieldcam.tui.text.growth import (
     CLUSTERS_HINT,
@@ -55,23 +55,15 @@ class GrowthMemory:
     """These are not stored, because they may not hold for the next visit."""
 
 
-class GrowthScreen(Page):
-    """The block's forecast, computed cluster by cluster in a worker thread."""
+class GrowthView(FullScreen):
+    """A forecast on screen. Subclasses compute it and act on the answers."""
 
     CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
-    about = (
-        "The Growth screen shows whether to spray again, and why.\nUnder Details, select a cluster"
-        " and press Enter to see its photos."
-    )
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,g", "app.block", "Back", tooltip="Back to the block"),
+        Binding("escape", "dismiss", "Back", tooltip="Back"),
         Binding("a", "answer", "Answer", tooltip="Answer a question, or change an assumption"),
         Binding("t", "details", "Details", tooltip="Counts, assumptions and the clusters"),
-        Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
-        Binding("p", "app.report", "Report", tooltip="Write the printable report"),
-        # This does not fit in the footer.
-        Binding("i", "app.device", "Device", show=False),
         # These have priority because the focused cluster list would consume them.
         Binding(
             "pageup",
@@ -86,33 +78,14 @@ class GrowthScreen(Page):
         ),
     ]
 
-    def __init__(
-        self,
-        walk: Walk,
-        state: WalkState | None,
-        memory: GrowthMemory,
-        match: UncertainMatch | None = None,
-        details: bool = False,
-    ) -> None:
-        """Create the screen.
-
-        The screen updates `memory`. With `match`, it opens on the list of uncertain matches, and
-        with `details` on the list of clusters.
-        """
-        super().__init__(walk, state)
-        self._memory = memory
-        self._block: EntryId | None = None
-        self._growth: GrowthReport | UntaggedReport | None = None
-        """The latest report, kept for redrawing at another width."""
-        self._matches = match is not None
-        """Whether the details list the uncertain matches instead of the clusters."""
-        self.details = details or self._matches
-        """Whether the details replace the summary."""
-        self._tags: tuple[int, ...] = ()
-        """The tag of each line in the list."""
-        self._uncertain: tuple[UncertainMatch, ...] = ()
-        self.selected_match = match
-        """The match that is or was opened on the Two days screen."""
+    assumptions: Assumptions
+    """The answers given so far."""
+    notes: Sequence[str] = ()
+    """Further lines for the details."""
+    details = False
+    """Whether the details replace the summary."""
+    _growth: GrowthReport | UntaggedReport | None = None
+    """The latest report, kept for redrawing at another width."""
 
     def body(self) -> ComposeResult:
         """Yield the recommendation, details and cluster list."""
@@ -133,66 +106,42 @@ class GrowthScreen(Page):
 
     def on_mount(self) -> None:
         """Hide the cluster list, and keep the scroll hint and histogram in step with layout."""
-        super().on_mount()
         self.query_one("#influence").display = False
         for part in ("scroll_y", "virtual_size", "room"):
             self.watch(self.query_one("#report"), part, self._schedule_scroll_hint)
         self.watch(self.query_one("#report"), "room", self._fit_summary, init=False)
 
-    def show(self, state: WalkState) -> None:
-        """Display a new state and recompute the forecast."""
-        super().show(state)
-        block = state.route.block
-        if block != self._block:
-            self._block, self._growth = block, None
-        question = partial(
-            forecast_block_cached,
-            block=block,
-            before={**self._memory.clusters.setdefault(block, {})},
-            today=None if state.simulated else date.today(),
-            on_progress=partial(self._post_progress, block),
-            assumptions=self._memory.answers.get(block, NO_ASSUMPTIONS),
-        )
-        self.query_store(state.folder, question, self._show_outcome)
-
     def on_resize(self, event: Resize) -> None:
         """Redraw the growth report for the new size, if there is one."""
-        super().on_resize(event)
         if self._growth is not None:
             self.call_after_refresh(self._show_report, self._growth)
 
-    def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
-        """Open the selected cluster, or the Two days screen for a selected uncertain match."""
-        self.selected_tag = self._tags[event.option_index]
-        if self._matches:
-            self.selected_match = self._uncertain[event.option_index]
-        self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
-
     def action_answer(self) -> None:
         """Ask for what the advice needs, or offer to change one of its assumptions."""
-        if self._growth is None or (block := self._block) is None:
+        if self._growth is None:
             return
-        given = self._memory.answers.get(block, NO_ASSUMPTIONS)
-        question, answers = list_answers(self._growth, given)
+        question, answers = list_answers(self._growth, self.assumptions)
 
         def apply(index: int | None) -> None:
             answer = None if index is None else list(answers.values())[index]
             if isinstance(answer, Subject):
-                self.call_later(self.run_action, f"app.set_up({answer.name!r})")
-            elif answer is not None and self.state is not None:
-                self._memory.answers[block] = answer
-                self.show(self.state)
+                self.enter(answer)
+            elif answer is not None:
+                self.assume(answer)
 
         self.app.push_screen(ChoiceDialog(question, list(answers)), apply)
 
+    def assume(self, assumptions: Assumptions) -> None:
+        """Compute the forecast again with other answers."""
+        raise NotImplementedError
+
+    def enter(self, subject: Subject) -> object:
+        """Ask for the bloom count, the target or a spray."""
+        raise NotImplementedError
+
     def action_details(self) -> None:
         """Switch between the summary and the details."""
-        self.details, self._matches = not self.details, False
-        self._redraw()
-
-    def action_matches(self) -> None:
-        """Switch between the uncertain matches and the summary."""
-        self.details = self._matches = not self._matches
+        self.details = not self.details
         self._redraw()
 
     def _redraw(self) -> None:
@@ -205,6 +154,153 @@ class GrowthScreen(Page):
         """Scroll the text by one page."""
         panel = self.query_one("#report", ScrollPanel)
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
+
+    def show_heading(self, text: str) -> None:
+        """Replace the first line, such as with the progress."""
+        self.query_one("#heading", PlainText).update(text)
+
+    def show_growth(self, growth: GrowthReport | UntaggedReport | None, problem: str = "") -> None:
+        """Remember and display a finished forecast, or the reason why there is none."""
+        self._growth = growth
+        if growth is not None:
+            self._show_report(growth)
+            return
+        texts = {"#heading": ["No forecast yet"], "#verdict": [problem]}
+        self._show_parts({**texts, "#banner": [], "#numbers": [], "#report-lines": []})
+        self.query_one("#influence").display = False
+
+    def _show_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
+        """Set the text of widgets from a mapping of CSS selectors to lines, hiding empty ones."""
+        for part, lines in parts.items():
+            widget, text = self.query_one(part, PlainText), "\n".join(lines)
+            widget.update(text)
+            widget.display = bool(text)
+
+    def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
+        """Display the recommendation, followed by the summary or by the details."""
+        width, recommendation = self.size.width - 2, growth.recommendation
+        self.query_one("#banner").set_classes(f"-{recommendation.code}")
+        parts: dict[str, Iterable[str]] = {
+            "#heading": [format_heading(growth)],
+            "#banner": render_to_fit(format_headline(recommendation), width),
+            "#verdict": [format_advice(growth)],
+            "#numbers": format_figures(growth, width),
+        }
+        if self.details:
+            lines = [*format_details(growth), *(f"\n{note}" for note in self.notes)]
+            parts |= {"#banner": [], "#numbers": [], "#report-lines": lines}
+        self._show_parts(parts)
+        self._fit_summary()
+
+    def _fit_summary(self) -> None:
+        """Redraw the summary, if it is shown, so that its histogram fits the available space."""
+        if self._growth is not None and not self.details:
+            rows = self.query_one("#report", ScrollPanel).size.height
+            self._show_parts(
+                {"#report-lines": format_summary(self._growth, self.size.width - 4, rows)}
+            )
+
+    def _schedule_scroll_hint(self) -> None:
+        """Update the scroll hint after the layout has settled."""
+        self.call_after_refresh(self._show_scroll_hint)
+
+    def _show_scroll_hint(self) -> None:
+        """Update the hint on how many lines lie above and below the visible text."""
+        panel = self.query_one("#report", ScrollPanel)
+        above = round(panel.scroll_y)
+        self.query_one("#more", PlainText).update(
+            format_scroll_hint(panel.max_scroll_y - above, above)
+        )
+
+
+class GrowthScreen(GrowthView, Page):
+    """A stored block's forecast, computed cluster by cluster in a worker thread."""
+
+    about = (
+        "The Growth screen shows whether to spray again, and why.\nDetails lists the clusters."
+        " Select one and press Enter to open it."
+    )
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("escape,g", "app.leave_page", "Back", tooltip="Back to the block"),
+        Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
+        Binding("p", "app.report", "Report", tooltip="Write the printable report"),
+        # This does not fit in the footer.
+        Binding("i", "app.device", "Device", show=False),
+    ]
+
+    def __init__(
+        self,
+        walk: Walk,
+        state: WalkState | None,
+        memory: GrowthMemory,
+        match: UncertainMatch | None = None,
+        details: bool = False,
+    ) -> None:
+        """Create the screen.
+
+        The screen updates `memory`. With `match`, it opens on the list of uncertain matches, and
+        with `details` on the list of clusters.
+        """
+        super().__init__(walk, state)
+        self._memory = memory
+        self._block: EntryId | None = None
+        self._matches = match is not None
+        """Whether the details list the uncertain matches instead of the clusters."""
+        self.details = details or self._matches
+        self._tags: tuple[int, ...] = ()
+        """The tag of each line in the list."""
+        self._uncertain: tuple[UncertainMatch, ...] = ()
+        self.selected_match = match
+        """The match that is or was opened on the Two days screen."""
+
+    def show(self, state: WalkState) -> None:
+        """Display a new state and recompute the forecast."""
+        super().show(state)
+        block = state.route.block
+        if block != self._block:
+            self._block, self._growth = block, None
+        self.assumptions = self._memory.answers.get(block, NO_ASSUMPTIONS)
+        question = partial(
+            forecast_block_cached,
+            block=block,
+            before={**self._memory.clusters.setdefault(block, {})},
+            today=None if state.simulated else date.today(),
+            on_progress=partial(self._post_progress, block),
+            assumptions=self.assumptions,
+        )
+        self.query_store(
+            state.folder, question, lambda found: self.show_growth(found.growth, found.problem)
+        )
+
+    def assume(self, assumptions: Assumptions) -> None:
+        if self.state is not None:
+            self._memory.answers[self.state.route.block] = assumptions
+            self.show(self.state)
+
+    def enter(self, subject: Subject) -> None:
+        self.call_later(self.run_action, f"app.set_up({subject.name!r})")
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer the matches only in an app that can show them."""
+        can_match = action != "matches" or self.app.check_action("two_days", ())
+        return can_match and super().check_action(action, parameters)
+
+    def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Open the selected cluster, or the Two days screen for a selected uncertain match."""
+        self.selected_tag = self._tags[event.option_index]
+        if self._matches:
+            self.selected_match = self._uncertain[event.option_index]
+        self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
+
+    def action_details(self) -> None:
+        """Switch between the summary and the details with their list of clusters."""
+        self._matches = False
+        super().action_details()
+
+    def action_matches(self) -> None:
+        """Switch between the uncertain matches and the summary."""
+        self.details = self._matches = not self._matches
+        self._redraw()
 
     def _post_progress(
         self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
@@ -219,40 +315,11 @@ class GrowthScreen(Page):
         """Cache a cluster immediately, because a new state restarts the computation."""
         self._memory.clusters[block][cluster.rows.tag_id] = cluster
         if block == self._block and self._growth is None:
-            line = f"{TRACKING_MESSAGE}, {done} of {clusters}."
-            self.query_one("#heading", PlainText).update(line)
-
-    def _show_outcome(self, outcome: ForecastOutcome) -> None:
-        """Remember and display a finished forecast, or the reason why there is none."""
-        self._growth = outcome.growth
-        if outcome.growth is not None:
-            self._show_report(outcome.growth)
-            return
-        texts = {"#heading": ["No forecast yet"], "#verdict": [outcome.problem]}
-        self._show_parts({**texts, "#banner": [], "#numbers": [], "#report-lines": []})
-        self.query_one("#influence").display = False
-
-    def _show_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
-        """Set the text of widgets from a mapping of CSS selectors to lines, hiding empty ones."""
-        for part, lines in parts.items():
-            widget, text = self.query_one(part, PlainText), "\n".join(lines)
-            widget.update(text)
-            widget.display = bool(text)
+            self.show_heading(f"{TRACKING_MESSAGE}, {done} of {clusters}.")
 
     def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
-        """Display the recommendation, followed by the summary or by the details and a list."""
-        width, recommendation = self.size.width - 2, growth.recommendation
-        self.query_one("#banner").set_classes(f"-{recommendation.code}")
-        parts: dict[str, Iterable[str]] = {
-            "#heading": [format_heading(growth)],
-            "#banner": render_to_fit(format_headline(recommendation), width),
-            "#verdict": [format_advice(growth)],
-            "#numbers": format_figures(growth, width),
-        }
-        if self.details:
-            parts |= {"#banner": [], "#numbers": [], "#report-lines": format_details(growth)}
-        self._show_parts(parts)
-        self._fit_summary()
+        """Display the report, with a list of clusters or matches beside the details."""
+        super()._show_report(growth)
         if not self.details or isinstance(growth, UntaggedReport):
             self.query_one("#influence").display = False
         elif self._matches:
@@ -282,29 +349,9 @@ class GrowthScreen(Page):
         listed.highlighted = min(chosen, len(lines) - 1) if lines else None
         listed.focus()
 
-    def _fit_summary(self) -> None:
-        """Redraw the summary, if it is shown, so that its histogram fits the available space."""
-        if self._growth is not None and not self.details:
-            rows = self.query_one("#report", ScrollPanel).size.height
-            self._show_parts(
-                {"#report-lines": format_summary(self._growth, self.size.width - 4, rows)}
-            )
-
     @property
     def _last_opened_index(self) -> int:
         """The index of the line last opened or, if that match is resolved, of the next one."""
         if self._matches and self.selected_match is not None:
             return bisect_left([each.rank for each in self._uncertain], self.selected_match.rank)
         return self._tags.index(self.selected_tag) if self.selected_tag in self._tags else 0
-
-    def _schedule_scroll_hint(self) -> None:
-        """Update the scroll hint after the layout has settled."""
-        self.call_after_refresh(self._show_scroll_hint)
-
-    def _show_scroll_hint(self) -> None:
-        """Update the hint on how many lines lie above and below the visible text."""
-        panel = self.query_one("#report", ScrollPanel)
-        above = round(panel.scroll_y)
-        self.query_one("#more", PlainText).update(
-            format_scroll_hint(panel.max_scroll_y - above, above)
-        )

@@ -32,13 +32,19 @@ class SetUpScreen(FullScreen):
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
     ]
 
-    def __init__(self, setup: WalkSetup, listener: Listener, ask: Subject | None = None) -> None:
+    def __init__(
+        self,
+        setup: WalkSetup,
+        listener: Listener,
+        ask: Subject | None = None,
+        hidden: frozenset[Subject] = frozenset(),
+    ) -> None:
         """Create the screen, which starts with the dialog for `ask` if that is given.
 
-        `listener` receives each change's outcome in a worker thread.
+        `listener` receives each change's outcome in a worker thread. `hidden` lines are left out.
         """
         super().__init__()
-        self._setup, self._listener, self._ask = setup, listener, ask
+        self._setup, self._listener, self._ask, self._hidden = setup, listener, ask, hidden
         self.state: SetupState | None = None
 
     def body(self) -> ComposeResult:
@@ -70,6 +76,7 @@ class SetUpScreen(FullScreen):
         options.add_options(
             Option(line.text, id=line.subject.name, disabled=not line.enabled)
             for line in build_lines(state)
+            if line.subject not in self._hidden
         )
         options.highlighted = index or 0
         if isinstance(self.app.screen, TreeTable):

@@ -1,25 +1,36 @@
 """The text of the Calipers screen."""
 
+from dataclasses import replace
+
 from rich.text import Text
 
 from fieldcam.dataset.calipers import CaliperSheet, SheetRow
+from fieldcam.session.view import format_unfinished
 from fieldcam.tui.text.walk import Banner, Tone, build_done_banner
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.state import WalkState
 
 HEADING = f"{'Fruitlet':9}{'Last size':22}Today, mm"
+KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."
 ABSENCES = {Presence.FALLEN: "dropped", Presence.NOT_SEEN: "not found"}
 
 
-def build_caliper_banner(state: WalkState, row: SheetRow | None, typed: str) -> Banner:
+def build_caliper_banner(
+    state: WalkState, row: SheetRow | None, typed: str, has_camera: bool
+) -> Banner:
     """Return the banner that names the tag and says what to enter next."""
     if state.tag_id is None and not state.learning:
-        return build_done_banner(state)
+        done = build_done_banner(state)
+        if has_camera:
+            return done
+        rest = format_unfinished(state.route)
+        return replace(done, message=f"{rest} {KEYS_WITHOUT_CAMERA}".strip())
     if state.tag_id is None:
         known = "All known clusters are done. " if state.route.stops else ""
+        leave = "Esc returns to the Walk screen." if has_camera else KEYS_WITHOUT_CAMERA
         message = (
             f"{known}To add a cluster to tree {state.tree or 1}, type its tag number and press"
-            f" Enter: {typed}_\nW starts the next tree. Esc returns to the Walk screen."
+            f" Enter: {typed}_\nW starts the next tree. {leave}"
         )
         return Banner("TAG ?", "none", Tone.PLAIN, message)
     if row is None:

@@ -31,7 +31,7 @@ class Subject(StrEnum):
     FACTS = "Orchard, variety, season"
     TAGGED = "Clusters are tagged"
     TAGS = "Tag size, mm"
-    TREES = "Trees"
+    TREES = "Sampled trees"
     BLOOM = "Bloom clusters per tree"
     TARGET = "Target apples per tree"
     TRUNK = "Trunk girth"
@@ -85,7 +85,7 @@ def format_block_details(block: BlockSummary) -> str:
 
 def format_visit(visit: VisitSummary, correction: DayCorrection | None = None) -> str:
     """Format a visit, with its original date, author and reason if it was corrected."""
-    line = f"{visit.day}  {format_count(visit.captures, 'photo')}"
+    line = f"{visit.day}  {format_count(visit.captures, 'photo') if visit.captures else ''}".strip()
     if correction is None:
         return line
     who, reason = (

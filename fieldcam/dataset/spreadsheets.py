@@ -1,0 +1,97 @@
+"""The caliper spreadsheets that were opened in the app, and their forecasts.
+
+A spreadsheet is never changed or imported. It is read again each time, so the grower can keep
+adding visits to it. Only the answers about it are kept, in a file in the data folder.
+"""
+
+import re
+from datetime import date
+from pathlib import Path
+
+import msgspec
+
+from fieldcam.dataset.block_report import get_report_path
+from fieldcam.errors import StorageError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.report import compute_growth_report
+from fieldcam.io.atomic import write_durably
+from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.types import SprayRecord
+
+LIST_NAME = "spreadsheets.json"
+
+
+class Spreadsheet(msgspec.Struct, frozen=True):
+    """One block of a caliper table, with what the advice needs besides the sizes."""
+
+    path: str
+    group: str | None = None
+    """The block to read, if the file has several."""
+    dates: tuple[date, ...] = ()
+    """The dates of the visits, if the file only numbers them."""
+    bloom_clusters: float | None = None
+    target_fruit: float | None = None
+    sprayed_on: date | None = None
+    """The date of the last thinning spray."""
+
+    @property
+    def name(self) -> str:
+        """The file's name, followed by the group if there is one."""
+        return " ".join(filter(None, (Path(self.path).name, self.group)))
+
+    @property
+    def key(self) -> tuple[str, str | None]:
+        """What makes two records refer to the same measurements."""
+        return self.path, self.group
+
+
+def load_spreadsheets(data: Path) -> tuple[Spreadsheet, ...]:
+    """Return the spreadsheets opened with a data folder, newest first, or raise StorageError."""
+    try:
+        return msgspec.json.decode((data / LIST_NAME).read_bytes(), type=tuple[Spreadsheet, ...])
+    except FileNotFoundError:
+        return ()
+    except (OSError, ValueError) as error:
+        raise StorageError(
+            f"Cannot read {data / LIST_NAME}.", "Delete it, and open your spreadsheets again."
+        ) from error
+
+
+def save_spreadsheet(data: Path, sheet: Spreadsheet) -> None:
+    """Remember a spreadsheet's answers and make it the newest, or raise StorageError."""
+    others = (each for each in load_spreadsheets(data) if each.key != sheet.key)
+    write_durably(data / LIST_NAME, msgspec.json.encode([sheet, *others]))
+
+
+def read_visit_days(sheet: Spreadsheet) -> tuple[date, ...]:
+    """Return the days on which sizes were measured, raising InputError as `read_calipers` does."""
+    from fieldcam.io.calipers.tables import read_calipers
+
+    return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group).observed.visits
+
+
+def forecast_spreadsheet(
+    sheet: Spreadsheet, today: date, assumptions: Assumptions = NO_ASSUMPTIONS
+) -> BlockForecast:
+    """Read a spreadsheet and compute its forecast, raising InputError if there is none."""
+    from fieldcam.io.calipers.tables import read_calipers
+
+    table = read_calipers(Path(sheet.path), sheet.dates, block=sheet.group)
+    bloom = sheet.bloom_clusters
+    plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
+    sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
+    report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
+    return BlockForecast(report, table.notes)
+
+
+def write_spreadsheet_report(
+    data: Path, sheet: Spreadsheet, today: date, assumptions: Assumptions
+) -> Path:
+    """Write a spreadsheet's HTML report into the data folder, and return its path."""
+    from fieldcam.report.growth_page import render_forecast_page
+
+    forecast = forecast_spreadsheet(sheet, today, assumptions)
+    path = get_report_path(data, re.sub(r"\.\w+\b", "", sheet.name, count=1), forecast)
+    write_durably(path, render_forecast_page(forecast).encode())
+    return path

@@ -1,0 +1,82 @@
+"""The Growth screen for a spreadsheet."""
+
+import asyncio
+import shutil
+from datetime import date
+from pathlib import Path
+from typing import ClassVar
+
+from textual import work
+from textual.binding import Binding, BindingType
+
+from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam.dataset.spreadsheets import (
+    Spreadsheet,
+    forecast_spreadsheet,
+    save_spreadsheet,
+    write_spreadsheet_report,
+)
+from fieldcam.errors import StorageError
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.tui.dialogs.spreadsheets import ask_crop
+from fieldcam.tui.reports import publish_report
+from fieldcam.tui.screens.growth_screen import GrowthView
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.text.setup import Subject
+
+
+class SpreadsheetScreen(GrowthView):
+    """The forecast of a spreadsheet, which asks at once if the advice depends on a question."""
+
+    about = "This screen shows whether to spray again, and why. The spreadsheet is never changed."
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("r", "reload", "Reload", tooltip="Read the spreadsheet again"),
+        Binding("p", "report", "Report", tooltip="Open the printable report"),
+    ]
+
+    def __init__(self, data: Path, sheet: Spreadsheet, today: date) -> None:
+        super().__init__()
+        self._data, self._sheet, self._today = data, sheet, today
+        self.assumptions = NO_ASSUMPTIONS
+
+    def on_mount(self) -> None:
+        """Start computing the forecast."""
+        self.show_bar(self._sheet.name, self._today, False, shutil.disk_usage(self._data).free)
+        self.show_heading(f"Reading {self._sheet.name} …")
+        self.action_reload()
+
+    @work(exclusive=True, group="forecast")
+    async def action_reload(self) -> None:
+        """Read the spreadsheet and show its forecast, or the reason why there is none."""
+        try:
+            forecast = await asyncio.to_thread(
+                forecast_spreadsheet, self._sheet, self._today, self.assumptions
+            )
+        except Exception as error:  # Otherwise the screen would wait forever.
+            self.show_growth(None, str(as_fieldcam_error(error)))
+            return
+        self.notes = forecast.notes
+        self.show_growth(forecast.report)
+        if forecast.report.recommendation.question is not None and self.is_active:
+            self.action_answer()
+
+    def assume(self, assumptions: Assumptions) -> None:
+        self.assumptions = assumptions
+        self.action_reload()
+
+    @work
+    async def enter(self, subject: Subject) -> None:
+        if (sheet := await ask_crop(self.app, self._sheet, self._today)) is not None:
+            self._sheet = sheet
+            self.action_reload()
+            try:
+                save_spreadsheet(self._data, sheet)
+            except StorageError as error:
+                self.show_notice(Notice(str(error), bad=True))
+
+    @work(thread=True, group="report")
+    def action_report(self) -> None:
+        """Write the report and open it in the browser."""
+        self.call_later(self.show_notice, Notice("Writing the report …"))
+        given = self._data, self._sheet, self._today, self.assumptions
+        self.call_later(self.show_notice, publish_report(write_spreadsheet_report, *given))

@@ -1,0 +1,194 @@
+"""The start screen for people without a camera: what is due, spreadsheets, and the caliper walk."""
+
+import asyncio
+import shutil
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from datetime import date
+from enum import Enum, auto
+from functools import partial
+from pathlib import Path, PurePath
+from typing import ClassVar
+
+from rich.text import Text
+from textual import work
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+from textual.widgets import OptionList
+
+from fieldcam._util.crash_log import as_fieldcam_error
+from fieldcam.dataset.seasons import Season, load_spreadsheet_season, load_stored_seasons
+from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
+from fieldcam.tui.appearance import ALL_THEMES, Appearance
+from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.dialogs import spreadsheets as dialogs
+from fieldcam.tui.dialogs.basic import ChoiceDialog, NoticeDialog
+from fieldcam.tui.keys import list_key_commands
+from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.screens.help_screen import HelpScreen
+from fieldcam.tui.screens.spreadsheet_screen import SpreadsheetScreen
+from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.text.start import format_due
+from fieldcam.tui.widgets.basic import PlainText
+
+MAX_SPREADSHEETS = 6
+WELCOME = (
+    "Choose with the arrow keys and press Enter. If you are new to this, write a blank spreadsheet,"
+    " fill it in on two visits, and open it here."
+)
+
+
+class Task(Enum):
+    """What to do with a stored block."""
+
+    MEASURE = auto()
+    ADVICE = auto()
+    SET_UP = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class BlockTask:
+    """The reason why the start screen was left."""
+
+    task: Task
+    block: str | None = None
+    """The block's name, or None to create one."""
+
+
+class StartScreen(FullScreen):
+    """The recent blocks and spreadsheets with what is due in each, and ways to add more."""
+
+    DEFAULT_CSS = """
+    StartScreen #hint { height: auto; padding: 1 1 0 1; }
+    StartScreen #choices { height: 1fr; padding: 1 0; border: none; background: $background; }
+    """
+    TITLE = "fieldcam"
+    about = "The start screen shows what is due next in each block."
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("o", "open", "Open", tooltip="Open a spreadsheet"),
+        Binding("b", "blank", "Blank", tooltip="Write a blank spreadsheet"),
+        Binding("n", "new_block", "New block", tooltip="Set up a block to measure here"),
+        Binding("q", "app.quit", "Quit", tooltip="Quit"),
+    ]
+
+    def __init__(self, data: Path, today: Callable[[], date]) -> None:
+        super().__init__()
+        self._data, self._today = data, today
+        self._blocks: Sequence[Season] = ()
+        self._actions: list[Callable[[], object]] = []
+        """What each line of the list does."""
+
+    def body(self) -> ComposeResult:
+        """Yield the list and a line for messages."""
+        yield PlainText(WELCOME, id="hint")
+        yield OptionList(id="choices", markup=False)
+        yield PlainText(id="message")
+
+    def on_mount(self) -> None:
+        """Start loading the list."""
+        self._reload()
+
+    @work(exclusive=True, group="seasons")
+    async def _reload(self) -> None:
+        today = self._today()
+        seasons: list[tuple[Season, Callable[[], object]]] = []
+        self.show_bar("", today, False, shutil.disk_usage(self._data).free)
+        try:
+            for sheet in load_spreadsheets(self._data)[:MAX_SPREADSHEETS]:
+                season = await asyncio.to_thread(load_spreadsheet_season, sheet, today)
+                seasons.append((season, partial(self._open, sheet)))
+            self._blocks = await asyncio.to_thread(load_stored_seasons, self._data, today)
+        except Exception as error:  # The other choices still work.
+            self.show_notice(Notice(str(as_fieldcam_error(error)), bad=True))
+        seasons += [(each, partial(self._choose_task, each.name)) for each in self._blocks]
+        lines = [
+            (Text(each.name, "bold").append(f"\n    {format_due(each, today)}", "not bold"), act)
+            for each, act in seasons
+        ]
+        others: list[tuple[Text, Callable[[], object]]] = [
+            (Text("Open a spreadsheet of measurements"), self.action_open),
+            (Text("Write a blank spreadsheet"), self.action_blank),
+            (Text("Set up a block, to type or send sizes in the orchard"), self.action_new_block),
+        ]
+        self._actions = [action for _, action in (*lines, *others)]
+        choices = self.query_one(OptionList).clear_options()
+        choices.add_options(line for line, _ in (*lines, *others))
+        choices.highlighted = 0
+
+    def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
+        """Do what the chosen line says."""
+        self._actions[event.option_index]()
+
+    def action_open(self) -> None:
+        """Ask for a spreadsheet and show its advice."""
+        self._open(None)
+
+    def action_new_block(self) -> None:
+        """Leave for the Setup screen."""
+        self.app.exit(BlockTask(Task.SET_UP))
+
+    @work
+    async def action_blank(self) -> None:
+        """Write a blank spreadsheet."""
+        if (path := await dialogs.write_blank(self.app, self._blocks)) is not None:
+            self.show_notice(Notice(f"Wrote {path}. Fill it in, and then open it here."))
+
+    @work
+    async def _choose_task(self, block: str) -> None:
+        lines = ["Measure today", "See the advice", "Change the bloom count, target or sprays"]
+        if (index := await self.app.push_screen_wait(ChoiceDialog(block, lines))) is not None:
+            self.app.exit(BlockTask(list(Task)[index], block))
+
+    @work(exclusive=True, group="open")
+    async def _open(self, sheet: Spreadsheet | None) -> None:
+        app, today = self.app, self._today()
+        self.show_notice(Notice(""))
+        try:
+            known = load_spreadsheets(self._data)
+            sheet = sheet or await dialogs.ask_for_file(app)
+            sheet = sheet and await dialogs.complete_spreadsheet(app, sheet, known, today)
+            # The last spray is confirmed every time, because advice that misses one is dangerous.
+            sheet = sheet and await dialogs.ask_crop(app, sheet, today)
+            if sheet is not None:
+                save_spreadsheet(self._data, sheet)
+                await app.push_screen_wait(SpreadsheetScreen(self._data, sheet, today))
+                self._reload()
+        except Exception as error:  # A bad file must not end the app.
+            app.push_screen(NoticeDialog([str(as_fieldcam_error(error))]))
+
+
+class StartApp(BaseApp[BlockTask]):
+    """The app around the start screen. It returns None when the user quits."""
+
+    TITLE = "fieldcam"
+    ENABLE_COMMAND_PALETTE = False
+    CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("question_mark", "help", "Help", key_display="?", tooltip="Keys on this screen"),
+        Binding("ctrl+q", "quit", "Quit", show=False, tooltip="Quit", priority=True),
+    ]
+
+    def __init__(
+        self,
+        data: Path,
+        appearance: Appearance,
+        lines: Sequence[str] = (),
+        today: Callable[[], date] = date.today,
+    ) -> None:
+        """Create the app for an existing data folder. `lines` are shown first."""
+        super().__init__(ansi_color=None if appearance.color else True)
+        self._data, self._lines, self._today = data, lines, today
+        for theme in ALL_THEMES:
+            self.register_theme(theme)
+        self.theme = appearance.theme
+
+    def on_mount(self) -> None:
+        """Open the start screen."""
+        self.push_screen(StartScreen(self._data, self._today))
+        if self._lines:
+            self.push_screen(NoticeDialog(self._lines))
+
+    def action_help(self) -> None:
+        """Show the purpose and keys of the current screen."""
+        if isinstance(screen := self.screen_stack[-1], FullScreen):
+            self.push_screen(HelpScreen(screen.about, list_key_commands(self.screen)))
