@@ -134,7 +134,12 @@ def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> P
         office=gethostname(),
         folder=get_office_path(inbox, data),
         place=ensure_remote_id(FolderTransport(data)),
-        retired=read_retired(data),
+        retired=(retired := read_retired(data)),
+        kept=frozenset(
+            path
+            for path in get_ingested_logs(store.database)
+            if format_fingerprint(path.split("/")[1]) in retired
+        ),
         written_at=max(
             [datetime.now(UTC), *(each + timedelta(microseconds=1) for each in earlier)]
         ),

@@ -7,7 +7,7 @@ as missing.
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from shutil import rmtree
@@ -34,7 +34,7 @@ from fieldcam.store.signing import format_fingerprint, has_key
 from fieldcam.store.store import Store
 from fieldcam.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
 from fieldcam.sync.logs import InvalidLogError, parse_header, parse_log
-from fieldcam.sync.state import read_retired
+from fieldcam.sync.state import read_kept_logs, read_retired
 from fieldcam.sync.transport import Transport, get_regular_file_size
 from fieldcam.types import DataKind, EntryId
 
@@ -109,10 +109,7 @@ class PullResult:
 
 def pull_remote(store: Store, transport: Transport, trust: Trust) -> PullResult:
     """Fetch a remote's new, trusted rows and their files into the store; return the outcome."""
-    result, retired, admits = PullResult(), read_retired(store.folder.path), trust.admits
-    trust = replace(
-        trust, admits=lambda each: format_fingerprint(each) not in retired and admits(each)
-    )
+    result = PullResult()
     with _open_staging(store) as folder:
         _pull_rows(store, transport, trust, folder, result)
         _pull_objects(store, transport, folder, result)
@@ -173,13 +170,12 @@ def _list_new_logs(
     names = sorted(filter(None, map(LogName.parse, sizes)))
     result.devices = frozenset(name.device for name in names)
     result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
-    result.refused |= {
-        name: RETIRED if format_fingerprint(name.device) in retired else NOT_ADMITTED
-        for name in names
-        if has_key(name.device)
-        and not (name in ingested and format_fingerprint(name.device) in retired)
-        and not trust.admits(name.device)
-    }
+    kept = read_kept_logs(store.folder.path)
+    for name in (each for each in names if has_key(each.device)):
+        if format_fingerprint(name.device) in retired and name.path not in kept:
+            result.refused |= {} if name in ingested else {name: RETIRED}
+        elif not trust.admits(name.device):
+            result.refused[name] = NOT_ADMITTED
     return [name for name in names if name not in result.refused and name not in ingested]
 
 

@@ -14,7 +14,7 @@ from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
 from fieldcam.io.atomic import write_durably
 from fieldcam.store.journal import SYNC_STATE_FOLDER
-from fieldcam.store.signing import SigningKey, find_signer
+from fieldcam.store.signing import SigningKey, find_signer, format_fingerprint
 from fieldcam.sync.layout import ReceiptName, SeqRanges
 
 RECEIPT_FORMAT = 2
@@ -42,6 +42,8 @@ class Receipt(msgspec.Struct, frozen=True):
     """The reason for each rejected log, by path."""
     retired: frozenset[str] = frozenset()
     """The fingerprints of the laptops and offices that nobody should trust any longer."""
+    kept: frozenset[str] = frozenset()
+    """The paths of the retired devices' logs that arrived before their retirement."""
     form: int = RECEIPT_FORMAT
 
     def is_older_than(self, other: "Receipt") -> bool:
@@ -95,6 +97,9 @@ def record_receipts(data: Path, receipts: Mapping[str, Receipt]) -> None:
         for path, each in receipts.items()
         if each.written_at and (path not in known or known[path].is_older_than(each))
     }
+    for path in newer.keys() & known.keys():
+        for fingerprint in known[path].retired - newer[path].retired:
+            reinstate(data, fingerprint)
     if retired := frozenset().union(*(each.retired for each in newer.values())):
         retire(data, retired)
     if newer:
@@ -115,6 +120,13 @@ def read_trusted_offices(data: Path) -> frozenset[str]:
 def retire(data: Path, fingerprints: Set[str]) -> None:
     """Accept no more records or receipts from these devices."""
     _write_fingerprints(data / _RETIRED_FILE, read_retired(data) | fingerprints)
+
+
+def read_kept_logs(data: Path) -> frozenset[str]:
+    """Return the paths of the retired devices' logs for which an office vouches."""
+    trusted, receipts = read_trusted_offices(data), load_newest_receipts(data).items()
+    vouched = (r.kept for path, r in receipts if format_fingerprint(path.split("/")[1]) in trusted)
+    return frozenset().union(*vouched)
 
 
 def reinstate(data: Path, fingerprint: str) -> None:

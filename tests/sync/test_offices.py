@@ -290,6 +290,26 @@ def test_retired_laptop_is_refused_by_the_office_and_by_its_other_laptops(
     assert office.ingest(inbox).new
 
 
+def test_spare_laptop_gets_only_what_a_stolen_one_synced_before_its_retirement(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    inbox, spare = tmp_path / "inbox", Laptop(tmp_path / "spare")
+    office.admit(spare)
+    spare.send(inbox)
+    office.ingest(inbox)
+    assert main(["--data", str(office.path), "office", "retire", laptop.fingerprint]) == ExitCode.OK
+    laptop.walk(21)
+    laptop.send(inbox)
+    office.ingest(inbox)
+    pull = ["--data", str(spare.path), "sync", str(inbox), "--pull", "--trust", laptop.fingerprint]
+    assert main(pull) == ExitCode.OK
+    assert len(images(spare.path)) == 4
+    assert main(["--data", str(office.path), "office", "name", laptop.fingerprint, "a"]) == 0
+    office.ingest(inbox)
+    assert main(pull) == ExitCode.OK
+    assert len(images(spare.path)) == 6
+
+
 def test_status_counts_records_without_photos(
     tmp_path: Path, laptop: Laptop, office: Office, monkeypatch: pytest.MonkeyPatch
 ) -> None:
