@@ -215,6 +215,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
     from fieldcam.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
     from fieldcam.sync.push import refresh_remote_state
     from fieldcam.sync.remotes import load_remote_state, open_remote
+    from fieldcam.sync.state import read_trusted_offices
     from fieldcam.types import DataKind
 
     transport = open_remote(target)
@@ -227,6 +228,9 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
         )
     with open_numbered_store(data, kind) as store:
         trust = Trust(_make_confirmation(store, confirmed), accept_unsigned)
+        # The receipts say which devices were retired, and after the pull, what is confirmed.
+        if read_trusted_offices(data):
+            refresh_remote_state(store.folder.path, store.database, transport, target)
         found = pull_remote(store, transport, trust)
         refresh_remote_state(store.folder.path, store.database, transport, target)
         has_new_device = any(
@@ -273,8 +277,11 @@ def reconcile(store: Store) -> Iterator[str]:
     """Transfer late corrections after rows have arrived, and yield what needs attention."""
     from fieldcam.cli.blocks import format_likely_duplicates
     from fieldcam.dataset.reprocess import transfer_late_annotations
+    from fieldcam.dataset.teamwork import redate_late_sizes
     from fieldcam.store.queries.devices import count_missing_rows
 
+    if moved := redate_late_sizes(store):
+        yield f"Moved {format_count(moved, 'caliper size')} to the corrected date of their visit."
     if missing := count_missing_rows(store.database):
         yield f"Warning: {format_count(missing, 'record')} missing. Sync the laptops again."
     transferred, unmatched = transfer_late_annotations(store)

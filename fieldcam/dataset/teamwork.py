@@ -11,6 +11,7 @@ from sqlite_utils import Database
 from fieldcam.errors import InputError
 from fieldcam.store.merging import Conflict, find_conflicts
 from fieldcam.store.queries.blocks import get_block_members, list_blocks, list_stored_blocks
+from fieldcam.store.queries.calipers import find_stranded_sizes
 from fieldcam.store.queries.teamwork import (
     find_last_block_change,
     get_split_blocks,
@@ -81,6 +82,13 @@ def find_likely_duplicates(database: Database) -> Iterator[tuple[BlockSummary, B
         is_alike = name == other_name and all(a == b or not (a and b) for a, b in details)
         if is_alike and not {one.id, other.id} <= split:
             yield shown[one.id], shown[other.id]
+
+
+def redate_late_sizes(store: Store) -> int:
+    """Move the caliper sizes that arrived after their visit was redated, and return how many."""
+    if sizes := find_stranded_sizes(store.database):
+        store.append(*sizes.values(), *map(Undo, sizes), why="the visit's date was corrected")
+    return len(sizes)
 
 
 def resolve_conflict(store: Store, prefix: str) -> Conflict:

@@ -19,6 +19,7 @@ from fieldcam.store.queries.blocks import (
     get_trees,
     list_visits,
 )
+from fieldcam.store.queries.calipers import list_caliper_entries
 from fieldcam.store.queries.history import list_captured_tags
 from fieldcam.store.rows.annotations import Undo
 from fieldcam.store.rows.base import Draft, new_id
@@ -32,7 +33,7 @@ MAX_LISTED_TREES = 6
 def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool = False) -> str:
     """Store a route and remove the block's trees and tags that are not on it.
 
-    Tags that have captures stay in the block, and so do their trees. The bloom count and girth of a
+    Tags that were measured stay in the block, and so do their trees. The bloom count and girth of a
     removed tree move to the new tree that replaces it, if there is one. One undo reverts the whole
     import.
 
@@ -63,7 +64,8 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
 
     clusters = get_cluster_entries(database, block)
     tree_of_tag = {cluster.tag_id: cluster.tree for cluster in clusters.values()}
-    kept_tags = set(list_captured_tags(database, block)) - label_of_tag.keys()
+    calipered = (each.tag_id for each in list_caliper_entries(database, block))
+    kept_tags = {*list_captured_tags(database, block), *calipered} - label_of_tag.keys()
     kept_trees = {tree_of_tag.get(tag_id) for tag_id in kept_tags}
     removed = {
         tree: label
@@ -103,7 +105,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
         summary += [f"Removed {_format_trees(removed.values())}.", *effects]
     if kept_tags:
         summary.append(
-            f"Kept {format_count(len(kept_tags), 'photographed tag')} that the route does not list."
+            f"Kept {format_count(len(kept_tags), 'measured tag')} that the route does not list."
         )
     return " ".join(summary)
 

@@ -384,7 +384,7 @@ class WalkSetup:
         return "Continuing the visit."
 
     def correct_day(self, visit: EntryId, day: date, reason: str = "") -> str:
-        """Change the date of a visit and its caliper sizes, and return a status message.
+        """Change the date of a visit, for all crews and with its caliper sizes; return a message.
 
         Raise CommandRefusedError if the visit already has that date.
         """
@@ -393,18 +393,20 @@ class WalkSetup:
         if day == before:
             raise CommandRefusedError(f"The visit is already dated {format_day(day)}.")
         twice = day in self._get_visit_days()
-        self._store.transact(self._correct_day, visit, before, day, reason or None)
+        self._store.transact(self._correct_day, before, day, reason or None)
         message = f"Moved the visit from {format_day(before)} to {format_day(day)}."
         return f"{message} That day now has two visits, which count as one." if twice else message
 
-    def _correct_day(self, visit: EntryId, before: date, day: date, reason: str | None) -> None:
-        """Write the rows that move a visit and its caliper sizes from `before` to `day`."""
-        typed = get_entered_sizes(self._store.database, visit, before)
+    def _correct_day(self, before: date, day: date, reason: str | None) -> None:
+        """Write the rows that move the visits and caliper sizes from `before` to `day`."""
+        typed = get_entered_sizes(self._store.database, self._require_block(), before)
         # A size that a later "fallen" superseded must not become the latest entry again.
         entries = list_caliper_entries(self._store.database, self._require_block())
         absent = {(e.tag_id, e.fruit) for e in entries if e.day == before and e.answer is not None}
         rows = [replace(s, day=day) for s in typed.values() if (s.tag_id, s.fruit) not in absent]
-        self._store.append(VisitDay(visit, day), *rows, *map(Undo, typed), why=reason)
+        visits = list_visits(self._store.database, self._require_block())
+        moved = [VisitDay(each.id, day) for each in visits if each.day == before]
+        self._store.append(*moved, *rows, *map(Undo, typed), why=reason)
 
     def _get_visit_days(self) -> tuple[date, ...]:
         """Return the dates of the chosen block's visits in ascending order."""

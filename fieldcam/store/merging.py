@@ -76,7 +76,8 @@ _ENTRY = (
 )
 _ON_VISIT = "JOIN current_visit AS visit ON visit.id = own.visit"
 _COUNTED = (
-    "SELECT own.id, own.count, json_array(own.mark, own.result, visit.block, visit.day, own.tag_id)"
+    "SELECT own.id, own.count,"
+    " json_array(own.mark, own.result, visit.block, visit.day, own.tag_id, own.diameter_mm)"
     f" AS subject FROM fruitlet_mark AS own LEFT {_ON_VISIT} WHERE own.fruitlet IS NULL"
     " UNION ALL SELECT own.id, 1, json_array(visit.day, own.result, own.fruitlet, own.answer)"
     f" FROM missing_fruitlet AS own {_ON_VISIT}"

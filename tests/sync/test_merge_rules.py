@@ -20,7 +20,7 @@ from support.sync import Laptop
 from support.walks.grown import DAYS, grown_field
 from support.walks.stored import StoredWalk
 
-from fieldcam.dataset.teamwork import resolve_conflict
+from fieldcam.dataset.teamwork import redate_late_sizes, resolve_conflict
 from fieldcam.errors import InputError
 from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.actions.fruit import add_fruitlet
@@ -29,7 +29,7 @@ from fieldcam.session.setup import WalkSetup
 from fieldcam.session.view import WalkView
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.merging import find_conflicts
-from fieldcam.store.queries.calipers import list_caliper_entries
+from fieldcam.store.queries.calipers import list_caliper_entries, list_caliper_visits
 from fieldcam.store.schema import build_views
 from fieldcam.store.store import Store
 from fieldcam.types import Answer, FruitletRef, MatchAnnotation, PlannedRoute, Setting, commands
@@ -238,3 +238,49 @@ def test_routes_combine_and_each_crew_keeps_its_place(
             assert {stop.tree for stop in route.stops} == {tree.id for tree in trees}
             assert crew.view.get_current_tag() == routes[n][n + 1]
             assert not find_conflicts(store.database)
+
+
+def test_corrected_date_moves_the_work_of_both_crews_and_sizes_that_arrive_late(
+    tmp_path: Path,
+) -> None:
+    one, other = make_crews(tmp_path, range(4), range(4, 8))
+    corrected = DAYS[1] + timedelta(1)
+    with other.opened() as store:
+        view = Crew(store).view
+        for command in commands.OpenCluster(6), commands.EnterCaliper(7.5):
+            apply_command(view, command)
+        apply_command(view, commands.FinishCalipers())
+    with one.opened() as store:
+        setup = Crew(store).setup
+        setup.correct_day(str(setup.visit), corrected)
+        block = str(setup.block)
+    exchange(tmp_path / "inbox", one, other)
+    with one.opened() as store:
+        assert [redate_late_sizes(store) for _ in range(2)] == [1, 0]
+        found = list_caliper_visits(store.database, block)
+        assert not find_conflicts(store.database)
+    assert sorted(found) == [0, 5, 6]
+    assert all(visit.day == corrected and visit.sightings for (visit,) in found.values())
+
+
+def test_new_route_keeps_the_clusters_that_have_caliper_sizes(tmp_path: Path) -> None:
+    (laptop,) = make_crews(tmp_path, range(4))
+    with laptop.opened() as store:
+        crew = Crew(store)
+        crew.setup.plan_route(PlannedRoute((PlannedStop("9", 20),), ()))
+        trees = {tree.label for tree in crew.setup.get_state().trees}
+    assert trees == {"0", "9"}
+
+
+def test_different_fruitlets_added_by_hand_are_both_kept(tmp_path: Path) -> None:
+    one, other = Laptop(tmp_path / "one"), Laptop(tmp_path / "other")
+    grown_field(one.path)
+    exchange(tmp_path / "inbox", one)
+    other.pull(tmp_path / "inbox")
+    for n, laptop in enumerate((one, other)):
+        with laptop.opened() as store:
+            Crew(store).act("AddByHand", n)
+    exchange(tmp_path / "inbox", one, other)
+    with one.opened() as store:
+        sql = "SELECT diameter_mm FROM current_fruitlet_mark WHERE diameter_mm IS NOT NULL"
+        assert sorted(store.database.execute(sql)) == [(9.0,), (10.0,)]

@@ -6,8 +6,10 @@ from datetime import date
 from sqlite_utils import Database
 
 from fieldcam.store.connection import fetch_as, fetch_rows
+from fieldcam.store.merging import knew
 from fieldcam.store.rows.base import from_columns
 from fieldcam.store.rows.fruit import CaliperSize
+from fieldcam.store.rows.walk import VisitDay
 from fieldcam.types import Answer, CaliperVisit, EntryId, Presence, Sighting, parse_fruit_number
 
 _PRESENCES = {
@@ -89,18 +91,42 @@ def list_caliper_visits(
     return found
 
 
-def get_entered_sizes(database: Database, visit: EntryId, day: date) -> dict[EntryId, CaliperSize]:
-    """Return the sizes entered for a visit's clusters under this date, by row ID."""
+def get_entered_sizes(database: Database, block: EntryId, day: date) -> dict[EntryId, CaliperSize]:
+    """Return the sizes that were entered in the app under this date, by row ID."""
     found = fetch_rows(
         database,
-        "SELECT size.* FROM current_caliper_size AS size"
-        " JOIN current_visit AS visit ON visit.block = size.block"
-        " WHERE visit.id = ?1 AND size.day = ?2 AND size.source IS NULL AND size.tag_id IN ("
-        " SELECT tag_id FROM current_capture WHERE visit = ?1"
-        " UNION SELECT tag_id FROM calipered_cluster WHERE visit = ?1"
-        " UNION SELECT tag_id FROM event WHERE visit = ?1)"
-        " ORDER BY size.logical_time",
-        visit,
+        "SELECT * FROM current_caliper_size WHERE block = ? AND day = ? AND source IS NULL"
+        " ORDER BY logical_time",
+        block,
         day.isoformat(),
     )
     return {row["id"]: from_columns(CaliperSize, row) for row in found}
+
+
+def find_stranded_sizes(database: Database) -> dict[EntryId, CaliperSize]:
+    """Return the sizes entered while someone else corrected their visit's date, with the new date.
+
+    The key is the size's row ID. A size stays if another visit on its date has its cluster.
+    """
+    found = fetch_rows(
+        database,
+        "SELECT size.*, visit.day AS moved_to, written.device, written.seq, written.vector_clock,"
+        " fixed.device AS fixed_by, fixed.seq AS fixed_seq"
+        f" FROM {VisitDay.table} AS fix JOIN active_entry AS fixed ON fixed.id = fix.id"
+        " JOIN current_visit AS visit ON visit.id = fix.visit AND visit.day = fix.day"
+        " JOIN current_caliper_size AS size ON size.block = visit.block AND size.day != visit.day"
+        " JOIN entry AS written ON written.id = size.id"
+        " WHERE size.source IS NULL AND size.day IN ("
+        " SELECT day FROM main.visit WHERE id = fix.visit"
+        f" UNION SELECT day FROM {VisitDay.table} AS earlier WHERE earlier.visit = fix.visit)"
+        " AND NOT EXISTS (SELECT 1 FROM current_visit AS other"
+        " WHERE other.block = size.block AND other.day = size.day AND size.tag_id IN ("
+        " SELECT tag_id FROM current_calipered_cluster AS done WHERE done.visit = other.id"
+        " UNION SELECT tag_id FROM current_capture AS photo WHERE photo.visit = other.id))"
+        " ORDER BY size.logical_time",
+    )
+    return {
+        row["id"]: from_columns(CaliperSize, row | {"day": row["moved_to"]})
+        for row in found
+        if not knew(row, {"device": row["fixed_by"], "seq": row["fixed_seq"]})
+    }
