@@ -24,7 +24,7 @@ from textual.worker import WorkerFailed
 
 from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
-from fieldcam.tui.readings import BURST_GAP_S, TERMINATORS, Burst
+from fieldcam.tui.readings import BURST_GAP_S, CURSOR_KEYS, Burst
 
 ROUNDS = 3
 """The passes from the focused widget to the app: the key, its message and a new screen."""
@@ -54,8 +54,10 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         # Only a real terminal gives keys their true times.
         if isinstance(event, Key) and not self.is_headless:
             self._burst = self._burst.extend(event.key, event.character, event.time)
-            if event.key in TERMINATORS and self._burst.is_reading and self._burst.terminators > 1:
+            if self._burst.is_reading and self._burst.terminators > 1:
                 return
+            if self._burst.terminators and event.key in CURSOR_KEYS:
+                event = Key("enter", "\r")
         self._pending_keys.append((event, self._burst))
         if len(self._pending_keys) == 1:
             await self._process_next_key()

@@ -12,6 +12,8 @@ from fieldcam.errors import InputError
 BURST_GAP_S = 0.04
 """Keys that follow each other within this time come from one device, not from a hand."""
 TERMINATORS = frozenset({"enter", "tab", "ctrl+j"})
+CURSOR_KEYS = frozenset({"up", "down", "left", "right", "home"})
+"""Calipers made for spreadsheets end a reading with these, to move to the next cell."""
 MM_PER_INCH = 25.4
 MAX_INCHES = 2.0
 _DECIMAL = re.compile(r"\d[.,]\d")
@@ -33,8 +35,11 @@ class Burst:
 
     def extend(self, key: str, character: str | None, time_s: float) -> "Burst":
         """Add a key to this burst or to a new one, and return the burst that has it."""
-        is_terminator = key in TERMINATORS
-        is_over = time_s - self.last_s > BURST_GAP_S or (self.terminators and not is_terminator)
+        is_late = time_s - self.last_s > BURST_GAP_S
+        is_terminator = key in TERMINATORS or (
+            key in CURSOR_KEYS and self.is_reading and not is_late
+        )
+        is_over = is_late or (self.terminators and not is_terminator)
         burst = Burst() if is_over else self
         burst.text += "" if is_terminator else character or ""
         burst.terminators += is_terminator

@@ -21,6 +21,12 @@ def test_a_pause_or_a_new_number_ends_a_burst() -> None:
     assert burst.extend("enter", "\r", burst.last_s + 0.3).terminators == 1
 
 
+@pytest.mark.parametrize(("pause_s", "terminators"), [(0.01, 2), (0.3, 0)])
+def test_only_an_immediate_arrow_key_belongs_to_a_reading(pause_s: float, terminators: int) -> None:
+    burst = Burst("8.52", terminators=1, last_s=1.0)
+    assert burst.extend("right", None, 1.0 + pause_s).terminators == terminators
+
+
 @pytest.mark.integration
 def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> None:
     (route := tmp_path / "route.csv").write_text("tree,tag\n1,31\n1,32\n")
@@ -37,7 +43,7 @@ def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> N
         terminal.press("\x1b[?62;4;22cAnn\r")
         terminal.wait_for("Calipers")
         terminal.press("m")
-        for number, reading in enumerate(["8.52\t\r", "IN 0.3583\r\r", "+007,350 mm\r\n"], 1):
+        for number, reading in enumerate(["8.52\t\r", "IN 0.3583\r\x1b[C", "+007,350 mm\r\n"], 1):
             terminal.wait_for(f"diameter of fruitlet {number}")
             terminal.press(reading)
         terminal.wait_for("diameter of fruitlet 4")
