@@ -1,5 +1,6 @@
 """The installed package contains everything that it needs."""
 
+import shutil
 import subprocess
 import sys
 import tomllib
@@ -24,9 +25,19 @@ def test_the_shipped_networks_are_intact(precision: Precision) -> None:
         verify_model(model)
 
 
-def test_models_folder_is_a_symlink() -> None:
-    assert (ROOT / "fieldcam/models_onnx").is_symlink()
-    assert BUNDLED_FOLDER.resolve() == ROOT / "models_onnx"
+def test_package_has_no_symbolic_links() -> None:
+    assert not [path for path in (ROOT / "fieldcam").rglob("*") if path.is_symlink()]
+    assert BUNDLED_FOLDER == ROOT / "models_onnx"
+
+
+@pytest.mark.runtime
+@pytest.mark.parametrize("missing", ["backbone.onnx", "segmentation.onnx", "int8"])
+def test_wheel_without_a_network_fails_to_build(tmp_path: Path, missing: str) -> None:
+    ignored = shutil.ignore_patterns(missing, ".*", "export", "tests", "docs", "build")
+    source = shutil.copytree(ROOT, tmp_path / "source", ignore=ignored)
+    command = [sys.executable, "-m", "pip", "wheel", "--no-deps", "-w", str(tmp_path), str(source)]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert done.returncode and "is missing" in done.stdout + done.stderr
 
 
 def test_udev_rule_is_packaged_and_printed(
@@ -51,7 +62,7 @@ def test_every_dependency_has_a_comment() -> None:
         assert "# " in line, dependency
 
 
-@pytest.mark.slow
+@pytest.mark.runtime
 def test_wheel_includes_networks_and_type_marker(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "-w", str(tmp_path)]
     subprocess.run([*command, str(ROOT)], check=True)
@@ -63,5 +74,5 @@ def test_wheel_includes_networks_and_type_marker(tmp_path: Path) -> None:
     assert "fieldcam/py.typed" in names
     units = [path for path in (ROOT / "systemd").rglob("*") if path.is_file()]
     assert {f"fieldcam/{path.relative_to(ROOT)}" for path in units} <= set(names)
-    assert {f"fieldcam/serving/pages/{name}" for name in PAGES} <= set(names)
+    assert {f"fieldcam/web/pages/{name}" for name in PAGES} <= set(names)
     assert not [name for name in names if name.startswith(("tests", "export"))]

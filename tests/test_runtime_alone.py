@@ -1,4 +1,4 @@
-"""The wheel works with only its required dependencies: no simulator, reports or tests."""
+"""The wheel works with only its required dependencies: no extras and no tests."""
 
 import json
 import subprocess
@@ -47,14 +47,12 @@ def test_tag_is_detected_and_networks_run(fieldcam: Path, tmp_path: Path) -> Non
     assert run(fieldcam, "models", "verify", data=tmp_path).returncode == 0
 
 
-@pytest.mark.parametrize(
-    ("command", "extra"),
-    [(["demo", "--headless", "--clusters", "1"], "simulator"), (["serve"], "serve")],
-)
-def test_missing_extra_is_named(
-    fieldcam: Path, tmp_path: Path, command: list[str], extra: str
-) -> None:
-    told = run(fieldcam, *command, data=tmp_path)
-    assert told.returncode == 2
-    assert f"fieldcam[{extra}]" in told.stderr
-    assert "Traceback" not in told.stderr
+def test_demo_and_report_need_no_extra(fieldcam: Path, tmp_path: Path) -> None:
+    walk = run(fieldcam, "demo", "--headless", "--clusters", "2", "--days", "0,4", data=tmp_path)
+    assert walk.returncode == 0
+    assert run(fieldcam, "growth", "--report", "report.html", data=tmp_path).returncode == 0
+
+
+def test_missing_server_library_is_named(fieldcam: Path, tmp_path: Path) -> None:
+    done = run(fieldcam, "office", "mirror", "postgresql://localhost/none", data=tmp_path)
+    assert done.returncode == 2 and "psycopg" in done.stderr and "fieldcam[" not in done.stderr

@@ -24,7 +24,7 @@ jobs:
       - run: make test-integration
 
   runtime:
-    # The wheel with the dependencies of `pip install fieldcam` alone.
+    # The wheel without any extra.
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
@@ -32,6 +32,21 @@ jobs:
         with:
           python-version: "3.12"
       - run: make test-runtime
+
+  portable:
+    runs-on: ${{ matrix.system }}
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-latest, macos-latest]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12"
+      - run: python -m pip install --constraint constraints.txt . pytest pytest-timeout hypothesis filelock
+      - run: fieldcam demo --headless --clusters 1 --days 0,2
+      - run: python -P -m pytest "@tests/portable.txt"
 
   export:
     runs-on: ubuntu-latest

@@ -1,7 +1,6 @@
 """The GPS receiver reports capture positions and rejects implausible fixes."""
 
 import socket
-import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
@@ -225,16 +224,6 @@ def test_unreachable_receiver_gives_a_one_line_error(
     receiver.close()
     assert trouble in found.error and "\n" not in found.error
     assert "Errno" not in found.error
-
-
-def test_missing_dependency_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "serial", None)
-    source = find_receiver({GPS_VARIABLE: "/dev/ttyUSB0"})
-    assert source is not None
-    receiver = Receiver(source)
-    found = next(each for each in poll_status(receiver) if each.error)
-    receiver.close()
-    assert "pip install 'fieldcam[gps]'" in found.error
 
 
 def test_doctor_shows_the_position(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,7 +3,6 @@
 import csv
 import io
 import json
-import sys
 from dataclasses import replace
 from typing import Any
 
@@ -13,7 +12,6 @@ from support.factories.evaluation import caliper_block, day, named_cluster
 from support.html import extract_page_text
 
 from fieldcam.cli.evaluation_text import format_evaluation
-from fieldcam.errors import MissingExtraError
 from fieldcam.growth.evaluation import Evaluation, FateScore, score_results
 from fieldcam.report.documents.evaluation import CSV_COLUMNS, evaluation_csv, evaluation_report
 from fieldcam.report.evaluation_page import render_evaluation_page
@@ -125,12 +123,6 @@ def test_sparse_data_still_gives_a_page(found: list[Evaluation]) -> None:
 
 def test_equal_data_give_equal_pages(page: str) -> None:
     assert render_evaluation_page([evaluated()]) == page
-
-
-def test_missing_matplotlib_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "matplotlib", None)
-    with pytest.raises(MissingExtraError, match=r"matplotlib.*fieldcam\[report\]"):
-        render_evaluation_page([FOUND])
 
 
 def test_percentage_is_withheld_for_few_missing_fruitlets() -> None:

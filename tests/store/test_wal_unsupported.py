@@ -58,7 +58,7 @@ def test_the_cause_is_named(tmp_path: Path, code: int) -> None:
 def test_first_open_reports_unsupported_disk(card: Path) -> None:
     with pytest.raises(StorageError, match="does not support SQLite's write-ahead log"):
         open_store(card, DataKind.FIELD)
-    with pytest.raises(StorageError, match="formatted for Linux"):
+    with pytest.raises(StorageError, match="this computer's own disk"):
         check_disk(card)
     assert not list(card.glob(".probe-*"))
 

@@ -128,7 +128,7 @@ def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Pat
         await choose(driven, Subject.ROUTE)
         await driven.type(str(route))
         for expected in (
-            "Trees                       2",
+            "Sampled trees               2",
             "120   1 counted individually",
             "Target apples per tree      40",
             "1, last 2026-05-19  Brevis  2.2 kg/ha",
@@ -287,7 +287,7 @@ def test_invalid_input_is_kept_with_error_message(north: WalkSetup) -> None:
 
 
 def test_form_labels_enter_and_validates_on_leaving_field(north: WalkSetup) -> None:
-    sentence = "Enter the date as year-month-day"
+    sentence = "Write dates as"
 
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
@@ -378,7 +378,7 @@ def test_existing_trees_are_reported_while_prompt_is_open(north: WalkSetup) -> N
         await driven.type("4")
         assert "The block already has 10 trees." in driven.text and "How many" in driven.text
         await driven.type("12")
-        assert "The block has 12 trees." in driven.text and "How many" not in driven.text
+        assert "The block has 12 sampled trees." in driven.text and "How many" not in driven.text
         await choose(driven, Subject.BLOCK)
         await driven.press("end", "enter")
         for text in ("North", "", "", "2026"):
@@ -397,7 +397,7 @@ def test_everything_works_by_mouse(north: WalkSetup) -> None:
         assert "How many trees" in driven.text
         await driven.press("4")
         await click(driven, "SAVE")
-        assert "The block has 4 trees." in driven.text
+        assert "The block has 4 sampled trees." in driven.text
         await click(driven, "UNDO")
         assert "Undone: the trees." in driven.text
         await click(driven, "CHANGE")
@@ -585,14 +585,14 @@ def test_visit_date_can_be_corrected(north: WalkSetup, store: Store) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.VISITS)
-        assert "2026-05-21  0 photos" in driven.text
+        assert "Which visit has the wrong date?" in driven.text
         await driven.press("enter")
         for text in ("2026-05-19", "a flat battery"):
             await driven.type(text)
         assert "Moved the visit from 21 May 2026 to 19 May 2026." in driven.text
         assert "Visit dates                 1, last 2026-05-19, 1 corrected" in driven.text
         await choose(driven, Subject.VISITS)
-        assert "2026-05-19  0 photos   was 2026-05-21 (Ana): a flat" in driven.text
+        assert "2026-05-19   was 2026-05-21 (Ana): a flat" in driven.text
 
     north.sign_in("Ana")
     drive(SMALL, script, setup=north)

@@ -414,15 +414,6 @@ def test_missing_folder_is_reported_and_awaited(
     assert not absent.exists()
 
 
-def test_missing_extra_gives_one_line_error(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    monkeypatch.delitem(sys.modules, "fieldcam.web.access")
-    monkeypatch.setitem(sys.modules, "aiohttp", None)
-    assert main(["serve"]) == ExitCode.BAD_INPUT
-    assert "Install it with `pip install 'fieldcam[serve]'`." in capsys.readouterr().err
-
-
 def test_simultaneous_stops_do_not_overlap(monkeypatch: pytest.MonkeyPatch) -> None:
     """A browser can leave while the server shuts down, and both stop its app."""
     steps: list[str] = []

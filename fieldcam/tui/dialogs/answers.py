@@ -84,9 +84,14 @@ def parse_days(texts: Sequence[str], today: date) -> tuple[date, ...]:
     return tuple(days[cell.text] for cell in cells)
 
 
-def parse_day(text: str, today: date) -> date:
-    """Parse a date in any format that a table may use. Without a year, it is the nearest one."""
-    return parse_days([text], today + YEARLESS_AHEAD)[0]
+def parse_day(text: str, today: date | None = None) -> date:
+    """Parse a date in any format that a table may use. Only with `today` may it lack a year."""
+    if today is not None:
+        return parse_days([text], today + YEARLESS_AHEAD)[0]
+    one, other = (parse_days([text], date(year, 1, 1))[0] for year in (2030, 2040))
+    if one != other:
+        raise InputError("Include the year, as in 2026-05-19.")
+    return one
 
 
 def parse_path(text: str) -> Path:

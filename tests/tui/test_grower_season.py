@@ -1,0 +1,227 @@
+"""A grower without a camera gets from the first start to a report, using only the app."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from datetime import date, timedelta
+from pathlib import Path
+from typing import Any, NoReturn
+
+import numpy as np
+import pytest
+from openpyxl import load_workbook
+from support.screens import SMALL, text_of
+from textual.app import App
+from textual.pilot import Pilot
+from textual.widgets import Input
+
+from fieldcam.dataset.seasons import Season, load_stored_seasons
+from fieldcam.dataset.spreadsheets import load_spreadsheets
+from fieldcam.errors import CameraUnpluggedError, InputError
+from fieldcam.session.errors import SetupConfirmationError
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.store.store import open_store
+from fieldcam.tui.appearance import Appearance
+from fieldcam.tui.caliper_app import CaliperApp
+from fieldcam.tui.dialogs.answers import parse_day
+from fieldcam.tui.start_app import BlockTask, StartApp, Task
+from fieldcam.tui.text.start import format_due
+from fieldcam.types import DataKind
+from fieldcam.types.events import Listener
+from fieldcam.types.state import WorkerConfig
+
+FIRST, SECOND = date(2026, 5, 18), date(2026, 5, 22)
+
+
+class Grower:
+    """Someone at the keyboard, who waits for what they expect to see."""
+
+    def __init__(self, pilot: Pilot[Any]) -> None:
+        self._pilot = pilot
+
+    async def see(self, text: str) -> str:
+        async with asyncio.timeout(300):
+            while text not in (shown := text_of(self._pilot.app)):
+                await asyncio.sleep(0.02)
+        await self._pilot.pause()
+        assert "camera" not in shown.lower() and "photo" not in shown.lower()
+        return shown
+
+    async def press(self, on_seeing: str, *keys: str) -> None:
+        await self.see(on_seeing)
+        await self._pilot.press(*keys)
+
+    async def fill_in(self, on_seeing: str, *texts: str) -> None:
+        await self.see(on_seeing)
+        for text in texts:
+            self._pilot.app.screen.query_one("Input:focus", Input).value = text
+            await self._pilot.press("enter")
+
+
+def use(app: App[Any], script: Callable[[Grower], Awaitable[object]]) -> object:
+    async def run() -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await script(Grower(pilot))
+
+    asyncio.run(run())
+    return app.return_value
+
+
+@pytest.fixture
+def data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setattr("fieldcam.tui.dialogs.spreadsheets.get_user_folder", lambda _: tmp_path)
+    monkeypatch.setattr("fieldcam._util.system.has_desktop", lambda: False)
+    with open_store(tmp_path / "Zoë's data", DataKind.FIELD) as store:
+        return store.folder.path
+
+
+def start(data: Path, today: date) -> StartApp:
+    return StartApp(data, Appearance(), today=lambda: today)
+
+
+def measure(path: Path, visit: int, heading: date | None) -> None:
+    """Fill in a visit, on which two of each cluster's five fruitlets are growing."""
+    book, rng = load_workbook(path), np.random.default_rng(visit)
+    sheet = book.worksheets[0]
+    sheet.cell(1, 4 + visit, heading)
+    for row in range(2, sheet.max_row + 1):
+        if (fruit := (row - 2) % 6) < 5:
+            size_mm = 9 - 0.5 * fruit + visit * (3.2 if fruit < 2 else 0.4) + rng.normal(0, 0.1)
+            sheet.cell(row, 4 + visit, round(size_mm, 1))
+    book.save(path)
+
+
+@pytest.mark.parametrize("has_dates", [True, False])
+def test_blank_spreadsheet_leads_to_advice_and_a_report(
+    data: Path, tmp_path: Path, has_dates: bool
+) -> None:
+    path = tmp_path / "Äpfel.xlsx"
+
+    async def first_visit(grower: Grower) -> None:
+        await grower.press("Write a blank", "b")
+        await grower.fill_in("Sampled trees", "5", "8")
+        await grower.fill_in("File name", "Äpfel")
+        await grower.see("Fill it in")
+        measure(path, 0, FIRST if has_dates else None)
+        await grower.press("Open a spreadsheet", "o")
+        await grower.fill_in("Which spreadsheet", f'"{path}"')
+        if not has_dates:
+            await grower.fill_in("sizes for 1 visit", "May 18, 2026")
+        await grower.fill_in("Bloom per tree", "100", "80", "")
+        await grower.press("No forecast yet", "escape")
+        await grower.see("Measure again between May 21 and 23.")
+
+    async def second_visit(grower: Grower) -> None:
+        await grower.press("Äpfel.xlsx", "enter")
+        if not has_dates:
+            await grower.fill_in("sizes for 2 visits", "5/18/2026, 5/22/2026")
+        await grower.press("Bloom per tree", "enter", "enter")
+        await grower.fill_in("Last spray", "May 10")
+        await grower.press("Expect 120 fruit/tree over the target", "p")
+        await grower.press("Wrote", "escape")
+        await grower.see("The crop is above the target")
+
+    use(start(data, FIRST), first_visit)
+    measure(path, 1, SECOND if has_dates else None)
+    before = path.read_bytes()
+    use(start(data, SECOND), second_visit)
+    assert "THIN AGAIN" in (data / "reports/Äpfel-2026-05-22.html").read_text("utf-8")
+    assert [each.sprayed_on for each in load_spreadsheets(data)] == [date(2026, 5, 10)]
+    assert path.read_bytes() == before
+
+
+def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
+    data: Path, tmp_path: Path
+) -> None:
+    rows = [f"{name},{FIRST},1,1,8.0" for name in ("Gala", "Fuji")]
+    (tmp_path / "two.csv").write_text("\n".join(["variety,date,cluster,fruit,diameter", *rows]))
+    (tmp_path / "bad.csv").write_text(f"date,cluster,fruit,diameter\n{FIRST},1,1,big")
+
+    async def script(grower: Grower) -> None:
+        await grower.press("Open a spreadsheet", "o")
+        await grower.fill_in("Which spreadsheet", str(tmp_path / "bad.csv"))
+        await grower.press("'big' is not a diameter", "enter")
+        await grower.press("Open a spreadsheet", "o")
+        await grower.fill_in("Which spreadsheet", str(tmp_path / "two.csv"))
+        await grower.press("several blocks", "down", "enter")
+        await grower.fill_in("Bloom per tree", "", "", "")
+        await grower.see("No forecast yet")
+
+    use(start(data, FIRST), script)
+    assert [each.group for each in load_spreadsheets(data)] == ["Fuji"]
+
+
+def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
+    def fail_to_open() -> NoReturn:
+        raise CameraUnpluggedError("No camera.")
+
+    async def walk(grower: Grower) -> None:
+        await grower.fill_in("Season (year)", "Hollow", "", "Gala", "2026")
+        await grower.press("Created block", "escape")
+        await grower.fill_in("Who is the operator", "Ann")
+        await grower.press("type its tag number", "7", "enter")
+        await grower.press("diameter of fruitlet 1", *"8.2", "enter")
+        await grower.press("diameter of fruitlet 2", "enter")
+        await grower.press("type its tag number", "g")
+        await grower.press("No forecast yet", "escape")
+        await grower.press("type its tag number", "escape")
+
+    today = date.today()
+    with open_store(data, DataKind.FIELD) as store:
+        setup, config = (
+            WalkSetup(store, lambda: today),
+            WalkConfig(fail_to_open, WorkerConfig(None)),
+        )
+
+        def begin(listener: Listener) -> LiveWalk:
+            assert setup.visit is not None
+            return config.start_walk(store, setup.visit, listener, setup)
+
+        app = CaliperApp(begin, setup=setup)
+        app.opens_on_setup = True
+        use(app, walk)
+        assert app.walk is not None
+        app.walk.close()
+    assert load_stored_seasons(data, today) == (Season("Hollow", today, route=(("1", 7),)),)
+
+    async def choose(grower: Grower) -> None:
+        await grower.press("Measure again between", "enter")
+        await grower.press("See the advice", "down", "enter")
+
+    assert use(start(data, today), choose) == BlockTask(Task.ADVICE, "Hollow")
+
+
+@pytest.mark.parametrize(
+    ("sprayed_on", "days_later", "expected"),
+    [
+        (None, 1, "Measure again between May 21 and 23."),
+        (None, 6, "Measure again today. It was due by May 23."),
+        (date(2026, 5, 20), 2, "Measure again between May 23 and 25."),
+        (date(2026, 5, 15), 0, "Measure again between May 24 and 26."),
+        (None, 300, "The season is over. The last visit was on May 18, 2026."),
+    ],
+)
+def test_next_visit_follows_the_last_one_and_the_spray(
+    sprayed_on: date | None, days_later: int, expected: str
+) -> None:
+    assert format_due(Season("A", FIRST, sprayed_on), FIRST + timedelta(days_later)) == expected
+
+
+@pytest.mark.parametrize("text", ["2026-05-19", "5/19/2026", "19.5.26", "May 19", "19 Mai 2026"])
+def test_setup_reads_dates_as_tables_do(text: str) -> None:
+    assert parse_day(text, FIRST) == date(2026, 5, 19)
+
+
+@pytest.mark.parametrize(("text", "today"), [("5/6/2026", FIRST), ("", FIRST), ("May 19", None)])
+def test_setup_never_guesses_a_date(text: str, today: date | None) -> None:
+    with pytest.raises(InputError):
+        parse_day(text, today)
+
+
+def test_all_trees_of_a_block_are_not_taken_for_its_sample(data: Path) -> None:
+    with open_store(data, DataKind.FIELD) as store:
+        setup = WalkSetup(store)
+        setup.create_block("Hollow")
+        with pytest.raises(SetupConfirmationError):
+            setup.set_trees(1200)
+        assert not setup.get_state().trees

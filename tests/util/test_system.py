@@ -1,0 +1,144 @@
+"""What must hold on every operating system. The portable tests run these on Windows too."""
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from contextlib import closing
+from importlib import import_module
+from pathlib import Path
+from pkgutil import walk_packages
+
+import psutil
+import pytest
+
+import fieldcam
+from fieldcam._util import system
+from fieldcam._util.limits import MIB, FileLimits, read_in_subprocess
+from fieldcam.cli import main
+from fieldcam.errors import ExitCode, InputError, StorageError
+from fieldcam.io.atomic import write_durably, write_target
+from fieldcam.store.folder import FolderLock, open_data_folder
+from fieldcam.store.store import open_store
+from fieldcam.sync.remotes import normalize_address, open_remote
+from fieldcam.sync.transport import FolderTransport
+from fieldcam.types import DataKind
+
+NOT_FOR_EVERYONE = ("__main__", "terminal_guard", "posix_terminal", "postgres", "pixel_view")
+
+
+def test_every_module_can_be_imported() -> None:
+    for module in walk_packages(fieldcam.__path__, "fieldcam."):
+        if not module.name.endswith(NOT_FOR_EVERYONE):
+            import_module(module.name)
+
+
+def test_lock_is_exclusive_only_when_nobody_shares_it(tmp_path: Path) -> None:
+    with closing(FolderLock(tmp_path)) as own:
+        with closing(FolderLock(tmp_path)), own.try_exclusive() as acquired:
+            assert not acquired
+        with closing(FolderLock(tmp_path)) as other, other.try_exclusive() as acquired:
+            assert not acquired  # The failed attempt left the shared lock in place.
+        with own.try_exclusive() as acquired:
+            assert acquired
+
+
+def test_bytes_are_written_unchanged(tmp_path: Path) -> None:
+    write_durably(tmp_path / "é/file", b"a\nb\r\n\x1ac")
+    with open(system.open_descriptor(tmp_path / "é/file"), "rb") as file:  # noqa: PTH123
+        assert file.read() == b"a\nb\r\n\x1ac"
+
+
+@pytest.mark.parametrize("refusals", [2, 3])
+def test_blocked_rename_is_retried_and_then_keeps_the_old_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, refusals: int
+) -> None:
+    (path := tmp_path / "sizes.xlsx").write_bytes(b"old")
+    replace, attempts = Path.replace, iter(range(10))
+
+    def blocked(source: Path, target: Path) -> Path:
+        if next(attempts) < refusals:
+            raise PermissionError(13, "Access is denied")
+        return replace(source, target)
+
+    monkeypatch.setattr(system, "RENAME_DELAYS_S", (0, 0))
+    monkeypatch.setattr(Path, "replace", blocked)
+    if refusals == 2:
+        write_target(path, b"new")
+    else:
+        with pytest.raises(InputError, match="Excel"):
+            write_target(path, b"new")
+    assert [each.read_bytes() for each in tmp_path.iterdir()] == [[b"new", b"old"][refusals - 2]]
+
+
+@pytest.mark.parametrize("name", ["con.csv", "NUL", "Com1.html", "what?.csv", "x" * 250])
+def test_name_that_windows_refuses_is_an_error_there(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    monkeypatch.setattr(system, "IS_WINDOWS", True)
+    with pytest.raises(InputError, match="Windows"):
+        write_target(tmp_path / name, b"")
+    write_target(tmp_path / "control.csv", b"")
+
+
+@pytest.mark.parametrize("name", ["OneDrive - Farm", "Dropbox", "Library/Mobile Documents"])
+def test_no_data_folder_is_created_in_the_cloud(tmp_path: Path, name: str) -> None:
+    with pytest.raises(StorageError, match="corrupt"):
+        open_data_folder(tmp_path / name / "data", DataKind.FIELD)
+    assert not any(tmp_path.iterdir())
+
+
+def test_absolute_path_is_a_folder_and_not_a_host(tmp_path: Path) -> None:
+    assert isinstance(open_remote(normalize_address(str(tmp_path / "new"))), FolderTransport)
+
+
+@pytest.mark.parametrize("command", ["camera list", "systemd install", "sync office:inbox"])
+def test_linux_only_commands_say_so(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    command: str,
+) -> None:
+    open_store(tmp_path, DataKind.FIELD).close()
+    monkeypatch.setattr(system, "IS_LINUX", False)
+    assert main(["--data", str(tmp_path), *command.split()]) == ExitCode.BAD_INPUT
+    assert "works only on Linux" in capsys.readouterr().err
+
+
+def spin(path: Path) -> None:
+    while True:
+        pass
+
+
+def hoard(path: Path) -> None:
+    kept = [b"x" * 50 * MIB for _ in range(10)]
+    time.sleep(len(kept))
+
+
+@pytest.mark.parametrize("read", [spin, hoard])
+def test_runaway_parser_is_stopped(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, read: Callable[[Path], None]
+) -> None:
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setattr("fieldcam._util.limits.WAIT_PER_CPU_S", 1000)
+    with pytest.raises(InputError, match=r"too long|too large"):
+        read_in_subprocess(read, tmp_path, FileLimits("file", 1, max_cpu_s=2))
+
+
+def test_child_ends_with_its_parent() -> None:
+    child = "import sys, time; from fieldcam._util.system import exit_with_parent as watch;"
+    child += "import os; watch(int(sys.argv[1])); print(os.getpid(), flush=True); time.sleep(999)"
+    parent = "import os, subprocess, sys;"
+    parent += "subprocess.run([sys.executable, '-c', sys.argv[1], str(os.getpid())])"
+    with subprocess.Popen([sys.executable, "-c", parent, child], stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        assert psutil.pid_exists(int(process.stdout.readline()))
+        process.kill()
+        assert process.stdout.read() == b""  # The pipe closes when the child is gone too.
+
+
+def test_machine_is_identified() -> None:
+    assert system.read_boot_id()
+    assert 0 < system.count_cores() <= (os.cpu_count() or 1)
+    assert system.get_uptime_ns() <= system.get_uptime_ns()
