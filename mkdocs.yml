@@ -30,6 +30,7 @@ plugins:
 
 nav:
   - Home: index.md
+  - season-guide.md
   - tutorial.md
   - field-card.md
   - How-to guides:
