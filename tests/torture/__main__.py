@@ -78,7 +78,7 @@ def _run_full_disk(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     found = run_on_small_disk(
         mount, SMALL_DISK, f"{sys.executable} -m torture.full_disk {arguments}"
     )
-    refused = found["said"]["StorageTrouble"]
+    refused = found["said"]["StorageFailed"]
     yield _format_row(f"disk full ({refused} times said)", options.full, Losses(**found["losses"]))
     yield f"| walks that did not go on with room again | {found['did_not_go_on']} | | | | |"
 
