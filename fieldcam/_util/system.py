@@ -10,6 +10,7 @@ import errno
 import os
 import re
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -48,7 +49,8 @@ _VIEW_OR_MEMORY = re.compile(
     r"tmpfs|ramfs|devtmpfs|overlay|ecryptfs|fuse(\.(?!sshfs|s3fs|glusterfs).*)?"
 )
 _RESERVED_NAME = re.compile(r'(?i)(con|prn|aux|nul|com\d|lpt\d) *(\..*)?|.*[<>:"|?*].*|.*[. ]')
-_MAX_WINDOWS_PATH = 259
+_MAX_WINDOWS_PATH, _TEMP_NAME = 259, 38
+"""In characters. Each file is first written under a temporary name."""
 _PR_SET_PDEATHSIG = 1
 
 
@@ -76,9 +78,12 @@ def open_descriptor(path: Path, flags: int = os.O_RDONLY, follow_links: bool = T
 def flush_file(descriptor: int) -> None:
     """Wait until a file is on the disk. On Windows, it must be open for writing."""
     if sys.platform == "darwin":
-        with suppress(OSError):  # Some file systems support only fsync, which skips the cache.
-            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)  # A plain fsync skips the drive's cache.
             return
+        except OSError as error:
+            if error.errno not in (errno.EINVAL, errno.ENOTSUP, errno.ENOTTY):
+                raise
     os.fsync(descriptor)
 
 
@@ -132,18 +137,22 @@ def lock_file(descriptor: int, exclusive: bool) -> bool:
         ctypes.windll.kernel32.UnlockFileEx(handle, 0, 1, 0, from_start)
         flags = exclusive_at_once if exclusive else 0
         return bool(ctypes.windll.kernel32.LockFileEx(handle, flags, 0, 1, 0, from_start))
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB if exclusive else fcntl.LOCK_SH)
-    except BlockingIOError:
-        return False
-    return True
+    else:
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB if exclusive else fcntl.LOCK_SH)
+        except BlockingIOError:
+            return False
+        return True
 
 
 def find_name_problem(path: Path) -> str:
     """Return why Windows may refuse a path, or an empty string if it won't or is not in use."""
     if IS_WINDOWS and _RESERVED_NAME.fullmatch(path.name):
         return f"Windows does not allow the name {path.name}."
-    if IS_WINDOWS and len(str(path.absolute())) > _MAX_WINDOWS_PATH:
+    if (
+        IS_WINDOWS
+        and len(str(path.absolute().parent / path.name.ljust(_TEMP_NAME))) > _MAX_WINDOWS_PATH
+    ):
         return "The path is too long for Windows."
     return ""
 
@@ -232,9 +241,15 @@ def count_cores() -> int:
     return os.cpu_count() or 1
 
 
-def has_desktop() -> bool:
-    """Return whether a browser can open in a window, instead of taking over the terminal."""
-    return not IS_LINUX or any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY")))
+def open_in_browser(path: Path) -> None:
+    """Show a page if there is a desktop. Without one, a text browser would take the terminal."""
+    with suppress(OSError, subprocess.TimeoutExpired):  # Some launchers wait for the browser.
+        if sys.platform == "win32":
+            os.startfile(path)
+        elif not IS_LINUX or any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY"))):
+            command = [sys.executable, "-P", "-m", "webbrowser", "-t", path.resolve().as_uri()]
+            nothing = subprocess.DEVNULL
+            subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing).wait(5)
 
 
 def can_draw_app() -> bool:

@@ -5,14 +5,16 @@ adding visits to it. Only the answers about it are kept, in a file in the data f
 """
 
 import re
+from contextlib import suppress
 from datetime import date
 from pathlib import Path
+from typing import Self
 
 import msgspec
 
 from fieldcam.dataset.block_report import get_report_path
 from fieldcam.errors import StorageError
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.io.atomic import write_durably
@@ -34,6 +36,30 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     target_fruit: float | None = None
     sprayed_on: date | None = None
     """The date of the last thinning spray."""
+    answers: tuple[str, ...] = ()
+    """The names of the `Assumption`s that the user chose."""
+    baseline: date | None = None
+    answered_version: int = 0
+    """The file's modification time then. The answers may not hold for a changed file."""
+
+    def load_assumptions(self) -> Assumptions:
+        """Return the answers about the data, or none if the file has changed since."""
+        if self._read_version() != self.answered_version:
+            return NO_ASSUMPTIONS
+        chosen = frozenset(each for each in Assumption if each.name in self.answers)
+        return Assumptions(chosen, self.baseline)
+
+    def with_assumptions(self, given: Assumptions) -> Self:
+        """Return this record with answers about the file as it is now."""
+        names = tuple(sorted(each.name for each in given.answers))
+        return msgspec.structs.replace(
+            self, answers=names, baseline=given.baseline, answered_version=self._read_version()
+        )
+
+    def _read_version(self) -> int:
+        with suppress(OSError):  # Reading the file reports this.
+            return Path(self.path).stat().st_mtime_ns
+        return 0
 
     @property
     def name(self) -> str:
@@ -71,27 +97,23 @@ def read_visit_days(sheet: Spreadsheet) -> tuple[date, ...]:
     return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group).observed.visits
 
 
-def forecast_spreadsheet(
-    sheet: Spreadsheet, today: date, assumptions: Assumptions = NO_ASSUMPTIONS
-) -> BlockForecast:
+def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> BlockForecast:
     """Read a spreadsheet and compute its forecast, raising InputError if there is none."""
     from fieldcam.io.calipers.tables import read_calipers
 
     table = read_calipers(Path(sheet.path), sheet.dates, block=sheet.group)
-    bloom = sheet.bloom_clusters
+    bloom, assumptions = sheet.bloom_clusters, sheet.load_assumptions()
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
     sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
     return BlockForecast(report, table.notes)
 
 
-def write_spreadsheet_report(
-    data: Path, sheet: Spreadsheet, today: date, assumptions: Assumptions
-) -> Path:
+def write_spreadsheet_report(data: Path, sheet: Spreadsheet, today: date) -> Path:
     """Write a spreadsheet's HTML report into the data folder, and return its path."""
     from fieldcam.report.growth_page import render_forecast_page
 
-    forecast = forecast_spreadsheet(sheet, today, assumptions)
+    forecast = forecast_spreadsheet(sheet, today)
     path = get_report_path(data, re.sub(r"\.\w+\b", "", sheet.name, count=1), forecast)
     write_durably(path, render_forecast_page(forecast).encode())
     return path

@@ -233,20 +233,13 @@ def check_spray(evidence: Evidence) -> Iterator[ForecastWarning]:
 def plan_next_visit(
     last_visit: date, sprayed_on: date | None, advice: Recommendation | None
 ) -> tuple[date, date]:
-    """Return the first and last day on which the next visit is most useful.
-
-    A spray needs one visit once it has begun to act, and another once it has acted.
-    """
+    """Return the first and last day on which the next visit is most useful."""
     first = _add_days(last_visit, MIN_DAYS)
-    if sprayed_on is not None:
-        acted_on = _add_days(sprayed_on, SPRAY_ACTS_AFTER_DAYS)
-        if advice is not None:  # It knows whether the weather allows an earlier visit.
-            pending = (
-                w for w in check_spray(advice.evidence) if w.code is WarningCode.SPRAY_PENDING
-            )
-            acted_on = next((cast(date, each.items[1]) for each in pending), first)
-        begun_on = _add_days(sprayed_on, WARM_START_DAYS)
-        first = max(first, begun_on if last_visit < begun_on else acted_on)
+    if advice is not None:  # It names the day, if a spray has not acted yet.
+        pending = (w for w in check_spray(advice.evidence) if w.code is WarningCode.SPRAY_PENDING)
+        first = max([first, *(cast(date, each.items[1]) for each in pending)])
+    elif sprayed_on is not None:
+        first = max(first, _add_days(sprayed_on, SPRAY_ACTS_AFTER_DAYS))
     return first, _add_days(first, VISIT_SLACK_DAYS)
 
 

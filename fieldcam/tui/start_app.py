@@ -31,11 +31,9 @@ from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.start import format_due
 from fieldcam.tui.widgets.basic import PlainText
 
-MAX_SPREADSHEETS = 6
-WELCOME = (
-    "Choose with the arrow keys and press Enter. If you are new to this, write a blank spreadsheet,"
-    " fill it in on two visits, and open it here."
-)
+MAX_SPREADSHEETS = 20
+HINT = "Choose with the arrow keys and press Enter."
+WELCOME = "To begin, write a blank spreadsheet, fill it in on two visits, and open it here."
 
 
 class Task(Enum):
@@ -80,7 +78,7 @@ class StartScreen(FullScreen):
 
     def body(self) -> ComposeResult:
         """Yield the list and a line for messages."""
-        yield PlainText(WELCOME, id="hint")
+        yield PlainText(id="hint")
         yield OptionList(id="choices", markup=False)
         yield PlainText(id="message")
 
@@ -93,8 +91,11 @@ class StartScreen(FullScreen):
         today = self._today()
         seasons: list[tuple[Season, Callable[[], object]]] = []
         self.show_bar("", today, False, shutil.disk_usage(self._data).free)
+        self.query_one("#hint", PlainText).update("Checking what is due …")
         try:
-            for sheet in load_spreadsheets(self._data)[:MAX_SPREADSHEETS]:
+            # A file that was moved or is on an unplugged drive keeps its answers, but is hidden.
+            sheets = [each for each in load_spreadsheets(self._data) if Path(each.path).exists()]
+            for sheet in sheets[:MAX_SPREADSHEETS]:
                 season = await asyncio.to_thread(load_spreadsheet_season, sheet, today)
                 seasons.append((season, partial(self._open, sheet)))
             self._blocks = await asyncio.to_thread(load_stored_seasons, self._data, today)
@@ -114,6 +115,7 @@ class StartScreen(FullScreen):
         choices = self.query_one(OptionList).clear_options()
         choices.add_options(line for line, _ in (*lines, *others))
         choices.highlighted = 0
+        self.query_one("#hint", PlainText).update(HINT if lines else f"{HINT} {WELCOME}")
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         """Do what the chosen line says."""

@@ -1,6 +1,7 @@
 """A grower without a camera gets from the first start to a report, using only the app."""
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable
 from datetime import date, timedelta
 from pathlib import Path
@@ -23,7 +24,7 @@ from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.store import open_store
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.caliper_app import CaliperApp
-from fieldcam.tui.dialogs.answers import parse_day
+from fieldcam.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.tui.start_app import BlockTask, StartApp, Task
 from fieldcam.tui.text.start import format_due
 from fieldcam.types import DataKind
@@ -31,6 +32,8 @@ from fieldcam.types.events import Listener
 from fieldcam.types.state import WorkerConfig
 
 FIRST, SECOND = date(2026, 5, 18), date(2026, 5, 22)
+OPENED: list[Path] = []
+"""The pages that a browser would have shown."""
 
 
 class Grower:
@@ -70,7 +73,7 @@ def use(app: App[Any], script: Callable[[Grower], Awaitable[object]]) -> object:
 @pytest.fixture
 def data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr("fieldcam.tui.dialogs.spreadsheets.get_user_folder", lambda _: tmp_path)
-    monkeypatch.setattr("fieldcam._util.system.has_desktop", lambda: False)
+    monkeypatch.setattr("fieldcam._util.system.open_in_browser", OPENED.append)
     with open_store(tmp_path / "Zoë's data", DataKind.FIELD) as store:
         return store.folder.path
 
@@ -125,7 +128,8 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     measure(path, 1, SECOND if has_dates else None)
     before = path.read_bytes()
     use(start(data, SECOND), second_visit)
-    assert "THIN AGAIN" in (data / "reports/Äpfel-2026-05-22.html").read_text("utf-8")
+    assert OPENED[-1] == data / "reports/Äpfel-2026-05-22.html"
+    assert "THIN AGAIN" in OPENED[-1].read_text("utf-8")
     assert [each.sprayed_on for each in load_spreadsheets(data)] == [date(2026, 5, 10)]
     assert path.read_bytes() == before
 
@@ -151,6 +155,39 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     assert [each.group for each in load_spreadsheets(data)] == ["Fuji"]
 
 
+def test_question_about_the_data_is_asked_once_until_the_file_changes(
+    data: Path, tmp_path: Path
+) -> None:
+    rows = (
+        f"{n // 10},{n},{fruit},{9 - fruit / 2},{'' if n % 2 else 12 - 1.5 * fruit + n / 200:}"
+        for n in range(80)
+        for fruit in range(4)
+    )
+    (path := tmp_path / "blanks.csv").write_text(
+        "\n".join([f"tree,cluster,fruit,{FIRST},{SECOND}", *rows])
+    )
+
+    async def script(grower: Grower) -> None:
+        await grower.press("Open a spreadsheet", "o")
+        await grower.fill_in("Which spreadsheet", str(path))
+        await grower.fill_in("Bloom per tree", "100", "140", "2026-05-01")
+        await grower.press("BACK", "enter")
+        await grower.press("fruit/tree over the target", "escape")
+        await grower.see("The crop is above the target")
+
+    use(start(data, SECOND), script)
+    (sheet,) = load_spreadsheets(data)
+    assert sheet.load_assumptions().answers
+    os.utime(path, (0, 1))
+    assert not sheet.load_assumptions().answers
+
+
+def test_dragged_file_name_is_understood(tmp_path: Path) -> None:
+    (path := tmp_path / "My Orchard (2).csv").touch()
+    escaped = str(path).replace(" ", "\\ ").replace("(", "\\(").replace(")", "\\)")
+    assert {parse_path(text) for text in (escaped, f"'{path}' ", f'"{path}"')} == {path}
+
+
 def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
     def fail_to_open() -> NoReturn:
         raise CameraUnpluggedError("No camera.")
@@ -162,6 +199,9 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
         await grower.press("type its tag number", "7", "enter")
         await grower.press("diameter of fruitlet 1", *"8.2", "enter")
         await grower.press("diameter of fruitlet 2", "enter")
+        await grower.press("type its tag number", "w")
+        await grower.press("add a cluster to tree 2", "7", "enter")
+        await grower.press("Tag 7 is on tree 1", "n")
         await grower.press("type its tag number", "g")
         await grower.press("No forecast yet", "escape")
         await grower.press("type its tag number", "escape")
@@ -196,7 +236,7 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
     [
         (None, 1, "Measure again between May 21 and 23."),
         (None, 6, "Measure again today. It was due by May 23."),
-        (date(2026, 5, 20), 2, "Measure again between May 23 and 25."),
+        (date(2026, 5, 20), 2, "Measure again between May 29 and 31."),
         (date(2026, 5, 15), 0, "Measure again between May 24 and 26."),
         (None, 300, "The season is over. The last visit was on May 18, 2026."),
     ],

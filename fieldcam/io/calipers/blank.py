@@ -6,7 +6,7 @@ from io import BytesIO
 FRUITLETS, VISITS = 6, 7
 """Clusters rarely keep more than six fruitlets, and the published tools allow seven visits."""
 INSTRUCTIONS = (
-    "Replace this heading with the date of the visit. Enter diameters in mm, x for a fruitlet that"
+    "Replace the heading of each visit with its date. Enter diameters in mm, x for a fruitlet that"
     " has dropped, and ? for one that you could not measure. Leave unused rows empty."
 )
 
@@ -21,6 +21,8 @@ def build_blank_workbook(clusters: Iterable[tuple[str, int]]) -> bytes:
     sheet = book.worksheets[0]
     sheet.title, sheet.freeze_panes, sheet.print_title_rows = "Sizes", "D2", "1:1"
     sheet.append(["tree", "cluster", "fruit", *(f"visit {n + 1}" for n in range(VISITS))])
+    if (header := sheet.oddHeader) is not None:
+        header.center.text = INSTRUCTIONS  # Comments are not printed.
     sheet.sheet_format.defaultColWidth = 12
     for heading in sheet[1]:
         heading.font = Font(bold=True)

@@ -67,8 +67,8 @@ _TRAIT, _TRAIT_VALUE = ("trait", "observation_variable_name"), "value"
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
 LAYOUTS_HINT = (
     "Supported layouts: date,cluster,fruit,diameter_mm;"
-    " tree,cluster,fruit,diam.2026-05-21 and so on; the same with diam.1 and so on, plus"
-    " --dates; or tag,fl1,fl2 (or king,L1,L2) and so on, with a date column or one sheet per"
+    " tree,cluster,fruit,diam.2026-05-21 and so on; the same with diam.1 and so on;"
+    " or tag,fl1,fl2 (or king,L1,L2) and so on, with a date column or one sheet per"
     " date."
 )
 
@@ -492,7 +492,8 @@ def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, Da
     """Map each size column to the date in its header, rejecting numbered visits."""
     if number := next((name for visit, name in visits.items() if is_visit_number(visit)), None):
         raise InputError(
-            f"{table.name}: column {number} has a visit number, but other columns have dates."
+            f"{table.name}: column {number} has a visit number, but other columns have dates.",
+            "Replace its heading with the date of that visit.",
         )
     return {
         column: _make_date_cell(table, visit, table.heading_location(column))

@@ -19,6 +19,7 @@ from fieldcam.types import Answer, ClusterState, SizeSource, cluster_name
 from fieldcam.types.commands import EnterCaliper
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
+MAX_USUAL_FRUITLETS = 8
 CLOSED_MM = 0.1
 """Closed calipers read less than this."""
 
@@ -31,6 +32,12 @@ def enter_caliper(view: WalkView, command: EnterCaliper, confirmed: bool) -> str
         ConfirmationRequiredError: If the size is implausible and `confirmed` is false.
     """
     if view.get_current_tag() is None and command.may_be_tag:
+        stop = view.get_route().find_stop(int(command.value))
+        if stop is not None and stop.tree != view.get_location()[1] and not confirmed:
+            raise ConfirmationRequiredError(
+                f"Tag {stop.tag_id} is on tree {stop.tree_label}. Each cluster in the block needs"
+                " its own number. Go to that cluster?"
+            )
         return open_cluster(view, int(command.value), confirmed)
     sheet, day = _load_sheet(view)
     wanted = command.number or sheet.next_row.number
@@ -109,6 +116,8 @@ def _load_sheet(view: WalkView) -> tuple[CaliperSheet, date]:
 
 def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
     """Return a question about a size that is probably a mistake, or an empty string."""
+    if not row.is_known and row.number > MAX_USUAL_FRUITLETS:
+        return f"Does this cluster really have {row.number} fruitlets? Enter alone finishes it."
     if (last := row.last) is not None:
         growth = Growth(last.diameter_mm, diameter_mm, (day - last.day).days)
         if flag_growth(growth, NOISE[SizeSource.CALIPERS]):

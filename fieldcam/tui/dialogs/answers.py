@@ -1,5 +1,7 @@
 """Parsers for typed answers. Each raises InputError for invalid text."""
 
+import os
+import re
 from collections.abc import Sequence
 from datetime import date, timedelta
 from pathlib import Path
@@ -95,7 +97,8 @@ def parse_day(text: str, today: date | None = None) -> date:
 
 
 def parse_path(text: str) -> Path:
-    """Parse a file path, expanding `~` and dropping the quotes that Windows adds to a copy."""
-    if not (name := text.strip().strip('"')):
+    """Parse a file path, expanding `~` and undoing the quoting of a dragged or copied file."""
+    if not (name := text.strip().strip("\"'")):
         raise InputError("Enter a file name.")
-    return expand_user(Path(name))
+    unescaped = re.sub(r"\\([^\w\\])", r"\1", name)
+    return expand_user(Path(unescaped if os.path.exists(unescaped) else name))  # noqa: PTH110 (it never raises)

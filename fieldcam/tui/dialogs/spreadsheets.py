@@ -110,8 +110,8 @@ async def ask_crop(app: App[object], sheet: Spreadsheet, today: date) -> Spreads
         return "" if value is None else f"{value:g}"
 
     question = (
-        "How many flower clusters did a tree have, and how many apples should it carry? Leave the"
-        " date empty if you have not sprayed a thinner."
+        "How many flower clusters did a tree have, and how many apples should it carry? Enter your"
+        " last thinner spray as in May 12, or leave it empty if there was none."
     )
     while True:
         fields = [

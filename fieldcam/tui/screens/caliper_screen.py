@@ -219,7 +219,7 @@ class CaliperScreen(RoutePage):
         self.query_one(BannerView).show(
             build_caliper_banner(state, row, typed, self._has_camera), ""
         )
-        self.query_one("#progress", PlainText).update(format_progress(state))
+        self.query_one("#progress", PlainText).update(format_progress(state, "measured"))
         if row is None or self._sheet is None:
             table.update("")
         else:

@@ -135,7 +135,7 @@ class GrowthView(FullScreen):
         """Compute the forecast again with other answers."""
         raise NotImplementedError
 
-    def enter(self, subject: Subject) -> object:
+    def enter(self, subject: Subject) -> None:
         """Ask for the bloom count, the target or a spray."""
         raise NotImplementedError
 

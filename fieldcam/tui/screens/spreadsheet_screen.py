@@ -17,7 +17,7 @@ from fieldcam.dataset.spreadsheets import (
     write_spreadsheet_report,
 )
 from fieldcam.errors import StorageError
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.growth.assumptions import Assumptions
 from fieldcam.tui.dialogs.spreadsheets import ask_crop
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.growth_screen import GrowthView
@@ -30,6 +30,7 @@ class SpreadsheetScreen(GrowthView):
 
     about = "This screen shows whether to spray again, and why. The spreadsheet is never changed."
     BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("c", "crop", "Target", tooltip="Change the bloom count, target or last spray"),
         Binding("r", "reload", "Reload", tooltip="Read the spreadsheet again"),
         Binding("p", "report", "Report", tooltip="Open the printable report"),
     ]
@@ -37,7 +38,6 @@ class SpreadsheetScreen(GrowthView):
     def __init__(self, data: Path, sheet: Spreadsheet, today: date) -> None:
         super().__init__()
         self._data, self._sheet, self._today = data, sheet, today
-        self.assumptions = NO_ASSUMPTIONS
 
     def on_mount(self) -> None:
         """Start computing the forecast."""
@@ -49,34 +49,38 @@ class SpreadsheetScreen(GrowthView):
     async def action_reload(self) -> None:
         """Read the spreadsheet and show its forecast, or the reason why there is none."""
         try:
-            forecast = await asyncio.to_thread(
-                forecast_spreadsheet, self._sheet, self._today, self.assumptions
-            )
+            forecast = await asyncio.to_thread(forecast_spreadsheet, self._sheet, self._today)
         except Exception as error:  # Otherwise the screen would wait forever.
             self.show_growth(None, str(as_fieldcam_error(error)))
             return
-        self.notes = forecast.notes
+        self.notes, self.assumptions = forecast.notes, self._sheet.load_assumptions()
         self.show_growth(forecast.report)
         if forecast.report.recommendation.question is not None and self.is_active:
             self.action_answer()
 
     def assume(self, assumptions: Assumptions) -> None:
-        self.assumptions = assumptions
-        self.action_reload()
+        self._change(self._sheet.with_assumptions(assumptions))
+
+    def enter(self, subject: Subject) -> None:
+        self.action_crop()
 
     @work
-    async def enter(self, subject: Subject) -> None:
+    async def action_crop(self) -> None:
+        """Ask for the bloom count, the target and the last spray."""
         if (sheet := await ask_crop(self.app, self._sheet, self._today)) is not None:
-            self._sheet = sheet
-            self.action_reload()
-            try:
-                save_spreadsheet(self._data, sheet)
-            except StorageError as error:
-                self.show_notice(Notice(str(error), bad=True))
+            self._change(sheet)
+
+    def _change(self, sheet: Spreadsheet) -> None:
+        self._sheet = sheet
+        self.action_reload()
+        try:
+            save_spreadsheet(self._data, sheet)
+        except StorageError as error:
+            self.show_notice(Notice(str(error), bad=True))
 
     @work(thread=True, group="report")
     def action_report(self) -> None:
         """Write the report and open it in the browser."""
         self.call_later(self.show_notice, Notice("Writing the report …"))
-        given = self._data, self._sheet, self._today, self.assumptions
+        given = self._data, self._sheet, self._today
         self.call_later(self.show_notice, publish_report(write_spreadsheet_report, *given))

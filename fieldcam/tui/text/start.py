@@ -35,4 +35,8 @@ def format_due(season: Season, today: date) -> str:
     if today > final:
         return f"Measure again today. It was due by {format_day(final)}."
     until = final.day if final.month == first.month else format_day(final)
-    return f"Measure again between {format_day(first)} and {until}."
+    due = f"Measure again between {format_day(first)} and {until}."
+    window = advice and advice.evidence.window
+    return (
+        f"{due} By then, only hand thinning works." if window and not window.is_open(first) else due
+    )

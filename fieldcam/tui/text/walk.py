@@ -179,10 +179,10 @@ def _find_unmeasured(found: set[ReasonCode]) -> set[str]:
     return {"depth", "sharpness"} if found.intersection(LIGHTS["light"]) else {"depth"}
 
 
-def format_progress(state: WalkState) -> str:
-    """Format the walk's progress in one line."""
+def format_progress(state: WalkState, verb: str = "taken") -> str:
+    """Format the walk's progress in one line. `verb` describes a finished cluster."""
     parts = [] if state.tag_id is None else [cluster_name(state.tag_id)]
-    parts += _iter_route_progress(state)
+    parts += _iter_route_progress(state, verb)
     if state.waiting:
         off = ", analysis off" if state.analysis.state is AnalysisState.STOPPED else ""
         parts.append(f"{state.waiting} pending{off}")
@@ -197,18 +197,18 @@ def format_progress(state: WalkState) -> str:
     return "  ".join(parts)
 
 
-def _iter_route_progress(state: WalkState) -> Iterator[str]:
+def _iter_route_progress(state: WalkState, verb: str) -> Iterator[str]:
     """Yield the position on the route and the number of clusters done."""
     route = state.route
     if route.without_tags:
-        yield f"{format_count(route.taken, 'cluster')} taken"
+        yield f"{format_count(route.taken, 'cluster')} {verb}"
         return
     if (at := state.progress) is not None:
         yield f"tree {at.tree}/{at.trees}, cluster {at.cluster}/{at.clusters}"
     elif state.learning and state.tree:
         yield f"tree {state.tree}"
     skipped = f", {route.skipped} skipped" if route.skipped else ""
-    yield f"{route.taken}/{len(route.stops)} taken{skipped}"
+    yield f"{route.taken}/{len(route.stops)} {verb}{skipped}"
 
 
 def format_fruitlet_count(state: WalkState) -> str:
