@@ -57,6 +57,8 @@ def pytest_configure() -> None:
     """Isolate the run from inherited signal handling, and keep temporary files in memory."""
     if os.name == "posix":
         stop_inheriting_signal_handling()
+    for name in ("DISPLAY", "WAYLAND_DISPLAY"):  # Reports would open in the browser.
+        os.environ.pop(name, None)
     # Workers and subprocesses inherit this. Every core is busy, so BLAS threads would only spin.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Every file is written with fsync, which takes 8 ms on a disk and no time in memory.

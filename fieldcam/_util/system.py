@@ -247,7 +247,7 @@ def open_in_browser(path: Path) -> None:
         if sys.platform == "win32":
             os.startfile(path)
         elif not IS_LINUX or any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY"))):
-            command = [sys.executable, "-P", "-m", "webbrowser", "-t", path.resolve().as_uri()]
+            command = ["xdg-open" if IS_LINUX else "open", str(path.resolve())]
             nothing = subprocess.DEVNULL
             subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing).wait(5)
 

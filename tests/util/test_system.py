@@ -138,6 +138,19 @@ def test_child_ends_with_its_parent() -> None:
         assert process.stdout.read() == b""  # The pipe closes when the child is gone too.
 
 
+@pytest.mark.skipif(not system.IS_LINUX, reason="only Linux can lack a desktop")
+@pytest.mark.parametrize("display", ["", ":0"])
+def test_page_opens_only_on_a_desktop(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, display: str
+) -> None:
+    (tmp_path / "xdg-open").write_text('#!/bin/sh\n: > "$1"\n')
+    (tmp_path / "xdg-open").chmod(0o755)
+    for name, value in {"PATH": str(tmp_path), "DISPLAY": display, "WAYLAND_DISPLAY": ""}.items():
+        monkeypatch.setenv(name, value)
+    system.open_in_browser(tmp_path / "my report.html")
+    assert (tmp_path / "my report.html").exists() == bool(display)
+
+
 def test_machine_is_identified() -> None:
     assert system.read_boot_id()
     assert 0 < system.count_cores() <= (os.cpu_count() or 1)
