@@ -120,6 +120,8 @@ class Segmenter:
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
         raw = self._run(self.make_inputs(image[region.slices], px_per_mm), region)
+        # Frozen DINOv2 features of a perfectly even area are noise, which can look like fruit.
+        raw = replace(raw, scores=raw.scores * [_has_detail(image, box) for box in raw.boxes_px])
         found = decode_instances(raw, region, self._score_threshold, self._max_faint_width_sd)
         return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
@@ -189,6 +191,12 @@ class Segmenter:
             seen_fractions=output.get("visible_fractions"),
             width_sds=output.get("width_sds"),
         )
+
+
+def _has_detail(image: ImageU8, box_px: Floats) -> bool:
+    x0, y0, x1, y1 = (max(round(each), 0) for each in box_px)
+    patch = image[y0 : y1 + 1, x0 : x1 + 1]
+    return bool((patch != patch[:1, :1]).any())
 
 
 def _has_fruit_outline(candidate: Instance, max_width_sd: float) -> bool:

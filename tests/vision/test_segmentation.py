@@ -12,6 +12,7 @@ import pytest
 from fieldcam.errors import ModelError
 from fieldcam.types import Region
 from fieldcam.vision.backbone import Backbone
+from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.onnx_session import Arrays, OnnxModel
 from fieldcam.vision.segmentation import (
     EXTRA_BOXES,
@@ -134,13 +135,22 @@ def test_a_region_is_segmented_in_image_pixels_at_any_scale(
     network = OneDisc()
     segmenter = Segmenter(network, 0.4, scale)
     region = Region(100, 50, 180, 110)
-    (found,) = segmenter.segment(np.zeros((160, 200, 3), np.uint8), region).instances
+    image = np.random.default_rng(0).integers(0, 256, (160, 200, 3), np.uint8)
+    (found,) = segmenter.segment(image, region).instances
     rows, columns = np.nonzero(found.visible.window)
     assert network.shape == shape
     assert columns.mean() + found.visible.x0 == pytest.approx(139.5, abs=0.1)
     assert rows.mean() + found.visible.y0 == pytest.approx(79.5, abs=0.1)
     assert found.visible.area_px == pytest.approx(area, rel=0.02)
     assert found.whole_logits is not None
+
+
+@pytest.mark.parametrize("level", [0, 128, 255])
+def test_bundled_network_finds_nothing_in_an_even_image(level: int) -> None:
+    found = Segmenter.from_model(find_models().segmentation).segment(
+        np.full((400, 400, 3), level, np.uint8)
+    )
+    assert not found.instances and not found.faint_px
 
 
 def test_low_score_detections_are_kept_as_locations() -> None:
