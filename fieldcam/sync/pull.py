@@ -7,7 +7,7 @@ as missing.
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from shutil import rmtree
@@ -173,7 +173,8 @@ def _list_new_logs(
     kept = read_kept_logs(store.folder.path)
     for name in (each for each in names if has_key(each.device)):
         if format_fingerprint(name.device) in retired and name.path not in kept:
-            result.refused |= {} if name in ingested else {name: RETIRED}
+            if name not in ingested:
+                result.refused[name] = RETIRED
         elif not trust.admits(name.device):
             result.refused[name] = NOT_ADMITTED
     return [name for name in names if name not in result.refused and name not in ingested]
@@ -201,11 +202,17 @@ def _ingest_logs(
     store: Store, trust: Trust, names: Iterable[LogName], folder: Path, result: PullResult
 ) -> list[LogName]:
     """Ingest logs, and return those whose skipped rows a later log may make acceptable."""
+    # A retired key could otherwise sign new rows in the name of a device that has no key.
+    retired, kept = read_retired(store.folder.path), read_kept_logs(store.folder.path)
+    without_retired = replace(
+        trust, admits=lambda each: format_fingerprint(each) not in retired and trust.admits(each)
+    )
     waiting = []
     for name in names:
+        policy = trust if name.path in kept else without_retired
         try:
             arrived = ingest_rows(
-                store.database, store.identity.key, _read_log(store, name, folder), trust
+                store.database, store.identity.key, _read_log(store, name, folder), policy
             )
         except InvalidLogError as refused:
             result.refused[name] = str(refused)

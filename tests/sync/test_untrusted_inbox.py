@@ -15,6 +15,7 @@ from fieldcam.cli.main import main
 from fieldcam.errors import InputError
 from fieldcam.store.ingest import RowOutcome
 from fieldcam.store.signing import sign_row
+from fieldcam.sync.state import retire
 
 Lines = list[dict[str, Any]]
 
@@ -235,6 +236,28 @@ def test_admitted_laptop_cannot_sign_for_another(inbox: Path, tmp_path: Path) ->
     harm_log(inbox, sign_as_other)
     (log,) = office.ingest(inbox).ingested.values()
     assert log.rows[RowOutcome.FORGED] == 1
+
+
+@pytest.mark.parametrize("is_retired", [False, True])
+def test_retired_laptop_cannot_sign_for_a_device_without_a_key(
+    inbox: Path, tmp_path: Path, is_retired: bool
+) -> None:
+    laptop, spare = Laptop(tmp_path / "laptop"), Laptop(tmp_path / "spare")
+    laptop.send(inbox)
+    keyless = "00000000-0000-4000-8000-000000000000"
+    (inbox / "log" / laptop.device).rename(inbox / "log" / keyless)
+
+    def sign_for_keyless(lines: Lines) -> None:
+        lines[0]["device"] = lines[1]["id"] = keyless
+        with laptop.opened() as store:
+            for line in lines[1:]:
+                signed = sign_row(line | {"device": keyless}, line["row"], store.identity.key)
+                line["signature"] = signed["signature"]
+
+    harm_log(inbox, sign_for_keyless)
+    with spare.opened():
+        retire(spare.path, {laptop.fingerprint} if is_retired else set())
+    assert bool(spare.pull(inbox).new) is not is_retired
 
 
 def test_high_logical_time_does_not_block_later_rows(inbox: Path, tmp_path: Path) -> None:
