@@ -101,7 +101,9 @@ def flush_folder(folder: Path) -> None:
 
 
 def rename(source: Path, target: Path) -> None:
-    """Move a file or folder atomically, replacing a file at `target`."""
+    """Move a file or folder atomically, replacing a file or an empty folder at `target`."""
+    if IS_WINDOWS and source.is_dir() and target.is_dir():
+        target.rmdir()  # Windows never replaces a folder, so there this takes two steps.
     for delay_s in RENAME_DELAYS_S:
         with suppress(PermissionError):
             source.replace(target)

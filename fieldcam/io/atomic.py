@@ -107,8 +107,6 @@ def atomic_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
         with translate_disk_errors(folder):
             for each in (temporary, *temporary.rglob("*/")):
                 system.flush_folder(each)
-            if folder.is_dir():
-                folder.rmdir()  # It is empty, but Windows would not replace it.
             system.rename(temporary, folder)
             system.flush_folder(folder.parent)
     finally:

@@ -326,8 +326,6 @@ def ensure_season(path: Path) -> None:
     temp_path = make_temp_path(path)
     try:
         run_task(_write_season, temp_path)  # Rendering loads OpenCV, which the UI must not.
-        if path.is_dir():
-            path.rmdir()  # It is empty, but Windows would not replace it.
         system.rename(temp_path, path)
         system.flush_folder(path.parent)
     finally:

@@ -18,7 +18,7 @@ from fieldcam._util import system
 from fieldcam._util.limits import MIB, FileLimits, read_in_subprocess
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, InputError, StorageError
-from fieldcam.io.atomic import write_durably, write_target
+from fieldcam.io.atomic import write_durably, write_folder_durably, write_target
 from fieldcam.store.folder import FolderLock, open_data_folder
 from fieldcam.store.store import open_store
 from fieldcam.sync.remotes import normalize_address, open_remote
@@ -48,6 +48,12 @@ def test_bytes_are_written_unchanged(tmp_path: Path) -> None:
     write_durably(tmp_path / "é/file", b"a\nb\r\n\x1ac")
     with open(system.open_descriptor(tmp_path / "é/file"), "rb") as file:  # noqa: PTH123
         assert file.read() == b"a\nb\r\n\x1ac"
+
+
+def test_new_folder_replaces_an_empty_one(tmp_path: Path) -> None:
+    (tmp_path / "empty").mkdir()
+    write_folder_durably(tmp_path / "empty", {"file": b"new"})
+    assert (tmp_path / "empty/file").read_bytes() == b"new"
 
 
 @pytest.mark.parametrize("refusals", [2, 3])
