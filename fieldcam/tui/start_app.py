@@ -100,8 +100,13 @@ class StartScreen(FullScreen):
                 seasons.append((season, partial(self._open, sheet)))
             self._blocks = await asyncio.to_thread(load_stored_seasons, self._data, today)
         except Exception as error:  # The other choices still work.
-            self.show_notice(Notice(str(as_fieldcam_error(error)), bad=True))
+            self.call_later(self.show_notice, Notice(str(as_fieldcam_error(error)), bad=True))
         seasons += [(each, partial(self._choose_task, each.name)) for each in self._blocks]
+        self.call_later(self._show_seasons, seasons, today)  # A closing screen drops this call.
+
+    def _show_seasons(
+        self, seasons: Sequence[tuple[Season, Callable[[], object]]], today: date
+    ) -> None:
         lines = [
             (Text(each.name, "bold").append(f"\n    {format_due(each, today)}", "not bold"), act)
             for each, act in seasons

@@ -18,6 +18,7 @@ from fieldcam.dataset.spreadsheets import (
 )
 from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import Assumptions
+from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.tui.dialogs.spreadsheets import ask_crop
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.growth_screen import GrowthView
@@ -51,8 +52,11 @@ class SpreadsheetScreen(GrowthView):
         try:
             forecast = await asyncio.to_thread(forecast_spreadsheet, self._sheet, self._today)
         except Exception as error:  # Otherwise the screen would wait forever.
-            self.show_growth(None, str(as_fieldcam_error(error)))
-            return
+            self.call_later(self.show_growth, None, str(as_fieldcam_error(error)))
+        else:
+            self.call_later(self._show_forecast, forecast)  # A closing screen drops this call.
+
+    def _show_forecast(self, forecast: BlockForecast) -> None:
         self.notes, self.assumptions = forecast.notes, self._sheet.load_assumptions()
         self.show_growth(forecast.report)
         if forecast.report.recommendation.question is not None and self.is_active:
