@@ -1,4 +1,4 @@
-"""Where each stored block and each spreadsheet stands in its season, for the start screen."""
+"""The season's progress in each stored block and spreadsheet, for the start screen."""
 
 from contextlib import suppress
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from pathlib import Path
 from sqlite_utils import Database
 
 from fieldcam.dataset.forecast import forecast_block_cached
-from fieldcam.dataset.spreadsheets import Spreadsheet, forecast_spreadsheet, read_visit_days
+from fieldcam.dataset.spreadsheets import Spreadsheet, forecast_table, read_spreadsheet
 from fieldcam.errors import InputError
 from fieldcam.growth.recommendation import Recommendation
 from fieldcam.store.queries.blocks import list_blocks, list_recent_blocks, list_sprays
@@ -56,10 +56,11 @@ def _query_seasons(database: Database, today: date) -> tuple[Season, ...]:
 
 def load_spreadsheet_season(sheet: Spreadsheet, today: date) -> Season:
     """Read a spreadsheet and return its season."""
-    with suppress(InputError):  # A single visit gives no forecast.
-        advice = forecast_spreadsheet(sheet, today).report.recommendation
-        return Season(sheet.name, advice.evidence.visits[1], sheet.sprayed_on, advice)
     try:
-        return Season(sheet.name, max(read_visit_days(sheet), default=None), sheet.sprayed_on)
+        table = read_spreadsheet(sheet)
     except InputError as error:
         return Season(sheet.name, problem=error.message)
+    with suppress(InputError):  # A single visit gives no forecast.
+        advice = forecast_table(table, sheet, today).report.recommendation
+        return Season(sheet.name, advice.evidence.visits[1], sheet.sprayed_on, advice)
+    return Season(sheet.name, max(table.observed.visits, default=None), sheet.sprayed_on)

@@ -4,11 +4,13 @@ A spreadsheet is never changed or imported. It is read again each time, so the g
 adding visits to it. Only the answers about it are kept, in a file in the data folder.
 """
 
+from __future__ import annotations
+
 import re
 from contextlib import suppress
 from datetime import date
 from pathlib import Path
-from typing import Self
+from typing import TYPE_CHECKING, Self
 
 import msgspec
 
@@ -20,6 +22,9 @@ from fieldcam.growth.report import compute_growth_report
 from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.types import SprayRecord
+
+if TYPE_CHECKING:
+    from fieldcam.io.calipers.tables import CaliperTable
 
 LIST_NAME = "spreadsheets.json"
 
@@ -40,7 +45,7 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     """The names of the `Assumption`s that the user chose."""
     baseline: date | None = None
     answered_version: int = 0
-    """The file's modification time then. The answers may not hold for a changed file."""
+    """The file's modification time in ns when the user answered. A change voids the answers."""
 
     def load_assumptions(self) -> Assumptions:
         """Return the answers about the data, or none if the file has changed since."""
@@ -68,7 +73,7 @@ class Spreadsheet(msgspec.Struct, frozen=True):
 
     @property
     def key(self) -> tuple[str, str | None]:
-        """What makes two records refer to the same measurements."""
+        """The file and block, which together identify the measurements."""
         return self.path, self.group
 
 
@@ -90,18 +95,20 @@ def save_spreadsheet(data: Path, sheet: Spreadsheet) -> None:
     write_durably(data / LIST_NAME, msgspec.json.encode([sheet, *others]))
 
 
-def read_visit_days(sheet: Spreadsheet) -> tuple[date, ...]:
-    """Return the days on which sizes were measured, raising InputError as `read_calipers` does."""
-    from fieldcam.io.calipers.tables import read_calipers
+def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
+    """Read a spreadsheet's sizes, raising InputError as `read_calipers` does."""
+    from fieldcam.io.calipers.tables import read_calipers  # The app starts faster without it.
 
-    return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group).observed.visits
+    return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group)
 
 
 def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> BlockForecast:
     """Read a spreadsheet and compute its forecast, raising InputError if there is none."""
-    from fieldcam.io.calipers.tables import read_calipers
+    return forecast_table(read_spreadsheet(sheet), sheet, today)
 
-    table = read_calipers(Path(sheet.path), sheet.dates, block=sheet.group)
+
+def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> BlockForecast:
+    """Compute the forecast of a spreadsheet that has been read, or raise InputError."""
     bloom, assumptions = sheet.bloom_clusters, sheet.load_assumptions()
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
     sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]

@@ -13,7 +13,7 @@ from textual.app import App
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam._util.text import format_count
 from fieldcam.dataset.seasons import Season
-from fieldcam.dataset.spreadsheets import Spreadsheet, read_visit_days
+from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, SeveralGroupsError
 from fieldcam.io.atomic import check_new_target, write_target
 from fieldcam.io.calipers.blank import build_blank_workbook
@@ -60,7 +60,7 @@ async def complete_spreadsheet(
     sheet = next((each for each in known if each.key == sheet.key), sheet)
     while True:
         try:
-            await asyncio.to_thread(read_visit_days, sheet)
+            await asyncio.to_thread(read_spreadsheet, sheet)
         except SeveralGroupsError as error:
             question = "This file has several blocks. Which one do you want advice for?"
             if (index := await app.push_screen_wait(ChoiceDialog(question, error.names))) is None:
