@@ -261,7 +261,7 @@ class WalkSetup:
         check_trees(count, len(labels), is_planned(self._store.database, block))
         if count > MAX_SAMPLED_TREES and not confirmed:
             raise SetupConfirmationError(
-                f"{count} sampled trees are unusually many. Count only those that you measure.",
+                f"{count} is a lot of sampled trees. Count only the trees that you measure.",
                 partial(self.set_trees, count, confirmed=True),
             )
         free = (str(n) for n in range(1, 2 * count + 1) if str(n) not in labels)

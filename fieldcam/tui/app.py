@@ -150,7 +150,7 @@ class NavigationApp(BaseApp[None]):
         self._left_growth_details = False
         """Whether a cluster is being viewed from the Growth screen's list, to which G returns."""
         self.navigation_guard = NavigationGuard(self)
-        self.home: Page | None = None
+        self.base_page: Page | None = None
         """The screen under all others during a walk."""
 
     def intercept_key(self, key: str) -> bool:
@@ -251,7 +251,11 @@ class NavigationApp(BaseApp[None]):
 
     def back_to_walk(self) -> None:
         """Close all screens above the Walk screen."""
-        while self.walk is not None and self.home is not None and self.screen is not self.home:
+        while (
+            self.walk is not None
+            and self.base_page is not None
+            and self.screen is not self.base_page
+        ):
             self.pop_screen()
         if self.walk is not None:
             self.walk.submit(Refresh())
@@ -280,6 +284,7 @@ class FieldcamApp(NavigationApp):
     hidden_subjects: ClassVar[frozenset[Subject]] = frozenset()
     """The lines that the Setup screen leaves out."""
     opens_on_setup = False
+    """Whether to stay on the Setup screen, instead of opening the chosen block's walk."""
     opens_on_advice = False
     """Whether the Growth screen opens as soon as a walk has started."""
     CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
@@ -346,7 +351,7 @@ class FieldcamApp(NavigationApp):
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
         self.set_keymap({**self.custom_keymap, "capture": self._get_shutter_keys()})
         set_key_labels(chain(*BINDING_GROUPS), self.custom_keymap)
-        if self._setup is None or (self._setup.visit is not None and not self.opens_on_setup):
+        if self._setup is None or self._setup.visit is not None:
             self._begin_walk()
         else:
             ask = Subject.BLOCK if self.opens_on_setup and self._setup.block is None else None
@@ -467,7 +472,7 @@ class FieldcamApp(NavigationApp):
         """Return the commands for the palette."""
         return iter_palette_commands(self, screen, self._extra_commands, self._run_extra_command)
 
-    def create_home(self, walk: Walk) -> Page:
+    def create_base_page(self, walk: Walk) -> Page:
         """Return the screen that lies under all others during a walk."""
         return WalkScreen(walk)
 
@@ -478,8 +483,8 @@ class FieldcamApp(NavigationApp):
         self.walk = self._start(self._post_walk_event)
         # Forget the clusters that were captured automatically on the previous visit.
         self.automatic = AutoCapture(self.automatic.on)
-        self.home = self.configure_page(self.create_home(self.walk))
-        self.push_screen(self.home)
+        self.base_page = self.configure_page(self.create_base_page(self.walk))
+        self.push_screen(self.base_page)
         if self.opens_on_advice:
             self.action_growth()
         if self._setup is not None:

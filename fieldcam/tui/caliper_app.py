@@ -20,7 +20,7 @@ class CaliperApp(FieldcamApp):
 
     hidden_subjects = frozenset({Subject.TAGGED, Subject.TAGS})
 
-    def create_home(self, walk: Walk) -> Page:
+    def create_base_page(self, walk: Walk) -> Page:
         """Return the Calipers screen."""
         return CaliperScreen(walk, has_camera=False)
 
@@ -35,7 +35,7 @@ class CaliperApp(FieldcamApp):
 
     def action_leave_page(self) -> None:
         """Go back to the Calipers screen, or from there to the start screen."""
-        if self.screen is self.home or self.opens_on_advice:
+        if self.screen is self.base_page or self.opens_on_advice:
             self.exit()
         else:
             self.back_to_walk()

@@ -25,10 +25,11 @@ from fieldcam.io.atomic import write_durably
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
-from fieldcam.store.folder import find_database, open_data_folder
+from fieldcam.store.folder import find_database
 from fieldcam.store.recovery.integrity import check_images, check_rows
 from fieldcam.store.recovery.repair import format_recovery, recover
 from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.store import Store
 from fieldcam.tui.base_app import run_to_answer
 from fieldcam.tui.dialogs.startup import (
     StartChoice,
@@ -47,8 +48,8 @@ from fieldcam.vision.model_registry import Models
 NO_CAMERA_NAME = "no-camera"
 """The file whose presence in a data folder means that its user has no camera."""
 LINUX_ONLY = (
-    "Taking photos needs a Linux laptop. This computer can size saved photos, be the office, and"
-    " work with calipers."
+    "Taking photos needs a Linux laptop. This computer can still measure saved photos, collect"
+    " the laptops' data, and forecast from caliper sizes."
 )
 
 
@@ -70,15 +71,12 @@ def run_field_app(path: Path, models: Models | None, problems: Sequence[str] = (
         setup = WalkSetup(store)
         setup.resume()
 
-        def start(listener: Listener) -> LiveWalk:
-            assert setup.visit is not None  # The app starts a walk only once a visit is open.
-            return rig.start_walk(store, setup.visit, listener, setup)
-
         def forget_camera() -> str:
             write_durably(path / NO_CAMERA_NAME, b"")
-            return "From the next start, fieldcam will open for calipers unless it finds a camera."
+            return "Next time, fieldcam will open on the start screen unless a camera is attached."
 
         switch = ExtraCommand("Work without a camera", "Calipers and spreadsheets", forget_camera)
+        start = partial(_start_walk, rig, store, setup)
         run_app(start, [*problems, *found], extra_commands=[switch], models=models, setup=setup)
 
 
@@ -88,19 +86,22 @@ def run_without_camera(path: Path, problems: Sequence[str] = ()) -> None:
     def open_no_camera() -> StereoCamera:
         raise CameraUnpluggedError("This computer has no camera.")
 
-    def start(setup: WalkSetup, listener: Listener) -> LiveWalk:
-        assert setup.visit is not None  # The app starts a walk only once a visit is open.
-        config = WalkConfig(open_no_camera, WorkerConfig(None, data=path))
-        return config.start_walk(store, setup.visit, listener, setup)
-
+    config = WalkConfig(open_no_camera, WorkerConfig(None, data=path))
     with open_numbered_store(path, DataKind.FIELD) as store:
+        if not (path / NO_CAMERA_NAME).exists():
+            write_durably(path / NO_CAMERA_NAME, b"")
         lines = [*problems, *run_startup_check(store).messages]
         while chosen := run_to_answer(StartApp(path, load_appearance(), lines)):
             setup, lines = WalkSetup(store), []
             setup.resume_operator()
             if chosen.block is not None:
                 setup.choose_block(chosen.block)
-            run_app(partial(start, setup), setup=setup, task=chosen.task)
+            run_app(partial(_start_walk, config, store, setup), setup=setup, task=chosen.task)
+
+
+def _start_walk(config: WalkConfig, store: Store, setup: WalkSetup, listener: Listener) -> LiveWalk:
+    assert setup.visit is not None  # The app starts a walk only once a visit is open.
+    return config.start_walk(store, setup.visit, listener, setup)
 
 
 def launch_app(
@@ -130,8 +131,6 @@ def launch_app(
         run = partial(run_field_app, path, models)
     else:
         problems = [LINUX_ONLY] if choice is StartChoice.CAMERA else []
-        open_data_folder(path, DataKind.FIELD)
-        write_durably(path / NO_CAMERA_NAME, b"")
         run = partial(run_without_camera, path)
     try:
         run([*problems, *lines])

@@ -117,7 +117,7 @@ def _load_sheet(view: WalkView) -> tuple[CaliperSheet, date]:
 def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
     """Return a question about a size that is probably a mistake, or an empty string."""
     if not row.is_known and row.number > MAX_USUAL_FRUITLETS:
-        return f"Does this cluster really have {row.number} fruitlets? Enter alone finishes it."
+        return f"Does this cluster really have {row.number} fruitlets?"
     if (last := row.last) is not None:
         growth = Growth(last.diameter_mm, diameter_mm, (day - last.day).days)
         if flag_growth(growth, NOISE[SizeSource.CALIPERS]):
