@@ -5,6 +5,7 @@ from renders also recognize real fruit. The backbone is a file of its own that n
 Training uses the same file, so the heads learn from the features that they will get in the field.
 """
 
+from concurrent.futures import ThreadPoolExecutor
 from itertools import pairwise
 from pathlib import Path
 from typing import Self
@@ -33,13 +34,15 @@ OVERLAP_PATCHES = 2
 class Backbone:
     """A feature extractor for images of any size."""
 
-    def __init__(self, network: Network) -> None:
-        self._network = network
+    def __init__(self, network: Network, threads: int = 1) -> None:
+        """Run the network on up to `threads` tiles at a time."""
+        self._network, self._threads = network, threads
 
     @classmethod
     def from_file(cls, path: Path, threads: int = THREADS) -> Self:
         """Create a backbone from its ONNX file, which is loaded on first use."""
-        return cls(OnnxModel(path, SIGNATURE, threads))
+        # A tile per thread is a third faster than all threads on each tile in turn.
+        return cls(OnnxModel(path, SIGNATURE, threads=1), threads)
 
     def encode(self, image: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> FloatMap:
         """Compute the (C, h, w) float32 features of a grid of patches that covers an image.
@@ -52,12 +55,12 @@ class Backbone:
         size = columns * PATCH_PX, rows * PATCH_PX
         resized = np.asarray(cv2.resize(image, size, interpolation=cv2.INTER_AREA), np.uint8)
         pixels = to_network_input(brighten(resized))
-        return np.block(
-            [
-                [self._encode_tile(pixels, down, across) for across in _split_evenly(columns)]
-                for down in _split_evenly(rows)
+        with ThreadPoolExecutor(self._threads) as pool:
+            tiles = [
+                [pool.submit(self._encode_tile, pixels, down, each) for each in _split(columns)]
+                for down in _split(rows)
             ]
-        )
+        return np.block([[tile.result() for tile in row] for row in tiles])
 
     def _encode_tile(self, pixels: FloatMap, rows: range, columns: range) -> FloatMap:
         """Return the features of some patches, computed together with those around them."""
@@ -70,6 +73,6 @@ class Backbone:
         ]
 
 
-def _split_evenly(patches: int) -> list[range]:
+def _split(patches: int) -> list[range]:
     ends = np.linspace(0, patches, -(-patches // MAX_TILE_PATCHES) + 1).round().astype(int)
     return [range(start, stop) for start, stop in pairwise(ends)]

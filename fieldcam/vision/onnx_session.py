@@ -1,6 +1,7 @@
 """Lazily loaded ONNX networks."""
 
 import functools
+import threading
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -32,6 +33,8 @@ FEATURES = "features"
 FLOAT32 = "tensor(float)"
 """onnxruntime's name for the float32 type."""
 Arrays = Mapping[str, npt.NDArray[Any]]
+_OPENING = threading.Lock()
+"""Keeps threads that share a network from loading it twice."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +90,8 @@ class OnnxModel:
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
         """Run the network; outputs are keyed by their names in the graph."""
-        session = self._session
+        with _OPENING:
+            session = self._session
         names = [output.name for output in session.get_outputs()]
         try:
             given = session.run(names, dict(inputs))

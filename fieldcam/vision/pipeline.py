@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from time import perf_counter
@@ -56,7 +57,7 @@ from fieldcam.vision.clustering import (
     reclaim_fruitlets,
 )
 from fieldcam.vision.outline import Observation, build_observations
-from fieldcam.vision.quality import Evidence, measure_quality
+from fieldcam.vision.quality import Evidence, add_fruit_quality, measure_pair_quality
 from fieldcam.vision.segmentation import MAX_COVERED, Segmentation, Segmenter
 from fieldcam.vision.sizing import (
     SizedOutline,
@@ -468,7 +469,6 @@ class Pipeline:
         with timer.stage("tags"):
             tags = () if untagged else self._read_tags(pair.left, calibration, settings.tag_size_mm)
             tag = choose_tag(tags, task.expectation.tag_id, pair.size_px)
-            right_tag = find_in_right(self._read_tags, pair.right, tag, calibration)
         region = task.select_region(tag)
         with timer.stage("segmentation"):
             segmented = self._segmenter.segment(pair.left, region, task.estimate_px_per_mm(tag))
@@ -476,7 +476,11 @@ class Pipeline:
             window = task.compute_disparity(
                 self._matchers[settings.stereo], tag, segmented.instances
             )
-        fruitlets = self._measure_fruitlets(task, tag, segmented.instances, window, timer)
+        # Sizing uses only one core, so the checks that do not need its results run on the other.
+        with ThreadPoolExecutor(1) as beside:
+            right_tag = beside.submit(find_in_right, self._read_tags, pair.right, tag, calibration)
+            pair_quality = beside.submit(measure_pair_quality, pair, region, tag)
+            fruitlets = self._measure_fruitlets(task, tag, segmented.instances, window, timer)
         for at_px in task.manual_px:
             if manual := self._measure_manually(task, tag, window, fruitlets, at_px):
                 fruitlets = _insert_manual(fruitlets, manual)
@@ -484,9 +488,9 @@ class Pipeline:
             at for at in segmented.faint_px if not any(f.mask.covers(at) for f in fruitlets)
         )
         with timer.stage("judge"):
-            quality = measure_quality(pair, region, tag, window, fruitlets)
+            quality = add_fruit_quality(pair_quality.result(), pair.left, window, fruitlets)
             evidence = Evidence(
-                tag, right_tag, tags, task.expectation, fruitlets, faint_px, window,
+                tag, right_tag.result(), tags, task.expectation, fruitlets, faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 "" if tags or untagged else detect_other_family(pair.left), pair.other_camera,
                 pair.has_flash, pair.is_one_frame, pair.was_rectified,

@@ -13,7 +13,8 @@ shifts all of them equally.
 """
 
 import math
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 import cv2
 import numpy as np
@@ -364,21 +365,11 @@ def _profile_blur_px(profile: Floats) -> float | None:
     return (high - low) * STEP_PX / NORMAL_WIDTH
 
 
-def measure_quality(
-    pair: StereoPair,
-    region: Region,
-    tag: TagPose | None,
-    window: DisparityWindow,
-    fruitlets: tuple[Fruitlet, ...],
-) -> Quality:
-    """Measure the quality of a pair. `region` is the area that was searched for fruitlets."""
+def measure_pair_quality(pair: StereoPair, region: Region, tag: TagPose | None) -> Quality:
+    """Measure the quality of a pair as if it showed no fruit. `region` is the searched area."""
     left, right = as_gray(pair.left), as_gray(pair.right)
     evaluated = get_central_region(*pair.size_px) if tag is None else region
     around = left[evaluated.slices]
-    fruit = _fruit_pixels(left, fruitlets) if fruitlets else None
-    # Fruit far behind the target is dark even when the flash works.
-    target = tuple(f for f in fruitlets if f.in_target)
-    lit = _fruit_pixels(left, target) if target else fruit
     # A flash often saturates the white card, which does no harm.
     is_lit = around >= LIT
     if tag is not None:
@@ -387,14 +378,32 @@ def measure_quality(
         is_lit[card.intersect(evaluated).slices_in(evaluated)] = False
     tag_blur = None if tag is None else measure_tag_blur_px(left, tag)
     return Quality(
-        fruit_brightness=None if lit is None else float(np.median(lit)),
+        fruit_brightness=None,
         white_level=measure_white_level(around),
         right_white_ratio=measure_white_level(right) / max(measure_white_level(left), 1.0),
-        clipped_fraction=measure_clipped_fraction(around[is_lit] if lit is None else lit),
+        clipped_fraction=measure_clipped_fraction(around[is_lit]),
         tag_blur_px=tag_blur,
         edge_blur_px=_measure_region_blur_px(around) if tag_blur is None else None,
-        depth_fraction=_measure_depth_fraction(window, fruitlets),
+        depth_fraction=0.0,
         matches=match_patches(left, right, evaluated),
+    )
+
+
+def add_fruit_quality(
+    quality: Quality, left: ImageU8, window: DisparityWindow, fruitlets: Sequence[Fruitlet]
+) -> Quality:
+    """Return a pair's quality with the exposure and depth coverage of its fruitlets."""
+    if not fruitlets:
+        return quality
+    # Fruit far behind the target is dark even when the flash works.
+    masks = [f.mask for f in fruitlets if f.in_target] or [f.mask for f in fruitlets]
+    lit = np.concatenate([as_gray(left[mask.region.slices])[mask.window] for mask in masks])
+    depths = np.concatenate([window.crop_to(f.mask.region)[f.mask.window] for f in fruitlets])
+    return replace(
+        quality,
+        fruit_brightness=float(np.median(lit)),
+        clipped_fraction=measure_clipped_fraction(lit),
+        depth_fraction=float(np.isfinite(depths).mean()),
     )
 
 
@@ -422,15 +431,3 @@ def measure_white_level(gray: ImageU8) -> float:
 def measure_clipped_fraction(gray: ImageU8) -> float:
     """Return the fraction of saturated pixels in an array of any shape."""
     return float((gray >= CLIPPED).mean()) if gray.size else 0.0
-
-
-def _measure_depth_fraction(window: DisparityWindow, fruitlets: tuple[Fruitlet, ...]) -> float:
-    """Return the fraction of the fruitlets' pixels that have a disparity, or 0 if none."""
-    depths = [window.crop_to(f.mask.region)[f.mask.window] for f in fruitlets]
-    return float(np.isfinite(np.concatenate(depths)).mean()) if depths else 0.0
-
-
-def _fruit_pixels(image: ImageU8, fruitlets: tuple[Fruitlet, ...]) -> ImageU8:
-    """Return the image's pixel values under all fruitlet masks, concatenated."""
-    parts = [image[f.mask.region.slices][f.mask.window] for f in fruitlets]
-    return np.concatenate(parts)

@@ -12,9 +12,10 @@ from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.types import DisparityWindow, ImageU8, ReasonCode, Region, StereoPair, TagPose
 from fieldcam.vision.quality import (
+    add_fruit_quality,
     match_patches,
     measure_edge_blur_px,
-    measure_quality,
+    measure_pair_quality,
     measure_tag_blur_px,
 )
 from fieldcam.vision.tags import detect_tags
@@ -130,8 +131,8 @@ def test_image_quality_is_measured_on_the_fruit() -> None:
     disparity: npt.NDArray[np.float32] = np.full((360, 320), 90.0, np.float32)
     disparity[:58] = np.nan
     fruitlet = make_fruitlet((318.0, 118.0))
-    quality = measure_quality(pair, region, make_tag(), DisparityWindow(region, disparity),
-                              (fruitlet,))  # fmt: skip
+    quality = measure_pair_quality(pair, region, make_tag())
+    quality = add_fruit_quality(quality, pair.left, DisparityWindow(region, disparity), [fruitlet])
     assert quality.fruit_brightness == pytest.approx(250.0)
     assert quality.clipped_fraction == pytest.approx(1.0)
     assert quality.depth_fraction == pytest.approx(0.5)
@@ -142,8 +143,7 @@ def test_image_quality_is_measured_on_the_fruit() -> None:
 def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
     image = np.full((1080, 1440, 3), gray, np.uint8)
     region = Region(0, 0, 1440, 1080)
-    window = DisparityWindow(region, np.full((1080, 1440), np.nan, np.float32))
-    quality = measure_quality(StereoPair(image, image), region, None, window, ())
+    quality = measure_pair_quality(StereoPair(image, image), region, None)
     found = replace(evidence(**UNREAD, fruitlets=()), quality=quality)
     expected = ReasonCode.TOO_DARK if gray == 0 else ReasonCode.OVEREXPOSED
     assert judged(found).reasons[0].code is expected
@@ -174,8 +174,8 @@ def test_dark_background_fruit_does_not_make_the_image_dark() -> None:
     window = DisparityWindow(region, np.full((360, 320), 90.0, np.float32))
     behind = (replace(make_fruitlet((x, 300.0)), in_target=False) for x in (300.0, 400.0))
     fruitlets = (make_fruitlet((318.0, 118.0)), *behind)
-    quality = measure_quality(StereoPair(gray, gray), region, make_tag(), window, fruitlets)
-    assert quality.fruit_brightness == 150
+    quality = measure_pair_quality(StereoPair(gray, gray), region, make_tag())
+    assert add_fruit_quality(quality, gray, window, fruitlets).fruit_brightness == 150
 
 
 def test_saturated_card_is_not_overexposure() -> None:
@@ -183,5 +183,4 @@ def test_saturated_card_is_not_overexposure() -> None:
     x, y = map(round, tag.center_px)
     gray[y - 75 : y + 220, x - 75 : x + 75] = 255
     region = Region(360, 100, 1080, 900)
-    window = DisparityWindow(region, np.full((800, 720), 234.0, np.float32))
-    assert measure_quality(StereoPair(gray, gray), region, tag, window, ()).clipped_fraction == 0
+    assert measure_pair_quality(StereoPair(gray, gray), region, tag).clipped_fraction == 0
