@@ -199,7 +199,8 @@ def is_truncated(image: ImageU8) -> bool:
 
 def _stored_rows(image: ImageU8) -> Values:
     """Return (H, bytes per row), with one byte per pixel for grayscale decoded as RGB."""
-    if image.ndim == 3 and (image == image[..., :1]).all():
+    # A few rows are enough to recognize most color images.
+    if image.ndim == 3 and all((part == part[..., :1]).all() for part in (image[::64], image)):
         image = image[..., 0]
     return np.ascontiguousarray(image).reshape(image.shape[0], -1)
 
