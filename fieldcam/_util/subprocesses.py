@@ -34,9 +34,11 @@ PYTHON = (sys.executable, "-P")
 MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
 _LENGTH = struct.Struct(">I")
-_CHUNK_BYTES = 1 << 20
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9
+_INTERRUPTION = ...
+interrupted = threading.Event()
+"""In a subprocess, whether the parent has lost interest in the current request."""
 """A process that has not exited this long after being killed is abandoned."""
 
 
@@ -82,32 +84,18 @@ def encode_frame(reply: bytes) -> bytes:
     return _LENGTH.pack(len(reply)) + reply
 
 
-class FrameDecoder:
-    """A decoder of length-prefixed replies from chunks of any size."""
+def read_frames(stream: IO[bytes]) -> Iterator[bytes]:
+    """Yield the length-prefixed replies of a buffered stream until it ends, even within a reply.
 
-    def __init__(self) -> None:
-        self._buffer = bytearray()
-
-    def feed(self, chunk: bytes) -> Iterator[bytes]:
-        """Yield the replies that a chunk completes, or raise ProtocolError."""
-        self._buffer += chunk
-        while (end := self._frame_end()) <= len(self._buffer):
-            reply = bytes(self._buffer[_LENGTH.size : end])
-            del self._buffer[:end]
-            yield reply
-
-    def _frame_end(self) -> int:
-        """Return how many buffered bytes the first length-prefixed reply needs.
-
-        Until the length prefix is complete, this is a lower bound. An invalid length raises
-        ProtocolError.
-        """
-        if len(self._buffer) < _LENGTH.size:
-            return _LENGTH.size + 1
-        length: int = _LENGTH.unpack_from(self._buffer)[0]
+    Raises:
+        ProtocolError: If a length is invalid.
+    """
+    while len(prefix := stream.read(_LENGTH.size)) == _LENGTH.size:
+        (length,) = _LENGTH.unpack(prefix)
         if not 0 < length <= MAX_REPLY_BYTES:
             raise ProtocolError(f"Invalid frame length: {length} bytes.")
-        return _LENGTH.size + length
+        if len(reply := stream.read(length)) == length:
+            yield reply
 
 
 class Wakeup:
@@ -154,7 +142,7 @@ class Subprocess:
         assert self._process.stdin and self._process.stdout  # Both are pipes.
         self._requests = self._process.stdin
         self.last_output_s = monotonic()
-        """The time of the last output from the process, or of its start."""
+        """The time of the last reply from the process, or of its start."""
         self._wakeup = wakeup or Wakeup()
         self._output: deque[bytes | ProtocolError | EOFError] = deque()
         """The replies, and last the reason why no more will come."""
@@ -167,20 +155,31 @@ class Subprocess:
         """The exit status, or None while the process is running."""
         return self._process.poll()
 
-    def request(self, request: object, timeout_s: float | None = None) -> bytes:
+    def request(
+        self,
+        request: object,
+        timeout_s: float | None = None,
+        should_interrupt: Callable[[], bool] = lambda: False,
+    ) -> bytes:
         """Send a picklable request and return the reply.
+
+        `should_interrupt` is checked at each wakeup. Once it is true, `interrupted` is set in the
+        subprocess, which may then cut its work short. It must reply in any case.
 
         Raises:
             TimeoutError: If there is no reply in time. The process must then be killed.
         """
-        try:
-            self._requests.write(pickle.dumps(request))
-            self._requests.flush()
-        except OSError as error:
-            raise self._make_exit_error() from error
+
+        def has_ended() -> bool:
+            return bool(self._output) or self._wakeup.closing.is_set()
+
+        self._send(request, timeout_s)
         with self._wakeup.changed:
-            is_closing = self._wakeup.closing.is_set
-            self._wakeup.changed.wait_for(lambda: self._output or is_closing(), timeout_s)
+            self._wakeup.changed.wait_for(lambda: has_ended() or should_interrupt(), timeout_s)
+        if not has_ended() and should_interrupt():
+            self._send(_INTERRUPTION, timeout_s)
+            with self._wakeup.changed:
+                self._wakeup.changed.wait_for(has_ended, timeout_s)
         if (reply := self._take_reply()) is None:
             raise TimeoutError
         return reply
@@ -218,19 +217,30 @@ class Subprocess:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _send(self, message: object, timeout_s: float | None) -> None:
+        # A large message does not fit in the pipe, so a frozen process would block this forever.
+        watchdog = threading.Timer(timeout_s or threading.TIMEOUT_MAX, self.kill)
+        watchdog.daemon = True
+        watchdog.start()
+        try:
+            self._requests.write(pickle.dumps(message))
+            self._requests.flush()
+        except OSError as error:
+            raise self._make_exit_error() from error
+        finally:
+            watchdog.cancel()
+
     def _read(self, pipe: IO[bytes]) -> None:
         """Move replies from the pipe to the output queue until it closes or is misused."""
-        frames = FrameDecoder()
         end: ProtocolError | EOFError = EOFError()
         with pipe, suppress(OSError):
             try:
-                while chunk := os.read(pipe.fileno(), _CHUNK_BYTES):
+                for reply in read_frames(pipe):
                     self.last_output_s = monotonic()
-                    replies = list(frames.feed(chunk))
-                    if len(self._output) + len(replies) > 1:
+                    if self._output:
                         raise ProtocolError("The process sent more than one reply.")
                     with self._wakeup.changed:
-                        self._output.extend(replies)
+                        self._output.append(reply)
                         self._wakeup.changed.notify_all()
             except ProtocolError as error:
                 end = error
@@ -344,7 +354,11 @@ def serve(answer: Callable[[Any], bytes]) -> None:
         status = 1
         try:
             for request in read_requests(requests):
-                waiting.put(request)
+                if request is _INTERRUPTION:
+                    interrupted.set()
+                else:
+                    interrupted.clear()
+                    waiting.put(request)
             status = 0
         except Exception:  # A request can fail to unpickle, and the parent must not wait for it.
             traceback.print_exc()

@@ -1,12 +1,12 @@
 """Worker messages survive any fragmentation, and invalid messages are rejected."""
 
+import io
 import json
 import os
 import pickle
 import struct
 from dataclasses import replace
 from io import BytesIO
-from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -17,18 +17,18 @@ from support.factories.results import TAG, made_fruitlet, make_analysis_result
 from fieldcam import errors
 from fieldcam._util.subprocesses import (
     MAX_REPLY_BYTES,
-    FrameDecoder,
     ProtocolError,
     encode_frame,
+    read_frames,
     read_requests,
 )
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
 from fieldcam.types.serialization import EncodedResult, dump_result
-from fieldcam.types.state import PreviewTags, WorkerConfig
+from fieldcam.types.state import PreviewResult, WorkerConfig
 from fieldcam.worker.protocol import (
     Analyze,
-    FindTags,
+    AnalyzePreview,
     Ping,
     Request,
     WarmUp,
@@ -63,7 +63,7 @@ requests = st.one_of(
         st.builds(SavedCapture, st.text(), paths, paths, paths, st.none() | paths),
         st.builds(Expectation, counts, counts),
     ),
-    st.builds(FindTags, paths, st.integers(1, 9), st.none() | paths),
+    st.builds(AnalyzePreview, paths, st.integers(1, 9), st.none() | paths),
     st.just(Ping()),
 )
 json_values = st.recursive(
@@ -81,24 +81,17 @@ def test_requests_round_trip(sent: list[Request]) -> None:
     assert list(read_requests(BytesIO(stream[:-1]))) == sent[:-1]
 
 
-@given(
-    st.lists(st.binary(min_size=1, max_size=99), max_size=5),
-    st.lists(st.integers(0, 200), max_size=20),
-)
-def test_fragmented_messages_are_reassembled(documents: list[bytes], cuts: list[int]) -> None:
-    stream = b"".join(encode_frame(document) for document in documents)
-    edges = [0, *sorted(cut for cut in cuts if cut < len(stream)), len(stream)]
-    frames = FrameDecoder()
-    arrived = []
-    for start, end in pairwise(edges):
-        arrived += list(frames.feed(stream[start:end]))
+@given(st.lists(st.binary(min_size=1, max_size=99), max_size=5), st.integers(0, 7))
+def test_only_complete_replies_are_read(documents: list[bytes], cut: int) -> None:
+    stream = b"".join(map(encode_frame, documents)) + encode_frame(b"last")[:cut]
+    arrived = list(read_frames(io.BytesIO(stream)))
     assert arrived == documents
 
 
 @given(st.binary(max_size=300))
 def test_fuzz_any_bytes_are_buffered_or_rejected(data: bytes) -> None:
     try:
-        for document in FrameDecoder().feed(data):
+        for document in read_frames(io.BytesIO(data)):
             decode_reply(document)
     except ProtocolError:
         pass
@@ -119,14 +112,14 @@ def test_invalid_result_is_rejected(reading: object) -> None:
 @pytest.mark.parametrize("length", [0, MAX_REPLY_BYTES + 1, 2**32 - 1])
 def test_implausible_length_is_rejected_immediately(length: int) -> None:
     with pytest.raises(ProtocolError):
-        list(FrameDecoder().feed(struct.pack(">I", length)))
+        list(read_frames(io.BytesIO(struct.pack(">I", length))))
 
 
 def test_nan_is_rejected() -> None:
     nan = float("nan")
     for answer in (
         make_analysis_result([made_fruitlet(0, (100.0, 100.0), nan)]),
-        PreviewTags((replace(TAG, decision_margin=nan),), None),
+        PreviewResult((replace(TAG, decision_margin=nan),), None),
     ):
         with pytest.raises(ValueError):
             encode_reply(answer)
@@ -136,7 +129,7 @@ def test_result_arrives_in_its_stored_encoding() -> None:
     reading = make_analysis_result(
         [made_fruitlet(0, (100.0, 100.0))], expectation=Expectation(17, 5)
     )
-    (document,) = FrameDecoder().feed(encode_frame(encode_reply(reading)))
+    document = encode_reply(reading)
     reply = decode_reply(document)
     assert isinstance(reply, EncodedResult)
     assert reply.text == dump_result(reading) == dump_result(reply.decode())
