@@ -59,8 +59,12 @@ def format_times(measured: Json) -> Iterator[str]:
     if all(name in measured for name in PAPER):
         both = _sum_timings([measured[n] for n in PAPER])
         yield _format_row("**the paper's two networks**", both)
-        if faster := list(_format_speedups(both, measured)):
-            yield from ("", *faster)
+        yield from ("", *_format_ratios(both, "the paper's two networks", measured))
+    if "sgbm-whole" in measured:
+        yield from (
+            "",
+            *_format_ratios(measured["sgbm-whole"], "SGBM on the whole image", measured),
+        )
     yield ""
     yield (
         "first: reading the pair, verifying and opening the networks, and one run. Imports"
@@ -84,13 +88,13 @@ def _format_cell(value: object) -> str:
     return f"{value:,.0f}" if abs(value) >= 10 else f"{value:.3g}"
 
 
-def _format_speedups(both: Json, measured: Json) -> Iterator[str]:
+def _format_ratios(baseline: Json, baseline_name: str, measured: Json) -> Iterator[str]:
     for name, timings in measured.items():
         candidate, _, cpu_class = name.partition("@")
         if candidate == "default":
-            ratio = both["median_ms"] / timings["median_ms"]
+            ratio = timings["median_ms"] / baseline["median_ms"]
             on = f" on {cpu_class}" if cpu_class else ""
-            yield f"{CANDIDATES[candidate]}{on} is {ratio:,.0f} times faster than these two."
+            yield f"{CANDIDATES[candidate]}{on} takes {ratio:.2g} of the time of {baseline_name}."
 
 
 def _format_row(label: str, timings: Json) -> str:

@@ -83,7 +83,7 @@ def test_benchmark_table_sums_the_paper_networks() -> None:
     }
     lines = list(format_report(result))
     assert any("SHORTENED" in line and "instead of 32" in line for line in lines)
-    assert "fieldcam size on avx2 is 188 times faster than these two." in lines
+    assert "fieldcam size on avx2 takes 0.0053 of the time of the paper's two networks." in lines
     assert "Skipped avx_vnni: this processor has no avx_vnni." in lines
     assert lines[-1] == "| 50 | 302 |"
     segmentation, stereo, _, both = (line for line in lines if "000" in line or "avx2 |" in line)
