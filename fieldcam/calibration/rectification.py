@@ -57,14 +57,29 @@ class Rectifier:
         self.left_maps = _compute_maps(rig, rig.left)
         self.right_maps = _compute_maps(rig, rig.right)
 
-    def rectify(self, pair: StereoPair) -> StereoPair:
-        """Rectify a pair. Pixels outside the raw images are black."""
+    def rectify(self, pair: StereoPair, interpolation: int = cv2.INTER_CUBIC) -> StereoPair:
+        """Rectify a pair. Pixels outside the raw images are black.
+
+        Bilinear interpolation is faster, but it blurs the edges that sizing uses.
+        """
         for image in (pair.left, pair.right):
             check_size((image.shape[1], image.shape[0]), self.rig.size_px)
         left, right = (pair.right, pair.left) if self.rig.is_swapped else (pair.left, pair.right)
         return replace(
-            pair, left=_remap(left, self.left_maps), right=_remap(right, self.right_maps)
+            pair,
+            left=np.asarray(cv2.remap(left, *self.left_maps, interpolation), np.uint8),
+            right=np.asarray(cv2.remap(right, *self.right_maps, interpolation), np.uint8),
         )
+
+    def locate_in_first_view(
+        self, point_px: tuple[float, float], disparity_px: float
+    ) -> tuple[float, float]:
+        """Return where a point of the rectified left image is in the camera's first raw image."""
+        is_swapped, (width, height) = self.rig.is_swapped, self.rig.size_px
+        x, y = point_px[0] - disparity_px * is_swapped, point_px[1]
+        at = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
+        columns, rows = self.right_maps if is_swapped else self.left_maps
+        return float(columns[at]), float(rows[at])
 
     def is_rectified(self, pair: StereoPair) -> bool:
         """Return whether a pair's features share their rows now, but would not after `rectify`."""
@@ -129,12 +144,6 @@ def _compute_maps(rig: StereoRig, lens: RigLens) -> Maps:
     return np.asarray(columns, np.float32), np.asarray(rows, np.float32)
 
 
-def _remap(image: ImageU8, maps: Maps) -> ImageU8:
-    """Rectify an image with precomputed pixel maps, using bicubic interpolation."""
-    # Use bicubic interpolation, because bilinear blurs the edges used for sizing.
-    return np.asarray(cv2.remap(image, *maps, cv2.INTER_CUBIC), np.uint8)
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class CalibratedCamera:
     """A calibration and the rectifier that produces matching pairs."""
@@ -184,7 +193,9 @@ def load_calibrated_camera(
 
 
 @lru_cache(maxsize=4)
-def load_cached_camera(calibration: Path, size_px: tuple[int, int]) -> CalibratedCamera:
+def load_cached_camera(
+    calibration: Calibration | Path, size_px: tuple[int, int]
+) -> CalibratedCamera:
     """Load a calibrated camera from a file that never changes, caching the result."""
     return load_calibrated_camera(calibration, size_px)
 

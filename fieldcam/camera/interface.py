@@ -1,25 +1,12 @@
-"""The interface of a stereo camera, and its preview images."""
+"""The interface of a stereo camera."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Protocol, Self
 
-from fieldcam.types import Calibration, ImageU8, RawPair, SideBySideFrame
+from fieldcam.types import Calibration, Preview, RawPair, SideBySideFrame
 
 CAPTURE_TIMEOUT_S = 5.0
 """The timeout for a triggered pair."""
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Preview:
-    """A small left image for aiming."""
-
-    left: ImageU8
-    """(h, w) grayscale or (h, w, 3) RGB."""
-    downsample: int
-    """The downsampling factor. Pixel 0 of the preview is pixel 0 of the full image."""
-    flash_ready: bool | None
-    """None if the camera has no flash."""
 
 
 class StereoCamera(Protocol):
@@ -55,7 +42,7 @@ class StereoCamera(Protocol):
         ...
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the left camera's current view without flash, or None if there is none yet.
+        """Return the current view without flash, or None if there is none yet.
 
         This raises the same errors as `capture`, and uses no resources unless it is called.
         """

@@ -15,10 +15,9 @@ from dataclasses import dataclass, replace
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
-from fieldcam.camera.interface import Preview
 from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
-from fieldcam.types import Calibration, RawPair
+from fieldcam.types import Calibration, Preview, RawPair
 from fieldcam.types.cameras import CameraPreset
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from time import monotonic
 from typing import Protocol, Self, TypeVar, TypeVarTuple
@@ -17,9 +17,8 @@ import numpy as np
 
 from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
-from fieldcam.camera.interface import Preview
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
-from fieldcam.types import Calibration, ImageU8, RawPair
+from fieldcam.types import Calibration, ImageU8, Preview, RawPair
 
 SLOW_S = 5.0
 """A slow camera times out after this long, whatever the deadline."""
@@ -184,8 +183,10 @@ class VirtualCamera:
         if request != self._approached:
             self._approached, self._approached_s = request, monotonic()
         raw, is_charged = pending.result(), monotonic() - self._flashed_s > FLASH_S
-        left = simulate_approach(raw.left, monotonic() - self._approached_s)
-        return Preview(left, PREVIEW_DOWNSAMPLE, is_charged if raw.has_flash else None)
+        seconds, step = monotonic() - self._approached_s, PREVIEW_DOWNSAMPLE
+        left, right = (simulate_approach(image, seconds) for image in (raw.left, raw.right))
+        frame = replace(raw, left=left, right=right)
+        return Preview(left[::step, ::step], step, is_charged if raw.has_flash else None, frame)
 
     def capture(self, deadline_s: float) -> RawPair:
         """Return the next stereo pair of the current cluster, waiting up to `deadline_s`.
@@ -268,26 +269,18 @@ class VirtualCamera:
 
 
 def simulate_approach(image: ImageU8, seconds: float) -> ImageU8:
-    """Make a preview frame that imitates the operator walking up to a cluster.
+    """Zoom an (H, W, ...) image out, as if the operator were still walking up to the cluster.
 
-    The (H, W, ...) image is downsampled. It starts zoomed out and reaches its true framing when
-    `seconds` reaches `APPROACH_S`.
+    It reaches its true framing when `seconds` reaches `APPROACH_S`. The border is repeated.
     """
-    away = 1 + (APPROACH_START_RATIO - 1) * max(0.0, 1 - seconds / APPROACH_S)
-    height, width = image.shape[:2]
-    rows, columns = (_sample_indices(length, away) for length in (height, width))
-    return np.ascontiguousarray(image[rows[:, None], columns])
-
-
-def _sample_indices(length: int, away: float) -> np.ndarray[tuple[int], np.dtype[np.intp]]:
-    """Return the row or column indices of a preview zoomed out by the factor `away`.
-
-    Indices beyond the image repeat its border.
-    """
-    indices = np.arange(length // PREVIEW_DOWNSAMPLE) * PREVIEW_DOWNSAMPLE
-    center = (length - 1) / 2
-    seen = np.clip(np.round(center + (indices - center) * away), 0, length - 1)
-    return np.asarray(seen, np.intp)
+    if seconds >= APPROACH_S:
+        return image
+    away = 1 + (APPROACH_START_RATIO - 1) * (1 - seconds / APPROACH_S)
+    for axis, length in enumerate(image.shape[:2]):
+        indices, center = np.arange(length), (length - 1) / 2
+        seen = np.clip(np.round(center + (indices - center) * away), 0, length - 1)
+        image = image.take(seen.astype(np.intp), axis)
+    return image
 
 
 def _make_unplugged_error() -> CameraUnpluggedError:

@@ -1,11 +1,12 @@
 """Aiming: cues computed from previews, the shared preview files and automatic capture.
 
-The worker looks for tags in each preview unless it is busy.
+The worker looks for tags and fruitlets in each preview, unless it has a capture to analyze.
 
 For other processes, `preview.pnm` holds the image as binary PGM or PPM, and `preview.json` holds
 `at` (UTC), `due`, `read`, `place_mm`, `range_mm`, `zone`, `moved_mm`, `still`, `flash_ready`,
-`working_range_mm`, `ready` and `problem`. Each is replaced atomically, the image first. Both are
-removed when aiming stops, and `at` reveals leftovers from a crash.
+`working_range_mm`, `fruitlets`, `previous_count`, `ready` and `problem`. Each is replaced
+atomically, the image first. Both are removed when aiming stops, and `at` reveals leftovers from a
+crash.
 """
 
 import hashlib
@@ -14,26 +15,41 @@ import os
 import threading
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from dataclasses import astuple, dataclass, field
+from dataclasses import astuple, dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+from time import monotonic
 from typing import Any, Protocol
 
+import msgspec
+
 from fieldcam._util import system
-from fieldcam.camera.interface import Preview
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import decode_raw, encode_raw
 from fieldcam.session.calibration import CameraCalibration
-from fieldcam.types import ClusterState, ImageU8, WorkingRange
-from fieldcam.types.events import Listener, Previewed
-from fieldcam.types.state import CameraState, Cue, PreviewTags, WalkState, compute_cue
+from fieldcam.types import ClusterState, Expectation, ImageU8, Preview, WorkingRange
+from fieldcam.types.events import Listener, Previewed, PreviewStopped
+from fieldcam.types.state import (
+    CameraState,
+    Cue,
+    PreviewFruitlet,
+    PreviewResult,
+    WalkState,
+    compute_cue,
+)
 
 IMAGE_NAME, CUE_NAME = "preview.pnm", "preview.json"
 RUNTIME_DIR_VARIABLE = "XDG_RUNTIME_DIR"
 BUSY_MESSAGE = "The analysis is busy."
 REQUIRED_PREVIEWS = 2
 """The number of consecutive good previews required, which take about a second."""
+MAX_EXTRA_PREVIEWS = 5
+"""Automatic capture waits this many more (2 s) for a missing fruitlet, which may have dropped."""
+MAX_SILENCE_S = 1.0
+"""After this long without an analyzed preview, previews are shown without cues."""
+IDLE_AFTER_S = 120.0
+"""Nobody aims at one cluster for this long, so the camera has been put down."""
 
 
 def get_preview_folder(data: Path) -> Path:
@@ -73,6 +89,8 @@ class PreviewFile:
             "moved_mm": None if cue.moved_mm is None else round(cue.moved_mm, 1),
             "still": cue.still,
             "flash_ready": cue.flash_ready,
+            "fruitlets": msgspec.to_builtins(cue.fruitlets),
+            "previous_count": cue.previous_count,
             "ready": cue.ready,
             "problem": cue.problem,
         }
@@ -118,84 +136,98 @@ def _parse_cue(document: dict[str, Any]) -> Cue:
         flash_ready=document["flash_ready"],
         problem=document["problem"],
         working_range=None if limits_mm is None else WorkingRange(*limits_mm),
+        fruitlets=msgspec.convert(document["fruitlets"], tuple[PreviewFruitlet, ...] | None),
+        previous_count=document["previous_count"],
     )
 
 
-class PreviewDetector(Protocol):
-    """A service that detects tags in previews."""
+class PreviewAnalyzer(Protocol):
+    """A service that finds tags and fruitlets in previews."""
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Future[PreviewTags]:
-        """Start detecting the tags in a preview image that was downsampled by `shrunk`."""
+    def analyze_preview(
+        self, preview: Preview, expectation: Expectation, calibration: Path | None
+    ) -> Future[PreviewResult]:
+        """Queue a preview, canceling an older one that has not started."""
+
+    def cancel_previews(self) -> None:
+        """Cancel all previews, even one that has started."""
 
 
 class Aiming:
-    """A source of aiming cues. The camera thread calls `show` and `stop`."""
+    """A source of aiming cues. The camera thread calls `start`, `show` and `stop`."""
 
     def __init__(
         self,
         file: PreviewFile,
-        detector: PreviewDetector,
+        analyzer: PreviewAnalyzer,
         notify: Listener,
         calibration: CameraCalibration | None = None,
     ) -> None:
-        """Pass `calibration` with each preview if the detector does not know the camera."""
-        self._file, self._detector, self._notify = file, detector, notify
+        """Pass `calibration` with each preview if the analyzer does not know the camera."""
+        self._file, self._analyzer, self._notify = file, analyzer, notify
         self._calibration = calibration
-        self._lock, self._live = threading.Lock(), False
-        self._pending: Future[PreviewTags] | None = None
+        self._lock = threading.Lock()
+        self._expected = Expectation()
         self._last: Cue | None = None
-        self.expected_tag: int | None = None
-        """The expected tag, which the walk sets."""
+        self._started_s = self._analyzed_s = monotonic()
+        self.is_live = False
+        """Whether previews are wanted."""
+
+    def expect(self, expected: Expectation) -> None:
+        """Set the current cluster. Any thread may call this."""
+        if expected != self._expected:
+            self._expected, self._started_s = expected, monotonic()
+
+    def start(self) -> None:
+        """Begin to want previews."""
+        self.is_live = True
+        self._started_s = self._analyzed_s = monotonic()
 
     def show(self, preview: Preview) -> None:
-        """Start tag detection on a preview and publish it with the resulting aiming feedback.
-
-        If the detector is busy or the image cannot be written, the preview is published at once
-        with a problem message instead.
-        """
-        self._live = True
-        if self._pending is not None and not self._pending.done():
-            self._publish(preview, self._make_empty_cue(preview, BUSY_MESSAGE))
-            return
-        try:
-            image = self._file.write_image(preview.left)
-        except OSError as error:
-            message = f"Cannot write the preview: {error.strerror}."
-            self._publish(preview, self._make_empty_cue(preview, message))
-            return
+        """Start analyzing a preview, and publish it when its cues are known."""
         calibration = None if self._calibration is None else self._calibration.file
-        self._pending = self._detector.find_tags(image, preview.downsample, calibration)
-        self._pending.add_done_callback(partial(self._handle_detection, preview))
+        pending = self._analyzer.analyze_preview(preview, self._expected, calibration)
+        pending.add_done_callback(partial(self._publish, preview, self._expected))
+
+    def give_way(self) -> None:
+        """Stop analyzing previews, because a capture needs the CPU. Any thread may call this."""
+        self._analyzed_s = monotonic()
+        self._analyzer.cancel_previews()
 
     def stop(self) -> None:
-        """Stop publishing and remove the preview files."""
+        """Stop analyzing and publishing previews, and remove their files."""
         with self._lock, suppress(OSError):
-            self._live, self._last = False, None
+            self.is_live, self._last = False, None
             self._file.remove()
+        self._analyzer.cancel_previews()
 
-    def _handle_detection(self, preview: Preview, done: Future[PreviewTags]) -> None:
-        """Compute the aiming feedback from a finished tag detection and publish the preview."""
+    def stop_if_idle(self) -> None:
+        """Stop and report it if the camera seems to have been put down, to save the battery."""
+        if monotonic() - self._started_s > IDLE_AFTER_S:
+            self.stop()
+            self._notify(PreviewStopped())
+
+    def _publish(
+        self, preview: Preview, expected: Expectation, done: Future[PreviewResult]
+    ) -> None:
+        """Send a preview and its cues to the listener and to the files for other processes."""
+        cue = Cue(expected.tag_id, flash_ready=preview.flash_ready, problem=BUSY_MESSAGE)
         try:
-            cue = compute_cue(self.expected_tag, done.result(), self._last, preview.flash_ready)
+            cue = compute_cue(expected, done.result(), self._last, preview.flash_ready)
+            self._analyzed_s = monotonic()
         except CancelledError:
-            cue = self._make_empty_cue(preview, BUSY_MESSAGE)
+            # A slow CPU skips some previews. Showing those would make the cues flicker.
+            if monotonic() - self._analyzed_s < MAX_SILENCE_S:
+                return
         except FieldcamError as error:
-            cue = self._make_empty_cue(preview, str(error))
-        self._last = cue
-        self._publish(preview, cue)
-
-    def _publish(self, preview: Preview, cue: Cue) -> None:
-        """Write the aiming feedback file and notify the listener, unless aiming has stopped."""
-        with self._lock, suppress(OSError):
-            if not self._live:
-                return  # Aiming stopped before detection finished.
-            # A write error affects only other processes. The listener is notified anyway.
+            cue = replace(cue, problem=str(error))
+        with self._lock, suppress(OSError):  # A write error affects only other processes.
+            if not self.is_live:
+                return
+            self._last = cue
+            self._file.write_image(preview.left)
             self._file.write_cue(cue)
         self._notify(Previewed(preview.left, cue))
-
-    def _make_empty_cue(self, preview: Preview, problem: str) -> Cue:
-        """Return aiming feedback that has no detected tags and reports `problem`."""
-        return Cue(self.expected_tag, flash_ready=preview.flash_ready, problem=problem)
 
 
 @dataclass(slots=True)
@@ -223,7 +255,8 @@ class AutoCapture:
     def should_fire(self, cue: Cue, state: WalkState) -> bool:
         """Record one preview's aiming feedback and return whether to capture automatically.
 
-        This requires `REQUIRED_PREVIEWS` consecutive ready previews of the current cluster.
+        This requires `REQUIRED_PREVIEWS` consecutive ready previews of the current cluster, and up
+        to `MAX_EXTRA_PREVIEWS` more while a fruitlet is missing.
         """
         if state.tag_id != self._tag_id:
             self._tag_id, self._streak = state.tag_id, 0
@@ -231,7 +264,8 @@ class AutoCapture:
             cue.ready and cue.expected_tag == state.tag_id and state.camera is CameraState.READY
         )
         self._streak = self._streak + 1 if is_good else 0
-        if not self.on or self._streak < REQUIRED_PREVIEWS or not self.is_eligible(state):
+        required = REQUIRED_PREVIEWS + MAX_EXTRA_PREVIEWS * cue.lacks_fruitlets
+        if not self.on or self._streak < required or not self.is_eligible(state):
             return False
         if state.tag_id is not None:
             self._fired.add(state.tag_id)

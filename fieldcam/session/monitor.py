@@ -12,7 +12,7 @@ from fieldcam.session.aiming import PreviewFile, get_preview_folder
 from fieldcam.session.view import VisitView
 from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
-from fieldcam.types.events import Previewed
+from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import WalkState
 
 POLL_S = 0.3
@@ -27,11 +27,6 @@ class NoWalk:
     """The reason why there is no walk to show. The monitor keeps retrying."""
 
     message: str
-
-
-@dataclass(frozen=True, slots=True)
-class PreviewStopped:
-    """The notice that the preview has stopped."""
 
 
 MonitorUpdate = WalkState | NoWalk | Previewed | PreviewStopped

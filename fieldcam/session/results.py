@@ -10,7 +10,7 @@ from typing import Protocol
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.session.actions.context import learn_cluster, require_result
 from fieldcam.session.actions.fruit import add_fruitlet, add_spanned_fruitlet
-from fieldcam.session.aiming import PreviewDetector
+from fieldcam.session.aiming import PreviewAnalyzer
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView
@@ -50,7 +50,7 @@ class CaptureAnalyzer(Protocol):
         """
 
 
-class AnalysisWorker(CaptureAnalyzer, PreviewDetector, Protocol):
+class AnalysisWorker(CaptureAnalyzer, PreviewAnalyzer, Protocol):
     """The worker interface that a walk needs, implemented by `Supervisor`."""
 
     @property

@@ -38,7 +38,8 @@ from fieldcam.types.events import (
     WalkCrashed,
 )
 
-PREVIEW_EVERY_S = 0.5
+PREVIEW_EVERY_S = 0.4
+"""The time from the start of one preview to the start of the next."""
 PREVIEW_DEADLINE_S = 1.0
 REOPEN_EVERY_S = 2.0
 POLL_EVERY_S = 2.0
@@ -94,7 +95,7 @@ class Shutter:
         self._pressed, self._aiming, self._calibration = pressed, aiming, calibration
         self._position = position
         self._camera: StereoCamera | None = None
-        self._previewing, self._last_error, self._missed = False, "", ""
+        self._previewed_s, self._last_error, self._missed = 0.0, "", ""
         self._lock = threading.Lock()
         self._waiting: Shot | None = None
         """The requested capture that has not started yet."""
@@ -109,6 +110,7 @@ class Shutter:
         with self._lock:
             self._waiting = shot
         self._tasks.put(partial(self._take, shot))
+        self._aiming.give_way()
 
     def cancel(self) -> bool:
         """Cancel a capture that has not started, and return whether there was one."""
@@ -118,11 +120,11 @@ class Shutter:
 
     def start_preview(self) -> None:
         """Start taking previews periodically."""
-        self._tasks.put(self._start_previews)
+        self._tasks.put(self._aiming.start)
 
     def stop_preview(self) -> None:
         """Stop taking previews."""
-        self._tasks.put(self._stop_previews)
+        self._tasks.put(self._aiming.stop)
 
     @property
     def is_alive(self) -> bool:
@@ -155,7 +157,7 @@ class Shutter:
                 task()
             except Exception as error:
                 self._handle_loss(as_fieldcam_error(error))
-        self._stop_previews()
+        self._aiming.stop()
         self._close_camera()
 
     def _next_task(self) -> Callable[[], None] | None:
@@ -173,8 +175,8 @@ class Shutter:
         """
         if self._camera is None:
             return self._reopen, REOPEN_EVERY_S
-        if self._previewing:
-            return self._take_preview, PREVIEW_EVERY_S
+        if self._aiming.is_live:
+            return self._take_preview, max(self._previewed_s + PREVIEW_EVERY_S - perf_counter(), 0)
         return self._poll, POLL_EVERY_S
 
     def _open(self) -> StereoCamera:
@@ -212,24 +214,15 @@ class Shutter:
             self._camera.check_connected()
             self._last_error = ""
 
-    def _start_previews(self) -> None:
-        """Turn periodic previews on and take the first one, in the camera thread."""
-        self._previewing = True
-        self._take_preview()
-
-    def _stop_previews(self) -> None:
-        """Turn periodic previews off and remove the preview files, in the camera thread."""
-        self._previewing = False
-        self._aiming.stop()
-
     def _take_preview(self) -> None:
-        """Get one preview from the camera, if it is open, and pass it on for aiming feedback."""
-        if self._camera is None:
-            return
+        """Get one preview from the camera and pass it on, unless a capture was requested."""
+        assert self._camera is not None
+        self._previewed_s = perf_counter()
         preview = self._camera.preview(PREVIEW_DEADLINE_S)
-        if preview is not None:
+        if preview is not None and self._waiting is None:
             self._last_error = ""
             self._aiming.show(preview)
+        self._aiming.stop_if_idle()
 
     def _handle_loss(self, error: FieldcamError) -> None:
         """Report a camera error and then close the camera.
@@ -276,6 +269,7 @@ class Shutter:
         except Exception as error:
             self._notify(shot, StorageFailed(as_fieldcam_error(error)))
             return
+        self._previewed_s = perf_counter()  # The next preview would compete with the analysis.
         duration_ms = (perf_counter() - started) * 1000
         self._notify(shot, Saved(saved, shot.expectation.tag_id, duration_ms))
 

@@ -33,7 +33,7 @@ from fieldcam.store.captures import CORRUPT_REASON
 from fieldcam.store.queries.blocks import get_tag_size_mm
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, events
+from fieldcam.types import EntryId, Expectation, events
 from fieldcam.types import commands as c
 from fieldcam.types.events import DateChange, Listener
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
@@ -258,7 +258,7 @@ class LiveWalk:
         state = self._view.build_state()
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        self._aiming.expected_tag = state.tag_id
+        self._aiming.expect(Expectation(state.tag_id, state.previous_count))
         camera = CameraState.EXPOSING if self._in_flight else self._camera
         status = self._analysis.status
         published = replace(

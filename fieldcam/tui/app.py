@@ -383,7 +383,7 @@ class FieldcamApp(NavigationApp):
             self._confirmations.ask(event, self.state)
         elif isinstance(event, events.DateConfirmationRequested):
             self._ask_about_new_day()
-        elif isinstance(event, events.Previewed):
+        elif isinstance(event, events.Previewed | events.PreviewStopped):
             if isinstance(self.screen, AimScreen):
                 self.screen.show_preview(event)
         elif (notice := to_notice(event, self.state)) is not None:

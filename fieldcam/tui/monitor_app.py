@@ -7,11 +7,11 @@ from typing import ClassVar
 
 from textual.binding import Binding, BindingType
 
-from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped, WalkMonitor
+from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
 from fieldcam.tui.appearance import DARK, LIGHT, OPPOSITE_THEME
 from fieldcam.tui.base_app import BaseApp, exit_on_signals
 from fieldcam.tui.screens.monitor_screens import MonitorAimScreen, MonitorScreen, MonitorWalkScreen
-from fieldcam.types.events import Previewed
+from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import WalkState
 
 PARENT_CHECK_S = 2.0

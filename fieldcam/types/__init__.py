@@ -51,6 +51,7 @@ from fieldcam.types.images import (
     Mask,
     PixelFormat,
     Points,
+    Preview,
     RawPair,
     Region,
     SavedCapture,

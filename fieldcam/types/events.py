@@ -188,6 +188,11 @@ class Previewed:
 
 
 @dataclass(frozen=True, slots=True)
+class PreviewStopped:
+    """No more previews will come until the operator aims again."""
+
+
+@dataclass(frozen=True, slots=True)
 class Changed:
     """The walk's new state, sent after the events that caused it."""
 
@@ -208,6 +213,7 @@ LiveEvent = (
     | ConfirmationRequested
     | DateConfirmationRequested
     | Previewed
+    | PreviewStopped
     | Changed
 )
 Listener = Callable[[LiveEvent], None]

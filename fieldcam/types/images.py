@@ -125,6 +125,20 @@ class SideBySideFrame:
         )
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class Preview:
+    """The live view while the operator aims. It is never stored."""
+
+    left: ImageU8
+    """A small (h, w) grayscale or (h, w, 3) RGB image of the first view, for display."""
+    downsample: int
+    """The downsampling factor of `left`, whose pixel 0 is pixel 0 of the full image."""
+    flash_ready: bool | None
+    """None if the camera has no flash."""
+    frame: RawPair | SideBySideFrame
+    """Both views at full resolution, because the detector misses fruitlets in smaller images."""
+
+
 def split_frame(
     image: ImageU8, pixel_format: PixelFormat = PixelFormat.RGB8_SIDE_BY_SIDE
 ) -> tuple[ImageU8, ImageU8]:

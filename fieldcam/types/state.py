@@ -13,6 +13,7 @@ from fieldcam.types import (
     CaptureRecord,
     ClusterMark,
     EntryId,
+    Expectation,
     FruitletNumbers,
     FruitletSummary,
     GpsStatus,
@@ -25,7 +26,7 @@ from fieldcam.types import (
 )
 
 MAX_MOVED_MM = 8.0
-"""The limit between two previews half a second apart. The flash freezes much faster motion."""
+"""The limit between two previews 0.4 s apart. The flash freezes much faster motion."""
 
 
 class AnalysisState(StrEnum):
@@ -286,6 +287,16 @@ class Zone(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
+class PreviewFruitlet:
+    """A fruitlet of the target cluster, in the pixels of a preview's small image."""
+
+    center_px: tuple[float, float]
+    width_px: float
+    diameter_mm: float | None
+    """The provisional diameter, or None if it cannot be measured from this angle."""
+
+
+@dataclass(frozen=True, slots=True)
 class Cue:
     """Aiming feedback from one preview frame."""
 
@@ -303,6 +314,16 @@ class Cue:
     """The reason why tags could not be detected, or empty."""
     working_range: WorkingRange | None = None
     """None if the camera is not calibrated."""
+    fruitlets: tuple[PreviewFruitlet, ...] | None = None
+    """The cluster's fruitlets from left to right, or None if they were not searched for."""
+    previous_count: int | None = None
+    """The cluster's number of living fruitlets on the last visit, if it is known."""
+
+    @property
+    def lacks_fruitlets(self) -> bool:
+        """Whether fewer fruitlets are in view than on the last visit, or none at all."""
+        wanted = 1 if self.previous_count is None else self.previous_count
+        return self.fruitlets is not None and len(self.fruitlets) < wanted
 
     @property
     def range_mm(self) -> float | None:
@@ -339,26 +360,32 @@ class Cue:
 
 
 @dataclass(frozen=True, slots=True)
-class PreviewTags:
-    """The tags in a preview, and the distances at which its camera can measure."""
+class PreviewResult:
+    """The tags and fruitlets in a preview, and the distances at which its camera can measure."""
 
     tags: tuple[TagPose, ...]
     """In the preview's own pixels."""
     working_range: WorkingRange | None
     """None if the camera is not calibrated."""
+    fruitlets: tuple[PreviewFruitlet, ...] | None = None
+    """As in `Cue`."""
 
 
 def compute_cue(
-    due: int | None, seen: PreviewTags, before: Cue | None, flash_ready: bool | None
+    expected: Expectation, seen: PreviewResult, before: Cue | None, flash_ready: bool | None
 ) -> Cue:
-    """Compute the live aiming feedback from the tags that a preview frame shows.
-
-    `due` is the expected tag ID, or None for any tag. `before` is the previous frame's cue, which
-    is used to measure camera movement.
-    """
+    """Compute the aiming feedback for a preview. The cue `before` it reveals camera movement."""
+    due = expected.tag_id
     poses = [tag for tag in seen.tags if due in (None, tag.id)]
     position_mm = poses[0].translation_mm if len(poses) == 1 else None
     last_mm = before.position_mm if before is not None and before.expected_tag == due else None
-    moved_mm = None if last_mm is None or position_mm is None else dist(last_mm, position_mm)
-    ids = tuple(sorted(tag.id for tag in seen.tags))
-    return Cue(due, ids, position_mm, moved_mm, flash_ready, working_range=seen.working_range)
+    return Cue(
+        expected_tag=due,
+        visible_tags=tuple(sorted(tag.id for tag in seen.tags)),
+        position_mm=position_mm,
+        moved_mm=None if last_mm is None or position_mm is None else dist(last_mm, position_mm),
+        flash_ready=flash_ready,
+        working_range=seen.working_range,
+        fruitlets=seen.fruitlets,
+        previous_count=expected.fruitlets,
+    )

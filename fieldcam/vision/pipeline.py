@@ -7,7 +7,7 @@ and within the disparity range that the tag's distance allows.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -399,6 +399,35 @@ class Pipeline:
             first = self._run_stages(task, timer)
             retry = task.plan_second_pass(first)
             return first if retry is None else self._run_stages(retry, timer)
+
+    def find_target(
+        self, task: AnalysisTask, is_canceled: Callable[[], bool]
+    ) -> tuple[Fruitlet, ...] | None:
+        """Measure the target cluster as `analyze` does, but in one pass and without a verdict.
+
+        Returns:
+            The fruitlets, or None if the expected tag is not in view or if `is_canceled` became
+            true. It is called between the stages.
+        """
+        pair, expected = task.pair, task.expectation
+        _check_calibration(pair, task.calibration)
+        tag = None
+        if not expected.untagged:
+            tags = self._read_tags(pair.left, task.calibration, task.settings.tag_size_mm)
+            tag = choose_tag(tags, expected.tag_id, pair.size_px)
+            if tag is None or expected.tag_id not in (None, tag.id):
+                return None
+        if is_canceled():
+            return None
+        region, px_per_mm = task.select_region(tag), task.estimate_px_per_mm(tag)
+        instances = self._segmenter.segment(pair.left, region, px_per_mm).instances
+        if is_canceled():
+            return None
+        window = task.compute_disparity(self._matchers[task.settings.stereo], tag, instances)
+        if is_canceled():
+            return None
+        fruitlets = self._measure_fruitlets(task, tag, instances, window, _StageTimer())
+        return tuple(each for each in fruitlets if each.in_target)
 
     def measure_at(
         self, pair: StereoPair, result: AnalysisResult, at_px: PointPx | SpanPx

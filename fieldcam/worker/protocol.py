@@ -20,6 +20,7 @@ from fieldcam.types import (
     AnalysisResult,
     Expectation,
     Fruitlet,
+    Preview,
     SavedCapture,
     WorkingRange,
 )
@@ -31,7 +32,7 @@ from fieldcam.types.serialization import (
     dump_result,
     parse_result,
 )
-from fieldcam.types.state import PreviewTags, WorkerConfig
+from fieldcam.types.state import PreviewFruitlet, PreviewResult, WorkerConfig
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,13 +63,11 @@ class MeasureManually:
 
 
 @dataclass(frozen=True, slots=True)
-class FindTags:
-    """A request to detect the tags in a preview."""
+class AnalyzePreview:
+    """A request to find the tags and the cluster's fruitlets in a preview."""
 
-    image: Path
-    """The left image as PGM or PPM."""
-    downsample: int
-    """The preview's downsampling factor."""
+    preview: Preview
+    expectation: Expectation
     calibration: Path | None = None
     """A calibration file that overrides the configured one."""
 
@@ -78,10 +77,10 @@ class Ping:
     """A health check."""
 
 
-Request = WarmUp | Analyze | MeasureManually | FindTags | Ping
-Answer = AnalysisResult | PreviewTags | FieldcamError | None
-"""The outcomes of `Analyze`, of `FindTags`, of a failed request, and of `WarmUp` or `Ping`."""
-Reply = EncodedResult | PreviewTags | FieldcamError | None
+Request = WarmUp | Analyze | MeasureManually | AnalyzePreview | Ping
+Answer = AnalysisResult | PreviewResult | FieldcamError | None
+"""The outcomes of `Analyze`, `AnalyzePreview`, a failed request, and `WarmUp` or `Ping`."""
+Reply = EncodedResult | PreviewResult | FieldcamError | None
 """An answer as the app receives it."""
 
 
@@ -97,9 +96,10 @@ class _ResultReply(_Reply, tag="result", frozen=True):
     result: msgspec.Raw
 
 
-class _TagsReply(_Reply, tag="tags", frozen=True):
+class _PreviewReply(_Reply, tag="preview", frozen=True):
     tags: tuple[TagSchema, ...]
     working_range: WorkingRange | None
+    fruitlets: tuple[PreviewFruitlet, ...] | None
 
 
 class _ErrorReply(_Reply, tag="error", frozen=True):
@@ -108,7 +108,7 @@ class _ErrorReply(_Reply, tag="error", frozen=True):
     hint: str
 
 
-_decode = msgspec.json.Decoder(_DoneReply | _ResultReply | _TagsReply | _ErrorReply).decode
+_decode = msgspec.json.Decoder(_DoneReply | _ResultReply | _PreviewReply | _ErrorReply).decode
 
 
 def encode_reply(answer: Answer) -> bytes:
@@ -124,9 +124,8 @@ def encode_reply(answer: Answer) -> bytes:
                 type(answer).__name__, _to_valid_utf8(message), _to_valid_utf8(hint)
             )
         case _:
-            reply = _TagsReply(
-                tuple(TagSchema.from_value(tag) for tag in answer.tags), answer.working_range
-            )
+            tags = tuple(map(TagSchema.from_value, answer.tags))
+            reply = _PreviewReply(tags, answer.working_range, answer.fruitlets)
     return dump_json(reply).encode("ascii")
 
 
@@ -136,8 +135,10 @@ def decode_reply(document: bytes) -> Reply:
         match _decode(document):
             case _ResultReply(result):
                 return parse_result(bytes(result).decode())
-            case _TagsReply(tags, working_range):
-                return PreviewTags(tuple(tag.to_value() for tag in tags), working_range)
+            case _PreviewReply(tags, working_range, fruitlets):
+                return PreviewResult(
+                    tuple(tag.to_value() for tag in tags), working_range, fruitlets
+                )
             case _ErrorReply(name, message, hint):
                 return _error_class(name)(message, hint)
             case _:
@@ -173,8 +174,10 @@ class Backend(Protocol):
     ) -> Fruitlet | None:
         """Measure the fruit at a point or span of a capture, or return None if there is none."""
 
-    def find_tags(self, image: Path, downsample: int, calibration: Path | None) -> PreviewTags:
-        """Detect the tags in a preview image."""
+    def analyze_preview(
+        self, preview: Preview, expectation: Expectation, calibration: Path | None
+    ) -> PreviewResult:
+        """Find the tags and the cluster's fruitlets in a preview."""
 
 
 class Service:
@@ -211,8 +214,8 @@ class Service:
             case MeasureManually(saved, result, at_px):
                 found = self._get_backend().measure_at(saved, result, at_px)
                 return replace(result, fruitlets=() if found is None else (found,), window=None)
-            case FindTags(image, downsample, calibration):
-                return self._get_backend().find_tags(image, downsample, calibration)
+            case AnalyzePreview(preview, expectation, calibration):
+                return self._get_backend().analyze_preview(preview, expectation, calibration)
         return None
 
     def _get_backend(self) -> Backend:

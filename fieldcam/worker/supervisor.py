@@ -23,19 +23,19 @@ from fieldcam._util.subprocesses import (
     Wakeup,
 )
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
-from fieldcam.types import AnalysisResult, Expectation, SavedCapture
+from fieldcam.types import AnalysisResult, Expectation, Preview, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import (
     AnalysisState,
     AnalysisStatus,
-    PreviewTags,
+    PreviewResult,
     WorkerConfig,
     WorkerLimits,
 )
 from fieldcam.worker.protocol import (
     Analyze,
-    FindTags,
+    AnalyzePreview,
     MeasureManually,
     Ping,
     Reply,
@@ -45,8 +45,8 @@ from fieldcam.worker.protocol import (
 )
 
 Listener = Callable[[AnalysisStatus], None]
-Asked = TypeVar("Asked", Analyze | MeasureManually, FindTags)
-Outcome = TypeVar("Outcome", EncodedResult, PreviewTags)
+Asked = TypeVar("Asked", Analyze | MeasureManually, AnalyzePreview)
+Outcome = TypeVar("Outcome", EncodedResult, PreviewResult)
 WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
 PHOTO_SAVED_HINT = "The photo is saved."
@@ -79,7 +79,7 @@ class Job(Generic[Asked, Outcome]):
 
 
 PairJob = Job[Analyze | MeasureManually, EncodedResult]
-PreviewJob = Job[FindTags, PreviewTags]
+PreviewJob = Job[AnalyzePreview, PreviewResult]
 
 
 class WorkQueue:
@@ -94,6 +94,7 @@ class WorkQueue:
         self._waiting: deque[PairJob] = deque()
         self._current: PairJob | None = None
         self._preview: PreviewJob | None = None
+        self._wants_previews = False
         self._crashes: Counter[str] = Counter()
         self._status = self._reported = AnalysisStatus()
 
@@ -124,12 +125,25 @@ class WorkQueue:
         with self._lock:
             stopped, superseded = self._get_stopped_error(), self._preview
             if stopped is None:
-                self._preview = preview
+                self._preview, self._wants_previews = preview, True
                 self._wakeup.wake()
         if stopped is not None:
             preview.settle(stopped)
         elif superseded is not None:
             superseded.future.cancel()
+
+    def cancel_previews(self) -> None:
+        """Cancel the waiting preview, and ask for the running one to be cut short."""
+        with self._lock:
+            waiting, self._preview, self._wants_previews = self._preview, None, False
+        self._wakeup.wake()
+        if waiting is not None:
+            waiting.future.cancel()
+
+    def is_preview_in_the_way(self) -> bool:
+        """Return whether a running preview was canceled or would delay a pair."""
+        # The caller holds the wakeup's lock, which must never be held while waiting for this one.
+        return bool(self._waiting) or not self._wants_previews
 
     def take(self) -> PairJob | None:
         """Return the current pair, first taking the next uncanceled one if there is none.
@@ -265,11 +279,16 @@ class WorkerProcess:
             message = f"Cannot start the analysis: {error.strerror}."
             raise AnalysisError(message, PHOTO_SAVED_HINT) from error
 
-    def ask(self, request: Request, deadline_s: float) -> Reply:
+    def ask(
+        self,
+        request: Request,
+        deadline_s: float,
+        should_interrupt: Callable[[], bool] = lambda: False,
+    ) -> Reply:
         """Send a request and return its reply. After a timeout, the process must be closed."""
         try:
             with _translate_errors(idle=False):
-                return decode_reply(self.subprocess.request(request, deadline_s))
+                return decode_reply(self.subprocess.request(request, deadline_s, should_interrupt))
         except TimeoutError as error:
             message = f"The analysis took longer than {deadline_s:g} s and was stopped."
             raise AnalysisTimeoutError(message, PHOTO_SAVED_HINT) from error
@@ -351,13 +370,17 @@ class Supervisor:
         self._queue.submit(pair, urgent=True, again=False)
         return pair.future
 
-    def find_tags(
-        self, image: Path, downsample: int, calibration: Path | None = None
-    ) -> Future[PreviewTags]:
-        """Return a future for a preview's tags in its own pixels. A newer preview cancels it."""
-        preview = PreviewJob(FindTags(image, downsample, calibration))
-        self._queue.submit_preview(preview)
-        return preview.future
+    def analyze_preview(
+        self, preview: Preview, expectation: Expectation, calibration: Path | None = None
+    ) -> Future[PreviewResult]:
+        """Queue a preview behind all pairs. A newer preview cancels it unless it has started."""
+        job = PreviewJob(AnalyzePreview(preview, expectation, calibration))
+        self._queue.submit_preview(job)
+        return job.future
+
+    def cancel_previews(self) -> None:
+        """Cancel the waiting and the running preview, which frees the CPU for a capture."""
+        self._queue.cancel_previews()
 
     @property
     def status(self) -> AnalysisStatus:
@@ -444,31 +467,27 @@ class Supervisor:
             self._queue.record_error(reply.message)
         while True:
             process.wait_idle(0)  # An exit since the last request is not the next pair's fault.
+            if (pair := self._queue.take()) is not None:
+                self._run_pair(process, pair, deadline_s)
+                deadline_s = self._limits.pair_s
+                continue
+            self._queue.set_state(AnalysisState.READY)
             if (preview := self._queue.take_preview()) is not None:
                 self._run_preview(process, preview, deadline_s)
-                continue  # Work that arrived in the meantime triggers another wakeup.
-            pair = self._queue.take()
-            if pair is None:
-                self._idle(process)
-                continue
-            self._run_pair(process, pair, deadline_s)
-            deadline_s = self._limits.pair_s
-
-    def _idle(self, process: WorkerProcess) -> None:
-        """Report the ready state and wait for work, pinging the process if none arrives."""
-        self._queue.set_state(AnalysisState.READY)
-        if not process.wait_idle(self._limits.ping_every_s):
-            process.ask(Ping(), self._limits.pair_s)
+            elif not process.wait_idle(self._limits.ping_every_s):
+                process.ask(Ping(), self._limits.pair_s)
 
     def _run_preview(self, process: WorkerProcess, preview: PreviewJob, deadline_s: float) -> None:
-        """Handle a preview ahead of queued pairs, because it is fast and needed for aiming."""
+        """Have the process analyze a preview, unless a capture comes first."""
         try:
-            reply = process.ask(preview.request, deadline_s)
-            if not isinstance(reply, PreviewTags | FieldcamError):
+            reply = process.ask(preview.request, deadline_s, self._queue.is_preview_in_the_way)
+            if not isinstance(reply, PreviewResult | FieldcamError):
                 raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
         except AnalysisError as error:
             preview.settle(error)
             raise
+        if self._queue.is_preview_in_the_way():
+            preview.future.cancel()
         preview.settle(reply)
 
     def _run_pair(self, process: WorkerProcess, pair: PairJob, deadline_s: float) -> None:

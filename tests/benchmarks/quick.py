@@ -1,13 +1,12 @@
 """An instant analyzer, for measuring everything except the analysis."""
 
 import sys
-from pathlib import Path
 
 from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
-from fieldcam.types.state import PreviewTags
+from fieldcam.types.state import PreviewResult
 from fieldcam.worker.main import serve
 
 QUICK = (*PYTHON, "-m", "benchmarks.quick")
@@ -25,8 +24,8 @@ class Quick:
     def measure_at(self, *_: object) -> None:
         return None
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:
-        return PreviewTags((), None)
+    def analyze_preview(self, *_: object) -> PreviewResult:
+        return PreviewResult((), None)
 
 
 if __name__ == "__main__":

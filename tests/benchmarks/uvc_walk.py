@@ -3,7 +3,7 @@
     PYTHONPATH=tests python -m benchmarks.uvc_walk [CAPTURES]
 
 The emulator sends 15 frames per second, as the camera does. It copies each frame with the CPU,
-which a real camera's USB controller would not.
+which a real camera's USB controller would not. Every other capture is taken while aiming.
 """
 
 import subprocess
@@ -19,16 +19,24 @@ from time import perf_counter, sleep
 
 from fieldcam.camera.discovery import CameraFinder
 from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.walk import WalkConfig
+from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind
-from fieldcam.types.commands import GoTo, Shoot
-from fieldcam.types.events import AnalysisFailed, CameraFailed, LiveEvent, Saved, VerdictReady
+from fieldcam.types.commands import GoTo, Shoot, StartPreview, StopPreview
+from fieldcam.types.events import (
+    AnalysisFailed,
+    CameraFailed,
+    LiveEvent,
+    Previewed,
+    Saved,
+    VerdictReady,
+)
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 
 TAG_ID = 8
 PATIENCE_S = 300.0
+PREVIEWS = 5
 
 
 def walk(data: Path, captures: int) -> None:
@@ -47,15 +55,30 @@ def walk(data: Path, captures: int) -> None:
             live.submit(GoTo(TAG_ID))
             for number in range(captures):
                 sleep(0.5 if number else 0)
+                rate_hz = aim(live, events, wait_s=0.4 * number / captures) if number % 2 else 0.0
                 pressed_s = saved_s = perf_counter()
                 live.submit(Shoot())
                 while not isinstance(event := events.get(timeout=PATIENCE_S), VerdictReady):
                     if isinstance(event, CameraFailed | AnalysisFailed):
                         raise event.error
-                    saved_s = perf_counter() if isinstance(event, Saved) else saved_s
+                    if isinstance(event, Saved):
+                        saved_s = perf_counter()
+                        live.submit(StopPreview())
                 times_s = saved_s - pressed_s, perf_counter() - pressed_s
-                figures = event.verdict.status, *times_s, measure_memory_mb(Path("/proc/self"))
+                memory_mb = measure_memory_mb(Path("/proc/self"))
+                figures = event.verdict.status, *times_s, rate_hz, memory_mb
                 sys.stdout.write(" ".join(map(str, figures)) + "\n")
+
+
+def aim(live: LiveWalk, events: SimpleQueue[LiveEvent], wait_s: float) -> float:
+    """Start previews and return how often they count fruit, in Hz, `wait_s` after the last."""
+    live.submit(StartPreview())
+    times_s: list[float] = []
+    while len(times_s) <= PREVIEWS:
+        if isinstance(event := events.get(timeout=PATIENCE_S), Previewed) and event.cue.fruitlets:
+            times_s.append(perf_counter())
+    sleep(wait_s)
+    return PREVIEWS / (times_s[-1] - times_s[0])
 
 
 def measure_memory_mb(process: Path) -> float:
@@ -92,18 +115,20 @@ def main(captures: int) -> None:
         write_folder_durably(get_next_calibration_path(Path(folder), date.today()), files)
         command = [sys.executable, "-m", "benchmarks.uvc_walk", str(captures + 1), folder]
         printed = subprocess.check_output(command, env=bus.environment, text=True)
-    statuses, saved_s, total_s, memory_mb = zip(
-        *map(str.split, printed.splitlines()[1:]), strict=True
-    )
-    sys.stdout.write(
-        f"ZED Mini, {captures} captures ({', '.join(set(statuses))}): key press to saved"
-        f" {median(map(float, saved_s)):.2f} s, to verdict {median(map(float, total_s)):.2f} s"
-        f" (medians); peak memory of all processes {float(memory_mb[-1]):.0f} MB.\n"
-    )
+    rows = [line.split() for line in printed.splitlines()[1:]]
+    statuses = ", ".join({row[0] for row in rows})
+    sys.stdout.write(f"\nZED Mini, {captures} captures ({statuses}), medians:\n")
+    for name, part in (("without previews", rows[1::2]), ("while aiming", rows[::2])):
+        saved_s, total_s, rate_hz = (median(float(row[k]) for row in part) for k in (1, 2, 3))
+        rate = f"; {rate_hz:.1f} counted previews per second" if rate_hz else ""
+        sys.stdout.write(
+            f"- {name}: key press to saved {saved_s:.2f} s, to verdict {total_s:.2f} s{rate}\n"
+        )
+    sys.stdout.write(f"- peak memory of all processes: {float(rows[-1][-1]):.0f} MB\n")
 
 
 if __name__ == "__main__":
     if len(sys.argv) > 2:
         walk(Path(sys.argv[2]), int(sys.argv[1]))
     else:
-        main(int(sys.argv[1]) if len(sys.argv) > 1 else 20)
+        main(int(sys.argv[1]) if len(sys.argv) > 1 else 30)

@@ -19,7 +19,6 @@ from support.emulated_camera.sensor import Sensor
 from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
 from fieldcam.camera import discovery
-from fieldcam.camera.interface import Preview
 from fieldcam.cli import main
 from fieldcam.errors import (
     CameraUnpluggedError,
@@ -31,7 +30,7 @@ from fieldcam.errors import (
 from fieldcam.io.atomic import write_durably
 from fieldcam.io.capture_folders import read_capture_folder
 from fieldcam.io.images import read_pair
-from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
+from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 
 Capture = pytest.CaptureFixture[str]
 NOON = datetime(2026, 5, 3, 12, tzinfo=UTC)

@@ -1,17 +1,16 @@
 """Previews while aiming, camera reconnection, and the camera's own shutter button."""
 
 import json
-from collections.abc import Callable, Iterator
-from concurrent.futures import Future
+from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pytest
-from support.factories.cues import seen, tag
+from support.factories.cues import make_fruitlets, make_preview, seen, tag
 from support.walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
 
-from fieldcam.camera.interface import Preview
 from fieldcam.errors import (
     CameraUnpluggedError,
     CaptureTimeoutError,
@@ -19,14 +18,22 @@ from fieldcam.errors import (
     WorkerStoppedError,
 )
 from fieldcam.io.images_raw import decode_raw
-from fieldcam.session import shutter
+from fieldcam.session import aiming, shutter
 from fieldcam.session.aiming import CUE_NAME, IMAGE_NAME, Aiming, PreviewFile, get_preview_folder
 from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.types import Expectation, Preview
 from fieldcam.types.commands import Shoot, StartPreview, StopPreview
-from fieldcam.types.events import CameraFailed, CameraReady, LiveEvent, Previewed, Saved
+from fieldcam.types.events import (
+    CameraFailed,
+    CameraReady,
+    LiveEvent,
+    Previewed,
+    PreviewStopped,
+    Saved,
+)
 from fieldcam.types.state import CameraState
 
-PREVIEW = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
+PREVIEW = make_preview()
 
 
 @pytest.fixture
@@ -83,6 +90,35 @@ def test_previews_continue_after_capture(walk: WalkHarness) -> None:
     walk.live.submit(StartPreview())
     walk.shoot(make_walk_result(11))
     assert walk.heard.next(Previewed).cue.visible_tags == (11,)
+
+
+def test_previews_stop_when_the_camera_is_idle(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    walk.start()
+    walk.live.submit(StartPreview())
+    walk.heard.next(Previewed)
+    with monkeypatch.context() as patch:
+        patch.setattr(aiming, "IDLE_AFTER_S", -1.0)
+        walk.heard.next(PreviewStopped)
+    count = walk.camera.looks
+    walk.shoot()
+    assert walk.camera.looks == count
+    assert not list(get_preview_folder(walk.store.folder.path).iterdir())
+    walk.live.submit(StartPreview())
+    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
+
+
+def test_shutter_cancels_the_preview_and_only_the_capture_is_stored(walk: WalkHarness) -> None:
+    walk.analysis.sights = []
+    walk.start()
+    walk.live.submit(StartPreview())
+    while not walk.analysis.glances:
+        pass
+    walk.shoot(make_walk_result(11))
+    assert walk.analysis.glances[0].cancelled()
+    images = [path for path in walk.store.objects.iter_paths() if path.suffix != ".json"]
+    assert len(images) == 2
 
 
 def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
@@ -194,6 +230,8 @@ def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: P
         "moved_mm": 0.0,
         "still": True,
         "flash_ready": True,
+        "fruitlets": None,
+        "previous_count": None,
         "ready": True,
         "problem": "",
     }
@@ -217,7 +255,8 @@ class AimingSession:
     def __init__(self, folder: Path) -> None:
         self.analysis, self.told = ScriptedAnalysis(), list[Previewed]()
         self.aiming = Aiming(PreviewFile(folder), self.analysis, self._hear)
-        self.aiming.expected_tag = 11
+        self.aiming.expect(Expectation(11, 5))
+        self.aiming.start()
 
     def _hear(self, event: LiveEvent) -> None:
         assert isinstance(event, Previewed)
@@ -229,41 +268,45 @@ def aimed(tmp_path: Path) -> AimingSession:
     return AimingSession(tmp_path / "run")
 
 
-def test_busy_worker_does_not_block_preview(aimed: AimingSession) -> None:
-    for _ in range(3):
-        aimed.aiming.show(PREVIEW)
-    assert [told.cue.problem for told in aimed.told] == ["The analysis is busy."] * 2
-    aimed.analysis.glances[0].set_result(seen(tag(11)))
-    assert aimed.told[-1].cue.visible_tags == (11,)
-    assert len(aimed.analysis.looked) == 1
-
-
-FAILURES: dict[str, Callable[[Future[Any]], object]] = {
-    "The analysis has stopped. Start it.": lambda glance: glance.set_exception(
-        WorkerStoppedError("The analysis has stopped.", "Start it.")
-    ),
-    "": lambda glance: glance.cancel(),
-}
-
-
-@pytest.mark.parametrize("problem", FAILURES)
-def test_failed_tag_detection_keeps_preview(aimed: AimingSession, problem: str) -> None:
+def test_fruitlets_are_counted_against_the_last_visit(aimed: AimingSession, tmp_path: Path) -> None:
     aimed.aiming.show(PREVIEW)
-    FAILURES[problem](aimed.analysis.glances[0])
-    assert aimed.told[-1].cue.problem.startswith(problem) and aimed.told[-1].cue.problem
-    assert not aimed.told[-1].cue.ready
+    fruitlets = make_fruitlets(8.0, None, 7.5, 9.1)
+    aimed.analysis.glances[0].set_result(replace(seen(tag(11)), fruitlets=fruitlets))
+    cue = aimed.told[0].cue
+    assert (cue.fruitlets, cue.previous_count, cue.lacks_fruitlets) == (fruitlets, 5, True)
+    monitored = PreviewFile(tmp_path / "run").load()
+    assert monitored is not None and monitored.cue == cue
+
+
+@pytest.mark.parametrize(("max_silence_s", "shown"), [(1e9, 0), (0.0, 1)])
+def test_skipped_preview_is_shown_only_if_the_worker_stays_busy(
+    aimed: AimingSession, monkeypatch: pytest.MonkeyPatch, max_silence_s: float, shown: int
+) -> None:
+    monkeypatch.setattr(aiming, "MAX_SILENCE_S", max_silence_s)
+    aimed.aiming.show(PREVIEW)
+    aimed.analysis.glances[0].cancel()
+    assert [each.cue.problem for each in aimed.told] == [aiming.BUSY_MESSAGE] * shown
+
+
+def test_failed_analysis_keeps_preview(aimed: AimingSession) -> None:
+    aimed.aiming.show(PREVIEW)
+    aimed.analysis.glances[0].set_exception(WorkerStoppedError("It has stopped.", "Start it."))
+    assert aimed.told[0].cue.problem == "It has stopped. Start it."
+    assert not aimed.told[0].cue.ready
 
 
 def test_unwritable_folder_keeps_preview(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     aimed = AimingSession(tmp_path / "file" / "run")
     aimed.aiming.show(PREVIEW)
-    assert "Cannot write the preview" in aimed.told[0].cue.problem
+    aimed.analysis.glances[0].set_result(seen(tag(11)))
+    assert aimed.told[0].cue.visible_tags == (11,)
 
 
 def test_late_preview_leaves_no_files(aimed: AimingSession, tmp_path: Path) -> None:
     aimed.aiming.show(PREVIEW)
+    aimed.analysis.glances[0].set_running_or_notify_cancel()
     aimed.aiming.stop()
     aimed.analysis.glances[0].set_result(seen(tag(11)))
-    assert not list((tmp_path / "run").iterdir())
+    assert not list(tmp_path.glob("run/*"))
     assert not aimed.told

@@ -4,11 +4,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.cues import RANGE, good_cue, seen, tag
+from support.factories.cues import RANGE, good_cue, make_fruitlets, seen, tag
 from support.factories.states import AIM, ROUTE, shown_with
 
-from fieldcam.session.aiming import AutoCapture, has_advanced
-from fieldcam.types import ClusterState
+from fieldcam.session.aiming import MAX_EXTRA_PREVIEWS, AutoCapture, has_advanced
+from fieldcam.types import ClusterState, Expectation
 from fieldcam.types.state import MAX_MOVED_MM, CameraState, Cue, WalkState, Zone, compute_cue
 
 DUE = 12
@@ -25,23 +25,27 @@ assert AIM.tag_id == DUE
     ],
 )
 def test_tag_range_is_classified_as_near_good_or_far(range_mm: float, zone: Zone) -> None:
-    cue = compute_cue(DUE, seen(tag(DUE, range_mm)), None, flash_ready=True)
+    cue = compute_cue(Expectation(DUE), seen(tag(DUE, range_mm)), None, flash_ready=True)
     assert (cue.zone, cue.range_mm) == (zone, range_mm)
 
 
 def test_only_expected_tag_counts() -> None:
-    cue = compute_cue(DUE, seen(tag(17), tag(DUE, 400.0), tag(3)), None, flash_ready=True)
+    cue = compute_cue(
+        Expectation(DUE), seen(tag(17), tag(DUE, 400.0), tag(3)), None, flash_ready=True
+    )
     assert (cue.visible_tags, cue.range_mm) == ((3, DUE, 17), 400.0)
-    assert compute_cue(DUE, seen(tag(17)), None, flash_ready=True).zone is None
-    assert compute_cue(DUE, seen(tag(DUE), tag(DUE)), None, flash_ready=True).zone is None
+    assert compute_cue(Expectation(DUE), seen(tag(17)), None, flash_ready=True).zone is None
+    assert (
+        compute_cue(Expectation(DUE), seen(tag(DUE), tag(DUE)), None, flash_ready=True).zone is None
+    )
 
 
 def test_any_single_tag_counts_if_none_is_expected() -> None:
-    first = compute_cue(None, seen(tag(17, 400.0)), None, flash_ready=True)
+    first = compute_cue(Expectation(), seen(tag(17, 400.0)), None, flash_ready=True)
     assert first.in_view and first.range_mm == 400.0
-    assert compute_cue(None, seen(tag(17, 400.0)), first, flash_ready=True).ready
-    assert not compute_cue(None, seen(tag(17), tag(3)), None, flash_ready=True).in_view
-    assert not compute_cue(None, seen(), None, flash_ready=True).in_view
+    assert compute_cue(Expectation(), seen(tag(17, 400.0)), first, flash_ready=True).ready
+    assert not compute_cue(Expectation(), seen(tag(17), tag(3)), None, flash_ready=True).in_view
+    assert not compute_cue(Expectation(), seen(), None, flash_ready=True).in_view
 
 
 def test_new_tag_is_not_captured_automatically() -> None:
@@ -53,20 +57,22 @@ def test_new_tag_is_not_captured_automatically() -> None:
     ("moved_mm", "still"), [(0.0, True), (MAX_MOVED_MM, True), (MAX_MOVED_MM + 0.1, False)]
 )
 def test_stillness_needs_two_previews(moved_mm: float, still: bool) -> None:
-    first = compute_cue(DUE, seen(tag(DUE, 440.0)), None, flash_ready=True)
+    first = compute_cue(Expectation(DUE), seen(tag(DUE, 440.0)), None, flash_ready=True)
     assert first.still is None and not first.ready
-    second = compute_cue(DUE, seen(tag(DUE, 440.0 + moved_mm)), first, flash_ready=True)
+    second = compute_cue(
+        Expectation(DUE), seen(tag(DUE, 440.0 + moved_mm)), first, flash_ready=True
+    )
     assert (second.still, second.ready) == (still, still)
 
 
 def test_stillness_ignores_preview_of_other_cluster() -> None:
-    before = compute_cue(11, seen(tag(11), tag(DUE)), None, flash_ready=True)
-    assert compute_cue(DUE, seen(tag(DUE)), before, flash_ready=True).still is None
+    before = compute_cue(Expectation(11), seen(tag(11), tag(DUE)), None, flash_ready=True)
+    assert compute_cue(Expectation(DUE), seen(tag(DUE)), before, flash_ready=True).still is None
 
 
 def test_without_a_calibration_there_is_no_range() -> None:
     flat = replace(tag(DUE), translation_mm=None)
-    cue = compute_cue(DUE, seen(flat), good_cue(DUE), flash_ready=True)
+    cue = compute_cue(Expectation(DUE), seen(flat), good_cue(DUE), flash_ready=True)
     assert (cue.zone, cue.still, cue.ready) == (None, None, False)
 
 
@@ -87,6 +93,26 @@ def test_auto_capture_fires_after_steady_good_cues() -> None:
     assert feed_cues(automatic, [GOOD, BAD, GOOD, GOOD, GOOD, GOOD]) == [
         False, False, False, True, False, False,
     ]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("count", "before", "is_lacking"),
+    [(4, 5, True), (5, 5, False), (6, 5, False), (0, None, True), (1, None, False), (0, 0, False)],
+)
+def test_auto_capture_waits_briefly_for_the_full_count(
+    count: int, before: int | None, is_lacking: bool
+) -> None:
+    cue = replace(GOOD, fruitlets=make_fruitlets(*[8.0] * count), previous_count=before)
+    fired = feed_cues(AutoCapture(on=True), [cue] * 20)
+    assert fired.index(True) == 1 + MAX_EXTRA_PREVIEWS * is_lacking
+
+
+def test_auto_capture_fires_as_soon_as_the_missing_fruitlet_appears() -> None:
+    four, five = (
+        replace(GOOD, fruitlets=make_fruitlets(*[8.0] * count), previous_count=5)
+        for count in (4, 5)
+    )
+    assert feed_cues(AutoCapture(on=True), [four, four, four, five]) == [False, False, False, True]
 
 
 def test_auto_capture_fires_once_per_cluster() -> None:

@@ -14,11 +14,11 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
 from fieldcam.session.aiming import PreviewFile, get_preview_folder
-from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped, WalkMonitor
+from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.read_only import open_read_only
-from fieldcam.types.events import Previewed
+from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import Cue, WalkState
 
 PATIENCE_S = 60.0

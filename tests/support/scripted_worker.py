@@ -11,11 +11,12 @@ from threading import Event, Timer
 
 import numpy as np
 
+from fieldcam._util.subprocesses import interrupted
 from fieldcam.errors import ImageReadError, ModelError
-from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture
+from fieldcam.types import AnalysisResult, Expectation, Fruitlet, Preview, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.types.serialization import dump_result
-from fieldcam.types.state import PreviewTags, WorkerConfig
+from fieldcam.types.state import PreviewResult, WorkerConfig
 from fieldcam.worker.main import serve
 from support.factories.results import TAG, made_fruitlet, make_analysis_result
 
@@ -117,10 +118,16 @@ class Scripted:
         DEEDS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, get_center_px(at_px))
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:
-        """Does what the file's first word says and then sees one tag, whose id is `shrunk`."""
-        DEEDS[image.stem.partition(" ")[0]]()
-        return PreviewTags((replace(TAG, id=shrunk),), None)
+    def analyze_preview(
+        self, preview: Preview, expectation: Expectation, calibration: Path | None
+    ) -> PreviewResult:
+        """Run the action that `calibration` names, then find a tag whose ID is the downsampling."""
+        if calibration is not None and calibration.is_fifo():
+            calibration.write_text(str(os.getpid()))
+            interrupted.wait()
+        elif calibration is not None:
+            DEEDS[calibration.name]()
+        return PreviewResult((replace(TAG, id=preview.downsample),), None)
 
 
 def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:

@@ -4,8 +4,8 @@ import sys
 from pathlib import Path
 
 from fieldcam.camera.discovery import CameraFinder
-from fieldcam.camera.interface import Preview, StereoCamera
-from fieldcam.types import SideBySideFrame
+from fieldcam.camera.interface import StereoCamera
+from fieldcam.types import Preview, SideBySideFrame
 
 
 class App:

@@ -1,14 +1,13 @@
 """An analysis that hangs, crashes or returns garbage, depending on the capture's content."""
 
 import sys
-from pathlib import Path
 
 from support.scripted_worker import DEEDS
 from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
-from fieldcam.types.state import PreviewTags
+from fieldcam.types.state import PreviewResult
 from fieldcam.worker.main import serve
 
 TREACHEROUS = (*PYTHON, "-m", "torture.faulty_worker", "12")
@@ -41,8 +40,8 @@ class Treacherous:
     def measure_at(self, *_: object) -> None:
         return None
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> PreviewTags:
-        return PreviewTags((), None)
+    def analyze_preview(self, *_: object) -> PreviewResult:
+        return PreviewResult((), None)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from support.factories.cues import RANGE, good_cue, tag
+from scipy.ndimage import label
+from support.factories.cues import RANGE, good_cue, make_fruitlets, tag
 from support.factories.states import AIM, ROUTE, shown_with, verdict
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 
@@ -17,6 +18,7 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.aim import (
     BEST,
     OUTSIDE,
+    PAUSED,
     WORKING,
     build_aim_banner,
     build_cue_lines,
@@ -24,9 +26,17 @@ from fieldcam.tui.text.aim import (
 )
 from fieldcam.tui.text.glyphs import render_large, render_shape
 from fieldcam.tui.widgets.indicators import GAP
+from fieldcam.tui.widgets.sketch import OUTLINE, QUESTIONED, paint_preview
 from fieldcam.types import ClusterState, ImageU8, SavedCapture, Status
 from fieldcam.types.commands import Shoot, SkipCluster, Step, UndoLast
-from fieldcam.types.events import CameraFailed, CameraReady, Previewed, Saved, StorageFailed
+from fieldcam.types.events import (
+    CameraFailed,
+    CameraReady,
+    Previewed,
+    PreviewStopped,
+    Saved,
+    StorageFailed,
+)
 from fieldcam.types.state import CameraState, Cue, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
@@ -34,6 +44,7 @@ PICTURE: ImageU8 = np.full((360, 480), 90, np.uint8)
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
 DUE = 12
 GOOD = good_cue(DUE)
+FOUR_OF_FIVE = replace(GOOD, fruitlets=make_fruitlets(8.04, None, 7.5, 11.26), previous_count=5)
 
 
 def make_preview(cue: Cue) -> Previewed:
@@ -47,7 +58,7 @@ def test_aim_screen(size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.tell(AIM)
         await driven.press("a")
-        await driven.tell(make_preview(GOOD))
+        await driven.tell(make_preview(FOUR_OF_FIVE))
         shown.append(driven.text)
 
     drive(size, script)
@@ -66,6 +77,7 @@ CUES: dict[str, Cue] = {
     ),
     "Hold still.": replace(GOOD, moved_mm=30.0),
     "The flash is charging.": replace(GOOD, flash_ready=False),
+    "4 of 5 in view. Try another angle": FOUR_OF_FIVE,
     "The analysis has stopped. Press Space": Cue(DUE, problem="The analysis has stopped."),
     "There is no preview of tag 12 yet.": good_cue(11),
 }
@@ -155,6 +167,30 @@ def test_previews_run_only_while_screen_is_on_top() -> None:
         await driven.tell(make_preview(GOOD))
 
     drive(SMALL, script)
+
+
+def test_any_key_resumes_idle_previews() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.tell(AIM)
+        await driven.press("a")
+        await driven.tell(make_preview(FOUR_OF_FIVE), PreviewStopped())
+        assert PAUSED.message[:20] in driven.text and "4 of 5" not in driven.text
+        await driven.press("z", "z")
+        assert driven.walk.previews == 2
+        await driven.tell(make_preview(FOUR_OF_FIVE))
+        assert "4 of 5" in driven.text
+
+    drive(SMALL, script)
+
+
+def test_fruitlets_are_circled_and_an_unsized_one_is_questioned() -> None:
+    painted = paint_preview(make_preview(FOUR_OF_FIVE), (120, 90))
+    rings = [
+        label((painted.image == color).all(axis=2), np.ones((3, 3)))[1]
+        for color in (OUTLINE, QUESTIONED)
+    ]
+    assert rings == [3, 1]
+    assert [each.text for each in painted.labels] == ["?"]
 
 
 def test_remote_control_triggers_capture_on_both_screens() -> None:

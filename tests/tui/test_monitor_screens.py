@@ -15,11 +15,11 @@ from support.screens import check_golden, settled, text_of
 from support.walks.live import make_walk_result
 from textual.pilot import Pilot
 
-from fieldcam.session.monitor import MonitorUpdate, NoWalk, PreviewStopped
+from fieldcam.session.monitor import MonitorUpdate, NoWalk
 from fieldcam.tui.monitor_app import MonitorApp
 from fieldcam.tui.screens.monitor_screens import MonitorScreen
 from fieldcam.types import Action, ReasonCode, Status
-from fieldcam.types.events import Previewed
+from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import Cue
 
 PHONE, TERMINAL = (48, 46), (80, 24)

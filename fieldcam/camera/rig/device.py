@@ -16,7 +16,6 @@ from typing import Self
 
 import numpy as np
 
-from fieldcam.camera.interface import Preview
 from fieldcam.camera.rig.cameras import RigCamera
 from fieldcam.camera.rig.features import Adjustment, adjust, plan_flash, plan_preview
 from fieldcam.camera.rig.monitors import IdleTimer, ShutterWatch, is_line_high
@@ -34,7 +33,7 @@ from fieldcam.errors import (
     IncompleteFrameError,
     MissingFeatureError,
 )
-from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair
+from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 from fieldcam.types.images import BAYER_CELLS
 
 Received = list[SideFrame]
@@ -251,7 +250,8 @@ class UsbStereoRig:
                 pair = self._expose(rig, ends_s)
                 self._adjust_preview_exposure(rig, pair)
                 left, step = make_preview_image(pair.left.image, pair.left.pixel_format)
-                return Preview(left, step, self._flash_is_ready(rig))
+                frame = to_raw_pair(pair, datetime.now().astimezone(), self.serials, self._triggers)
+                return Preview(left, step, self._flash_is_ready(rig), frame)
             return None
 
     def check_connected(self) -> None:

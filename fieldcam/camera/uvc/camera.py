@@ -9,8 +9,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
 
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
-from fieldcam.camera.interface import Preview
-from fieldcam.camera.uvc.devices import UvcDevice
+from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, UvcDevice
 from fieldcam.camera.uvc.v4l2 import Mode
 from fieldcam.errors import (
     CameraUnresponsiveError,
@@ -18,7 +17,7 @@ from fieldcam.errors import (
     DeviceError,
     IncompleteFrameError,
 )
-from fieldcam.types import Calibration, PixelFormat, SideBySideFrame
+from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySideFrame
 
 if TYPE_CHECKING:
     from fieldcam.camera.uvc.stream import Stream
@@ -51,24 +50,15 @@ class UvcCamera:
 
     def capture(self, deadline_s: float) -> SideBySideFrame:
         """Return the sharpest frame of a short burst that starts now."""
-        pressed_s, pressed_at = monotonic(), datetime.now().astimezone()
-        content, timestamp_s = self._call(deadline_s, _capture, pressed_s)
+        content, timestamp_s = self._call(deadline_s, _capture, monotonic())
         self._captures += 1
-        is_jpeg = self.mode.fourcc == "MJPG"
-        return SideBySideFrame(
-            content,
-            ".jpg" if is_jpeg else ".pgm",
-            PixelFormat.RGB8_SIDE_BY_SIDE if is_jpeg else PixelFormat.YUYV_SIDE_BY_SIDE,
-            taken_at=pressed_at + timedelta(seconds=timestamp_s - pressed_s),
-            timestamp_ns=round(timestamp_s * 1e9),
-            serial=self.device.serial,
-            trigger_ordinal=self._captures,
-        )
+        return self._make_frame(content, timestamp_s)
 
     def preview(self, deadline_s: float) -> Preview | None:
         """Return the current view, or None if its frames were incomplete."""
         with suppress(IncompleteFrameError):
-            return self._call(deadline_s, _preview, monotonic())
+            content, timestamp_s, left = self._call(deadline_s, _preview, monotonic())
+            return Preview(left, PREVIEW_DOWNSAMPLE, None, self._make_frame(content, timestamp_s))
         return None
 
     def check_connected(self) -> None:
@@ -89,6 +79,18 @@ class UvcCamera:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _make_frame(self, content: bytes, timestamp_s: float) -> SideBySideFrame:
+        is_jpeg = self.mode.fourcc == "MJPG"
+        return SideBySideFrame(
+            content,
+            ".jpg" if is_jpeg else ".pgm",
+            PixelFormat.RGB8_SIDE_BY_SIDE if is_jpeg else PixelFormat.YUYV_SIDE_BY_SIDE,
+            taken_at=datetime.now().astimezone() - timedelta(seconds=monotonic() - timestamp_s),
+            timestamp_ns=round(timestamp_s * 1e9),
+            serial=self.device.serial,
+            trigger_ordinal=self._captures,
+        )
 
     def _call(
         self, timeout_s: float, function: Callable[[*Arguments], Result], *arguments: *Arguments
@@ -121,8 +123,9 @@ def _capture(after_s: float) -> tuple[bytes, float]:
     return frame.encode(), frame.timestamp_s
 
 
-def _preview(after_s: float) -> Preview:
-    return _streams[0].preview(after_s)
+def _preview(after_s: float) -> tuple[bytes, float, ImageU8]:
+    frame, left = _streams[0].preview(after_s)
+    return frame.encode(), frame.timestamp_s, left
 
 
 def _check_connected() -> None:

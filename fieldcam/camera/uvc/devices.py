@@ -32,6 +32,7 @@ MIN_FPS = 5.0
 USB3_MBPS = 5000
 MIN_VIEW_WIDTH_PX = 1280
 """A narrower image shows less than half a meter at the coarsest usable resolution."""
+PREVIEW_DOWNSAMPLE = 3
 USB3_HINT = "Use a USB 3 port and cable, without a hub."
 RULE_HINT = (
     "Run `fieldcam camera rule | sudo tee /etc/udev/rules.d/60-fieldcam-camera.rules`, and plug the"

@@ -15,8 +15,7 @@ from time import monotonic
 import cv2
 import numpy as np
 
-from fieldcam.camera.interface import Preview
-from fieldcam.camera.uvc.devices import USB3_HINT, UvcDevice, to_device_error
+from fieldcam.camera.uvc.devices import PREVIEW_DOWNSAMPLE, USB3_HINT, UvcDevice, to_device_error
 from fieldcam.camera.uvc.mjpeg import decode_complete_jpeg
 from fieldcam.camera.uvc.v4l2 import MANUAL_EXPOSURE, Control, Mode, Node, open_node
 from fieldcam.errors import (
@@ -33,7 +32,6 @@ BURST_FRAMES, BURST_S = 3, 0.06
 """A burst ends after this many frames, or with the first that is this much later than the first."""
 MAX_BAD_FRAMES = 6
 FRAME_TIMEOUT_S = 3
-PREVIEW_DOWNSAMPLE = 3
 TARGET_LEVEL, LEVEL_TOLERANCE = 110.0, 1.35
 """The mean gray level of the image center, and the factor by which it may be off."""
 GAMMA = 2.2
@@ -155,8 +153,11 @@ class Stream:
                 burst.append(next(frames))
         return max(burst, key=lambda frame: frame.sharpness)
 
-    def preview(self, after_s: float) -> Preview:
-        """Return the first view of a frame that began after that time, and adjust the exposure."""
+    def preview(self, after_s: float) -> tuple[Frame, ImageU8]:
+        """Return a frame that began after that time and its small first view in RGB.
+
+        This also adjusts the exposure.
+        """
         frame = next(self._iter_frames(after_s))
         self._adjust_exposure(frame)
         width, step = self._mode.view_px[0], PREVIEW_DOWNSAMPLE
@@ -165,7 +166,7 @@ class Stream:
         else:
             rows = frame.data[::step, : 2 * width].reshape(-1, width, 2)
             image = cv2.cvtColor(rows, cv2.COLOR_YUV2RGB_YUYV)
-        return Preview(np.ascontiguousarray(image[:, ::step], np.uint8), step, flash_ready=None)
+        return frame, np.ascontiguousarray(image[:, ::step], np.uint8)
 
     def check_connected(self) -> None:
         """Raise if the camera is gone. OpenCV does not notice that, nor report why it fails."""

@@ -5,13 +5,13 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
-from textual.events import ScreenResume, ScreenSuspend
+from textual.events import Key, ScreenResume, ScreenSuspend
 
 from fieldcam.session.aiming import AutoCapture
 from fieldcam.tui.appearance import ImageStyle
 from fieldcam.tui.keys import make_configurable
 from fieldcam.tui.screens.base import CapturePage, create_capture_view
-from fieldcam.tui.text.aim import build_aim_banner, format_automatic
+from fieldcam.tui.text.aim import PAUSED, build_aim_banner, format_automatic
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import Tone, format_last_sizes, format_last_title, format_progress
 from fieldcam.tui.widgets.basic import CAPTURE, ButtonSpec, KeyButton, PlainText
@@ -19,7 +19,7 @@ from fieldcam.tui.widgets.capture_view import CaptureView, PreviewView, project_
 from fieldcam.tui.widgets.indicators import BannerView, CuesView, RangeView
 from fieldcam.tui.widgets.sketch import CaptureSketch
 from fieldcam.types.commands import Shoot, StartPreview, StopPreview, Walk
-from fieldcam.types.events import Previewed
+from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import CameraState, Cue, WalkState
 
 AUTOMATIC = ButtonSpec("AUTOMATIC", "automatic", Tone.ASK)
@@ -46,6 +46,7 @@ class AimScreen(CapturePage):
         super().__init__(walk, state)
         self._automatic = automatic
         self._cue: Cue | None = None
+        self._is_paused = False
 
     def body(self) -> ComposeResult:
         """Yield the preview, the aiming indicators and the buttons."""
@@ -67,7 +68,13 @@ class AimScreen(CapturePage):
 
     def on_screen_resume(self, event: ScreenResume) -> None:
         """Start camera previews when the screen becomes active."""
+        self._is_paused = False
         self.walk.submit(StartPreview())
+
+    def on_key(self, event: Key) -> None:
+        """Resume previews that stopped because the camera was idle."""
+        if self._is_paused:
+            self.on_screen_resume(ScreenResume())
 
     def on_screen_suspend(self, event: ScreenSuspend) -> None:
         """Stop camera previews when the screen is left or covered."""
@@ -101,13 +108,18 @@ class AimScreen(CapturePage):
         )
         self.query_one("#last", PlainText).update("" if last is None else format_last_sizes(last))
 
-    def show_preview(self, event: Previewed) -> None:
+    def show_preview(self, event: Previewed | PreviewStopped) -> None:
         """Show a new preview, and capture if automatic mode is on and the aim is good."""
         if self.state is None:
             return
+        if isinstance(event, PreviewStopped):
+            self._cue, self._is_paused = None, True
+            self.query_one(PreviewView).show(None)
+            self._update_cues(self.state)
+            return
         self._cue = event.cue
         same = () if self.last is None else project_last_crop(self.last.shown.result, event)
-        self.query_one(PreviewView).show(event.image, same)
+        self.query_one(PreviewView).show(event, same)
         self._update_cues(self.state)
         if self._automatic.should_fire(event.cue, self.state):
             self.walk.submit(Shoot())
@@ -133,7 +145,8 @@ class AimScreen(CapturePage):
         cue = (
             self._cue if self._cue is not None and self._cue.expected_tag == state.tag_id else None
         )
-        self.query_one(BannerView).show(build_aim_banner(state, cue, self._automatic), "")
+        banner = PAUSED if self._is_paused else build_aim_banner(state, cue, self._automatic)
+        self.query_one(BannerView).show(banner, "")
         self.query_one(RangeView).show(cue)
         self.query_one(CuesView).show(cue)
         automatic = self.query_one("#automatic", PlainText)

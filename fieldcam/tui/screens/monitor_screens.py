@@ -156,7 +156,7 @@ class MonitorAimScreen(MonitorScreen):
             else build_aim_banner(latest, cue, AutoCapture())
         )
         self.query_one(BannerView).show(headline, "")
-        self.query_one(PreviewView).show(None if live is None else live.image)
+        self.query_one(PreviewView).show(live)
         self.query_one(RangeView).show(cue)
         self.query_one(CuesView).show(cue)
 

@@ -11,6 +11,9 @@ BAR_MARGIN = 0.3
 """How far the range bar extends beyond each end of the working range, as a fraction of it."""
 OUTSIDE, WORKING, BEST = ".", "=", "█"
 ENDS = ("near ", " far")
+PAUSED = Banner(
+    "IDLE", "none", Tone.PLAIN, "The live view has stopped. Press any key to resume it."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,19 +51,29 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
 
 
 def build_cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
-    """Return the aiming feedback lines for tag, range, stillness and any flash.
+    """Return the aiming feedback lines for the tag, its range, stillness and the fruitlets.
 
     They have no values if `cue` is None.
     """
     if cue is None:
-        return tuple(CueLine(name, "", None) for name in ("tag", "range", "still"))
-    flash = CueLine("flash", "ready" if cue.flash_ready else "charging", cue.flash_ready)
+        return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "fruit"))
+    has_all = None if cue.fruitlets is None else not cue.lacks_fruitlets
     return (
         _build_tag_line(cue),
         CueLine("range", _format_range(cue), None if cue.zone is None else cue.zone is Zone.GOOD),
         CueLine("still", _format_motion(cue), cue.still),
-        *(() if cue.flash_ready is None else (flash,)),
+        CueLine("fruit", _format_count(cue), has_all),
     )
+
+
+def format_provisional_sizes(cue: Cue | None) -> str:
+    """List the diameters in a preview from left to right, or return "" if there are none."""
+    if cue is None or not cue.fruitlets:
+        return ""
+    sizes = (
+        "?" if each.diameter_mm is None else f"{each.diameter_mm:.1f}" for each in cue.fruitlets
+    )
+    return f"about  {' '.join(sizes)} mm"
 
 
 def format_range_bar(cue: Cue | None, width: int) -> tuple[str, str]:
@@ -134,6 +147,9 @@ def _check_position(cue: Cue) -> Banner | None:
         return Banner("HOLD", "query", Tone.ASK, "Hold still.")
     if cue.flash_ready is False:
         return Banner("FLASH", "dots", Tone.BUSY, "The flash is charging.")
+    if cue.lacks_fruitlets:
+        message = f"{_format_count(cue)}. Try another angle, or press Space if fruit has dropped."
+        return Banner("FEWER", "query", Tone.ASK, message)
     return None
 
 
@@ -153,6 +169,14 @@ def _build_tag_line(cue: Cue) -> CueLine:
         return CueLine("tag", f"not read{due}", None)
     seen = " ".join(str(tag_id) for tag_id in cue.visible_tags) or "none"
     return CueLine("tag", f"read {seen}{due}", cue.in_view)
+
+
+def _format_count(cue: Cue) -> str:
+    """Format the number of fruitlets, such as `4 of 5 in view`, or return "" if it is unknown."""
+    if cue.fruitlets is None:
+        return ""
+    before = "" if cue.previous_count is None else f" of {cue.previous_count}"
+    return f"{len(cue.fruitlets)}{before} in view"
 
 
 def _format_range(cue: Cue) -> str:

@@ -27,14 +27,12 @@ from fieldcam.tui.widgets.sketch import (
     Painted,
     Point,
     Sketch,
-    choose_crop,
-    downscale,
     format_image_error,
     get_target_boxes,
+    paint_preview,
 )
 from fieldcam.types import AnalysisResult, FruitletRef, ImageU8
 from fieldcam.types.events import Previewed
-from fieldcam.types.images import as_rgb
 from fieldcam.types.state import DisplayedCapture, Zone
 
 HALF_BLOCK = "▀"
@@ -252,19 +250,19 @@ def _make_color(*values: int) -> Color:
 
 
 class PreviewView(Widget):
-    """The left camera's live preview, which is blank until the first image."""
+    """The left camera's live preview with its fruitlets marked, which is blank at first."""
 
     def __init__(self, image_style: ImageStyle, id: str | None = None) -> None:
         super().__init__(id=id)
         self.display = image_style is not ImageStyle.NONE
         self._halves = 1 if image_style is ImageStyle.CELLS else 2
-        self._image: ImageU8 | None = None
+        self._preview: Previewed | None = None
         self._around: Sequence[Box] = ()
         self._strips: list[Strip] = []
 
-    def show(self, image: ImageU8 | None, around: Sequence[Box] = ()) -> None:
-        """Display an (h, w) gray or (h, w, 3) RGB image, cropped to the `around` boxes if given."""
-        self._image, self._around = image, around
+    def show(self, preview: Previewed | None, around: Sequence[Box] = ()) -> None:
+        """Display a preview, cropped to its fruitlets and the `around` boxes if there are any."""
+        self._preview, self._around = preview, around
         self._redraw()
 
     def on_resize(self) -> None:
@@ -278,18 +276,12 @@ class PreviewView(Widget):
         return Strip.blank(self.size.width, self.rich_style)
 
     def _redraw(self) -> None:
-        """Crop and downscale the preview image to terminal cells, or clear it if there is none."""
         width, height = self.size
         self._strips = []
-        if self._image is not None and width and height:
-            image = self._image
-            rgb = as_rgb(image)
-            size = (width, height * self._halves)
-            frame = choose_crop((image.shape[1], image.shape[0]), size, self._around)
-            small = downscale(rgb, frame, size)
-            self._strips = (
-                render_half_blocks(small) if self._halves == 2 else render_full_cells(small)
-            )
+        if self._preview is not None and width and height:
+            painted = paint_preview(self._preview, (width, height * self._halves), self._around)
+            render = render_half_blocks if self._halves == 2 else render_full_cells
+            self._strips = add_labels(render(painted.image), painted.labels, (1, self._halves))
         self.refresh()
 
 

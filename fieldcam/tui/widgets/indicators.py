@@ -6,7 +6,12 @@ from rich.text import Text
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from fieldcam.tui.text.aim import CueLine, build_cue_lines, format_range_bar
+from fieldcam.tui.text.aim import (
+    CueLine,
+    build_cue_lines,
+    format_provisional_sizes,
+    format_range_bar,
+)
 from fieldcam.tui.text.glyphs import HEIGHT, render_large, render_shape
 from fieldcam.tui.text.walk import LIGHTS, Banner, get_lights
 from fieldcam.tui.widgets.basic import PlainText
@@ -106,11 +111,11 @@ class LightsView(Horizontal):
 
 
 class CuesView(PlainText):
-    """The tag, range, stillness and flash cues of a preview."""
+    """The cues of a preview, and its provisional diameters."""
 
     def show(self, cue: Cue | None) -> None:
-        """Display the aiming feedback on tag, range, stillness and flash."""
-        self.update(Text("\n").join(map(self._format_cue, build_cue_lines(cue))))
+        lines = *map(self._format_cue, build_cue_lines(cue)), Text(format_provisional_sizes(cue))
+        self.update(Text("\n").join(lines))
 
     def _format_cue(self, line: CueLine) -> Text:
         """Format one line of aiming feedback: name, value and a colored pass or fail label."""

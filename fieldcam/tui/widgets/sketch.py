@@ -26,6 +26,7 @@ from fieldcam.types import (
     PixelFormat,
     Region,
 )
+from fieldcam.types.events import Previewed
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.state import DisplayedCapture
 
@@ -438,6 +439,25 @@ class ZoomSketch:
     def _get_crop(self, size: Size) -> Crop:
         (x, y), scale = self.center_px, self.height_px / size[1]
         return Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
+
+
+def paint_preview(preview: Previewed, size: Size, around: Sequence[Box] = ()) -> Painted:
+    """Paint a preview with a ring around each fruitlet, and a yellow `?` if it has no size.
+
+    The crop holds the fruitlets and the `around` boxes.
+    """
+    fruitlets, (height, width) = preview.cue.fruitlets or (), preview.image.shape[:2]
+    rings = [Ellipse(each.center_px, each.width_px, each.width_px, 0.0) for each in fruitlets]
+    frame = choose_crop((width, height), size, [*around, *map(get_bounding_box, rings)])
+    image = brighten(downscale(as_rgb(preview.image), frame, size), preview.image)
+    covered, labels = [frame.to_disk(ring) for ring in rings], []
+    for index, (each, ring) in enumerate(zip(fruitlets, rings, strict=True)):
+        color = QUESTIONED if each.diameter_mm is None else OUTLINE
+        draw_ellipse(image, frame, ring, color)
+        if each.diameter_mm is None:
+            covered.append(_place_beside(covered[index], 1.25, covered, size))
+            labels.append(Label(*covered[-1][:2], "?", color))
+    return Painted(image, tuple(labels))
 
 
 def _draw_crosshair(image: ImageU8, unit: int) -> None:

@@ -9,10 +9,8 @@ from queue import Queue
 from threading import Lock
 from typing import Self, TypeVar
 
-import numpy as np
-
 from fieldcam.camera.gps import Source
-from fieldcam.camera.interface import Preview, StereoCamera
+from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.walk import LiveWalk
@@ -21,6 +19,7 @@ from fieldcam.types import (
     Calibration,
     EntryId,
     Expectation,
+    Preview,
     RawPair,
     Reason,
     ReasonCode,
@@ -33,8 +32,8 @@ from fieldcam.types.commands import Command, Shoot
 from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewTags, WalkState
-from support.factories.cues import seen
+from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewResult, WalkState
+from support.factories.cues import make_preview, seen
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
@@ -53,7 +52,7 @@ class ScriptedCamera:
         self._taking = Lock()
         self.plugged = True
         self.opened = self.closed = self.taken = self.looks = 0
-        self.sight: Preview | None = Preview(np.full((6, 8), 9, np.uint8), 3, flash_ready=True)
+        self.sight: Preview | None = make_preview()
 
     def open(self) -> StereoCamera:
         if not self.plugged:
@@ -110,10 +109,10 @@ class ScriptedAnalysis:
         self.waiting: list[Future[EncodedResult]] = []
         self.sights: list[tuple[TagPose, ...] | Exception] = []
         """Scripted preview results. The last one repeats; with none, a preview waits."""
-        self.looked: list[Path] = []
+        self.looked: list[Expectation] = []
         self.looked_with: list[Path | None] = []
         """The calibration used for each preview."""
-        self.glances: list[Future[PreviewTags]] = []
+        self.glances: list[Future[PreviewResult]] = []
         self.closed = False
 
     def submit(
@@ -139,9 +138,11 @@ class ScriptedAnalysis:
     ) -> Future[EncodedResult]:
         return self.submit(saved, result.expectation)
 
-    def find_tags(self, image: Path, shrunk: int, calibration: Path | None) -> Future[PreviewTags]:
-        future: Future[PreviewTags] = Future()
-        self.looked.append(image)
+    def analyze_preview(
+        self, preview: Preview, expectation: Expectation, calibration: Path | None
+    ) -> Future[PreviewResult]:
+        future: Future[PreviewResult] = Future()
+        self.looked.append(expectation)
         self.looked_with.append(calibration)
         self.glances.append(future)
         if self.sights:
@@ -151,6 +152,10 @@ class ScriptedAnalysis:
             else:
                 future.set_result(seen(*sight))
         return future
+
+    def cancel_previews(self) -> None:
+        for pending in list(self.glances):
+            pending.cancel()
 
     is_responsive = True
 
