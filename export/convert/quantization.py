@@ -133,7 +133,6 @@ def _apply_gptq(
 def _iter_activations(
     model: onnx.ModelProto, names: set[str], inputs: Sequence[Arrays]
 ) -> Iterator[Arrays]:
-    """Yield the values of the named intermediate tensors for each input."""
     opened = copy.deepcopy(model)
     opened.graph.output.extend(onnx.ValueInfoProto(name=name) for name in sorted(names))
     session = onnxruntime.InferenceSession(opened.SerializeToString())

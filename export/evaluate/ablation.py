@@ -118,7 +118,7 @@ def replace_sizes(outcome: Outcome, sizes: Iterable[SizedOutline]) -> Outcome:
 
 def format_table(rows: Rows) -> Iterator[str]:
     """Yield the lines of the Markdown table, with errors in millimeters."""
-    common = _find_common_fruitlets(rows)
+    common = set.intersection(*(set(_collect_errors(outcomes)) for outcomes in rows.values()))
     yield (
         f"| variant | sizes | MAE | bias | 95th percentile | MAE on the {len(common)} sized"
         " by all variants | sized, >= 60% visible | sized, all |"
@@ -132,11 +132,6 @@ def format_table(rows: Rows) -> Iterator[str]:
             f"| {np.mean(shared):.3f} | {f.sized_fraction_well_visible:.1%} "
             f"| {f.sized_fraction:.1%} |"
         )
-
-
-def _find_common_fruitlets(rows: Rows) -> set[tuple[str, int]]:
-    """Return the (pair name, true fruitlet index) keys that every variant sizes."""
-    return set.intersection(*(set(_collect_errors(outcomes)) for outcomes in rows.values()))
 
 
 def _collect_errors(outcomes: Sequence[Outcome]) -> dict[tuple[str, int], float]:

@@ -202,7 +202,8 @@ class MaskBranch(nn.Module):
         `images` is (B, 3, H, W) RGB from 0 to 255.
         """
         pixels = roi_align(images, as_rois(windows), self.shape.cells, 1.0, 2, aligned=True)
-        crops = _normalize_crops(pixels)
+        centered = pixels - pixels.mean(dim=(2, 3), keepdim=True)
+        crops = centered / (centered.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)
         full = self.at_full(
             torch.cat([crops, self.places.expand(crops.shape[0], -1, -1, -1)], dim=1)
         )
@@ -213,9 +214,3 @@ class MaskBranch(nn.Module):
             decoded = up(decoded, finer)
         logits: Tensor = LOGIT_GAIN * self.out(decoded)
         return logits, self.certainty(decoded, logits)
-
-
-def _normalize_crops(pixels: Tensor) -> Tensor:
-    """Normalize (N, 3, M, M) crops to remove color cast and equalize sun and shade."""
-    centered = pixels - pixels.mean(dim=(2, 3), keepdim=True)
-    return centered / (centered.abs().mean(dim=(1, 2, 3), keepdim=True) + MIN_CONTRAST)

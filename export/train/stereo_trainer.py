@@ -185,7 +185,6 @@ class StereoTrainer:
             progress.since_best += 1
 
     def _report(self, status: str) -> None:
-        """Print the run's progress on stderr."""
         progress = self.state.progress
         left = format_time_left(60 * self.config.minutes - progress.seconds)
         sys.stderr.write(f"step {progress.batches}: {status}{left}{' at most' if left else ''}\n")

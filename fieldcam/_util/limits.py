@@ -166,7 +166,6 @@ def _check_regular_file(path: Path, mode: int, limits: FileLimits) -> None:
 
 
 def _make_folder_error(path: Path, limits: FileLimits) -> Exception:
-    """Build the error for a path that is a folder where a file was expected."""
     return limits.make_error(f"{path} is a folder, not {limits.name_with_article}.")
 
 

@@ -204,13 +204,11 @@ def _read_text(path: Path) -> str:
 
 
 def _is_unmodified(text: str) -> bool:
-    """Return whether a file is unchanged since it was installed."""
     header, _, rest = text.partition("\n")
     return header == f"{_CHECKSUM_HEADER}{_hash_text(rest)}"
 
 
 def _hash_text(text: str) -> str:
-    """Return the SHA-256 digest of the text in hexadecimal."""
     return sha256(text.encode()).hexdigest()
 
 
@@ -230,7 +228,6 @@ def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> 
 
 
 def _explain_result(result: str, status: str) -> str:
-    """Explain a systemd service result and exit status in one sentence."""
     if result == "exit-code":
         known = {str(code.value): code.meaning for code in ExitCode}
         return known.get(status, f"It exited with status {status}.")
@@ -257,6 +254,5 @@ def pop_unit_messages() -> tuple[str, ...]:
 
 
 def _get_message_folder() -> Path | None:
-    """Return the folder for saved systemd unit messages, or None without a home folder."""
     state = get_user_folder(UserFolder.STATE)
     return None if state is None else state / "fieldcam" / "units"

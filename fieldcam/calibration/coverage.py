@@ -313,7 +313,6 @@ class Guide:
         return f"Hold the board {', '.join(parts)}."
 
     def _is_duplicate(self, seen: PosedView) -> bool:
-        """Return whether a view nearly duplicates one that was kept."""
         far_px = MIN_MOVE_FRACTION * self._size_px[0]
         return any(_moved_px(seen, other) < far_px for other in self._seen)
 

@@ -302,7 +302,6 @@ def _solve_all(
 def _solve_lens(
     boards: Sequence[Pixels], corners: Sequence[Pixels], size_px: tuple[int, int]
 ) -> Lens:
-    """Calibrate a single camera."""
     _, matrix, distortion, _, _, sigmas, _, _ = cv2.calibrateCameraExtended(
         boards, corners, size_px, np.eye(3), np.zeros(5), flags=LENS_FLAGS, criteria=SOLVER_CRITERIA
     )
@@ -379,7 +378,6 @@ def _require_pose(lens: Lens, board_mm: Pixels, corners_px: Pixels) -> BoardPose
 
 
 def _rms_px(lens: Lens, board_mm: Pixels, corners_px: Pixels, pose: BoardPose) -> float:
-    """Return the RMS reprojection error of the corners."""
     expected, _ = cv2.projectPoints(
         board_mm,
         cv2.Rodrigues(pose.rotation)[0],

@@ -371,7 +371,8 @@ class NmeaDecoder:
         self._builder.hdop = to_finite_float(*_fields(sentence, "HDOP")) or self._builder.hdop
         self._since_gga = 0 if kind == "GGA" else self._since_gga + (kind in ("RMC", "GNS"))
         self._since_fix += 1
-        if kind == "GGA" or (kind in ("RMC", "GNS") and self._can_fall_back):
+        can_fall_back = self._since_gga >= STALE_AFTER and math.isfinite(self._builder.accuracy_m)
+        if kind == "GGA" or (kind in ("RMC", "GNS") and can_fall_back):
             self._since_fix = 0
             position = _fields(sentence, "lat", "lon", "time")
             yield self._builder.build(*position) if _is_measured(sentence) else None
@@ -379,11 +380,6 @@ class NmeaDecoder:
             raise GpsError(
                 "The GPS receiver is not sending GGA sentences.", "Enable them in its settings."
             )
-
-    @property
-    def _can_fall_back(self) -> bool:
-        """Whether GGA sentences are missing and others give enough to build a fix instead."""
-        return self._since_gga >= STALE_AFTER and math.isfinite(self._builder.accuracy_m)
 
 
 def parse_nmea(text: bytes) -> NMEAMessage | None:

@@ -77,7 +77,6 @@ def grab_pairs(
 
 
 def _measure_brightness(image: ImageU8) -> Brightness:
-    """Return an image's mean pixel value and the fraction of saturated values."""
     return Brightness(float(np.mean(image)), float(np.mean(image >= SATURATED)))
 
 
@@ -99,7 +98,8 @@ def _write_pair(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int)
     from fieldcam.io.images import encode_png
 
     day = recording_day(taken_at.astimezone())
-    view = _next_view(folder / day.isoformat(), tag_id)
+    names = (VIEW_FILE.fullmatch(path.stem) for path in (folder / day.isoformat()).glob("*"))
+    view = 1 + max((int(n[2]) for n in names if n and int(n[1]) == tag_id), default=0)
     left, right = (
         folder / day.isoformat() / f"{tag_id}_{view}_{side}.png" for side in ("left", "right")
     )
@@ -111,9 +111,3 @@ def _write_pair(pair: StereoPair, taken_at: datetime, folder: Path, tag_id: int)
             left.unlink(missing_ok=True)
         raise
     return CaptureFile(day, tag_id, view, left, right, None, taken_at)
-
-
-def _next_view(day: Path, tag_id: int) -> int:
-    """Return the next photo number for a tag in the folder `day`, starting at 1."""
-    names = (VIEW_FILE.fullmatch(path.stem) for path in day.glob("*"))
-    return 1 + max((int(n[2]) for n in names if n and int(n[1]) == tag_id), default=0)

@@ -220,12 +220,10 @@ class VirtualCamera:
 
     @property
     def _next_tag(self) -> int:
-        """The tag after the current one in walking order, wrapping around at the end."""
         tags = self._source.tag_ids
         return tags[(tags.index(self._aim) + 1) % len(tags)]
 
     def _check_cable(self) -> None:
-        """Raise CameraUnpluggedError if the simulated unplugged fault is active."""
         if self._fault is CameraFault.UNPLUGGED:
             raise _make_unplugged_error()
 
@@ -246,7 +244,6 @@ class VirtualCamera:
         return pending
 
     def _make(self, request: CaptureRequest) -> Future[RawPair]:
-        """Start producing a capture in the background thread and return its future."""
         if self._executor is None:
             raise CameraUnpluggedError("The camera was closed.")
         return self._executor.submit(self._source.make, request)
@@ -263,7 +260,6 @@ class VirtualCamera:
                 self._prefetched[each] = self._make(each)
 
     def _make_request(self, tag_id: int) -> CaptureRequest:
-        """Build a request, applying the fault only to the current cluster."""
         has_fault = tag_id == self._aim and self._fault not in (None, *CONNECTION_FAULTS)
         return CaptureRequest(tag_id, self._views[tag_id], self._fault if has_fault else None)
 

@@ -39,7 +39,9 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Raise InputError with a pointer to the help."""
-        raise InputError(f"{_punctuate(message)}", f"See `{self.prog} --help`.")
+        text = message[:1].upper() + message[1:]
+        sentence = text if text.endswith(".") else f"{text}."
+        raise InputError(sentence, f"See `{self.prog} --help`.")
 
 
 def add_command(commands: Subparsers[Parser], name: str, summary: str, handler: Handler) -> Parser:
@@ -227,9 +229,3 @@ def _parse_integer(text: str, least: int) -> int:
     if not (text.isascii() and text.isdigit() and len(text) < 10 and int(text) >= least):
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number of at least {least}")
     return int(text)
-
-
-def _punctuate(message: str) -> str:
-    """Capitalize a message and make sure that it ends with a period."""
-    text = message[:1].upper() + message[1:]
-    return text if text.endswith(".") else f"{text}."

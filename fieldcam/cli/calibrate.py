@@ -101,7 +101,6 @@ def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough
 
 
 def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
-    """Capture one stereo pair of the calibration board and demosaic it."""
     from fieldcam.calibration.procedure import BoardPair
     from fieldcam.calibration.rectification import demosaic_pair
     from fieldcam.io.images import decode_capture

@@ -165,7 +165,6 @@ def _measure_photos(
 
 
 def _is_same_file(path: Path, current: Path) -> bool:
-    """Return whether `path` is the current calibration, its folder or a copy of it."""
     from filecmp import cmp
 
     return path.resolve() == current.parent.resolve() or (

@@ -32,7 +32,6 @@ def _run_completion(arguments: argparse.Namespace) -> None:
 
 
 def _iter_actions(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
-    """Yield the arguments of a command and all its subcommands."""
     for action in parser._actions:
         yield action
         if isinstance(action, argparse._SubParsersAction):

@@ -93,7 +93,6 @@ def sanitize(text: str) -> str:
 
 
 def _sanitize_lines(text: str) -> str:
-    """Replace unprintable characters with "?" while keeping the line breaks."""
     return "\n".join(map(sanitize, text.split("\n")))
 
 

@@ -125,7 +125,6 @@ def _check_targets(arguments: argparse.Namespace) -> None:
 
 
 def _write_files(arguments: argparse.Namespace, found: Evaluation) -> None:
-    """Write the evaluation to the `--csv` and `--report` files, if requested."""
     from fieldcam.io.atomic import write_target
     from fieldcam.report.documents.evaluation import evaluation_csv
     from fieldcam.report.evaluation_page import render_evaluation_page

@@ -91,7 +91,6 @@ def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
 
 
 def _format_percentages(persist_pct: float | None) -> tuple[str, str]:
-    """Format the percentages of fruitlets that persist and that drop, in that order."""
     abscise_pct = None if persist_pct is None else 100.0 - persist_pct
     return format_optional(persist_pct, ".1f"), format_optional(abscise_pct, ".1f")
 

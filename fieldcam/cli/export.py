@@ -271,7 +271,6 @@ def _iter_captures(
 
 
 def _select_blocks(arguments: argparse.Namespace, store: ReadOnlyStore) -> Sequence[BlockSummary]:
-    """Return the block named by `--block`, or all blocks if it is not given."""
     from fieldcam.store.queries.blocks import list_blocks
 
     if arguments.block is None:

@@ -243,5 +243,4 @@ def _warn_about_implausible_options(arguments: argparse.Namespace, girth_mm: flo
 
 
 def _parse_dates(text: str) -> tuple[date, ...]:
-    """Parse a comma-separated list of ISO 8601 dates (an argparse type)."""
     return tuple(parse_day(part.strip()) for part in text.split(","))

@@ -62,7 +62,6 @@ def _format_subject(growth: GrowthReport | UntaggedReport) -> str:
 
 
 def _format_details(growth: GrowthReport | UntaggedReport) -> Iterator[str]:
-    """Yield the sections that only `--details` shows."""
     if isinstance(growth, UntaggedReport):
         lines = (*untagged_lines(growth), *density_lines(growth))
         yield from _format_section("Details", [*_add_periods(lines)])
@@ -76,7 +75,6 @@ def _format_details(growth: GrowthReport | UntaggedReport) -> Iterator[str]:
 
 
 def _add_periods(lines: Iterable[str]) -> Iterator[str]:
-    """Yield each line with a period appended."""
     yield from (f"{line}." for line in lines)
 
 

@@ -121,7 +121,6 @@ def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
 def _collect_problems(
     found: CaptureFolder, outcomes: Sequence[ImportOutcome]
 ) -> tuple[FolderProblem, ...]:
-    """Return the problems of the folder and of its pairs."""
     from fieldcam.io.capture_folders import FolderProblem
 
     of_pairs = (FolderProblem(each.file.left, each.problem) for each in outcomes if each.problem)
@@ -141,7 +140,6 @@ def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> lis
 
 
 def _to_entries(problems: Sequence[FolderProblem]) -> list[dict[str, str]]:
-    """Convert import problems to JSON objects with a path and a text."""
     return [{"path": str(problem.path), "text": problem.text} for problem in problems]
 
 
@@ -201,7 +199,6 @@ def _format_section(
 
 
 def _format_problem(folder: Path, problem: FolderProblem) -> str:
-    """Format a problem with its path, both relative to the folder."""
     relative, text = problem.path.relative_to(folder), problem.text.replace(f"{folder}{os.sep}", "")
     return text if str(relative) in text else f"{relative}: {text}"
 

@@ -69,5 +69,4 @@ def _warn_if_unreadable(data: Path) -> None:
 
 
 def _show_code(code: str) -> None:
-    """Print to stderr the access code that the next browser must enter."""
     narrate(f"Access code for the next browser: {code[:4]} {code[4:]}")

@@ -96,13 +96,11 @@ def _run_name(arguments: argparse.Namespace) -> None:
 
 
 def _run_retire(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office retire`: accept nothing more from a device."""
     retire_fingerprint(resolve_office_database(arguments).parent, arguments.device)
     narrate("The laptops that trust this office learn it from the receipts of the next ingest.")
 
 
 def _run_status(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office status`: print what each laptop has synced, as text or JSON."""
     _print_status(resolve_office_database(arguments), as_json=arguments.json)
 
 
@@ -184,7 +182,6 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
 
 
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
-    """Convert one laptop's sync status to a JSON object."""
     from fieldcam.store.signing import format_fingerprint
 
     document, at = asdict(status), status.rows.last_at

@@ -55,7 +55,6 @@ def _format_commands(parser: Parser) -> Iterator[str]:
 
 
 def _format_usage(command: Parser) -> str:
-    """Format a command's name with its required arguments."""
     needed = (
         f"{action.option_strings[-1]} {_format_value(action)}"
         if action.option_strings
@@ -81,7 +80,6 @@ def _format_name(action: argparse.Action) -> str:
 
 
 def _format_value(action: argparse.Action) -> str:
-    """Return the placeholder for an argument's value."""
     if action.metavar is not None:
         shown = action.metavar if isinstance(action.metavar, str) else " ".join(action.metavar)
         shown = shown.replace("|", "/")  # MkDocs shows the backslash of an escaped bar in code.
@@ -112,12 +110,10 @@ def _format_exit_codes() -> Iterator[str]:
 
 
 def _is_group(action: argparse.Action) -> bool:
-    """Return whether an argparse action is a set of subcommands."""
     return isinstance(action, argparse._SubParsersAction)
 
 
 def _punctuate(text: str) -> str:
-    """Capitalize a text and make sure that it ends with a period."""
     text = text[:1].upper() + text[1:]
     return text if text.endswith(".") else f"{text}."
 

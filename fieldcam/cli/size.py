@@ -344,7 +344,6 @@ def _save_disparity(path: Path, disparity: FloatMap) -> None:
 
 
 def _compute_known_fraction(disparity: FloatMap) -> float:
-    """Return the fraction of pixels that have a finite disparity."""
     import numpy as np
 
     return float(np.isfinite(disparity).mean())

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from fieldcam.store.store import Store
     from fieldcam.sync.layout import LogName
     from fieldcam.sync.pull import PullResult
-    from fieldcam.sync.status import RemoteStatus, SyncStatus
+    from fieldcam.sync.status import SyncStatus
     from fieldcam.types import EntryId
 
 
@@ -324,7 +324,11 @@ def format_status(status: SyncStatus) -> Iterator[str]:
     for each in status.targets:
         other = " (another drive)" if each.target in seen else ""
         seen.add(each.target)
-        yield f"{each.target.removesuffix(':')}{other}: {_format_reached(each)}"
+        at = each.reached_at
+        reached = (
+            "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
+        )
+        yield f"{each.target.removesuffix(':')}{other}: {reached}"
         yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
         if each.records_waiting:
             yield f"  {format_count(each.records_waiting, 'record')} waiting"
@@ -345,12 +349,6 @@ def format_status(status: SyncStatus) -> Iterator[str]:
         if each.let_go:
             files = format_count(each.let_go, "image file")
             yield f"  {files} missing on the remote (now stored only at the office)"
-
-
-def _format_reached(target: RemoteStatus) -> str:
-    """Format when a remote was last reached, or "never reached"."""
-    at = target.reached_at
-    return "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
 
 
 def format_pull_result(found: PullResult) -> Iterator[str]:
@@ -383,7 +381,6 @@ def _group_rejected(refused: Mapping[LogName, str]) -> dict[tuple[str, str], lis
 
 
 def _status_to_dict(status: SyncStatus) -> dict[str, object]:
-    """Convert the sync status to a JSON object with ISO 8601 times."""
     document = asdict(status)
     for target in document["targets"]:
         at = target["reached_at"]

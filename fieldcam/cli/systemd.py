@@ -118,13 +118,11 @@ def _run_notify(arguments: argparse.Namespace) -> None:
 
 
 def _report(outcomes: Iterable[tuple[Path, FileOutcome]]) -> None:
-    """Print each file path with what installation or removal did to it."""
     for path, outcome in outcomes:
         emit(f"{path}: {outcome}")
 
 
 def _get_program() -> Path:
-    """Return the path of this installation's `fieldcam` command."""
     return Path(PYTHON[0]).with_name("fieldcam")
 
 
@@ -140,7 +138,6 @@ def _check_permissions(root: Path, action: str, program: Path) -> None:
 
 
 def _format_sudo(root: Path, action: str, program: Path) -> str:
-    """Return the sudo command for an action."""
     other = () if root == SYSTEM else ("--root", str(root))
     return shlex.join(["sudo", str(program), "systemd", action, *other])
 

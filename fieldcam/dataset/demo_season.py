@@ -17,7 +17,7 @@ from fieldcam.session.blocks import import_route
 from fieldcam.session.simulation import OPERATOR
 from fieldcam.simulator import plan as season
 from fieldcam.simulator.capture import FIRST_DAY, get_calibration
-from fieldcam.simulator.plan import BlockPlan, FruitletPlan
+from fieldcam.simulator.plan import BlockPlan
 from fieldcam.simulator.sketch import (
     ClusterSketch,
     SketchedVisit,
@@ -143,7 +143,6 @@ class _SeasonWriter:
             yield _SeasonCapture(number, cluster, sketch)
 
     def _write_visit(self, starts: datetime, taken: list[_SeasonCapture]) -> None:
-        """Store a visit that begins at the time `starts`, with its captures `taken`."""
         self._clock.at = starts
         visit = self._store.ensure_visit(self._block, starts.date())
         self._store.append(Event(EventKind.VISIT_OPENED, visit))
@@ -191,16 +190,10 @@ class _SeasonWriter:
         measured = true + NOISE[SizeSource.CALIPERS].sample(rng, true)
         on = taken.sketch.raw.taken_at.date()
         for number, (each, size) in enumerate(zip(fruit, measured, strict=True)):
-            name = _get_fruit_name(each)
+            name = str(each.id + 1)
             yield CaliperIdentity(result_id, number, name)
             yield CaliperSize(self._block, tag_id, on, name, round(float(size), 2))
 
 
 def _get_tree_label(cluster: int) -> str:
-    """Return the label, counting from 1, of the tree that carries this cluster index."""
     return str(cluster // season.PER_TREE + 1)
-
-
-def _get_fruit_name(fruit: FruitletPlan) -> str:
-    """Return a simulated fruitlet's name, which is its number counting from 1."""
-    return str(fruit.id + 1)

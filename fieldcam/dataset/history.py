@@ -44,7 +44,6 @@ from fieldcam.types import (
     ClusterState,
     EntryId,
     Presence,
-    Sighting,
     VisitTimes,
 )
 from fieldcam.types.state import DisplayedCapture, WalkState
@@ -165,15 +164,10 @@ def _collect_sizes(
         return living, tuple(size for result in results for size in result.sizes_mm)
     by_hand = max((result.by_hand_mm for result in results), key=len)
     tracks = load_tracks(database, rows)
-    sizes = _get_living_sizes(track.visits[day].sighting for track in tracks if day in track.visits)
+    seen = (track.visits[day].sighting for track in tracks if day in track.visits)
+    sizes = [each.diameter_mm for each in seen if each.presence in (Presence.SIZED, Presence.SEEN)]
     sized = [size for size in (*sizes, *by_hand) if size is not None]
     return len(sizes) + len(by_hand), tuple(sorted(sized))
-
-
-def _get_living_sizes(sightings: Iterable[Sighting]) -> list[float | None]:
-    """Return the diameter in mm of each fruitlet that was seen, or None if it is unsized."""
-    here = (Presence.SIZED, Presence.SEEN)
-    return [each.diameter_mm for each in sightings if each.presence in here]
 
 
 @dataclass(frozen=True, slots=True)

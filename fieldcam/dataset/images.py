@@ -93,7 +93,8 @@ def render_thumbnails(
     """
     found = {}
     for known, tracked in clusters:
-        capture = _find_last_capture(known, until)
+        visits = [visit for visit in known.rows.visits if visit.day <= until and visit.captures]
+        capture = max(visits[-1].captures, key=lambda each: each.living) if visits else None
         if (
             capture is not None
             and (data := _render_thumbnail(database, capture, tracked)) is not None
@@ -102,16 +103,9 @@ def render_thumbnails(
     return found
 
 
-def _find_last_capture(known: CachedCluster, until: date) -> AcceptedCapture | None:
-    """Return the capture with the most fruitlets on the last visit up to `until`."""
-    visits = [visit for visit in known.rows.visits if visit.day <= until and visit.captures]
-    return max(visits[-1].captures, key=lambda capture: capture.living) if visits else None
-
-
 def _render_thumbnail(
     database: Database, capture: AcceptedCapture, tracked: TrackedCluster
 ) -> bytes | None:
-    """Return a JPEG of a capture with track numbers, or None if its image is unavailable."""
     result = fetch_result(database, capture.result)
     try:
         left = load_rectified_left(database, capture.capture, result.calibration)

@@ -90,7 +90,11 @@ class PairWriter:
                     return self._describe_known(each)
             for each in known:
                 if each.is_active:
-                    return StoredPair(StorageOutcome.SKIPPED, problem=_format_duplicate(file, each))
+                    where = f"tag {each.tag_expected} on {each.day} in block {each.block_name}"
+                    problem = (
+                        f"{file.left.name} and {file.right.name} are already stored as {where}."
+                    )
+                    return StoredPair(StorageOutcome.SKIPPED, problem=problem)
             self._discard_orphans(known)
             self._ensure_cluster(file.tag_id)
             capture = self._build_capture(file, pair, left, right)
@@ -120,7 +124,6 @@ class PairWriter:
             self.store.append(Decision(capture, Action.DISCARD), why="it was imported")
 
     def _ensure_cluster(self, tag_id: int) -> None:
-        """Add a tag to the block if it is new."""
         block = self.store.ensure_block(self.block)
         if not has_cluster(self.store.database, block, tag_id):
             self.store.append(Cluster(block, tag_id))
@@ -150,12 +153,6 @@ class PairWriter:
             source=str(file.left.absolute()),
             calibration=self.store.save_calibration(pair.calibration),
         )
-
-
-def _format_duplicate(file: CaptureFile, pair: KnownPair) -> str:
-    """Say under which tag, day and block a pair's image files are already stored."""
-    where = f"tag {pair.tag_expected} on {pair.day} in block {pair.block_name}"
-    return f"{file.left.name} and {file.right.name} are already stored as {where}."
 
 
 @dataclass(frozen=True, slots=True)
@@ -270,7 +267,6 @@ def _analyze_pair(
 
 
 def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
-    """Accept an analyzed, undecided capture if its verdict status is in `accepting`."""
     record = None if capture is None else find_capture_record(store.database, capture)
     if record is None or record.result is None or record.action is not None:
         return

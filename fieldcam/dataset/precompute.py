@@ -81,7 +81,6 @@ class Precomputer:
 
 
 def _get_accepted_tags(state: WalkState) -> set[int]:
-    """Return the tag IDs of the route's clusters that are in the accepted state."""
     return {stop.tag_id for stop in state.route.stops if stop.state is ClusterState.ACCEPTED}
 
 

@@ -227,7 +227,6 @@ class _AnnotationMapper:
                 return replace(annotation, **{"result": result_id, "fruitlet": fruitlet})
 
     def _map_fruitlet(self, result_id: EntryId, fruitlet: int) -> tuple[EntryId, int]:
-        """Map a fruitlet to the new result, or return it unchanged if its result stays."""
         if result_id not in self.moves:
             return result_id, fruitlet
         return self.moves[result_id], self._compare(result_id).id_map[fruitlet]

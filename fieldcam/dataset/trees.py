@@ -34,7 +34,6 @@ def _locate_trees(database: Database, block: EntryId) -> dict[str, TreeLocation]
 
 
 def _load_tree_plans(database: Database, block: EntryId) -> dict[str, CropPlan]:
-    """Return the crop plans of the trees that have their own or the block's bloom count."""
     known = {
         label: get_settings(database, block, tree)
         for tree, label in get_trees(database, block).items()

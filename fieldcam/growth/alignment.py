@@ -200,7 +200,8 @@ class Poses:
         """Return the (H, N, 3, 7) Jacobian of positions by rotation, center and log scale."""
         arm = self.offsets(source)
         still = np.broadcast_to(np.eye(3), (*arm.shape, 3))
-        full = np.concatenate([-_cross_matrices(arm), still, arm[..., None]], axis=-1)
+        cross = np.asarray(arm @ _CROSS).reshape(*arm.shape[:-1], 3, 3)
+        full = np.concatenate([-cross, still, arm[..., None]], axis=-1)
         return np.asarray(full * matched[..., None, None])
 
     def _step(self, source: F64, target: F64, matched: Bools, sd_mm: float) -> tuple[Poses, F64]:
@@ -317,11 +318,6 @@ def _minimal_rotations(source: F64, target: F64) -> F64:
     sine = np.linalg.norm(axis, axis=1, keepdims=True)
     angle = np.arctan2(sine[:, 0], (u * v).sum(axis=1))
     return Rotation.from_rotvec(axis / np.maximum(sine, 1e-9) * angle[:, None]).as_matrix()
-
-
-def _cross_matrices(vectors: F64) -> F64:
-    """Return the (..., 3, 3) cross-product matrices of vectors."""
-    return np.asarray(vectors @ _CROSS).reshape(*vectors.shape[:-1], 3, 3)
 
 
 _CROSS = np.array([[0, 0, 0, 0, 0, -1, 0, 1, 0], [0, 0, 1, 0, 0, 0, -1, 0, 0],

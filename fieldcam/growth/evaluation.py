@@ -250,13 +250,11 @@ def _score_absence(predicted: Presence, true: Presence) -> FateScore:
 
 
 def _sized_names(cluster: NamedCluster, day: date) -> set[str]:
-    """Return the names of the fruitlets with a measured diameter on `day`."""
     shown = cluster.seen_on(day)
     return {name for name, seen in shown.items() if any(s.diameter_mm is not None for s in seen)}
 
 
 def _lookup_names(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> set[str]:
-    """Return the fruit names given to these detections, skipping unnamed ones."""
     return {names[ref] for ref in refs if ref in names}
 
 
@@ -342,10 +340,11 @@ def score_results(
             run.add(cluster, fruit)
     pairs = pair_sizes(known, calipers.fruitlets)
     block = replace(build_block_record(calipers.name, photographed), fruitlets=tuple(known))
+    days = sorted({pair.day for pair in pairs})
     return ResultSetScore(
         name,
         pairs,
-        {day: score_sizes([p for p in pairs if p.day == day]) for day in _days(pairs)},
+        {day: score_sizes([p for p in pairs if p.day == day]) for day in days},
         score_sizes(pairs),
         unnamed,
         persist_pct(block),
@@ -388,8 +387,3 @@ class _Run:
         """Return this matching method's total scores and the fruit set that it predicts."""
         record = build_block_record(block, self.clusters)
         return TrackingScore(self.method, self.association, self.fates, persist_pct(record))
-
-
-def _days(pairs: Iterable[SizePair]) -> list[date]:
-    """Return the distinct days of the size pairs in ascending order."""
-    return sorted({pair.day for pair in pairs})

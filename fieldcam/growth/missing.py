@@ -105,7 +105,6 @@ def has_candidate(inspection: Inspection) -> bool:
 def _is_near_in_image(
     inspection: Inspection, points_px: Sequence[tuple[float, float]], reach_mm: float
 ) -> bool:
-    """Return whether any image point is near the predicted position."""
     calibration, center_mm = inspection.view.result.calibration, inspection.position.center_mm
     column, row = calibration.project(center_mm)
     gaps = (np.hypot(u - column, v - row) for u, v in points_px)
@@ -247,7 +246,8 @@ def _estimate_for_fruitlet(
     gaps = {k: 0.0 for k in range(seen_on[0], seen_on[-1]) if k not in seen_on}
     found: list[float] = []
     for visit in after:
-        inspections = _inspect_visit(visit, captures, fruitlets, indices)
+        others = [k for k, capture in enumerate(captures) if capture.visit == visit]
+        inspections = [_inspect_capture(k, captures, fruitlets, indices) for k in others]
         clear = [each for each in inspections if not has_candidate(each)]
         if inspections and not clear:
             # If the fruitlet may be present now, its earlier absences are no evidence either.
@@ -256,17 +256,6 @@ def _estimate_for_fruitlet(
             # A visit's captures share the same occluding leaves, so use only the best view.
             found.append(max(map(estimate_detection_rate, clear), default=0.0))
     return gaps | dict(zip(after, compute_fall_probabilities(found), strict=True))
-
-
-def _inspect_visit(
-    visit: int,
-    captures: Sequence[PreparedView],
-    fruitlets: Sequence[PointIndices],
-    indices: PointIndices,
-) -> list[Inspection]:
-    """Inspect the fruitlet's predicted position in each capture of a visit."""
-    others = [k for k, capture in enumerate(captures) if capture.visit == visit]
-    return [_inspect_capture(k, captures, fruitlets, indices) for k in others]
 
 
 def _inspect_capture(

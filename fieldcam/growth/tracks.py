@@ -185,7 +185,6 @@ class ClusterPoints:
 
 
 def _or_nan(values: Sequence[float | None]) -> F64:
-    """Convert values to a float64 array, replacing None with NaN."""
     return np.array([np.nan if value is None else value for value in values], np.float64)
 
 

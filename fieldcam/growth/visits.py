@@ -93,9 +93,9 @@ def select_interval(
     """
     visits = group_visits(block)
     if len(visits) < 2:
+        count = f"only one visit ({visits[0]})" if visits else "no visits"
         raise InputError(
-            f"Block {block.name} has {_format_visit_count(visits)}, but a growth forecast"
-            " needs two.",
+            f"Block {block.name} has {count}, but a growth forecast needs two.",
             _format_pending_hint(block) or f"Measure it {_format_next_step(visits)}.",
         )
     last = visits[-1] if end is None else find_visit(block, end)
@@ -175,7 +175,6 @@ def find_days_in_other_year(days: Set[date], others: Set[date]) -> list[date]:
 
 
 def _format_counts(clusters_by_day: Mapping[date, int]) -> str:
-    """Format cluster counts by day, as in "3 on 2026-05-14, 2 on 2026-05-18"."""
     return ", ".join(f"{count} on {day}" for day, count in sorted(clusters_by_day.items()))
 
 
@@ -184,8 +183,3 @@ def _format_next_step(visits: Sequence[BlockVisit]) -> str:
     if visits:
         return f"again at least {MIN_DAYS} days later"
     return f"twice, at least {MIN_DAYS} days apart"
-
-
-def _format_visit_count(visits: Sequence[BlockVisit]) -> str:
-    """Describe fewer than two visits as "no visits" or "only one visit" with its date."""
-    return f"only one visit ({visits[0]})" if visits else "no visits"

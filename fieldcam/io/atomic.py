@@ -186,7 +186,6 @@ def copy_durably(source: Path, target: Path) -> None:
 
 
 def _read_into(chunk: memoryview, stream: FileIO) -> int:
-    """Read into `chunk` and return the byte count, raising SourceReadError on failure."""
     with _translate_source_errors():
         return stream.readinto(chunk)
 
@@ -258,7 +257,6 @@ def _check_name(path: Path) -> None:
 
 
 def _check_access(path: Path) -> None:
-    """Raise InputError if the folder that would contain `path` is not writable."""
     if not os.access(path.absolute().parent, os.W_OK | os.X_OK):
         raise InputError(f"Cannot write {path}: {os.strerror(errno.EACCES)}.")
 

@@ -200,12 +200,10 @@ def _parse_time(text: str, pattern: str) -> datetime | None:
 
 
 def _is_sidecar(path: Path) -> bool:
-    """Return whether a file is a calibration or a checksum list."""
     return path.name in CALIBRATION_NAMES or is_checksum_list(path)
 
 
 def _find_calibration(*folders: Path) -> Path | None:
-    """Return the first calibration file with a standard name in these folders, or None."""
     candidates = (folder / name for folder in folders for name in CALIBRATION_NAMES)
     return next((path for path in candidates if path.is_file()), None)
 
@@ -415,7 +413,6 @@ def _get_pair_name(naming: Naming, path: Path, side: str) -> str:
 
 
 def _list_images(folder: Path) -> list[Path]:
-    """List the folder's images or, if it has none, those in `IMAGE_SUBFOLDER`."""
     inner = folder / IMAGE_SUBFOLDER
     found = [path for path in list_visible(folder) if is_image(path)]
     return found or (

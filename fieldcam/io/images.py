@@ -178,7 +178,8 @@ def has_hole(image: ImageU8) -> bool:
     The image is (H, W) or (H, W, 3). Black margins are ignored.
     """
     rows = _stored_rows(image)
-    return _has_repeated_rows(rows) or any(
+    has_repeated_rows = any(_has_repeats(rows, apart) for apart in (1, 2))
+    return has_repeated_rows or any(
         _is_abrupt(rows, run) for run in _repeating_runs(rows) if run[0] > 0 and run[1] < rows.size
     )
 
@@ -270,11 +271,6 @@ def _is_margin(rows: Values, run: Run) -> bool:
     return inside < MIN_INFORMATIVE
 
 
-def _has_repeated_rows(rows: Values) -> bool:
-    """Return whether a transfer repeated rows, singly or in Bayer pairs."""
-    return any(_has_repeats(rows, apart) for apart in (1, 2))
-
-
 def _has_repeats(rows: Values, apart: int) -> bool:
     """Return whether many consecutive noisy rows exactly repeat the row `apart` above."""
     # A few columns are enough to rule out identical rows.
@@ -285,7 +281,8 @@ def _has_repeats(rows: Values, apart: int) -> bool:
     changed = rows[apart:] != rows[:-apart]
     # Clipped black and white values repeat despite noise.
     informative = (rows > 0) & (rows < 255)
-    noisy = _row_fractions((rows[:, 1:] != rows[:, :-1]).sum(axis=1), informative.sum(axis=1))
+    varying, counts = (rows[:, 1:] != rows[:, :-1]).sum(axis=1), informative.sum(axis=1)
+    noisy = np.where(counts >= MIN_INFORMATIVE, varying / np.maximum(counts, 1), 0.0)
     again = ~changed.any(axis=1) & (noisy[apart:] >= MIN_NOISY_FRACTION)
     return (
         _has_run(again, MIN_ROWS)
@@ -293,15 +290,7 @@ def _has_repeats(rows: Values, apart: int) -> bool:
     )
 
 
-def _row_fractions(
-    counts: npt.NDArray[np.int64], informative: npt.NDArray[np.int64]
-) -> npt.NDArray[np.float64]:
-    """Return each row's fraction, or 0 for inconclusive rows."""
-    return np.where(informative >= MIN_INFORMATIVE, counts / np.maximum(informative, 1), 0.0)
-
-
 def _has_run(marked: BoolMask, min_length: int) -> bool:
-    """Return whether at least `min_length` consecutive entries are marked."""
     starts, ends = _find_runs(marked)
     return bool((ends - starts >= min_length).any())
 

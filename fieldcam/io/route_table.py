@@ -23,7 +23,7 @@ from fieldcam.io.tables.headers import (
     parse_tree,
 )
 from fieldcam.io.tables.readers import read_sheets
-from fieldcam.io.tables.sheets import Problems, Sheet, parse_whole_number
+from fieldcam.io.tables.sheets import Problems, parse_whole_number
 from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
 
 TAG = ("tag", "tag_id", "cluster")
@@ -36,7 +36,8 @@ def read_route(path: Path) -> PlannedRoute:
     problems = Problems(path.name)
     problems.add(*table.bad_rows)
     problems.raise_if_any()
-    rows, merged = _fill_rows(table)
+    columns = [name for name in (table.column(ROW), table.column(TREE)) if name]
+    rows, merged = fill_down(table, FillRule(columns))
     if not rows:
         raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
     trees = [parse_tree(table, row) for row in rows]
@@ -61,27 +62,15 @@ def _find_route_table(path: Path) -> Table:
         raise InputError(f"More than one sheet of {path.name} contains a route: {sheets}.")
     if found:
         return found[0]
-    if len(filled) == 1 and _needs_no_heading(filled[0]):
+    first = filled[0].rows[0].cells  # A tree and a tag number need no heading.
+    if len(filled) == 1 and len(first) == 2 and parse_whole_number(first[1]) is not None:
         return build_table(filled[0], 0, 0, ["tree", "tag"])
-    top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
+    top = " ".join(filter(None, first))[:60]
     raise InputError(f"{path.name} has no route header. It begins with {top!r}.", _COLUMNS_HINT)
 
 
 def _is_heading(names: Sequence[str]) -> bool:
-    """Return whether these column names include both a tree and a tag column."""
     return any(name in TREE for name in names) and any(name in TAG for name in names)
-
-
-def _needs_no_heading(sheet: Sheet) -> bool:
-    """Return whether a sheet starts directly with two columns of tree and tag number."""
-    first = sheet.rows[0].cells
-    return len(first) == 2 and parse_whole_number(first[1]) is not None
-
-
-def _fill_rows(table: Table) -> tuple[list[TableRow], str]:
-    """Fill empty row and tree cells from above; return the rows and a note on any change."""
-    columns = [name for name in (table.column(ROW), table.column(TREE)) if name]
-    return fill_down(table, FillRule(columns))
 
 
 def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:

@@ -123,5 +123,4 @@ def _draw_residuals(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> N
 
 
 def _view_color(view: ViewReport) -> Color:
-    """Return the plot color that shows whether the calibration used a board image."""
     return DROPPED if view.fit.drop_reason else KEPT

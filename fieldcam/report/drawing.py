@@ -179,7 +179,6 @@ def to_point(xy: Floats) -> Point:
 
 
 def _font() -> cv2.FontFace:
-    """Return OpenCV's built-in sans-serif font."""
     return cv2.FontFace("sans")
 
 

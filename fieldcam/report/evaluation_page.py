@@ -205,7 +205,6 @@ def _end_to_end_row(found: Evaluation, run: TrackingScore, affix: str) -> list[s
 
 
 def _format_set_and_drop(pct: float | None) -> tuple[str, str]:
-    """Format the fruit set percentage `pct` and its complement, the percentage that drops."""
     if pct is None:
         return NO_VALUE, NO_VALUE
     return f"{pct:.1f}%", f"{100 - pct:.1f}%"
@@ -306,10 +305,8 @@ def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
 
 
 def _format_number(value: float | None, digits: int, unit: str = "") -> str:
-    """Format a number with `digits` decimals and a unit, or a placeholder for None."""
     return NO_VALUE if value is None else f"{value:.{digits}f}{unit}"
 
 
 def _format_date(day: date) -> Html:
-    """Format a date with nonbreaking spaces."""
     return Html(f"{day.day}\N{NO-BREAK SPACE}{day:%b}\N{NO-BREAK SPACE}{day:%Y}")

@@ -220,10 +220,8 @@ def _sizes(pairs: Sequence[SizePair], by: str, day: date) -> Floats:
 
 
 def _days(pairs: Sequence[SizePair]) -> list[date]:
-    """Return the distinct days of the size pairs in ascending order."""
     return sorted({pair.day for pair in pairs})
 
 
 def _format_day(day: date) -> str:
-    """Format a date without its year, as in "7 May"."""
     return f"{day.day} {day:%b}"

@@ -179,7 +179,6 @@ def _summary(report: Report, title: str, subtitle: str) -> Html:
 
 
 def _warnings_section(report: Report) -> Html:
-    """Return the section with every warning in full, or empty HTML if there are none."""
     texts = format_warnings(report.warnings)
     return section("Warnings", bullet_list(texts)) if texts else Html("")
 
@@ -196,7 +195,6 @@ def _trend_section(report: GrowthReport) -> Html:
 
 
 def _rate_section(forecast: Forecast) -> Html:
-    """Return the page section with the histogram of growth rates."""
     caption = (
         "Fruitlets growing faster than the cutoff will set. Not shown:"
         f" {forecast.counts.fallen} dropped and {forecast.counts.not_seen} without a growth rate."
@@ -234,7 +232,6 @@ def _match_section(forecast: Forecast) -> Html:
 
 
 def _cluster_section(forecast: Forecast, thumbnails: Mapping[int, bytes]) -> Html:
-    """Return the section with the table of clusters."""
     rows = [_cluster_row(tag, forecast, thumbnails) for tag in forecast.by_tag]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized"]
     columns = "<<>>>"
@@ -298,7 +295,6 @@ def _format_flags(
 
 
 def _lines(lines: Iterable[str]) -> Html:
-    """Return an HTML span that shows each item on its own line."""
     return element("span", Html("").join(element("span", line) for line in lines), "lines")
 
 
@@ -340,7 +336,6 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
 
 
 def _format_visit(visit: BlockVisit) -> str:
-    """Format a visit's days, as in "7 May 2026 and 8 May 2026"."""
     return " and ".join(f"{day.day} {day:%B %Y}" for day in visit.days)
 
 

@@ -19,7 +19,7 @@ from fieldcam.report.drawing import (
     place_labels,
     to_point,
 )
-from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, ReasonCode, Status, TagPose
+from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, ReasonCode, Status
 from fieldcam.types.images import as_rgb, brighten
 from fieldcam.vision.outline import trace_pixel_outline
 
@@ -131,7 +131,6 @@ class _Overlay:
         return design_px * self._unit
 
     def _face(self, size_px: float, bold: bool = False) -> Typeface:
-        """Return a typeface scaled to the canvas, with a size of at least 9 pixels."""
         return Typeface(max(9, round(self._px(size_px))), bold)
 
     def _dim_surroundings(self) -> None:
@@ -198,7 +197,8 @@ class _Overlay:
         self._canvas.polyline(corners, INK, self._px(5), alpha=0.4, closed=True)
         self._canvas.polyline(corners, PAPER, self._px(2), closed=True)
         drawn = Rect.around(corners)
-        name, face = _tag_name(tag), self._face(17, bold=True)
+        distance = "" if tag.range_mm is None else f"  ·  {tag.range_mm:.0f} mm"
+        name, face = f"tag {tag.id}{distance}", self._face(17, bold=True)
         chip = Rect(0, 0, face.width_px(name) + self._px(18), self._px(27))
         x = min(max(drawn.x0, self._px(8)), self._canvas.bounds.x1 - chip.x1 - self._px(8))
         y = min(drawn.y1 + self._px(7), self._canvas.bounds.y1 - self._footer_px - chip.y1)
@@ -375,11 +375,6 @@ def _label(fruitlet: Fruitlet) -> str:
     if fruitlet.diameter_mm is not None:
         return f"{fruitlet.diameter_mm:.1f}{' mm' if fruitlet.in_target else ''}"
     return ", ".join(flag.label for flag in fruitlet.flags) or "not sized"
-
-
-def _tag_name(tag: TagPose) -> str:
-    """Return a tag's label text: its ID and, if known, its distance in mm."""
-    return f"tag {tag.id}" if tag.range_mm is None else f"tag {tag.id}  ·  {tag.range_mm:.0f} mm"
 
 
 def _target_range_mm(result: AnalysisResult) -> float | None:

@@ -84,5 +84,4 @@ def inline_image(jpeg: bytes, alt_text: str) -> Html:
 
 
 def _call_macro(name: str, *arguments: object) -> Html:
-    """Render the named Jinja macro from components.html with the given arguments."""
     return Html(getattr(_TEMPLATES.get_template("components.html").module, name)(*arguments))

@@ -91,7 +91,6 @@ def draw_placeholder(axes: Axes, text: str) -> None:
 
 @contextmanager
 def _plot_style() -> Iterator[None]:
-    """Apply the report's matplotlib style."""
     from matplotlib import rc_context
 
     with rc_context(_STYLE):
@@ -234,12 +233,10 @@ def _date_axis(axes: Axes, first: date, days: Sequence[date]) -> None:
 
 
 def _to_ordinals(days: Sequence[date]) -> list[float]:
-    """Convert dates to day numbers for use as plot coordinates."""
     return [float(day.toordinal()) for day in days]
 
 
 def _rates(forecast: Forecast, states: Sequence[FruitletState]) -> Floats:
-    """Return the known growth rates in mm/day of the fruitlets in the given states."""
     rates = [e.rate_mm_per_day for e in forecast.fruitlets if e.state in states]
     return np.array([rate for rate in rates if rate is not None], np.float64)
 

@@ -155,7 +155,6 @@ def find_black_runs(cells: ImageU8) -> Iterator[tuple[int, int, int]]:
 
 
 def _cut_marks(cards: int, layout: SheetLayout) -> Iterator[Rectangle]:
-    """Yield one cross at each distinct card corner."""
     columns, _ = layout.grid
     width, height = layout.card_mm
     corners = {
@@ -267,7 +266,9 @@ def encode_pdf(sheets: Sequence[PaperSheet], paper: Paper) -> bytes:
         "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>",
     ]
     for number, sheet in zip(numbers, sheets, strict=True):
-        bodies += [_pdf_page(number + 1, paper), _pdf_stream("\n".join(_pdf_content(sheet)))]
+        content = "\n".join(_pdf_content(sheet))
+        stream = f"<< /Length {len(content)} >>\nstream\n{content}\nendstream"
+        bodies += [_pdf_page(number + 1, paper), stream]
     return _pdf_file(bodies)
 
 
@@ -280,11 +281,6 @@ def _pdf_page(content: int, paper: Paper) -> str:
     )
 
 
-def _pdf_stream(text: str) -> str:
-    """Wrap drawing commands in a PDF stream object."""
-    return f"<< /Length {len(text)} >>\nstream\n{text}\nendstream"
-
-
 def _pdf_content(sheet: PaperSheet) -> Iterator[str]:
     """Yield drawing commands in mm. One path for all rectangles avoids visible seams."""
     scale = f"{POINTS_PER_MM:.8f}"
@@ -295,12 +291,10 @@ def _pdf_content(sheet: PaperSheet) -> Iterator[str]:
 
 
 def _pdf_rectangle(box: Rectangle) -> str:
-    """Return the PDF command that adds a rectangle to the current path."""
     return f"{box.x_mm:.4f} {box.y_mm:.4f} {box.width_mm:.4f} {box.height_mm:.4f} re"
 
 
 def _pdf_text(line: Text) -> str:
-    """Return the PDF commands that draw one line of text."""
     escaped = line.text.replace("\\", r"\\").replace("(", r"\(").replace(")", r"\)")
     position = f"{line.x_mm:.4f} {line.y_mm:.4f}"
     return f"BT /F {line.height_mm:g} Tf {position} Td ({escaped}) Tj ET"

@@ -106,10 +106,8 @@ def _match_to_truth(
 
 
 def _count_sized(scored: Sequence[Scored]) -> int:
-    """Count the fruitlets that have both a measured and a true diameter."""
     return sum(s.error_mm is not None for s in scored)
 
 
 def _fraction(part: int, whole: int) -> float | None:
-    """Return `part / whole` rounded to four decimals, or None if `whole` is zero."""
     return round(part / whole, 4) if whole else None

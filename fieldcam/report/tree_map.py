@@ -41,7 +41,7 @@ def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
     if not placed:
         return None
     offsets = [placed[0][1].offset_m(location) for _, location in placed]
-    east_m, north_m = (_extent(axis) for axis in zip(*offsets, strict=True))
+    east_m, north_m = (max(max(axis) - min(axis), 5.0) for axis in zip(*offsets, strict=True))
     rotated = north_m > east_m
     spots = [
         _Spot(tree, north, -east) if rotated else _Spot(tree, east, north)
@@ -56,7 +56,7 @@ def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
         axes.set_aspect("equal", adjustable="datalim")
         axes.margins(0.08, 0.3)
         for row in _split_rows(spots):
-            x_m, y_m = _coordinates(row)
+            x_m, y_m = [spot.x_m for spot in row], [spot.y_m for spot in row]
             axes.plot(
                 x_m,
                 y_m,
@@ -72,16 +72,6 @@ def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
         _draw_north(axes, rotated)
 
     return render_svg((WIDTH_IN, height_in), draw, "Map of the block's trees")
-
-
-def _coordinates(spots: Sequence[_Spot]) -> tuple[list[float], list[float]]:
-    """Return the trees' map positions in meters as a list of x and a list of y values."""
-    return [spot.x_m for spot in spots], [spot.y_m for spot in spots]
-
-
-def _extent(along_m: Sequence[float]) -> float:
-    """Return the span of coordinates along one map axis, but at least 5 m."""
-    return max(max(along_m) - min(along_m), 5.0)
 
 
 def _split_rows(spots: Sequence[_Spot]) -> Iterator[list[_Spot]]:
@@ -135,7 +125,6 @@ def _draw_scale(axes: Axes, extent_m: float) -> None:
 
 
 def _draw_north(axes: Axes, rotated: bool) -> None:
-    """Draw a north arrow, which points right on a rotated map."""
     tail, head = ((0.9, 0.03), (0.99, 0.03)) if rotated else ((0.97, 0.02), (0.97, 0.2))
     axes.annotate(
         "N", head, tail, "axes fraction", ha="center", va="center",

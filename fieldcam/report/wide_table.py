@@ -56,13 +56,11 @@ def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
 
 
 def _format_size(day: date, fruitlet: FruitletRecord) -> str:
-    """Format a fruitlet's diameter in mm on `day`, or return "" if it has none."""
     seen = fruitlet.sightings.get(day)
     return "" if seen is None or seen.diameter_mm is None else f"{seen.diameter_mm:.2f}"
 
 
 def _format_state(day: date, fruitlet: FruitletRecord) -> str:
-    """Format a fruitlet's presence state on `day`, or return "" if it has no sighting."""
     seen = fruitlet.sightings.get(day)
     return "" if seen is None else str(seen.presence)
 
@@ -76,7 +74,6 @@ def _format_confidence(day: date, fruitlet: FruitletRecord) -> str:
 
 
 def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
-    """List a fruitlet's uncertain matches and implausible sizes as comma-separated notes."""
     return ", ".join(map(format_flag, find_flagged_sizes(fruitlet, record.visits, record.source)))
 
 

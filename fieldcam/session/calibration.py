@@ -160,7 +160,6 @@ def _get_version(path: Path) -> FileVersion | None:
 
 
 def _read(path: Path) -> bytes | None:
-    """Return a calibration file's bytes, or None if it cannot be read."""
     try:
         return read_untrusted(path, CALIBRATION)
     except CalibrationError:

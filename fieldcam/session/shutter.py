@@ -156,7 +156,8 @@ class Shutter:
             try:
                 task()
             except Exception as error:
-                self._handle_loss(as_fieldcam_error(error))
+                self._report_error(as_fieldcam_error(error))
+                self._close_camera()  # Last, because an unresponsive camera takes seconds.
         self._aiming.stop()
         self._close_camera()
 
@@ -203,7 +204,6 @@ class Shutter:
         return (problem,) if problem else ()
 
     def _reopen(self) -> None:
-        """Try to open the camera again, ignoring any error."""
         # The loss was reported already, and the next capture reports why opening fails.
         with suppress(Exception):
             self._open()
@@ -223,14 +223,6 @@ class Shutter:
             self._last_error = ""
             self._aiming.show(preview)
         self._aiming.stop_if_idle()
-
-    def _handle_loss(self, error: FieldcamError) -> None:
-        """Report a camera error and then close the camera.
-
-        The report comes first because closing an unresponsive camera takes seconds.
-        """
-        self._report_error(error)
-        self._close_camera()
 
     def _report_error(self, error: FieldcamError) -> None:
         """Report an error unless it repeats, as with a camera that fails after every opening."""
@@ -285,7 +277,6 @@ class Shutter:
     def _save(
         self, shot: Shot, raw: RawPair | SideBySideFrame, shutter: Moment, position: Position | None
     ) -> SavedCapture:
-        """Save a capture under the cluster for which it was requested."""
         return self._store.save(
             raw,
             visit=self._visit,

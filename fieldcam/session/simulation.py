@@ -218,7 +218,6 @@ class _ScriptedWalk:
                 self._stop_waiting(state.analysis.last_error)
 
     def _handle_verdict(self, event: VerdictReady) -> Iterator[RowResult]:
-        """Yield a capture's result, and accept it if the verdict is ACCEPT."""
         key = event.capture.key
         self._awaited.discard(key)
         row_capture = self.pending.pop(key, None)

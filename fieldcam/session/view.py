@@ -82,7 +82,6 @@ def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
 
 
 def _is_overridden(record: CaptureRecord) -> bool:
-    """Return whether accepting this capture overrides a RETAKE verdict or a missing result."""
     return record.result is None or record.result.status is Status.RETAKE
 
 
@@ -147,7 +146,10 @@ class VisitView:
             stop = route.find_stop(tag_id)
             capture = stop.captures[-1] if stop is not None and stop.captures else None
         record = None if capture is None else find_capture_record(self.store.database, capture)
-        return None if record is None else self._build_displayed(record)
+        if record is None:
+            return None
+        result = None if record.result is None else self._load_result(record.result)
+        return build_displayed_capture(self.store.database, record, result)
 
     def build_state(self) -> WalkState:
         """Build the stored part of the state. The walk adds the camera and worker status."""
@@ -214,11 +216,6 @@ class VisitView:
         on, block = visit or self.visit, self.get_route().block
         found = list_cluster_marks(self.store.database, block, tag_id)
         return tuple(mark for mark in found if mark.visit == on)
-
-    def _build_displayed(self, record: CaptureRecord) -> DisplayedCapture:
-        """Load a capture's full result, if it has one, and combine the two for display."""
-        result = None if record.result is None else self._load_result(record.result)
-        return build_displayed_capture(self.store.database, record, result)
 
     def _load_result(self, result: ResultSummary) -> AnalysisResult:
         """Load a full analysis result, caching only the most recent one."""

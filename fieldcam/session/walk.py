@@ -247,7 +247,6 @@ class LiveWalk:
             self._notify(events.StorageFailed(error))
 
     def _revoke_corrupt(self, error: CorruptResultError) -> None:
-        """Revoke a corrupted result and analyze its capture again."""
         self._notify(events.CorruptionFound(f"{error.message} The photo will be analyzed again."))
         self._store.undo(error.result_id, why=CORRUPT_REASON)
         self._results.submit_pending(again=False)
@@ -303,7 +302,6 @@ class LiveWalk:
         self._inbox.put(partial(self._notify, event))
 
     def _forward_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
-        """Forward a shutter event from the camera thread to the walk's thread."""
         self._inbox.put(partial(self._handle_shutter_event, shot, event))
 
     def _handle_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:

@@ -258,7 +258,6 @@ def _shifted_rows(radiance: F32, shift_px: float) -> F32:
 
 
 def _make_shot_rng(plan: ClusterPlan, day: float, view: int) -> np.random.Generator:
-    """Return a random generator seeded by the cluster, the day and the photo number."""
     return np.random.default_rng([plan.seed, 4, round(day * 24), view])
 
 

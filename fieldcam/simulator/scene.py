@@ -155,12 +155,10 @@ def make_blade(
 
 
 def _unit(vector: Floats) -> F32:
-    """Scale a vector to unit length as float32, leaving a zero vector unchanged."""
     return np.asarray(vector / max(float(np.linalg.norm(vector)), 1e-9), dtype=np.float32)
 
 
 def _orthonormal_frame(along: F32) -> tuple[F32, F32]:
-    """Return two unit vectors that form an orthonormal frame with a direction."""
     first = _unit(np.cross(along, [0.3, 0.5, 0.81]))
     return first, _unit(np.cross(along, first))
 

@@ -87,7 +87,10 @@ class Sensor:
         light += noise * np.sqrt(self.shot_noise * 0.05 * np.clip(light, 0, 1) + self.read_noise**2)
         image = np.clip(light, 0, 1) ** (1 / self.gamma) * 255
         quantized = np.round(image).astype(np.uint8)
-        return self._process(_apply_bayer(quantized) if self.bayer else quantized)
+        if self.bayer:
+            raw = to_bayer(quantized, PixelFormat.BAYER_RG8)
+            quantized = np.asarray(cv2.cvtColor(raw, cv2.COLOR_BayerRGGB2RGB), np.uint8)
+        return self._process(quantized)
 
     def _process(self, image: ImageU8) -> ImageU8:
         """Apply the camera's sharpening and JPEG compression, if it has any."""
@@ -122,7 +125,6 @@ class Sensor:
 
 
 def _motion_kernel(length_px: float, angle_rad: float) -> F32:
-    """Return a line kernel for motion blur."""
     half = int(np.ceil(length_px)) + 1
     rows, columns = np.mgrid[-half : half + 1, -half : half + 1]
     along = columns * np.cos(angle_rad) + rows * np.sin(angle_rad)
@@ -136,9 +138,3 @@ def _smudges(rng: np.random.Generator, shape: tuple[int, int], strength: float) 
     coarse = rng.normal(0, 1, (7, 9)).astype(np.float32)
     spots = cv2.resize(coarse, (shape[1], shape[0]), interpolation=cv2.INTER_CUBIC)
     return np.asarray(1 - strength * np.clip(spots - 0.6, 0, 1), np.float32)
-
-
-def _apply_bayer(image: ImageU8) -> ImageU8:
-    """Pass an image through a Bayer filter and demosaic it."""
-    raw = to_bayer(image, PixelFormat.BAYER_RG8)
-    return np.asarray(cv2.cvtColor(raw, cv2.COLOR_BayerRGGB2RGB), np.uint8)

@@ -238,12 +238,14 @@ def _sketch_visit(
     rng = np.random.default_rng([plan.seed, 8, visit.day])
     detected = _detect_balls(balls, left, small, rng)
     fruitlets = tuple(detected.values())
+    whole = Region.whole(*small.size_px)
+    window = DisparityWindow(whole, small.disparity_px(left.depth_mm).astype(np.float32))
     result = AnalysisResult(
         tag=_make_tag_pose(visit.tag_id, tag_mm, tag_rotation, small),
         tags_seen=(visit.tag_id,),
         fruitlets=fruitlets,
         verdict=combine_findings(judge_count(len(fruitlets), before)),
-        window=_make_window(left, small),
+        window=window,
         calibration=small,
         settings=Settings(),
         expectation=Expectation(visit.tag_id, before),
@@ -357,9 +359,3 @@ def _make_tag_pose(tag_id: int, center_mm: F32, rotation: F32, camera: Calibrati
         tuple((float(a), float(b), float(c)) for a, b, c in rotation),
         60.0,
     )
-
-
-def _make_window(seen: PaintedView, camera: Calibration) -> DisparityWindow:
-    """Convert a painted image's depth map to a disparity map of the whole image."""
-    whole = Region.whole(*camera.size_px)
-    return DisparityWindow(whole, camera.disparity_px(seen.depth_mm).astype(np.float32))

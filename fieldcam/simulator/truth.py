@@ -133,7 +133,8 @@ def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, 
         vertices = renderer.pose.apply(fruitlet.core_mm)
         if vertices[:, 2].min() < 50:
             continue
-        outline = _outline_px(renderer, vertices)
+        projected = renderer.calibration.project(vertices).astype(np.float32)
+        outline = np.asarray(cv2.convexHull(projected).reshape(-1, 2), np.float32)
         whole = _fill_polygon(outline, view)
         if whole is None:
             continue
@@ -158,12 +159,6 @@ def true_fruitlets(renderer: Renderer, view: CameraView) -> tuple[TrueFruitlet, 
             )
         )
     return tuple(known)
-
-
-def _outline_px(renderer: Renderer, vertices_mm: F32) -> F32:
-    """Return the (N, 2) silhouette polygon of a convex object in the left image."""
-    projected = renderer.calibration.project(vertices_mm).astype(np.float32)
-    return np.asarray(cv2.convexHull(projected).reshape(-1, 2), np.float32)
 
 
 def _find_edges_px(outline: F32) -> SpanPx:

@@ -30,7 +30,6 @@ def find_current_calibration(data: Path) -> Path | None:
 
 
 def _iter_numbered_folders(data: Path) -> Iterator[tuple[int, Path]]:
-    """Yield the number and path of each calibration folder, or raise StorageError."""
     folder = data / FOLDER_NAME
     try:
         members = list(folder.iterdir()) if folder.is_dir() else []

@@ -385,7 +385,6 @@ def dump_sidecar(sidecar: Sidecar) -> bytes:
 
 
 def _moment_to_dict(moment: Moment) -> dict[str, Any]:
-    """Convert a clock reading to a JSON object, with its UTC time as text."""
     return asdict(moment) | {"utc": format_utc(moment.utc)}
 
 

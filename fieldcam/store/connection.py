@@ -158,7 +158,7 @@ def write_transaction(database: Database) -> Iterator[None]:
             yield
             database.execute("COMMIT")
         except BaseException:
-            _roll_back(database)
+            database.conn.rollback()  # This does nothing if a full disk has ended the transaction.
             raise
 
 
@@ -192,13 +192,6 @@ def check_application_id(database: Database, path: Path) -> None:
         raise StorageError(
             f"{path} is not a fieldcam database.", "Choose another folder with --data."
         )
-
-
-def _roll_back(database: Database) -> None:
-    """Roll back the open transaction, if there is one."""
-    # A full disk may have ended the transaction already.
-    if database.conn.in_transaction:
-        database.execute("ROLLBACK")
 
 
 def _make_durable(database: Database, path: Path) -> None:

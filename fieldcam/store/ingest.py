@@ -191,7 +191,6 @@ def _iter_references(
 
 
 def _find_existing(database: Database, named: Iterable[RowRef]) -> set[RowRef]:
-    """Return the references that exist in the database."""
     keys: dict[str, list[EntryId]] = {}
     for table, key in named:
         keys.setdefault(table, []).append(key)

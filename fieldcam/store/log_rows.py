@@ -137,12 +137,10 @@ def _parse_row(row: LogRow) -> Row:
 
 @cache
 def _get_column_names(table: str) -> tuple[str, ...]:
-    """Return the field names of the row class that belongs to a table."""
     return tuple(each.name for each in fields(KIND_BY_TABLE[table]))
 
 
 def _to_dict(row: Row) -> dict[str, Any]:
-    """Return a row's field values by column name."""
     return {name: getattr(row, name) for name in _get_column_names(row.table)}
 
 
@@ -174,14 +172,11 @@ def _check_values(row: LogRow, parsed: Row) -> None:
     )
     if any(len(each) > MAX_TEXT_CHARS for each in texts if isinstance(each, str)):
         raise ValueError(row.kind)
-    if isinstance(parsed, _NAMED_ROWS) and not _is_typable(values):
+    is_printable = all(each.isprintable() for each in values.values() if isinstance(each, str))
+    if isinstance(parsed, _NAMED_ROWS) and not (
+        is_printable and is_valid_name(values.get("name", "-"))
+    ):
         raise ValueError(row.kind)
-
-
-def _is_typable(values: dict[str, Any]) -> bool:
-    """Return whether a row's name is valid and all of its text values are printable."""
-    texts = (each for each in values.values() if isinstance(each, str))
-    return is_valid_name(values.get("name", "-")) and all(map(str.isprintable, texts))
 
 
 def _check_result(parsed: ResultRow, columns: Mapping[str, Value]) -> None:

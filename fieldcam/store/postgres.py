@@ -125,7 +125,6 @@ def _derive_table(database: Database, name: str) -> MirrorTable:
 
 
 def _derive_views(tables: tuple[MirrorTable, ...]) -> Iterator[tuple[str, str]]:
-    """Yield the name and the PostgreSQL CREATE statement of each view."""
     required = {
         f"current_{table.name}": {column.name for column in table.columns if column.required}
         for table in tables

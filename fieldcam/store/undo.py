@@ -128,7 +128,6 @@ def _is_fruit_mark(store: Store, mark: Undoable) -> bool:
 
 
 def _get_tag(database: Database, annotation: Undoable) -> int | None:
-    """Return the tag of the cluster that an annotation is about, or None if unknown."""
     sql = (
         f"SELECT {ANNOTATION_KINDS[annotation.kind].tag} AS tag_id FROM {annotation.kind.table} AS"
         " item WHERE id = ?"

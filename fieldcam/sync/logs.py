@@ -84,15 +84,11 @@ def parse_header(content: bytes) -> LogHeader:
     return header
 
 
-def _is_complete(name: LogName, content: bytes) -> bool:
-    """Return whether a log has all of its lines, unlike one that is still being copied."""
-    return content.count(b"\n") >= name.last - name.first + 2
-
-
 def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
     """Parse a log, raising InvalidLogError unless it matches its name and the data kind."""
     if sha256(content).hexdigest() != name.sha256:
-        raise InvalidLogError(CORRUPT_LOG if _is_complete(name, content) else INCOMPLETE_LOG)
+        is_complete = content.count(b"\n") >= name.last - name.first + 2
+        raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
     header = parse_header(content)
     if header.data is not data:
         raise InvalidLogError(
@@ -118,7 +114,6 @@ def _decode_rows(lines: bytes, schema: int) -> tuple[LogRow, ...]:
 
 
 def _has_expected_seqs(name: LogName, rows: Sequence[LogRow]) -> bool:
-    """Return whether the rows have exactly the sequence numbers in the log's name."""
     return len(rows) == name.last - name.first + 1 and all(
         row.seq == seq for seq, row in enumerate(rows, name.first)
     )
@@ -132,11 +127,6 @@ def iter_unsent_logs(
         after = first - 1
         while found := fetch_log_rows(database, device, after, last, MAX_ROWS, MAX_RESULTS):
             after = found[-1].seq
-            for run in _split_at_gaps(found):
-                yield dump_log(device, data, run)
-
-
-def _split_at_gaps(found: Sequence[LogRow]) -> Iterator[list[LogRow]]:
-    """Split rows into consecutive runs, so that no log claims rows that it lacks."""
-    for _, run in groupby(enumerate(found), key=lambda each: each[1].seq - each[0]):
-        yield [row for _, row in run]
+            # Split at gaps, so that no log claims rows that it lacks.
+            for _, run in groupby(enumerate(found), key=lambda each: each[1].seq - each[0]):
+                yield dump_log(device, data, [row for _, row in run])

@@ -187,9 +187,12 @@ def push_folder(
                     log_bytes = state.log_bytes | {batch.log.name.path: len(batch.log.content)}
                     state = replace(state, sent=frozenset(log_bytes), log_bytes=log_bytes)
                     has_logs = True
-                state = replace(
-                    state, lacking=_filter_unsent(uploaded, state.lacking.union(batch.objects))
+                lacking = frozenset(
+                    name
+                    for name in state.lacking.union(batch.objects)
+                    if get_object_path(name) not in uploaded
                 )
+                state = replace(state, lacking=lacking)
                 done += batch.captures
             state = replace(
                 state, lacking=state.lacking | _find_size_mismatches(data, transport, uploaded)
@@ -255,11 +258,6 @@ def _iter_batches(
     for device in get_last_seqs(database):
         for log in iter_unsent_logs(database, kind, device, sent):
             yield _Batch(log.objects, log.captures, log)
-
-
-def _filter_unsent(uploaded: set[str], names: Iterable[str]) -> frozenset[str]:
-    """Return the file names whose remote paths are not in `uploaded`."""
-    return frozenset(name for name in names if get_object_path(name) not in uploaded)
 
 
 def _push_log(transport: Transport, log: LogFile, staging: Path) -> None:

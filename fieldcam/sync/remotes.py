@@ -56,7 +56,8 @@ def open_inbox(name: str) -> Inbox:
             "Run the office on the machine that has the inbox folder.",
         )
     folder = Path(name)
-    _check_mounted(folder)
+    if not folder.exists() and is_media_path(folder) and not is_mounted(folder):
+        raise RemoteUnreachableError(f"{folder} does not exist.", "Plug in or mount the drive.")
     return FolderTransport(folder)
 
 
@@ -90,12 +91,6 @@ def normalize_existing_address(text: str) -> str:
 def is_mounted(folder: Path) -> bool:
     """Return whether a folder is on a mounted removable or network drive."""
     return any(os.path.ismount(each) and is_media_path(each) for each in (folder, *folder.parents))
-
-
-def _check_mounted(folder: Path) -> None:
-    """Raise if a drive is not mounted, so that its folder is not created on the local disk."""
-    if not folder.exists() and is_media_path(folder) and not is_mounted(folder):
-        raise RemoteUnreachableError(f"{folder} does not exist.", "Plug in or mount the drive.")
 
 
 def read_remote_id(transport: Transport) -> str:

@@ -70,7 +70,6 @@ class SshTransport:
         yield from (path for path in started if (root / path).is_file())
 
     def _get_remote_path(self, path: str) -> str:
-        """Return rsync's `host:folder/path` address for a path relative to the remote."""
         host, _, folder = self.target.partition(":")
         return f"{host}:{folder.rstrip('/')}/{path}" if folder else f"{host}:{path}"
 

@@ -243,5 +243,4 @@ def _read_state(path: Path) -> RemoteState | None:
 
 
 def _get_reached_timestamp(state: RemoteState) -> float:
-    """Return when a remote was last reached as a Unix timestamp, or 0 if never."""
     return 0.0 if state.reached_at is None else state.reached_at.timestamp()

@@ -202,7 +202,6 @@ def get_regular_file_size(path: Path | os.DirEntry[str]) -> int:
 
 
 def _copy_verified(source: Path, target: Path) -> bool:
-    """Copy a file if necessary, and return whether the target is intact."""
     if is_intact(target):
         return True
     with suppress(SourceReadError):

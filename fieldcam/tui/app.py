@@ -450,7 +450,6 @@ class FieldcamApp(NavigationApp):
 
     @work(thread=True, group="report")
     def _write_report(self, folder: Path, block: EntryId) -> None:
-        """Write the report, open it in the browser and say where it is."""
         answers = self._growth_memory.answers.get(block, NO_ASSUMPTIONS)
         self.call_later(self._announce, publish_report(write_block_report, folder, block, answers))
 
@@ -505,12 +504,10 @@ class FieldcamApp(NavigationApp):
             self.set_interval(UNITS_EVERY_S, self._show_unit_messages)
 
     def _ping_watchdog(self) -> None:
-        """Tell the systemd watchdog that the app is alive, unless the walk is unresponsive."""
         if self.walk is None or self.walk.is_responsive:
             self.manager.notify(ServiceState.ALIVE)
 
     def _show_unit_messages(self) -> None:
-        """Show the messages that fieldcam's systemd units have left, and remove them."""
         for message in pop_unit_messages():
             self._announce(Notice(message))
 
@@ -520,12 +517,10 @@ class FieldcamApp(NavigationApp):
             self._ask_about_new_day()
 
     def _ask_about_new_day(self) -> None:
-        """Ask whether to start a new visit if the date has changed since this one began."""
         if self._date_prompts is not None:
             self._date_prompts.ask_if_date_changed()
 
     def _open_visit(self, day: date, first_notice: Notice | None = None) -> None:
-        """Open the visit of a day and start its walk, optionally with a first message."""
         if self._setup is None:
             return
         self._first_notice = first_notice
@@ -545,11 +540,9 @@ class FieldcamApp(NavigationApp):
 
     @work(thread=True, group="set-up")
     def _apply_change(self, change: Callable[[], str]) -> None:
-        """Apply a set-up change and report its outcome as a walk event."""
         self._post_walk_event(apply_change(change, self._apply_change))
 
     def _post_walk_event(self, event: events.LiveEvent) -> None:
-        """Forward an event from a walk thread to the UI thread."""
         self.call_later(self._handle_walk_event, event)
 
     def _use_learned_key(self, key: str | None) -> None:
@@ -561,11 +554,9 @@ class FieldcamApp(NavigationApp):
             )
 
     def _get_shutter_keys(self, learned: str = "") -> str:
-        """Return the comma-separated shutter keys, including custom ones and `learned`."""
         return join_shutter_keys(self.custom_keymap.get("capture", ""), learned)
 
     def _run_extra_command(self, command: ExtraCommand) -> None:
-        """Run an additional command palette entry and show the message that it returns."""
         self._announce(Notice(command.run()))
 
     def _show_state(self, state: WalkState) -> None:

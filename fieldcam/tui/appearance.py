@@ -192,6 +192,5 @@ def save_chosen_theme(name: str) -> None:
 
 
 def _get_theme_path() -> Path | None:
-    """Return the file that stores the chosen theme, or None without a home folder."""
     folder = get_user_folder(UserFolder.STATE)
     return None if folder is None else folder / "fieldcam" / "theme"

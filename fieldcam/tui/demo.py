@@ -128,25 +128,21 @@ def build_camera_commands(
 
 
 def _build_fault_command(camera: VirtualCamera, mishap: CameraFault) -> ExtraCommand:
-    """Return a command palette entry that makes the virtual camera simulate a fault."""
     name, _, description = FAULT_TEXTS[mishap]
     return ExtraCommand(f"Camera: {name}", description, partial(_inject_fault, camera, mishap))
 
 
 def _inject_fault(camera: VirtualCamera, mishap: CameraFault) -> str:
-    """Make the virtual camera simulate a fault, and return a status message."""
     camera.inject_fault(mishap)
     return FAULT_TEXTS[mishap][1]
 
 
 def _plug_in(camera: VirtualCamera) -> str:
-    """Clear the virtual camera's simulated fault, and return a status message."""
     camera.inject_fault(None)
     return "The camera is plugged in and will reconnect in a moment."
 
 
 def _press(camera: VirtualCamera) -> str:
-    """Press the virtual camera's shutter button, and return a status message."""
     camera.press()
     return "The camera's shutter button was pressed."
 

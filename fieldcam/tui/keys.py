@@ -108,7 +108,6 @@ def set_key_labels(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> No
 
 
 def _format_first_key(keys: str) -> str:
-    """Return the display name of the first key in a comma-separated list."""
     return format_key(keys.split(",")[0])
 
 
@@ -179,7 +178,6 @@ def read_keys(path: Path, screens: BindingGroups) -> CustomKeys:
 
 
 def _parse_line(line: str, number: int) -> dict[str, object]:
-    """Parse one line, which may be empty or a comment."""
     try:
         found = tomllib.loads(line)
     except tomllib.TOMLDecodeError:
@@ -190,7 +188,6 @@ def _parse_line(line: str, number: int) -> dict[str, object]:
 
 
 def _to_command_id(description: str) -> str:
-    """Convert a command's label to its binding ID: lowercase with underscores."""
     return description.lower().replace(" ", "_").replace("-", "_")
 
 
@@ -205,22 +202,17 @@ def _resolve_command(name: str, screens: BindingGroups) -> str:
 
 
 def _parse_keys(name: str, value: object) -> Iterator[str]:
-    """Yield a command's keys by their Textual names."""
     entries = value.split(",") if isinstance(value, str) else value
     if not isinstance(entries, list) or not entries:
         raise InputError(f'{name} needs a key in quotes, such as {name} = "f5".')
     for entry in entries:
         key = entry.strip().lower() if isinstance(entry, str) else ""
         key = _ALIASES.get(key, key)
-        if len(key) != 1 and key not in _KNOWN_KEYS and not _is_symbol_name(key):
+        sign = key_to_character(key)
+        is_symbol = sign is not None and sign.isascii() and key.isidentifier()
+        if len(key) != 1 and key not in _KNOWN_KEYS and not is_symbol:
             raise InputError(f"{name} keeps its default key because there is no key {entry!r}.")
         yield from (each.key for each in Binding.make_bindings([Binding(key, "nothing")]))
-
-
-def _is_symbol_name(key: str) -> bool:
-    """Return whether a name is an ASCII symbol such as full_stop, and not any Unicode name."""
-    sign = key_to_character(key)
-    return sign is not None and sign.isascii() and key.isidentifier()
 
 
 def _iter_conflicts(

@@ -54,7 +54,6 @@ class MonitorApp(BaseApp[None]):
             self._stop()
 
     def _post_update(self, update: MonitorUpdate) -> None:
-        """Forward an update from the monitor thread to the UI thread."""
         self.call_later(self._apply_update, update)
 
     def _apply_update(self, update: MonitorUpdate) -> None:
@@ -83,18 +82,15 @@ class MonitorApp(BaseApp[None]):
         self.call_next(self._show)
 
     def _switch_to(self, kind: type[MonitorScreen]) -> None:
-        """Replace the current screen with a new one of this class, showing the latest state."""
         # Not awaited, because the outgoing screen may be the caller.
         self.switch_screen(kind(self._latest, self._preview))
         self.call_after_refresh(self._show)
 
     def _show(self) -> None:
-        """Redraw the current monitor screen with the latest walk state and preview."""
         if isinstance(self.screen, MonitorScreen) and self.screen.is_mounted:
             self.screen.show(self._latest, self._preview)
 
     def _exit_if_orphaned(self) -> None:
-        """Exit if the parent process, such as the web server, was killed."""
         if os.getppid() != self._parent_pid:
             self.exit()
 

@@ -68,5 +68,4 @@ def _iter_app_commands(
 
 
 def _run(app: App[None], command: KeyCommand) -> None:
-    """Run a command after the palette has closed."""
     app.call_later(app.run_action, command.action, command.node)

@@ -159,7 +159,6 @@ def _split_bytes(values: npt.NDArray[np.uint16]) -> bytes:
 
 
 def _pack(data: bytes) -> str:
-    """Compress bytes with zlib and encode them as Base64 text."""
     return base64.b64encode(zlib.compress(data, COMPRESSION_LEVEL)).decode("ascii")
 
 
@@ -362,12 +361,10 @@ class ResultSchema(Schema, frozen=True, kw_only=True):
 
 
 def _struct_to_dict(record: Schema) -> dict[str, Any]:
-    """Return a msgspec struct's fields by name, without converting nested values."""
     return msgspec.structs.asdict(record)
 
 
 def _dataclass_to_dict(value: TagPose | Fruitlet | AnalysisResult) -> dict[str, Any]:
-    """Return a dataclass's fields by name, without converting nested values."""
     return {each.name: getattr(value, each.name) for each in fields(value)}
 
 

@@ -339,7 +339,6 @@ def _merge_pairs(points: Floats, groups: Sequence[list[int]], limit_mm: float) -
 
 
 def _merge_groups(groups: Sequence[list[int]], pair: tuple[int, int]) -> list[list[int]]:
-    """Return the groups with the two at the given indices merged."""
     one, other = (groups[k] for k in pair)
     return sorted([*(g for k, g in enumerate(groups) if k not in pair), sorted(one + other)])
 
@@ -390,6 +389,5 @@ def _is_compact(points: Floats, members: Sequence[int], limit_mm: float) -> bool
 
 
 def _unassigned(indices: Sequence[int], groups: Sequence[Sequence[int]]) -> list[int]:
-    """Return the fruitlet indices that belong to none of the groups."""
     taken = {i for group in groups for i in group}
     return [i for i in indices if i not in taken]

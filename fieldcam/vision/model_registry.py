@@ -264,7 +264,6 @@ def _load_model_folder(folder: Path) -> dict[NetworkRole, ModelFile]:
 
 
 def _load_entries(folder: Path, origin: Origin) -> dict[NetworkRole, ModelFile]:
-    """Return the networks in a folder's manifest by role, or raise ModelError."""
     manifest = _read_manifest(folder)
     entries = {
         role: _parse_entry(folder, role, manifest[role], origin)
@@ -387,7 +386,6 @@ def _get_positive(model: ModelFile, name: str, default: float | None = None) -> 
 
 
 def _require_finite(model: ModelFile, name: str, value: object) -> float:
-    """Return `value` as a finite float, or raise ModelError naming the parameter `name`."""
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
         raise ModelError(f"The manifest has no valid {name} for the {model.role} network.")
     return float(value)

@@ -139,7 +139,6 @@ class OnnxModel:
 
 
 def _format_names(names: frozenset[str]) -> str:
-    """Join tensor names in alphabetical order, separated by commas."""
     return ", ".join(sorted(names))
 
 

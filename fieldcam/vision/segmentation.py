@@ -215,12 +215,6 @@ def _covers(instance: Instance, point_px: PointPx) -> bool:
     return replace(instance.visible, window=logits > 0).covers(point_px)
 
 
-def _is_same_fruit(one: Instance, other: Instance) -> bool:
-    """Return whether the smaller of two visible masks lies largely inside the other."""
-    smaller_px = min(one.visible.area_px, other.visible.area_px)
-    return one.visible.count_overlap_px(other.visible) > MAX_COVERED * smaller_px
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class RawInstances:
     """The graph's outputs, with boxes in image pixels."""
@@ -268,13 +262,12 @@ def find_faint_centers(
     """Return the centers of low-scoring boxes, except those inside a fruitlet's box."""
     low = (raw.scores >= MIN_FAINT_SCORE) & (raw.scores < score_threshold)
     centers = (raw.boxes_px[low, :2] + raw.boxes_px[low, 2:]) / 2
-    return tuple((float(x), float(y)) for x, y in centers if not _is_inside_any(x, y, found))
-
-
-def _is_inside_any(x: float, y: float, found: Sequence[Instance]) -> bool:
-    """Return whether an image point lies within the bounding box of any instance."""
-    boxes = (instance.box_px for instance in found)
-    return any(x0 <= x <= x1 and y0 <= y <= y1 for x0, y0, x1, y1 in boxes)
+    boxes = [instance.box_px for instance in found]
+    return tuple(
+        (float(x), float(y))
+        for x, y in centers
+        if not any(x0 <= x <= x1 and y0 <= y <= y1 for x0, y0, x1, y1 in boxes)
+    )
 
 
 def _decode_instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
@@ -339,7 +332,10 @@ def resolve_overlaps(found: Sequence[Instance]) -> list[Instance]:
             margin = first.visible_logits[at_first] - second.visible_logits[at_second]
             lead[i][at_first] = np.minimum(lead[i][at_first], margin)
             lead[j][at_second] = np.minimum(lead[j][at_second], -margin)
-    return [_with_logits(f, logits) for f, logits in zip(found, lead, strict=True)]
+    return [
+        replace(f, visible=replace(f.visible, window=logits > 0), visible_logits=logits)
+        for f, logits in zip(found, lead, strict=True)
+    ]
 
 
 def is_cut(instance: Instance, region: Region) -> bool:
@@ -349,7 +345,6 @@ def is_cut(instance: Instance, region: Region) -> bool:
 
 
 def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
-    """Drop each detection that duplicates an earlier one in the list."""
     kept: list[Instance] = []
     for candidate in found:
         if not any(_is_duplicate(candidate, other) for other in kept):
@@ -360,13 +355,8 @@ def _remove_duplicates(found: Sequence[Instance]) -> list[Instance]:
 def _is_duplicate(candidate: Instance, kept: Instance) -> bool:
     """Return whether a kept mask largely covers a candidate, or a faint candidate covers it."""
     if not candidate.is_detected:
-        return _is_same_fruit(candidate, kept)
+        smaller_px = min(candidate.visible.area_px, kept.visible.area_px)
+        return candidate.visible.count_overlap_px(kept.visible) > MAX_COVERED * smaller_px
     return (
         candidate.visible.count_overlap_px(kept.visible) > MAX_COVERED * candidate.visible.area_px
     )
-
-
-def _with_logits(instance: Instance, logits: FloatMap) -> Instance:
-    """Return the instance with new mask logits and the visible mask where they exceed 0."""
-    mask = instance.visible
-    return replace(instance, visible=Mask(mask.x0, mask.y0, logits > 0), visible_logits=logits)

@@ -393,25 +393,19 @@ def compute_diameter(
     used = s < RIM if (s < RIM).sum() >= MIN_PIXELS else np.ones(len(s), dtype=np.bool_)
     depth = calibration.range_mm(surface.disparity_px[used])
     ahead = np.sqrt(np.maximum(1 - s[used] ** 2, 0.0)) if corrections.center_depth else 0.0
+    tangent = short_px / 2 / focal
+    sine = tangent / np.sqrt(1 + tangent**2) if corrections.perspective else tangent
     radius = 0.0
     for _ in range(4):
         # Distances are along the line of sight, and so is the surface's bulge.
         center = np.median(depth * oblique + radius * ahead)
-        radius = _radius(float(center), short_px / 2 / focal, corrections.perspective)
+        radius = float(center) * sine
     residual = depth * oblique + radius * ahead - center
     return float(2 * radius), _compute_robust_sd(residual)
 
 
 def _compute_robust_sd(residuals: Floats) -> float:
     return float(1.4826 * np.median(np.abs(residuals)))  # the factor for normal errors
-
-
-def _radius(distance_mm: float, tangent: float, perspective: bool) -> float:
-    """Return a sphere's radius in mm from its distance and the tangent of its half-angle.
-
-    Without `perspective`, the small-angle approximation is used.
-    """
-    return distance_mm * (tangent / np.sqrt(1 + tangent**2) if perspective else tangent)
 
 
 def _correct_obliqueness(shape: Floats, offset: Floats) -> Floats:
@@ -592,7 +586,6 @@ def _opencv_ellipse(points: Floats) -> Ellipse:
 def _outline_flags(
     fit: EllipseFit, visible: float, instance: Instance, parameters: SizingParameters
 ) -> Iterator[Flag]:
-    """Yield flags if too little of the outline is visible or it fits an ellipse poorly."""
     if fit.coverage < parameters.min_coverage or visible < parameters.min_visible_fraction:
         yield Flag.HIDDEN
     minor = fit.ellipse.minor_px

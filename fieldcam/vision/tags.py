@@ -86,7 +86,6 @@ def refine_corners(gray: ImageU8, corners_px: Floats) -> Floats:
 
 
 def _crop_around(gray: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
-    """Return a float32 crop around the tag, and the crop's origin."""
     reach = int(2 * REACH_PX) + 1
     x0, y0 = np.maximum(np.floor(corners_px.min(axis=0)).astype(int) - reach, 0)
     x1, y1 = np.ceil(corners_px.max(axis=0)).astype(int) + reach
@@ -175,7 +174,6 @@ class SharedDetector:
 
 @lru_cache
 def _shared_detector(decimation: float) -> SharedDetector:
-    """Return the thread-safe tag36h11 detector that downsamples images by `decimation`."""
     return SharedDetector(FAMILY, decimation)
 
 
@@ -309,7 +307,6 @@ def _detect_aruco_family(gray: ImageU8) -> str:
 
 @lru_cache(maxsize=1)
 def _other_family_detector() -> SharedDetector:
-    """Return the detector for AprilTag families other than tag36h11."""
     return SharedDetector(" ".join(OTHER_APRILTAG_FAMILIES))
 
 
@@ -371,7 +368,6 @@ def predict_right_region(tag: TagPose, calibration: Calibration, image: Region) 
 
 
 def _to_image_coordinates(tag: TagPose, region: Region) -> TagPose:
-    """Convert a tag detected in a crop to whole-image coordinates."""
     x, y = tag.center_px
     return replace(
         tag,

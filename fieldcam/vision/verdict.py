@@ -139,7 +139,6 @@ def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _cluster_distances_mm(evidence: Evidence) -> dict[int, float]:
-    """Return each cluster's distance from the tag, by cluster index."""
     if evidence.tag is None or evidence.tag.translation_mm is None:
         return {}
     members: defaultdict[int, list[tuple[float, float, float]]] = defaultdict(list)
@@ -201,7 +200,6 @@ def _is_near_target(position: PointPx, range_mm: float | None, evidence: Evidenc
 
 
 def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> float | None:
-    """Return the median distance to the target fruitlets, else to the tag, else None."""
     ranges = [f.range_mm for f in target if f.range_mm is not None]
     if ranges:
         return float(np.median(ranges))
@@ -375,7 +373,8 @@ def _judge_image_quality(evidence: Evidence) -> Iterator[Finding]:
     elif quality.right_white_ratio < MIN_RIGHT_WHITE_RATIO:
         parts = "lens and flash" if evidence.has_flash else "lens"
         yield retake(ReasonCode.TOO_DARK, f"The right image is too dark. Check its {parts}.")
-    if quality.clipped_fraction > _get_clipping_limit(quality):
+    max_clipped = MAX_CLIPPED_AROUND if quality.fruit_brightness is None else MAX_CLIPPED
+    if quality.clipped_fraction > max_clipped:
         remedy = "Lower the exposure" if evidence.has_flash else "Shade the cluster"
         yield retake(ReasonCode.OVEREXPOSED, f"The photo is overexposed. {remedy}.")
     if _is_blurred(evidence):
@@ -387,11 +386,6 @@ def _is_too_dark(quality: Quality) -> bool:
     if quality.fruit_brightness is not None:
         return quality.fruit_brightness < MIN_FRUIT_BRIGHTNESS
     return quality.white_level < MIN_WHITE_LEVEL
-
-
-def _get_clipping_limit(quality: Quality) -> float:
-    """Return the allowed fraction of saturated pixels, on the fruit or else the region."""
-    return MAX_CLIPPED_AROUND if quality.fruit_brightness is None else MAX_CLIPPED
 
 
 def _is_blurred(evidence: Evidence) -> bool:
@@ -445,7 +439,9 @@ def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
         )
     elif not target:
         yield _explain_empty_target(evidence, tag)
-    if target and _count_without_depth(evidence, tag) >= len(target):
+    nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
+    without_depth = sum(map(lacks_only_depth, nearby))
+    if target and without_depth >= len(target):
         yield NO_DEPTH
 
 
@@ -510,12 +506,6 @@ def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
     cut = [f for f in nearby if _border_gap_px(evidence, tag, f.box_px) < BORDER_MM * px_per_mm]
     is_stray = len(cut) == 1 and sized and not cut[0].in_target
     return bool(cut) and not is_stray
-
-
-def _count_without_depth(evidence: Evidence, tag: TagPose) -> int:
-    """Count the fruitlets near the tag that lack depth and so cannot be clustered."""
-    nearby = (f for f in evidence.fruitlets if f.in_target or _is_near_tag(evidence, f, tag))
-    return sum(map(lacks_only_depth, nearby))
 
 
 def _is_near_tag(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:

@@ -71,7 +71,6 @@ def is_same_origin(request: web.Request) -> bool:
 
 
 def _find_local_address() -> str:
-    """Return this machine's address on the network."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, suppress(OSError):
         probe.connect(_PROBE_ADDRESS)
         return str(probe.getsockname()[0])
@@ -115,7 +114,6 @@ class Gate:
         return any([_equals_securely(token, given) for given in self._tokens])
 
     def _renew(self) -> None:
-        """Generate and show a new access code, and reset the count of wrong attempts."""
         self._code, self._tries = f"{secrets.randbelow(10**DIGITS):0{DIGITS}}", 0
         self._show(self._code)
 

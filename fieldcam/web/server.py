@@ -110,20 +110,16 @@ class PhoneServer:
         return response
 
     def _is_authorized(self, request: web.Request) -> bool:
-        """Return whether the request has a valid token cookie, or no access code is required."""
         return self.gate is None or self.gate.is_valid_token(request.cookies.get(TOKEN_COOKIE, ""))
 
     async def _serve_page(self, request: web.Request) -> web.Response:
-        """Serve the monitor page, or the access code form to an unauthorized browser."""
         name = "phone.html" if self._is_authorized(request) else "code.html"
         return web.Response(text=_read_page(name), content_type="text/html")
 
     async def _serve_script(self, request: web.Request) -> web.Response:
-        """Serve the monitor page's JavaScript."""
         return web.Response(text=_read_page("phone.js"), content_type="text/javascript")
 
     async def _serve_ping(self, request: web.Request) -> web.Response:
-        """Answer the page's check that the server is still reachable."""
         return web.Response(status=204)
 
     async def _check_code(self, request: web.Request) -> web.Response:
@@ -193,12 +189,10 @@ def run_server(server: PhoneServer, listener: socket.socket) -> None:
 
 
 def _make_error_response(message: str, status: int = 403) -> web.Response:
-    """Return a plain-text HTTP error response with the server's standard headers."""
     return web.Response(status=status, text=f"{message}\n", headers=HEADERS)
 
 
 def _read_page(name: str) -> str:
-    """Return the text of a bundled HTML or JavaScript file."""
     return (PAGES / name).read_text(encoding="utf-8")
 
 

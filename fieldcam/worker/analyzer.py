@@ -192,7 +192,6 @@ class CaptureAnalyzer:
         return self._get_camera(saved.calibration, pair.size_px).rectify(pair)
 
     def _get_settings(self, tag_size_mm: float | None) -> Settings:
-        """Return the analysis settings, with the tag size replaced unless it is None."""
         if tag_size_mm is None:
             return self._settings
         return replace(self._settings, tag_size_mm=tag_size_mm)

@@ -153,7 +153,6 @@ def _to_valid_utf8(message: str) -> str:
 
 
 def _error_class(name: str) -> type[FieldcamError]:
-    """Return the fieldcam error class with this name, or AnalysisError if there is none."""
     found = getattr(errors, name, None)
     if isinstance(found, type) and issubclass(found, FieldcamError):
         return found

@@ -229,7 +229,6 @@ class WorkQueue:
             self._listener(changed)
 
     def _enqueue(self, pair: PairJob, first: bool) -> None:
-        """Add a pair to the front of the queue if `first`, or else to the back."""
         (self._waiting.appendleft if first else self._waiting.append)(pair)
         self._update_pending()
 
@@ -249,7 +248,6 @@ class WorkQueue:
         return self._get_stopped_error()
 
     def _get_stopped_error(self) -> WorkerStoppedError | None:
-        """Return the error for rejecting a job if the worker is stopped, or else None."""
         if self._status.state is not AnalysisState.STOPPED:
             return None
         return WorkerStoppedError(
@@ -426,7 +424,6 @@ class Supervisor:
         self.close()
 
     def _start(self) -> None:
-        """Start the background thread that runs and restarts the worker process."""
         # Use a daemon thread so that an app that forgets to call `close` can still exit.
         self._thread = threading.Thread(target=self._run, name="analysis", daemon=True)
         self._thread.start()

@@ -228,7 +228,6 @@ def _score_match(file: Path, name: Path, labels: Path) -> tuple[int, int, bool]:
 
 
 def _common_prefix_length(one: Sequence[str], other: Sequence[str]) -> int:
-    """Return the length of the common prefix of two sequences."""
     return sum(one[:end] == other[:end] for end in range(1, len(one) + 1))
 
 

@@ -44,7 +44,8 @@ def paste(
     alpha = cv2.GaussianBlur(foreground.astype(np.float32), (0, 0), EDGE_SIGMA_PX)[..., None]
     behind = _match_brightness(background.image, window.image[foreground], rng)
     image = window.image * alpha + behind * (1 - alpha)
-    boxes, unknown = _remove_covered_labels(background, foreground)
+    boxes, partly = _split_by_coverage(background.boxes, foreground)
+    unknown = np.concatenate([partly, *_split_by_coverage(background.unknown, foreground)])
     return Window(
         np.clip(image, 0, 255).astype(np.uint8),
         window.labels,
@@ -56,14 +57,7 @@ def paste(
     )
 
 
-def _remove_covered_labels(background: Window, foreground: BoolMask) -> tuple[F32, F32]:
-    """Return the (N, 4) fruit boxes and ignore regions of a photo after a foreground covers it."""
-    boxes, partly = _split_by_coverage(background.boxes, foreground)
-    return boxes, np.concatenate([partly, *_split_by_coverage(background.unknown, foreground)])
-
-
 def _match_brightness(image: ImageU8, foreground: ImageU8, rng: np.random.Generator) -> F32:
-    """Scale the photo's brightness to roughly match the foreground."""
     gain = 1.0
     if len(foreground):
         wanted = float(foreground.mean()) * np.exp(rng.normal(-0.2, 0.5))

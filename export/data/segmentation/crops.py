@@ -127,11 +127,6 @@ def compute_tight_box(mask: ImageU8) -> tuple[int, int, int, int]:
     return x, y, x + width, y + height
 
 
-def _rotate_and_flip(array: ImageU8, turns: int, flip: bool) -> ImageU8:
-    turned = np.rot90(array, turns)
-    return np.ascontiguousarray(turned[:, ::-1] if flip else turned)
-
-
 @dataclass(frozen=True, slots=True)
 class CropTransform:
     """The transform from a square of a window to a crop."""
@@ -150,7 +145,8 @@ class CropTransform:
         cut = array[self.y : self.y + self.side, self.x : self.x + self.side]
         interpolation = cv2.INTER_AREA if self.out < self.side else cv2.INTER_LINEAR
         resized = cv2.resize(cut, (self.out, self.out), interpolation=interpolation)
-        return _rotate_and_flip(np.asarray(resized, dtype=np.uint8), self.turns, self.flip)
+        turned = np.rot90(np.asarray(resized, dtype=np.uint8), self.turns)
+        return np.ascontiguousarray(turned[:, ::-1] if self.flip else turned)
 
     def apply_to_boxes(self, boxes: F32) -> F32:
         """Apply the transform to (N, 4) boxes, without clipping them."""

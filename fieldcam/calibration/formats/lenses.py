@@ -106,7 +106,6 @@ def check_lens(document: CalibrationDocument, distortion: Array) -> None:
 
 
 def _normalize_model_name(model: str) -> str:
-    """Normalize a model name to lowercase with underscores."""
     return "_".join(model.lower().replace("-", " ").split())
 
 

@@ -293,7 +293,8 @@ def _make_no_projection_error(document: CalibrationDocument) -> CalibrationError
             "describes a camera whose images are not rectified.", "Add --rectify to rectify them."
         )
     _reject_unknown_keys(document)
-    if _is_single_lens(document):
+    is_single_lens = document.has("camera_matrix", "K", "k", "cameraMatrix", "intrinsics", "mtx")
+    if is_single_lens:
         return document.make_error(
             "describes a single lens, without the position of the other camera.",
             "Calibrate both cameras together with `fieldcam calibrate` and photos of a board."
@@ -321,11 +322,6 @@ def _is_camera_matrix(document: CalibrationDocument, name: str) -> bool:
     return values.size == 9 and values[0] > 1 < values[4] and values[6:].tolist() == [0, 0, 1]
 
 
-def _is_single_lens(document: CalibrationDocument) -> bool:
-    """Return whether the document has a camera matrix under a single-camera key name."""
-    return document.has("camera_matrix", "K", "k", "cameraMatrix", "intrinsics", "mtx")
-
-
 def _require_size(
     document: CalibrationDocument, fallback: tuple[int, int] | None
 ) -> tuple[int, int]:
@@ -344,7 +340,6 @@ def _require_size(
 def _camera_info_rig(
     left: CalibrationDocument, right: CalibrationDocument, size_px: tuple[int, int] | None
 ) -> StereoRig:
-    """Build a stereo rig from the left and right cameras' ROS CameraInfo documents."""
     windows = [read_sensor_window(side, _require_size(side, size_px)) for side in (left, right)]
     check_image_size(right, windows[1], size_px)
     sizes_px = {seen.size_px for seen in windows}
@@ -364,12 +359,10 @@ def _read_side(document: CalibrationDocument, seen: SensorWindow) -> tuple[RigLe
 
 
 def _is_opencv_rig(document: CalibrationDocument) -> bool:
-    """Return whether the document has both cameras' matrices under OpenCV's key names."""
     return all(document.has(*_format_keys(MATRICES, side)) for side in "12")
 
 
 def _format_keys(names: tuple[str, ...], side: str) -> tuple[str, ...]:
-    """Fill the camera number `side`, "1" or "2", into each key name template."""
     return tuple(name.format(side) for name in names)
 
 

@@ -123,7 +123,6 @@ def _with_domain_check(function: Callable[..., float]) -> Callable[..., float]:
 
 
 def _sign(value: Number) -> Number:
-    """Return -1, 0 or 1 according to the sign of `value`, in the same numeric type."""
     sign = (value > 0) - (value < 0)
     return sign if isinstance(value, int) else float(sign)
 

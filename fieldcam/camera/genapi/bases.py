@@ -75,7 +75,6 @@ class Ranged(Valued[NumberType], Numeric):
         return None
 
     def _in_unit(self, allowed: str) -> str:
-        """Append the feature's unit to a description of its allowed values."""
         return f"{allowed} {self.unit}".rstrip()
 
 
@@ -101,7 +100,6 @@ class IntegerFeature(Ranged[int]):
         return self.increment
 
     def _convert(self, value: Number) -> int:
-        """Round a number to a 64-bit integer, or raise FeatureAccessError."""
         return self._to_int(value)
 
     def _check(self, value: int) -> None:
@@ -182,7 +180,6 @@ class DelegatingNode(Feature):
         return {id(child): self._constant(child) for child in held}
 
     def _constant(self, child: Element) -> Number:
-        """Parse the constant value in a child element of the feature file."""
         return parse_number(child)
 
     def _value_element(self) -> Element:
@@ -201,7 +198,6 @@ class DelegatingNumber(DelegatingNode, Ranged[NumberType]):
     """A delegating numeric feature that inherits any missing limits from its delegate."""
 
     def _read(self) -> NumberType:
-        """Read the value from the file's constant or the backing node, in this node's type."""
         return self._convert(self._read_number())
 
     def _write(self, value: NumberType) -> None:
@@ -221,7 +217,6 @@ class DelegatingNumber(DelegatingNode, Ranged[NumberType]):
         return next(delegate_bounds, super()._bound(end))
 
     def _increment(self) -> Number | None:
-        """Return the declared step between values, or else the backing node's, or None."""
         found = self._number_under("Inc")
         return next((c.step() for c in self._delegates()), None) if found is None else found
 
@@ -253,7 +248,9 @@ class RegisterNode(Feature):
     def _load(self) -> bytes:
         """Return the register's bytes from the cache, or read them from the camera."""
         span = self._range()
-        data = self._scope.cache.find(self.name, span, self._polling_s())
+        child = self._element.first("PollingTime")
+        polling_s = None if child is None else parse_integer(child) / 1000
+        data = self._scope.cache.find(self.name, span, polling_s)
         if data is None:
             data = self._registers().read(span.address, span.length)
             if len(data) != span.length:
@@ -274,7 +271,6 @@ class RegisterNode(Feature):
         self._scope.changed(self.name)
 
     def _own_access(self) -> Access:
-        """Return the register's declared `AccessMode`, which defaults to read-only."""
         return parse_enum(Access, self._element.child_text("AccessMode"), Access.READ_ONLY)
 
     def _access_now(self) -> Access:
@@ -295,7 +291,6 @@ class RegisterNode(Feature):
 
     @property
     def _port(self) -> str:
-        """The name of the GenApi port through which the register is accessed."""
         return self._element.child_text("pPort")
 
     def _registers(self) -> Registers:
@@ -306,21 +301,14 @@ class RegisterNode(Feature):
         return registers
 
     def _range(self) -> RegisterRange:
-        """Return the register's port, address, length and caching mode."""
         caching = parse_enum(Caching, self._element.child_text("Cachable"), Caching.WRITE_THROUGH)
         return RegisterRange(self._port, self.address, self.length, caching)
-
-    def _polling_s(self) -> float | None:
-        """Return how many seconds a cached value stays valid, or None if there is no limit."""
-        child = self._element.first("PollingTime")
-        return None if child is None else parse_integer(child) / 1000
 
     def _compute_address(self) -> int:
         """Sum the address terms in the node's XML element, wrapping at 64 bits."""
         return sum(self._address_term(child) for child in self._element.children) & MAX_ADDRESS
 
     def _address_term(self, child: Element) -> int:
-        """Return one child's contribution to the address."""
         if child.tag == "Address":
             return parse_address(child)
         if child.tag not in ("pAddress", "pIndex", "IntSwissKnife"):

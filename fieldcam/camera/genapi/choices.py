@@ -33,7 +33,6 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return 0, 1
 
     def _check(self, value: bool) -> None:
-        """Raise FeatureAccessError unless the value is a bool."""
         if not isinstance(value, bool):
             raise self._make_value_error(value, "True and False")
 
@@ -47,7 +46,6 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return found == self._code(True)
 
     def _write(self, value: bool) -> None:
-        """Write the integer that the camera uses for on or off."""
         self._write_number(self._code(value))
 
     def _code(self, value: bool) -> int:
@@ -56,7 +54,6 @@ class BooleanFeature(DelegatingNode, Valued[bool], Numeric):
         return int(value) if child is None else parse_integer(child)
 
     def _constant(self, child: Element) -> Number:
-        """Parse an XML element's text as a Boolean literal or else as a number."""
         literal = BOOLEAN_LITERALS.get(child.text.lower())
         return parse_number(child) if literal is None else literal
 
@@ -137,7 +134,6 @@ class EnumerationFeature(DelegatingNode, Valued[str], Numeric):
         return Access.NOT_IMPLEMENTED if missing else Access.NOT_AVAILABLE
 
     def _read(self) -> str:
-        """Read the camera's value and return the symbolic name of the matching entry."""
         return self._chosen().symbol
 
     def _write(self, value: str) -> None:
@@ -215,7 +211,6 @@ class String(StringFeature):
     """A string that is a constant or is delegated to another node."""
 
     def _delegates(self) -> Sequence[Feature]:
-        """Return the node that holds this string, or nothing if the file gives a constant."""
         return (self._delegate,) if self._delegate else ()
 
     def _read(self) -> str:
@@ -275,16 +270,13 @@ class RegisterFeature(RegisterNode, Valued[bytes]):
     kind = "register"
 
     def _check(self, value: bytes) -> None:
-        """Raise FeatureAccessError unless the value has exactly the register's length."""
         if len(value) != self.length:
             raise self._make_value_error(value, f"{self.length} bytes")
 
     def _read(self) -> bytes:
-        """Return the register's bytes from the cache or the camera."""
         return self._load()
 
     def _write(self, value: bytes) -> None:
-        """Write the bytes to the camera's register and update the cache."""
         self._store(value)
 
 
@@ -320,7 +312,6 @@ class CategoryFeature(Feature):
 
     @property
     def _names(self) -> Iterator[str]:
-        """The names of the features that this category lists."""
         return (child.text for child in self._element.all("pFeature"))
 
     def _own_access(self) -> Access:
@@ -328,6 +319,5 @@ class CategoryFeature(Feature):
         return Access.READ_ONLY
 
     def _access_now(self) -> Access:
-        """Return read-only if any member feature is implemented, or else not implemented."""
         there = any(feature.access is not Access.NOT_IMPLEMENTED for feature in self.features)
         return Access.READ_ONLY if there else Access.NOT_IMPLEMENTED

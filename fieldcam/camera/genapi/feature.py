@@ -316,7 +316,9 @@ class Feature:
             return access
         if not self._holds("pIsAvailable"):
             return Access.NOT_AVAILABLE
-        return access.locked() if self._locked() else access
+        child = self._element.first("pIsLocked")
+        is_locked = child is not None and self._is_true(child.text)
+        return access.locked() if is_locked else access
 
     def _visit(self, question: str) -> AbstractContextManager[None]:
         """Return a context that guards the named query of this node against cycles."""
@@ -347,7 +349,6 @@ class Feature:
         return ()
 
     def _imposed_access(self) -> Access:
-        """Return the file's `ImposedAccessMode` restriction, which defaults to read-write."""
         return parse_enum(Access, self._element.child_text("ImposedAccessMode"), Access.READ_WRITE)
 
     def _holds(self, condition: str) -> bool:
@@ -355,18 +356,12 @@ class Feature:
         child = self._element.first(condition)
         return child is None or self._is_true(child.text)
 
-    def _locked(self) -> bool:
-        """Return whether the node's `pIsLocked` condition currently forbids writing."""
-        child = self._element.first("pIsLocked")
-        return child is not None and self._is_true(child.text)
-
     def _is_true(self, name: str) -> bool:
         """Return whether a condition node is readable and nonzero."""
         node = self._numeric(name)
         return node.readable and node.number() != 0
 
     def _numeric(self, name: str) -> Numeric:
-        """Return a numeric node that this one refers to."""
         return self._scope.numeric(name, self.name)
 
     def _number_under(self, tag: str) -> Number | None:
@@ -410,7 +405,6 @@ class Feature:
             raise FeatureAccessError(f"{self.name} cannot be set: {_UNWRITABLE_REASONS[access]}.")
 
     def _make_value_error(self, value: object, allowed: str) -> FeatureAccessError:
-        """Build the error for a rejected value; `allowed` describes the accepted values."""
         return FeatureAccessError(f"{self.name} cannot be {value!r}: it accepts {allowed}.")
 
 

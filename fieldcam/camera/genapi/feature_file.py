@@ -360,7 +360,6 @@ class _TreeBuilder:
                 raise FeatureFileError("The feature file's formulas are too long.")
 
     def _text(self, text: str) -> None:
-        """Append XML character data to the innermost open element."""
         self._open[-1][1].append(text)
 
 

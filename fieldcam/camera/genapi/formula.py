@@ -77,7 +77,6 @@ def _variable_term(name: str) -> Term:
 
 
 def _call_term(function: Callable[..., Number], arguments: Sequence[Term]) -> Term:
-    """Return a term that evaluates its argument terms and passes them to `function`."""
     return lambda lookup: function(*(argument(lookup) for argument in arguments))
 
 
@@ -171,7 +170,6 @@ def parse_formula(text: str, domain: Domain) -> Formula:
 
 
 def _truncate(text: str) -> str:
-    """Collapse whitespace and shorten the text to 80 characters for an error message."""
     plain = " ".join(text.split())
     return plain if len(plain) <= 80 else f"{plain[:79]}…"
 
@@ -208,7 +206,6 @@ class _Parser:
             position = found.end()
 
     def _advance(self) -> None:
-        """Move to the next token, whose kind and text are empty at the end of the formula."""
         self._kind, self._token = next(self._tokens, ("", ""))
 
     def _take(self, sign: str) -> bool:
@@ -219,7 +216,6 @@ class _Parser:
         return True
 
     def _expect(self, sign: str) -> None:
-        """Consume the operator or punctuation mark `sign`, or raise FeatureFileError."""
         if not self._take(sign):
             raise self.make_error(f"has {self._token or 'its end'!r} where {sign!r} is expected")
 
@@ -276,7 +272,6 @@ class _Parser:
         raise self.make_error(f"has {token or 'its end'!r} where a value is expected")
 
     def _constant(self, value: Number) -> Term:
-        """Return a term for a literal number, converted to the formula's number type."""
         found = self._literal(value)
         return lambda lookup: found
 

@@ -369,7 +369,6 @@ def _values(feature: Feature) -> Entry:
 
 
 def _choice(entry: EnumEntry) -> Entry:
-    """Describe one enumeration entry for the listing: name, code and availability."""
     available = _try_query(lambda: entry.available)
     return {"name": entry.symbol, "code": entry.code, "available": available}
 
@@ -380,7 +379,6 @@ def _finite(value: float | None) -> float | None:
 
 
 def _hexadecimal(feature: RegisterFeature) -> str | None:
-    """Return a register's bytes as hexadecimal text, or None if it is too long to list."""
     return feature.value.hex() if feature.length <= MAX_LISTED_REGISTER_BYTES else None
 
 

@@ -48,12 +48,10 @@ class FormulaNode(Ranged[NumberType]):
         )
 
     def _inputs(self) -> Sequence[Feature]:
-        """Return the nodes that the formula's variables refer to."""
         return [self._numeric(node) for node in self._variables.values()]
 
     @cached_property
     def _variables(self) -> dict[str, str]:
-        """The node names by formula variable."""
         return {child.name: child.text for child in self._element.all("pVariable")}
 
     @cached_property
@@ -64,7 +62,6 @@ class FormulaNode(Ranged[NumberType]):
 
     @cached_property
     def _parsed(self) -> dict[str, Formula]:
-        """The parsed formulas by their text."""
         return {}
 
     def _evaluate(self, text: str, lookup: Lookup) -> Number:
@@ -114,7 +111,6 @@ class Computed(FormulaNode[NumberType]):
         return Access.READ_ONLY
 
     def _read(self) -> NumberType:
-        """Evaluate the node's `Formula` and convert the result to the node's type."""
         return self._convert(self._result("Formula"))
 
     def _write(self, value: NumberType) -> None:
@@ -134,15 +130,12 @@ class Converted(FormulaNode[NumberType]):
         return self._numeric(self._require_child("pValue").text)
 
     def _delegates(self) -> Sequence[Feature]:
-        """Return the one node that holds the raw value."""
         return (self._delegate,)
 
     def _read(self) -> NumberType:
-        """Read the raw value and convert it with `FormulaFrom`."""
         return self._convert(self._shown(self._delegate.number()))
 
     def _write(self, value: NumberType) -> None:
-        """Convert the value with `FormulaTo` and write it to the node with the raw value."""
         self._delegate.assign(self._result("FormulaTo", FROM=value))
 
     def _bound(self, end: int) -> Number:
@@ -207,11 +200,9 @@ class IntReg(RegisterNode, IntegerFeature):
     """An integer that fills a whole register."""
 
     def _read(self) -> int:
-        """Decode the register's bytes as an integer, wrapped to signed 64 bits."""
         return wrap(int.from_bytes(self._data(), self._order, signed=self._signed))
 
     def _write(self, value: int) -> None:
-        """Encode the integer in the register's width and byte order, and write it."""
         bits = self._bits()
         self._store((value % 2**bits).to_bytes(bits // 8, self._order))
 
@@ -221,21 +212,17 @@ class IntReg(RegisterNode, IntegerFeature):
 
     @property
     def _order(self) -> Literal["big", "little"]:
-        """The register's byte order."""
         return "big" if self._big_endian else "little"
 
     @property
     def _signed(self) -> bool:
-        """Whether the register holds a signed integer."""
         return self._element.child_text("Sign") == "Signed"
 
     def _data(self) -> bytes:
-        """Return the register's bytes after checking that its length is valid for an integer."""
         self._bits()
         return self._load()
 
     def _bits(self) -> int:
-        """Return the register's width in bits."""
         length = self.length
         if length > MAX_INTEGER_BYTES:
             raise FeatureFileError(
@@ -290,12 +277,10 @@ class FloatReg(RegisterNode, FloatFeature):
     """A register that holds an IEEE 754 float."""
 
     def _read(self) -> float:
-        """Decode the register's bytes as an IEEE 754 float."""
         layout = self._layout()
         return float(struct.unpack(layout, self._load())[0])
 
     def _write(self, value: float) -> None:
-        """Encode the value as an IEEE 754 float and write it to the register."""
         self._store(struct.pack(self._layout(), value))
 
     def _bound(self, end: int) -> Number:

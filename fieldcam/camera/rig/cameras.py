@@ -238,7 +238,6 @@ class RigCamera:
 
 
 def _make_timeout_error(received: int, wanted: int) -> CaptureTimeoutError:
-    """Build the error for a capture in which only `received` of `wanted` images arrived."""
     if received == 0:
         return CaptureTimeoutError("The camera did not send an image in time.", "Retake the photo.")
     return CaptureTimeoutError(

@@ -225,7 +225,8 @@ class UsbStereoRig:
         with self._lock:
             rig = self._wake()
             self._set_lighting(rig, Lighting.FLASH)
-            self._await_flash(ends_s)
+            ready_s = self._flashed_s + self._settings.flash_pause_s
+            time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
             taken_at = datetime.now().astimezone()
             pair = self._expose(rig, ends_s)
             self._check_flash(pair)
@@ -340,14 +341,6 @@ class UsbStereoRig:
         else:
             adjust(features, plan_flash(self._settings))
         self._light = light
-
-    def _await_flash(self, ends_s: float) -> None:
-        """Sleep until the flash has recharged, but not past the monotonic time `ends_s`.
-
-        This avoids a dark image.
-        """
-        ready_s = self._flashed_s + self._settings.flash_pause_s
-        time.sleep(max(0.0, min(ready_s, ends_s) - time.monotonic()))
 
     def _flash_is_ready(self, rig: OpenRig) -> bool:
         """Return whether the flash has recharged, by its signal line or else by elapsed time."""

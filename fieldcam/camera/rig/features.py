@@ -180,13 +180,15 @@ class CameraRole(Enum):
 
 def plan_setup(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
     """Return the adjustments that stay fixed while the camera is open, in order."""
+    named = (settings.shutter_line, settings.charged_line)
+    inputs = [_line_mode(line, "Input", Need.SHOULD) for line in named if line]
     return [
         Adjustment("AcquisitionMode", "Continuous", need=Need.IF_PRESENT),
         *_image_format(settings),
         *_exposure(settings),
         *_trigger(settings, role),
         *_lines(settings, role),
-        *([] if role is CameraRole.FOLLOWER else _input_lines(settings)),
+        *([] if role is CameraRole.FOLLOWER else inputs),
     ]
 
 
@@ -287,15 +289,6 @@ def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
     return found
 
 
-def _input_lines(settings: RigSettings) -> list[Adjustment]:
-    """Return the adjustments that make the shutter and flash-charged lines inputs.
-
-    A configured line that does not exist causes a warning.
-    """
-    named = (settings.shutter_line, settings.charged_line)
-    return [_line_mode(line, "Input", Need.SHOULD) for line in named if line]
-
-
 def _strobe(settings: RigSettings) -> list[Adjustment]:
     """Return the adjustments that output the flash signal, if a strobe line is set."""
     line = settings.strobe_line
@@ -320,5 +313,4 @@ def _timer(settings: RigSettings) -> list[Adjustment]:
 
 
 def _line_mode(line: str, mode: str, need: Need) -> Adjustment:
-    """Return the adjustment that sets an I/O line's direction to "Input" or "Output"."""
     return Adjustment("LineMode", mode, ("LineSelector", line), need)

@@ -126,7 +126,6 @@ def is_line_high(features: NodeMap, line: str) -> bool:
 
 
 def _has_event(features: NodeMap, name: str) -> bool:
-    """Return whether the camera can send notifications for the named event."""
     if not has_feature(features, "EventSelector") or NOTIFICATION not in features:
         return False
     return name in features.enumeration("EventSelector").symbols

@@ -84,7 +84,8 @@ def open_rig(settings: RigSettings, cache: Path, usb: Usb) -> OpenRig:
             notes += [f"{message} ({unit.serial})" for message in found]
             notes += _speed_warnings(unit)
         layout = _detect_layout(settings, units)
-        notes += _layout_warnings(layout, units)
+        mismatches = (check_layout(layout, *_image_geometry(unit)) for unit in units)
+        notes += dict.fromkeys(filter(None, mismatches))
         stack.pop_all()
     return OpenRig(settings, tuple(units), leader, PAIRINGS[layout](), tuple(notes))
 
@@ -173,12 +174,6 @@ def _detect_layout(settings: RigSettings, units: Sequence[RigCamera]) -> StereoL
             " camera.toml.",
         )
     return settings.layout or looks_like
-
-
-def _layout_warnings(layout: StereoLayout, units: Sequence[RigCamera]) -> list[str]:
-    """Return the layout warnings without duplicates."""
-    found = (check_layout(layout, *_image_geometry(unit)) for unit in units)
-    return list(dict.fromkeys(warning for warning in found if warning is not None))
 
 
 def _image_geometry(unit: RigCamera) -> tuple[tuple[int, int], int]:

@@ -163,7 +163,6 @@ def _text(wanted: str, empty: bool = False) -> _Key:
 
 
 def _one_of(kind: type[StrEnum]) -> _Key:
-    """Return a settings key parser that accepts the values of the enum `kind`."""
 
     def read(value: object) -> StrEnum | None:
         return next((member for member in kind if member == value), None)
@@ -226,7 +225,6 @@ def _find_line_conflict(settings: RigSettings) -> str | None:
 
 
 def _make_settings_error(name: str, problem: str) -> CameraSettingsError:
-    """Build the error saying that the settings file `name` has the given problem."""
     return CameraSettingsError(
         f"{name} {problem}.", "See docs/how-to/connect-a-camera.md for a complete example."
     )

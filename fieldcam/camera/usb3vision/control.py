@@ -252,8 +252,9 @@ class ControlChannel:
         with self._lock:
             attempts = 1 if self._unresponsive else attempts
             for _ in range(ATTEMPTS):
+                self._request_id = self._request_id % _HIGHEST_REQUEST_ID + 1  # Never 0.
                 try:
-                    ack = self._attempt(command(self._next_id()), ack_bytes)
+                    ack = self._attempt(command(self._request_id), ack_bytes)
                 except TransferError as error:
                     faults.append(error)
                     self._recover(error)
@@ -301,11 +302,6 @@ class ControlChannel:
         if isinstance(fault, EndpointStalledError):
             self._out.clear_halt()
             self._in.clear_halt()
-
-    def _next_id(self) -> int:
-        """Return the next request ID, which is never 0."""
-        self._request_id = self._request_id % _HIGHEST_REQUEST_ID + 1
-        return self._request_id
 
 
 def _check_range(address: int, length: int) -> None:

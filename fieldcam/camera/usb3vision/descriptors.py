@@ -65,13 +65,11 @@ def describe_descriptors(raw: bytes) -> Iterator[str]:
 
 
 def _format_bytes(raw: bytes) -> str:
-    """Format an unknown or malformed descriptor as one line of hexadecimal bytes."""
     kind = f"descriptor {raw[1]:02x}" if len(raw) > 1 else "rest"
     return f"    {kind}: {raw.hex(' ')}"
 
 
 def _u16(raw: bytes, offset: int) -> int:
-    """Read a little-endian unsigned 16-bit integer at `offset`."""
     return int.from_bytes(raw[offset : offset + 2], "little")
 
 

@@ -140,12 +140,10 @@ def _write_cached(entry: ManifestEntry, content: bytes, cache: Path) -> None:
 
 
 def _has_valid_hash(content: bytes, entry: ManifestEntry) -> bool:
-    """Return whether the content's SHA-1 digest matches the manifest entry's."""
     return hashlib.sha1(content, usedforsecurity=False).digest() == entry.sha1
 
 
 def _cache_path(sha1: bytes, cache: Path) -> Path:
-    """Return the path of the cached feature file with this SHA-1 digest."""
     return cache / sha1.hex()
 
 
@@ -210,7 +208,9 @@ def list_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
 
 def _inspect_camera(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedCamera:
     """Read a camera's names, USB location, speed and power requirement."""
-    names, error = read_strings(device, _name_indices(device, interfaces))
+    usual = (device.iManufacturer, device.iProduct, device.iSerialNumber, 0, 0)
+    indices = tuple(own or other for own, other in zip(interfaces.names, usual, strict=True))
+    names, error = read_strings(device, indices)
     return AttachedCamera(
         CameraNames(*names),
         usb_id=(device.idVendor, device.idProduct),
@@ -221,12 +221,6 @@ def _inspect_camera(device: usb.core.Device, interfaces: CameraInterfaces) -> At
         max_power=interfaces.max_power,
         error=error,
     )
-
-
-def _name_indices(device: usb.core.Device, interfaces: CameraInterfaces) -> tuple[int, ...]:
-    """Return string indices in `CameraNames` order, falling back to the device descriptor."""
-    usual = (device.iManufacturer, device.iProduct, device.iSerialNumber, 0, 0)
-    return tuple(own or other for own, other in zip(interfaces.names, usual, strict=True))
 
 
 class OpenCamera:

@@ -166,7 +166,6 @@ class FramePool:
         return array
 
     def _give_back(self, block: bytearray) -> None:
-        """Keep a released buffer for reuse, unless the pool is already full."""
         if len(self._free) < self._count:
             self._free.append(block)
 

@@ -68,12 +68,10 @@ def _rows(payload: Bytes, info: ImageInfo) -> Rows:
 
 
 def _identity(rows: Rows) -> Bytes:
-    """Return the rows unchanged, as the decoder for formats that are already 8-bit."""
     return rows
 
 
 def _reversed_channels(rows: Rows) -> Bytes:
-    """Convert BGR to RGB."""
     return rows.reshape(len(rows), -1, 3)[..., ::-1]
 
 

@@ -189,7 +189,9 @@ def find_camera_devices(
     """
     system.require_linux("A live camera")
     with translate_usb_errors():
-        for device in _devices(backend or _new_libusb_context()):
+        if backend is None and (shared := load_libusb()) is not None:
+            backend = type(shared)(shared.lib)  # A new context.
+        for device in _devices(backend):
             # An unrelated device may disconnect or withhold its descriptors.
             with suppress(usb.core.USBError, NotImplementedError):
                 if (found := _camera_interfaces(device)) is not None:
@@ -213,12 +215,6 @@ def load_libusb() -> "libusb1._LibUSB | None":
     return libusb1.get_backend() or libusb1.get_backend(find_library=libusb_package.find_library)
 
 
-def _new_libusb_context() -> IBackend | None:
-    """Return a backend with a new libusb context, or None if libusb cannot be started."""
-    shared = load_libusb()
-    return None if shared is None else type(shared)(shared.lib)
-
-
 def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
     """Return a device's USB3 Vision interfaces and endpoints, or None if not a camera."""
     for configuration in device:
@@ -231,6 +227,8 @@ def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
         if control_out is None or control_in is None or stream_in is None:
             continue
         event = by_role.get(InterfaceRole.EVENT)
+        behind = chain.from_iterable(endpoint.extra_descriptors for endpoint in control)
+        extra = bytes(chain(control.extra_descriptors, behind))
         return CameraInterfaces(
             control.bInterfaceNumber,
             control_out,
@@ -239,7 +237,7 @@ def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
             stream_in,
             None if event is None else event.bInterfaceNumber,
             None if event is None else _endpoint(event, _DIRECTION_IN),
-            name_indices(_extra_bytes(control)),
+            name_indices(extra),
             configuration.bMaxPower,
         )
     return None
@@ -256,17 +254,10 @@ def _by_role(configuration: usb.core.Configuration) -> dict[int, usb.core.Interf
 
 
 def _endpoint(interface: usb.core.Interface, direction: int) -> int | None:
-    """Return the address of the interface's first endpoint in this direction, or None."""
     for endpoint in interface:
         if endpoint.bEndpointAddress & _DIRECTION_IN == direction:
             return endpoint.bEndpointAddress
     return None
-
-
-def _extra_bytes(interface: usb.core.Interface) -> bytes:
-    """Collect extra descriptors, which some firmware puts after the endpoints."""
-    behind = chain.from_iterable(endpoint.extra_descriptors for endpoint in interface)
-    return bytes(chain(interface.extra_descriptors, behind))
 
 
 class _Window(array):  # type: ignore[type-arg] # takes none before Python 3.12

@@ -25,7 +25,6 @@ def register(commands: Subparsers[Parser]) -> None:
 
 
 def _run_list(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam camera list`: print the attached stereo cameras."""
     from fieldcam.camera.usb3vision.devices import list_cameras
     from fieldcam.camera.uvc.devices import list_devices
 
@@ -39,5 +38,4 @@ def _run_list(arguments: argparse.Namespace) -> None:
 
 
 def _run_rule(arguments: argparse.Namespace) -> None:
-    """Print the udev rule that grants access to the camera."""
     emit(RULE.read_text(encoding="utf-8").rstrip())

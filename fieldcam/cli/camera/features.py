@@ -168,7 +168,6 @@ def _format_range(entry: Entry, unknown: str) -> str:
 
 
 def _format_number(value: object, unknown: str) -> str:
-    """Format a feature value, or return the placeholder `unknown` for None."""
     if value is None:
         return unknown
     return f"{value:.10g}" if isinstance(value, float) else str(value)

@@ -164,7 +164,6 @@ def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
 
 
 def _exposure_to_dict(light: Brightness) -> Entry:
-    """Convert an image's mean brightness and saturated fraction to a JSON object."""
     return {"mean": round(light.mean, 2), "clipped_fraction": round(light.clipped_fraction, 5)}
 
 

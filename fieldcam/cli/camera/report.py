@@ -245,5 +245,4 @@ def _iter_bundle_files(findings: Findings) -> Iterator[tuple[str, str | bytes]]:
 
 
 def _join_lines(lines: Iterator[str] | list[str]) -> str:
-    """Join lines into one text, ending each with a newline."""
     return "".join(f"{line}\n" for line in lines)

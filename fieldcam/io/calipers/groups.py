@@ -196,7 +196,6 @@ def _without_date(title: str) -> str:
 
 
 def _label(group: Group) -> str:
-    """Join a group's distinct values, such as variety and block, into a display name."""
     return _SEPARATOR.join(dict.fromkeys(value for _, value in group))
 
 

@@ -444,7 +444,6 @@ def _wide_layout(
 
 
 def _columns_with_prefix(table: Table, prefix: str) -> dict[str, str]:
-    """Return the columns with a prefix, keyed by the visit that follows the prefix."""
     names = (name for name in table.columns if name.startswith(prefix))
     return {name.removeprefix(prefix): name for name in names}
 
@@ -502,7 +501,6 @@ def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, Da
 
 
 def _make_date_cell(table: Table, text: str, location: str) -> DateCell:
-    """Wrap a date's text with its location and whether it was typed as plain text."""
     return DateCell(text, location, typed=text not in table.sheet.real_dates)
 
 

@@ -110,7 +110,6 @@ def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputE
 
 
 def _is_possible(size: FruitOnDay) -> bool:
-    """Return whether a cell has no diameter or one within the possible range."""
     return size.diameter_mm is None or SIZES_MM[0] <= size.diameter_mm <= SIZES_MM[1]
 
 

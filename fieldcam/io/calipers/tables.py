@@ -133,7 +133,6 @@ def _find_caliper_tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table
 
 
 def _note_skipped_sheets(which: str, sheets: Sequence[str]) -> Iterator[str]:
-    """Yield a note listing any skipped sheets; `which` is a phrase that describes them."""
     if sheets:
         yield f"Skipped sheets {which}: {', '.join(sheets)}."
 

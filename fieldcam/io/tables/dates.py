@@ -185,7 +185,8 @@ def _infer_order(
     if not possible:
         problems.add(_make_mixed_order_error(first, parsed))
         return max(DateOrder, key=lambda order: sum(order in each for each in parsed.values()))
-    if any(_has_two_digit_year(text) for text in parsed):
+    numeric = filter(None, (_NUMBERS.fullmatch(strip_time(text)) for text in parsed))
+    if any(len(found[4]) == 2 for found in numeric):  # The year may have two digits.
         possible = _filter_single_season(possible, parsed)
     for text, candidates in parsed.items():
         if len({candidates[order] for order in possible}) > 1:
@@ -346,13 +347,11 @@ def _parse_month(name: str) -> str:
 
 
 def _get_time_zone(text: str) -> str:
-    """Return the time zone at the end of a date and time text, or "" if there is none."""
     found = _TIME.search(text.strip().lower())
     return (found[2] or "") if found else ""
 
 
 def _is_serial_date(text: str) -> bool:
-    """Return whether text is a spreadsheet's serial day number in the plausible range."""
     written = text.strip()
     return bool(_SERIAL.fullmatch(written)) and (_FIRST_SERIAL <= float(written) < _LAST_SERIAL + 1)
 
@@ -363,12 +362,5 @@ def _lacks_year(text: str) -> bool:
     return found is not None and all(int(_parse_month(name)) for name in found.groups() if name)
 
 
-def _has_two_digit_year(text: str) -> bool:
-    """Return whether text is an all-numeric date whose last part has two digits."""
-    found = _NUMBERS.fullmatch(strip_time(text))
-    return found is not None and len(found[4]) == 2
-
-
 def _make_date_error(written: DateCell) -> InputError:
-    """Build the error for a cell whose text is not a date."""
     return InputError(f"{written.location}: {quote(written.text)} is not a date.", DATE_FORMAT_HINT)

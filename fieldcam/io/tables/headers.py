@@ -191,7 +191,6 @@ def _measured_on(name: str, day: str) -> str:
 
 
 def _is_number(cell: str) -> bool:
-    """Return whether a cell holds a decimal number that does not look like a date."""
     return bool(re.fullmatch(r"[+-]?\d+(?:[.,]\d+)?", cell)) and not is_date_like(cell)
 
 
@@ -212,13 +211,11 @@ def build_table(sheet: Sheet, start: int, length: int, names: list[str]) -> Tabl
 
 
 def _make_row(sheet: Sheet, columns: dict[str, int], width: int, row: SheetRow) -> TableRow:
-    """Convert a sheet row to cells by column name, padding it to `width` with empty ones."""
     padded = [*row.cells, *[""] * (width - len(row.cells))]
     return TableRow(sheet, columns, row.number, {name: padded[i] for name, i in columns.items()})
 
 
 def _make_long_row_error(sheet: Sheet, width: int, row: SheetRow) -> InputError:
-    """Build the error for a row that has more cells than the header's `width`."""
     start, filled = sheet.row_location(row.number), len(row.cells)
     if sheet.separator == "," and all(map(_is_number, row.cells[-2:])):
         return InputError(

@@ -175,7 +175,6 @@ class _ElementCounter:
             )
 
     def _text(self, text: str) -> None:
-        """Mark the current XML element as nonempty unless the text is whitespace."""
         self._is_empty_so_far = self._is_empty_so_far and text.isspace()
 
 
@@ -228,7 +227,6 @@ def _parse_xlsx_sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWor
 
 
 def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, tuple[object, ...]]]:
-    """Yield the rows that have cells, with their numbers."""
     # A sheet's declared size is often wrong, and every row would be padded to it.
     sheet.reset_dimensions()
     cells = 0
@@ -346,7 +344,6 @@ def _ods_cell_text(cell: Element, dates: set[str]) -> str:
 
 
 def _repeat_count(element: Element, what: str) -> int:
-    """Return a cell's or row's repeat count, raising ValueError if it is not a number."""
     return max(1, int(element.get(f"{_TABLE}number-{what}-repeated", "1")))
 
 

@@ -40,7 +40,6 @@ CsvRow = tuple[str, str, str, str, float | int | None]
 
 
 def _csv_rows(document: Json) -> Iterator[CsvRow]:
-    """Flatten the JSON evaluation report into one CSV row per statistic."""
     yield from _measures("calipers", "", "", document["calipers"])
     for each in document["result_sets"]:
         for day, sizes in each["sizes"].items():
@@ -125,12 +124,10 @@ def _tracking(run: TrackingScore, truth_pct: float | None) -> Json:
 
 
 def _scored_forecast(persist_pct: float | None, truth_pct: float | None) -> Json:
-    """Return a forecast as JSON with its error against the caliper forecast `truth_pct`."""
     return _forecast(persist_pct) | {"aapd_pct": round_optional(aapd(persist_pct, truth_pct), 2)}
 
 
 def _forecast(persist_pct: float | None) -> Json:
-    """Return the percentages of fruitlets that persist and that drop as JSON."""
     abscise_pct = None if persist_pct is None else 100.0 - persist_pct
     return {
         "persist_pct": round_optional(persist_pct, 2),
@@ -158,5 +155,4 @@ def _pair(pair: SizePair) -> Json:
 
 
 def _name(pair: SizePair) -> Json:
-    """Return the date, tag and fruit name that identify a pair of sizes, as JSON."""
     return {"date": pair.day.isoformat(), "tag": pair.tag_id, "fruit": pair.fruit}

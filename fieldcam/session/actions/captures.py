@@ -261,7 +261,6 @@ def _accept_with_answer(
 
 
 def _count_marked(view: WalkView, tag_id: int) -> int:
-    """Count this cluster's fruitlets marked as fallen or hidden on this visit."""
     return sum(mark.count for mark in view.list_marks(tag_id))
 
 

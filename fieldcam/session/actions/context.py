@@ -178,6 +178,5 @@ def ensure_next_tree(view: WalkView) -> EntryId:
 
 
 def _ensure_first_tree(store: Store, block: EntryId) -> EntryId:
-    """Return the ID of the block's first tree, creating one if it has none."""
     known = get_trees(store.database, block)
     return next(iter(known), None) or store.ensure_tree(block, FIRST_TREE)

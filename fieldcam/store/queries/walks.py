@@ -175,19 +175,15 @@ def _order_clusters(database: Database, block: EntryId) -> list[dict[str, Any]]:
     entries = [known.get(tag, _make_treeless_entry(tag)) for tag in tags]
     for learned in clusters:
         if learned["tag_id"] not in tags and not any(knew(route, learned) for route in routes):
-            entries.insert(_find_insert_index(entries, learned["tree"]), learned)
+            same = [
+                index for index, entry in enumerate(entries) if entry["tree"] == learned["tree"]
+            ]
+            entries.insert(same[-1] + 1 if same else len(entries), learned)
     return entries
 
 
 def _make_treeless_entry(tag_id: int) -> dict[str, Any]:
-    """Return a route entry for a cluster that belongs to no tree."""
     return {"tag_id": tag_id, "tree": None, "label": None}
-
-
-def _find_insert_index(entries: list[dict[str, Any]], tree: EntryId | None) -> int:
-    """Return the index for a newly learned tag: after its tree's other tags, or at the end."""
-    same = [index for index, entry in enumerate(entries) if entry["tree"] == tree]
-    return same[-1] + 1 if same else len(entries)
 
 
 def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list[dict[str, Any]]]:
@@ -482,7 +478,6 @@ def _get_first_shutter_times(database: Database, visit: EntryId) -> dict[int, Mo
 
 
 def _take_first_per_tag(found: list[dict[str, Any]]) -> dict[int, Moment]:
-    """Return the timestamp of the first row for each tag."""
     first: dict[int, Moment] = {}
     for row in found:
         at = from_columns(Moment, {**row, "utc": row["at_utc"]})

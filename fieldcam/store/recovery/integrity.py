@@ -171,7 +171,6 @@ def get_owner_labels(database: Database) -> dict[EntryId | None, str]:
 
 
 def _format_capture_label(tag_id: int | None, day: str) -> str:
-    """Return a label such as "tag 5 on 19 May 2026", given an ISO 8601 `day`."""
     what = "a photo" if tag_id is None else f"tag {tag_id}"
     return f"{what} on {datetime.fromisoformat(day):%d %b %Y}"
 
@@ -196,7 +195,11 @@ def check_rows(path: Path) -> None:
     """
     objects, file = Objects(path), find_database(path)
     check_file(file)
-    images = {found.name for found in objects.iter_paths() if _is_image(found)}
+    images = {
+        found.name
+        for found in objects.iter_paths()
+        if found.suffix not in (CALIBRATION_SUFFIX, SIDECAR_SUFFIX)
+    }
     images |= read_offloaded_images(path).keys()
     # SQLite cannot open a database with a WAL on a read-only disk. A copy is used later.
     if not images or (_has_wal(file) and not os.access(path, os.W_OK)):
@@ -273,11 +276,6 @@ def _has_wal(file: Path) -> bool:
         return False
 
 
-def _is_image(path: Path) -> bool:
-    """Return whether a stored file is an image rather than a calibration or sidecar."""
-    return path.suffix not in (CALIBRATION_SUFFIX, SIDECAR_SUFFIX)
-
-
 def _filter_paired(objects: Objects, names: set[str]) -> set[str]:
     """Return the images that a sidecar references or that have the same size as another.
 
@@ -302,22 +300,12 @@ def _has_more_intact(objects: Objects, names: set[str], few: int) -> bool:
 
 
 def _read_referenced_images(file: Path) -> set[str] | None:
-    """Return the referenced images, or None if the database has no tables."""
     if not file.is_file():
         return None
     with closing(connect_pristine(file)) as database:
         tables = set(database.table_names())
         if "capture" not in tables:
             # Another application's database is rejected later with its own error.
-            return None if not tables else set(_iter_all_images(file))
-        return {row["name"] for row in _iter_referenced(database)}
-
-
-def _iter_referenced(database: Database) -> Iterator[dict[str, str]]:
-    """Yield a row with the `name` of each file that the database references."""
-    yield from fetch_rows(database, f"{IMAGE_NAMES_SQL} UNION SELECT file FROM object_file")
-
-
-def _iter_all_images(file: Path) -> Iterator[str]:
-    """Yield the names of all stored files in the data folder of the database `file`."""
-    return (path.name for path in Objects(file.parent).iter_paths())
+            return {path.name for path in Objects(file.parent).iter_paths()} if tables else None
+        referenced = fetch_rows(database, f"{IMAGE_NAMES_SQL} UNION SELECT file FROM object_file")
+        return {row["name"] for row in referenced}

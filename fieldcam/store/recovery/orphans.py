@@ -191,7 +191,6 @@ def _write_capture(store: Store, sidecar: Sidecar) -> None:
 
 
 def _restore_block(store: Store, key: EntryId, block: Block) -> EntryId:
-    """Return the ID of an existing block with the same details, or restore it as `key`."""
     sidecar = block.name, block.orchard, block.variety, block.season
     return _find_or_restore(
         store, key, block, f"id IN (SELECT id FROM current_block WHERE {SAME_BLOCK})", *sidecar
@@ -245,7 +244,6 @@ def _register_calibration(store: Store, name: str | None) -> None:
 
 
 def _is_known(store: Store, table: str, key: EntryId) -> bool:
-    """Return whether the table has a row with this ID."""
     return bool(fetch_rows(store.database, f"SELECT 1 FROM {table} WHERE id = ?", key))
 
 

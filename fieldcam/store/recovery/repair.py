@@ -190,7 +190,6 @@ class Salvage:
             self.target.execute("RELEASE device")
 
     def _has(self, table: str, key: str | None) -> bool:
-        """Return whether the new database has a row with this ID in this table."""
         sql = f"SELECT 1 FROM {table} WHERE id = ?"
         return self.target.execute(sql, [key]).fetchone() is not None
 
@@ -211,7 +210,6 @@ def _iter_entries(source: Database) -> Iterator[RawRow]:
 
 
 def _read_row(source: Database, entry: RawRow) -> RawRow | None:
-    """Return an entry's row, or None if it is corrupted."""
     sql = f"SELECT * FROM {find_table_name(source, entry['kind'])} WHERE id = ?"
     with suppress(sqlite3.DatabaseError):
         found = next(iter(source.query(sql, [entry["id"]])), None)
@@ -372,7 +370,6 @@ def _back_up_database(file: Path) -> str:
 
 
 def _fsync_file(path: Path) -> None:
-    """Flush a file's content to disk."""
     with path.open("r+b") as stream:
         system.flush_file(stream.fileno())
 

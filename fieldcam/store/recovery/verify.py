@@ -69,7 +69,11 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
     open_existing_folder(path)
     objects = Objects(path)
     files = sorted(file for file in path.glob("objects/**/*") if _is_permanent(file))
-    intact = {file.name for file in progress(files) if _is_intact(objects, file)}
+    intact = {
+        file.name
+        for file in progress(files)
+        if file == objects.path(file.name) and objects.is_intact(file.name)
+    }
     try:
         if not lacks_index(find_database(path)):
             check_rows(path)
@@ -100,11 +104,6 @@ def _is_permanent(file: Path) -> bool:
     return file.is_file() and not file.name.startswith(".")
 
 
-def _is_intact(objects: Objects, file: Path) -> bool:
-    """Return whether a stored file is in its proper folder and matches its hash."""
-    return file == objects.path(file.name) and objects.is_intact(file.name)
-
-
 def _check_objects(
     database: Database, objects: Objects, files: Sequence[Path], intact: set[str]
 ) -> Iterator[FileProblem]:
@@ -125,7 +124,6 @@ def _check_objects(
 
 
 def _iter_sidecars(objects: Objects, intact: set[str]) -> Iterator[tuple[str, Sidecar]]:
-    """Yield each intact sidecar with its file name."""
     for name in sorted(name for name in intact if name.endswith(SIDECAR_SUFFIX)):
         with suppress(ValueError):  # Written by a newer version.
             yield name, load_sidecar(objects.path(name).read_bytes())

@@ -284,7 +284,6 @@ def _make_converter(hint: object) -> _ColumnReader:
 
 
 def _identity(value: object) -> object:
-    """Return the value unchanged, as the converter for columns that need none."""
     return value
 
 

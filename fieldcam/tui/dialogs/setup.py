@@ -177,7 +177,8 @@ class SetupDialogs:
 
     def ask_target(self) -> None:
         """Ask for the target crop load."""
-        self._ask_block_setting("How many apples should a tree carry at harvest?", TARGET)
+        question = "How many apples should a tree carry at harvest?"
+        self._ask_number(question, TARGET, self.state.get_setting(TARGET))
 
     def ask_trunk(self) -> None:
         """Ask for the trunk girth of all trees and of each one."""
@@ -267,7 +268,6 @@ class SetupDialogs:
         return partial(self.setup.create_block, named, *details)
 
     def _make_details_change(self, orchard: str, variety: str, season: str, reason: str) -> Change:
-        """Validate the block details form and return a function that stores them."""
         details = self._parse_details(orchard, variety, season)
         return partial(self.setup.correct_block, *details, answers.parse_text(reason))
 
@@ -283,13 +283,8 @@ class SetupDialogs:
         )
 
     def _make_spray_change(self, day: str, product: str, rate: str) -> Change:
-        """Validate the spray form and return a function that records the spray."""
         found = answers.parse_name(product, "The product")
         return partial(self.setup.add_spray, self._parse_day(day), found, answers.parse_text(rate))
-
-    def _ask_block_setting(self, question: str, name: Setting) -> None:
-        """Ask for a block-wide setting."""
-        self._ask_number(question, name, self.state.get_setting(name))
 
     def _ask_by_tree(self, question: str, name: Setting, read: Callable[[str], float]) -> None:
         """Open the table of trees for a setting. `read` parses the entered text."""
@@ -323,11 +318,9 @@ class SetupDialogs:
     def _ask_form(
         self, question: str, fields: Sequence[Field], make: Callable[..., Change]
     ) -> None:
-        """Open a form and submit the change that `make` builds from its field values."""
         self.app.push_screen(FormDialog(question, fields, make), self._submit_answer)
 
     def _submit_answer(self, change: Change | None) -> None:
-        """Submit the change that a dialog returned, unless it was canceled with None."""
         if change is not None:
             self.submit(change)
 

@@ -100,7 +100,6 @@ class TreeTable(PromptDialog[None]):
 
     @property
     def _tree(self) -> TreeInfo | None:
-        """The selected tree, or None for all trees."""
         return self._state.trees[self._row - 1] if self._row else None
 
     def _select(self, row: int) -> None:

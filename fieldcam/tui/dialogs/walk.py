@@ -71,7 +71,6 @@ def format_date_question(day: DateChange) -> str:
 
 
 def _format_correction_hint() -> str:
-    """Return the hint that visit dates can be corrected on the Setup screen."""
     return f"You can correct visit dates in Setup ({get_key_label('E')})."
 
 

@@ -210,7 +210,6 @@ class RoutePage(Page):
         return "press F for each one instead."
 
     def _skip_with_reason(self, reason: str | None) -> None:
-        """Skip the cluster with the dialog's reason, unless it was canceled with None."""
         if reason is not None:
             self.submit("Skipping …", SkipCluster(reason.strip()))
 
@@ -270,7 +269,6 @@ class CapturePage(RoutePage):
         """React to the loading of the cluster's last visit; subclasses override this."""
 
     def _set_context(self, state: WalkState, found: ClusterContext) -> None:
-        """Remember the cluster's previous visit and fruitlet numbers, and call `show_last`."""
         self._context_state, self._last, self.numbers = state, found.last, found.numbers
         self.show_last()
 

@@ -95,7 +95,6 @@ class BlockScreen(Page):
         options.highlighted = min(chosen or 0, len(missing) - 1) if missing else None
 
     def _show_days(self, days: tuple[BlockDay, ...]) -> None:
-        """Show the loaded visits in the table of counts and the size histogram."""
         self.query_one("#counts", PlainText).update("\n".join(format_count_table(days)))
         self.query_one(SizesByDay).show(days)
 
@@ -113,7 +112,6 @@ def format_count_table(days: Sequence[BlockDay]) -> list[str]:
 
 
 def _format_missing(stop: Stop) -> str:
-    """Format a list line for a cluster that is not accepted yet: tag, tree and state."""
     tree = stop.tree_label or "?"
     return f"{cluster_number(stop.tag_id):4}  tree {tree:8}  {STATE_LABELS[stop.state]}"
 

@@ -153,7 +153,6 @@ class ClusterScreen(ClusterPage):
             self.app.pop_screen()
 
     def _ask_to_accept(self, shown: DisplayedCapture) -> None:
-        """Ask whether to accept a capture from an earlier visit."""
 
         def answered(yes: bool | None) -> None:
             if yes:
@@ -211,7 +210,6 @@ class ClusterScreen(ClusterPage):
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
     def _highlight_selected(self) -> None:
-        """Highlight the selected fruitlet in the image."""
         shown, chosen = self._displayed, self.query_one(SizesView).chosen
         sketch = None if shown is None else CaptureSketch(shown, chosen)
         self.query_one(CaptureView).draw(sketch)
@@ -226,7 +224,6 @@ class ClusterScreen(ClusterPage):
 
     @property
     def _displayed(self) -> DisplayedCapture | None:
-        """The capture on screen, or None if there is none."""
         return None if self._history is None else self._history.shown
 
     def _load_history(self) -> None:
@@ -284,5 +281,4 @@ class ClusterScreen(ClusterPage):
 
 
 def _parse_measurement(size: str, fruit: str) -> tuple[float | None, str]:
-    """Parse the caliper form into a diameter in mm (None if empty) and a fruit name."""
     return answers.parse_size_mm(size), answers.parse_text(fruit)

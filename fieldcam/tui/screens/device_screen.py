@@ -97,7 +97,6 @@ class DeviceScreen(Page):
             self.walk.submit(StartSync())
 
     def _sync_to(self, target: str | None) -> None:
-        """Start a sync to the chosen remote, unless the dialog was canceled with None."""
         if target is not None:
             self.walk.submit(StartSync(target))
 

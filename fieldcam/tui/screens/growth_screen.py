@@ -145,7 +145,6 @@ class GrowthView(FullScreen):
         self._redraw()
 
     def _redraw(self) -> None:
-        """Redraw the growth report, if there is one, and scroll it to the top."""
         if self._growth is not None:
             self._show_report(self._growth)
             self.query_one("#report", ScrollPanel).scroll_home(animate=False)

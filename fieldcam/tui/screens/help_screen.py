@@ -32,7 +32,7 @@ class HelpScreen(InfoDialog):
 
 def format_help(about: str, commands: Sequence[KeyCommand]) -> Iterator[str]:
     """Yield the description, followed by the keys in two columns."""
-    lines = [_format_command(command) for command in commands]
+    lines = [f"{command.key:{KEY_WIDTH}}{command.name}" for command in commands]
     half = (len(lines) + 1) // 2
     yield about
     yield ""
@@ -40,8 +40,3 @@ def format_help(about: str, commands: Sequence[KeyCommand]) -> Iterator[str]:
         yield f"{left:{COLUMN}}{right}".rstrip()
     yield ""
     yield CLOSE_HINT
-
-
-def _format_command(command: KeyCommand) -> str:
-    """Format a help line with a command's key, padded to a fixed width, and its name."""
-    return f"{command.key:{KEY_WIDTH}}{command.name}"

@@ -47,6 +47,5 @@ class LogScreen(Page):
         self.query_one("#analysis", PlainText).update(f"{summary}   {status.last_error}".rstrip())
 
     def _show_lines(self) -> None:
-        """Display all log lines and scroll to the newest."""
         self.query_one("#text", PlainText).update("\n".join(self._lines))
         self.query_one("#lines").scroll_end(animate=False)

@@ -161,7 +161,8 @@ def format_pair_table(
     sizes = [_format_sizes(row) for row in rows]
     width = max([MIN_WIDTH, *(len(size) for of_row in sizes for size in of_row)])
     yield f"      {days[0]:>{width}}  {days[1]:>{width}}   mm/day"
-    elapsed = _count_days(pair)
+    earlier, later = (shown.record.day for shown in pair)
+    elapsed = 0 if earlier is None or later is None else (later - earlier).days
     for row, (one, other) in zip(rows, sizes, strict=True):
         mark = ">" if row.number == chosen else " "
         growth = row.get_growth(elapsed)
@@ -170,7 +171,8 @@ def format_pair_table(
             if asked and row.is_missing
             else _format_remark(row, days[0], growth)
         )
-        grown = f"{one:>{width}}  {other:>{width}}   {_format_rate(growth):8}"
+        rate = "" if growth is None else f"{growth.rate_mm_per_day:+.2f}"
+        grown = f"{one:>{width}}  {other:>{width}}   {rate:8}"
         yield f"{mark}{row.number:3}  {grown} {remark}".rstrip()
     for day, fruitlets in zip(days, alone, strict=True):
         for _ in fruitlets:
@@ -215,13 +217,11 @@ def _is_unmatched_by_hand(
 
 
 def _get_visit(track: Track, shown: DisplayedCapture) -> TrackedVisit | None:
-    """Return a track's entry for the day of a capture, or None if it has none."""
     day = shown.record.day
     return None if day is None else track.visits.get(day)
 
 
 def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
-    """Return the reference to a track's fruitlet in a capture, or None if it is absent."""
     result, visit = shown.record.result, _get_visit(track, shown)
     if result is None or visit is None:
         return None
@@ -229,39 +229,24 @@ def _find_ref(track: Track, shown: DisplayedCapture) -> FruitletRef | None:
 
 
 def _get_fruitlet(shown: DisplayedCapture, ref: FruitletRef | None) -> Fruitlet | None:
-    """Return the capture's fruitlet that `ref` names, or None if there is none."""
     if shown.result is None or ref is None:
         return None
     return next((each for each in shown.result.fruitlets if each.id == ref.fruitlet), None)
 
 
 def _get_diameter(fruitlet: Fruitlet | None) -> float | None:
-    """Return a fruitlet's diameter in mm, or None if it is absent or unsized."""
     return None if fruitlet is None else fruitlet.diameter_mm
 
 
-def _count_days(pair: Pair) -> int:
-    """Return the days from the first capture to the second, or 0 if a date is unknown."""
-    one, other = (shown.record.day for shown in pair)
-    return 0 if one is None or other is None else (other - one).days
-
-
 def _format_sizes(row: PairRow) -> tuple[str, str]:
-    """Return a fruitlet's size cells for the earlier and the later capture."""
     one, other = map(_format_size, (row.one, row.other), row.sizes_mm, row.sds_mm)
     return one, other
 
 
 def _format_size(ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None) -> str:
-    """Format a fruitlet's diameter in a capture, or "-" if it is not in it."""
     if ref is None:
         return "-"
     return "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
-
-
-def _format_rate(growth: Growth | None) -> str:
-    """Format a growth rate in mm/day with its sign, or return "" for None."""
-    return "" if growth is None else f"{growth.rate_mm_per_day:+.2f}"
 
 
 def _format_remark(row: PairRow, first_day: str, growth: Growth | None) -> str:

@@ -75,7 +75,6 @@ class PairSketch:
         return Painted(image, tuple(labels))
 
     def _recolor(self, label: Label) -> Label:
-        """Give a fruitlet's label the color of its match."""
         rows = (row for row in self.rows if label.ref and label.ref in (row.one, row.other))
         return next((replace(label, background=self._get_color(row)) for row in rows), label)
 
@@ -115,7 +114,6 @@ def _split_width(size: Size) -> tuple[Size, int]:
 
 
 def _crop_target(shown: DisplayedCapture, half: Size) -> Crop | None:
-    """Return a tight crop around the target without the tag, or None without a target."""
     boxes = [fruitlet.box_px for fruitlet in get_target_fruitlets(shown)]
     return crop_around(boxes, half) if boxes else None
 

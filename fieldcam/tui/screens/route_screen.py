@@ -124,7 +124,8 @@ class RouteScreen(Page):
         table.clear(columns=True)
         self._tags.clear()
         labels, headings = STATE_LABELS, "cluster {}"
-        if self._measure_table(trees, labels, headings) > self.app.size.width:
+        widths = _measure_tree_column(trees), *self._measure_columns(trees, labels, headings)
+        if sum(width + PADDING for width in widths) > self.app.size.width:
             labels, headings = SHORT_LABELS, "{}"
             self.query_one("#hint", PlainText).update(LEGEND)
         table.add_column("tree", width=_measure_tree_column(trees))
@@ -136,13 +137,7 @@ class RouteScreen(Page):
             empty = [Text()] * (len(table.columns) - 1 - len(cells))
             table.add_row(Text(stops[0].tree_label or "?"), *cells, *empty)
 
-    def _measure_table(self, trees: Trees, labels: StateLabels, headings: str) -> int:
-        """Return the width of the whole table."""
-        widths = _measure_tree_column(trees), *self._measure_columns(trees, labels, headings)
-        return sum(width + PADDING for width in widths)
-
     def _measure_columns(self, trees: Trees, labels: StateLabels, headings: str) -> list[int]:
-        """Return the width of each cluster column."""
         columns = zip_longest(*trees)
         return [
             max(
@@ -153,7 +148,6 @@ class RouteScreen(Page):
         ]
 
     def _build_cell(self, stop: Stop, labels: StateLabels, current: bool) -> Text:
-        """Return a cluster's table cell, colored by state and starred if it is `current`."""
         color = self.app.theme_variables[STATE_COLORS[stop.state]]
         return Text(_format_stop(stop, labels, "*" if current else " "), color)
 
@@ -174,5 +168,4 @@ def _format_stop(stop: Stop, labels: StateLabels, place: str = " ") -> str:
 
 
 def _measure_tree_column(trees: Trees) -> int:
-    """Return the width in characters of the column of tree labels."""
     return max(len(label) for label in ("tree", *(stops[0].tree_label for stops in trees)))

@@ -107,9 +107,7 @@ class SetUpScreen(FullScreen):
 
     @work(thread=True, group="set-up")
     def _reload(self) -> None:
-        """Reload the set-up state in a worker thread."""
         self._read_state()
 
     def _read_state(self) -> None:
-        """Read the set-up state from the database and schedule its display in the UI thread."""
         self.call_later(self._show, self._setup.get_state())

@@ -229,7 +229,6 @@ class TwoDaysScreen(ClusterPage):
 
     @property
     def _captures(self) -> Pair | None:
-        """The two captures being compared, or None if there is no pair."""
         return self._pairs[self._pair] if self._pairs else None
 
     @property
@@ -278,7 +277,6 @@ class TwoDaysScreen(ClusterPage):
         return self._rows[self._row].number if self._rows else 0
 
     def _choose(self, row: PairRow) -> None:
-        """Select a row's fruitlet and redraw the screen."""
         self._chosen = row.one or row.other
         self._redraw()
 
@@ -357,7 +355,6 @@ class TwoDaysScreen(ClusterPage):
         self.query_one("#pairs", ScrollPanel).scroll_to(y=self._row - 1, animate=False)
 
     def _fill(self, heading: str, sketch: Sketch | None, lines: Iterable[str], hint: str) -> None:
-        """Set the screen's heading, image, table lines and hint."""
         self.query_one("#heading", PlainText).update(heading)
         self.query_one(CaptureView).draw(sketch)
         self.query_one("#pair-lines", PlainText).update("\n".join(lines))

@@ -291,21 +291,17 @@ class WalkScreen(CapturePage):
 
     @property
     def _chosen(self) -> int | None:
-        """The ID of the fruitlet selected in the list, or None."""
         return self.query_one(SizesView).chosen
 
     def _save_note(self, text: str | None) -> None:
-        """Submit the text of the note dialog, unless it was canceled with None."""
         if text is not None:
             self.walk.submit(WriteNote(text.strip()))
 
     def _save_tag(self, text: str | None) -> None:
-        """Submit the entered tag number as a correction, unless it is empty or None."""
         if text:
             self.walk.submit(CorrectTag(int(text)))
 
 
 def _list_unseen(since: LastVisit) -> tuple[Unseen, ...]:
-    """Return the label and predicted outline of each fruitlet missing since the last visit."""
     outlines = ((format_missing_label(each), each.outline) for each in since.missing)
     return tuple(Unseen(name, outline) for name, outline in outlines if outline is not None)

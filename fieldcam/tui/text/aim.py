@@ -58,10 +58,11 @@ def build_cue_lines(cue: Cue | None) -> tuple[CueLine, ...]:
     if cue is None:
         return tuple(CueLine(name, "", None) for name in ("tag", "range", "still", "fruit"))
     has_all = None if cue.fruitlets is None else not cue.lacks_fruitlets
+    motion = "" if cue.moved_mm is None else f"moved {cue.moved_mm:.0f} mm"
     return (
         _build_tag_line(cue),
         CueLine("range", _format_range(cue), None if cue.zone is None else cue.zone is Zone.GOOD),
-        CueLine("still", _format_motion(cue), cue.still),
+        CueLine("still", motion, cue.still),
         CueLine("fruit", _format_count(cue), has_all),
     )
 
@@ -180,13 +181,7 @@ def _format_count(cue: Cue) -> str:
 
 
 def _format_range(cue: Cue) -> str:
-    """Format the distance to the tag in mm, or return "" if it is unknown."""
     return "" if cue.range_mm is None else f"{cue.range_mm:.0f} mm"
-
-
-def _format_motion(cue: Cue) -> str:
-    """Format the movement in mm since the previous preview, or return "" if unknown."""
-    return "" if cue.moved_mm is None else f"moved {cue.moved_mm:.0f} mm"
 
 
 def _get_bar_glyph(center_mm: float, working: WorkingRange) -> str:

@@ -48,7 +48,8 @@ def format_days(days: Sequence[ClusterDay]) -> Iterator[str]:
     for day in days:
         growth = "" if before is None else _format_growth(before, day)
         yield f"{day.day:%d %b}  {_format_count(day)}{growth}"
-        details = "  ".join([*_format_sizes(day), *_format_marks(day)])
+        sizes = [" ".join(f"{size:.1f}" for size in day.sizes_mm)] if day.sizes_mm else []
+        details = "  ".join([*sizes, *_format_marks(day)])
         if details:
             yield f"  {details}"
         if day.sizes_mm:
@@ -84,11 +85,6 @@ def _format_growth(before: ClusterDay, day: ClusterDay) -> str:
     rate = (mean(day.sizes_mm) - mean(before.sizes_mm)) / elapsed
     odd = " (implausibly fast)" if rate > MAX_MM_PER_DAY else ""
     return f", {roughly}{rate:+.2f}/day{odd}"
-
-
-def _format_sizes(day: ClusterDay) -> list[str]:
-    """Return a list with one text of the day's diameters, or an empty list without any."""
-    return [" ".join(f"{size:.1f}" for size in day.sizes_mm)] if day.sizes_mm else []
 
 
 def _format_marks(day: ClusterDay) -> list[str]:

@@ -119,5 +119,4 @@ def _format_alternative(alternative: Alternative) -> str:
 
 
 def _format_cluster(tag_id: int | None) -> str:
-    """Return a cluster's capitalized name, or "New tag" for None."""
     return "New tag" if tag_id is None else cluster_name(tag_id).capitalize()

@@ -52,12 +52,14 @@ class Line:
 
 def build_lines(state: SetupState) -> tuple[Line, ...]:
     """Return the lines of the Setup screen from top to bottom."""
+    size_mm = state.get_setting(Setting.TAG_SIZE_MM)
+    tag_size = f"{TAG_SIZE_MM:g} (default)" if size_mm is None else f"{size_mm:g}"
     values = {
         Subject.OPERATOR: state.operator or UNKNOWN,
         Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,
         Subject.FACTS: UNKNOWN if state.block is None else format_block_details(state.block),
         Subject.TAGGED: WITHOUT_TAGS if state.get_setting(Setting.WITHOUT_TAGS) else WITH_TAGS,
-        Subject.TAGS: _format_tag_size(state),
+        Subject.TAGS: tag_size,
         Subject.TREES: str(len(state.trees)) if state.trees else UNKNOWN,
         Subject.BLOOM: _format_bloom(state),
         Subject.TARGET: _format_number(state.get_setting(Setting.TARGET_FRUIT_PER_TREE)),
@@ -119,12 +121,10 @@ def _format_density(state: SetupState) -> str:
 
 
 def _format_girth(girth_mm: float | None) -> str:
-    """Format a trunk girth given in mm as centimeters, or a placeholder for None."""
     return UNKNOWN if girth_mm is None else f"{girth_mm / 10:.1f} cm"
 
 
 def _format_number(value: float | None) -> str:
-    """Format a number compactly, or return the placeholder for an unknown value."""
     return UNKNOWN if value is None else f"{value:g}"
 
 
@@ -148,16 +148,9 @@ def _format_trunk(state: SetupState) -> str:
 
 
 def _format_sprays(state: SetupState) -> str:
-    """Format the number of sprays and the latest one, or "none"."""
     if not state.sprays:
         return "none"
     return f"{len(state.sprays)}, last {format_spray(state.sprays[-1])}"
-
-
-def _format_tag_size(state: SetupState) -> str:
-    """Format the tag size, which is the default unless it was set."""
-    size_mm = state.get_setting(Setting.TAG_SIZE_MM)
-    return f"{TAG_SIZE_MM:g} (default)" if size_mm is None else f"{size_mm:g}"
 
 
 def _is_enabled(state: SetupState, subject: Subject) -> bool:

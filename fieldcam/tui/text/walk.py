@@ -223,7 +223,6 @@ def format_fruitlet_count(state: WalkState) -> str:
 
 
 def _needs_retake(shown: DisplayedCapture) -> bool:
-    """Return whether the verdict or the operator asks for another photo."""
     action = shown.record.action
     return action is Action.RETAKE or (action is None and shown.status is Status.RETAKE)
 
@@ -364,16 +363,16 @@ def format_last_title(last: LastVisit) -> str:
 
 
 def format_last_sizes(last: LastVisit) -> str:
-    """Format two lines, such as "Sizes on 18 May (mm):" and "1: 9.1  2: 8.7"."""
+    """Format the sizes by fruitlet number, as in "18 May (mm)  1:9.1  2:8.7"."""
     result = last.shown.record.result
     if result is None:
         return ""
     sizes = (
-        f"{seen.number or '?'}: {format_optional(seen.diameter_mm, '.1f')}"
+        f"{seen.number or '?'}:{format_optional(seen.diameter_mm, '.1f')}"
         for seen in result.target
         if seen.living
     )
-    return f"Sizes on {last.shown.record.day:%d %b} (mm):\n{'  '.join(sizes)}"
+    return f"{last.shown.record.day:%d %b} (mm)  {'  '.join(sizes)}"
 
 
 def format_growth_by_id(last: LastVisit) -> dict[int, str]:
@@ -427,7 +426,6 @@ def format_second_view_hint(last: LastVisit, shown: DisplayedCapture, cutoff: fl
 
 
 def _format_growth(growth: Growth) -> str:
-    """Format a fruitlet's growth as in "+1.20 mm +0.40/day"."""
     return f"{growth.grown_mm:+.2f} mm {growth.rate_mm_per_day:+.2f}/day"
 
 

@@ -155,7 +155,6 @@ class MachineView(Horizontal):
     # Reading the battery level is slow on some machines.
     @work(thread=True, exclusive=True, group="machine", exit_on_error=False)
     def _poll(self) -> None:
-        """Read the time and the batteries, and schedule their display."""
         self.call_later(self._show, *read_machine_status())
 
     def _show(self, now: datetime, found: Sequence[Battery]) -> None:

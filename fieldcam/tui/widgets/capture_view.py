@@ -105,7 +105,6 @@ class CaptureView(Widget):
 
     @property
     def _size_px(self) -> tuple[int, int]:
-        """The width and height in image pixels that the widget can show."""
         (width, height), (columns, rows) = self.size, self.CELL_PX
         return width * columns, height * rows
 
@@ -182,12 +181,10 @@ class BlockCaptureView(CaptureView):
         return Strip.blank(self.size.width, self.rich_style)
 
     def _show_text(self, text: str) -> None:
-        """Replace the image with text wrapped to the widget's width."""
         self._text_lines = wrap(text, max(1, self.size.width))
         self._show_strips([])
 
     def _show_strips(self, strips: list[Strip]) -> None:
-        """Display an image that was rendered as one strip per row of terminal cells."""
         self._strips = strips
         self.refresh()
 
@@ -244,7 +241,6 @@ def _make_cell(glyph: str, *channels: int) -> Segment:
 
 @lru_cache(4096)
 def _make_color(*values: int) -> Color:
-    """Return a Rich true color from red, green and blue values of 0 to 255."""
     # `Color.from_triplet` formats a name for each color, which triples the total time.
     return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
 

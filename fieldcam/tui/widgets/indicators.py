@@ -89,7 +89,6 @@ class BannerView(Vertical):
 
 
 def _join_columns(left: list[str], right: list[str]) -> list[str]:
-    """Join two equally tall blocks of text lines side by side, with a gap between."""
     return [GAP.join(row) for row in zip(left, right, strict=True)]
 
 

@@ -82,7 +82,6 @@ class SizesView(PlainText):
 
     @property
     def _target(self) -> tuple[FruitletSummary, ...]:
-        """The target cluster's fruitlets in the displayed result, or none without a result."""
         return () if self._result is None else self._result.target
 
     def _redraw(self) -> None:
@@ -101,7 +100,6 @@ class SizesView(PlainText):
         self.update(Text("\n").join(lines))
 
     def _build_line(self, seen: FruitletSummary, color: str) -> Text:
-        """Return a fruitlet's line with its size and, if there is room, a bar in `color`."""
         text = self._format_fitting(seen)
         if not _is_sized(seen):
             return Text(text, "" if seen.living else "strike")
@@ -115,7 +113,6 @@ class SizesView(PlainText):
         return Text(text.ljust(room + 1)).append(bar, color)
 
     def _format_fitting(self, seen: FruitletSummary) -> str:
-        """Format a line without its bar, dropping the standard deviation if it does not fit."""
         entry = self._format_entry(seen, seen.sd_mm)
         return entry if len(entry) < self.size.width else self._format_entry(seen, None)
 
@@ -129,14 +126,12 @@ class SizesView(PlainText):
         return f"{mark}{seen.number or '':>3}  {what}"
 
     def _format_extras(self, seen: FruitletSummary) -> str:
-        """Format the marks and extra text after a size."""
         labels = [label for kind, label in MARK_LABELS.items() if kind in seen.marks]
         more = [self._more[seen.id]] if seen.id in self._more else []
         return "".join(f" {label}" for label in [*labels, *more] if label)
 
 
 def _is_sized(seen: FruitletSummary) -> bool:
-    """Return whether a fruitlet has a diameter and is not marked as fallen or excluded."""
     return seen.living and seen.diameter_mm is not None
 
 
