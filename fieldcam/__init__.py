@@ -10,10 +10,10 @@ Everything else in this package is internal and may change between versions.
 """
 
 import os
-from datetime import date
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from fieldcam._version import __version__ as __version__
 from fieldcam.errors import FieldcamError, InputError
 
 if TYPE_CHECKING:
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 # data, unless this is set before it is loaded (microsoft/onnxruntime#27379).
 os.environ["ORT_DISABLE_TELEMETRY"] = "1"
 
-__version__ = "0.3.0.dev0"
 __all__ = [
     "Block",
     "Calipers",
@@ -47,9 +46,6 @@ __all__ = [
     "read_calipers",
     "size",
 ]
-
-EARLIEST_DAY = date(2026, 5, 1)
-"""A system clock that shows an earlier day is wrong. This is raised with each release."""
 
 
 def __getattr__(name: str) -> object:

@@ -23,8 +23,8 @@ from torch.onnx.utils import register_custom_op_symbolic
 
 from export.common import run_command
 from export.models.pretrained import IMAGENET_MEAN, IMAGENET_SD, load_pretrained
+from fieldcam._util.atomic import write_durably
 from fieldcam.cli.arguments import Parser
-from fieldcam.io.atomic import write_durably
 from fieldcam.vision.backbone import PATCH_PX
 from fieldcam.vision.model_registry import BACKBONE_PATH
 

@@ -6,7 +6,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from fieldcam.io.atomic import write_durably
+from fieldcam._util.atomic import write_durably
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA
 
 

@@ -25,7 +25,7 @@ from onnxruntime.quantization import (
 )
 from onnxruntime.quantization.shape_inference import quant_pre_process
 
-from fieldcam.io.atomic import write_durably
+from fieldcam._util.atomic import write_durably
 from fieldcam.types import FloatMap
 from fieldcam.vision.onnx_session import Arrays
 

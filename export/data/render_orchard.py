@@ -17,8 +17,8 @@ from pathlib import Path
 import cv2
 import numpy as np
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.io.atomic import write_durably
 from fieldcam.simulator import (
     BlockPlan,
     FaultKind,

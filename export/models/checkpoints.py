@@ -21,8 +21,8 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import save
 from torch import Tensor, nn
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.errors import InputError
-from fieldcam.io.atomic import write_durably
 
 Model = TypeVar("Model", bound=nn.Module)
 STATE_DICT_KEYS = ("model", "state_dict", "model_state_dict")

@@ -27,13 +27,13 @@ from export.data.segmentation.clusters import ClusterPhoto, cut_cluster, make_cl
 from export.models.mask_rcnn import load_weights
 from export.train.segmentation_metrics import score_segmenter, score_windows
 from export.train.segmentation_trainer import Schedule, cache_crops, train_detector
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.cli.main import main as run_fieldcam
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.dataset.images import load_rectified_left
 from fieldcam.errors import FieldcamError, InputError, StorageError
-from fieldcam.io.atomic import write_durably
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.folder import resolve_data_path
 from fieldcam.store.queries.blocks import list_blocks

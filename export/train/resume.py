@@ -12,8 +12,8 @@ from typing import Any
 import torch
 
 from export.models.checkpoints import WeightsError, load_checkpoint
+from fieldcam._util.atomic import write_durably
 from fieldcam.errors import StorageError
-from fieldcam.io.atomic import write_durably
 
 
 @contextmanager

@@ -24,8 +24,8 @@ from export.models.detector import IGNORED, PATCH_UNITS, Target
 from export.models.mask_rcnn import FruitletMaskRCNN
 from export.train.optimizer import Muon
 from export.train.resume import handle_stop_signals, open_checkpoint, save_checkpoint
+from fieldcam._util.atomic import write_durably
 from fieldcam.cli.console import format_time_left
-from fieldcam.io.atomic import write_durably
 from fieldcam.vision.backbone import Backbone
 
 DETECTOR_CROPS = CropSettings(size_px=352, min_scale=0.85, max_scale=1.35)

@@ -5,8 +5,8 @@ import os
 import sys
 from pathlib import Path
 
-from fieldcam import __version__
 from fieldcam._util.paths import UserFolder, get_temp_folder, get_user_folder
+from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, InternalError
 
 

@@ -15,9 +15,9 @@ from enum import StrEnum
 from hashlib import sha256
 from pathlib import Path
 
+from fieldcam._util.atomic import make_folder, write_durably
 from fieldcam._util.paths import UserFolder, find_bundled_folder, get_user_folder
 from fieldcam.errors import ExitCode
-from fieldcam.io.atomic import make_folder, write_durably
 
 PINGS_PER_PERIOD = 3
 """The number of pings per watchdog period."""

@@ -9,9 +9,9 @@ from time import perf_counter
 
 import numpy as np
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import StorageError
-from fieldcam.io.atomic import write_durably
 from fieldcam.io.capture_folders import VIEW_FILE, CaptureFile, recording_day
 from fieldcam.types import ImageU8, RawPair, ReasonCode, StereoPair
 

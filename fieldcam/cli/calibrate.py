@@ -58,7 +58,7 @@ def capture_board_pairs(folder: Path, board: Board, enough: int, data: Path) -> 
 
 def _check_empty(folder: Path) -> None:
     """Raise InputError if the folder has contents, or StorageError if it is unreadable."""
-    from fieldcam.io.atomic import to_storage_error
+    from fieldcam._util.atomic import to_storage_error
 
     try:
         if folder.exists() and any(folder.iterdir()):
@@ -69,7 +69,7 @@ def _check_empty(folder: Path) -> None:
 
 def _create_folder(folder: Path) -> None:
     """Create a folder, converting an OSError to StorageError."""
-    from fieldcam.io.atomic import make_folder, to_storage_error
+    from fieldcam._util.atomic import make_folder, to_storage_error
 
     try:
         make_folder(folder)
@@ -111,7 +111,7 @@ def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
 
 def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
     """Write a pair as two PNG files, plus the camera serial numbers if not yet saved."""
-    from fieldcam.io.atomic import write_durably
+    from fieldcam._util.atomic import write_durably
     from fieldcam.io.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
     from fieldcam.io.images import encode_png
 
@@ -232,7 +232,7 @@ def _is_calibration(path: Path) -> bool:
 
 def _print_board(arguments: argparse.Namespace, board: Board) -> None:
     """Write the calibration board as a PDF to the `--print-board` path."""
-    from fieldcam.io.atomic import check_new_target, write_target
+    from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.report.documents.calibration import board_report
     from fieldcam.report.printables import Paper, encode_pdf, make_board_sheet
 
@@ -247,13 +247,13 @@ def _print_board(arguments: argparse.Namespace, board: Board) -> None:
 
 def _install_file(arguments: argparse.Namespace) -> None:
     """Convert an existing calibration for the attached camera's resolution, and install it."""
+    from fieldcam._util.atomic import write_folder_durably
     from fieldcam.calibration.formats.document import CALIBRATION_NAMES
     from fieldcam.calibration.formats.readers import load_raw_camera
     from fieldcam.calibration.formats.sources import read_serials
     from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.calibration.rig import StereoRig, format_rectified_calibration
     from fieldcam.camera.discovery import find_full_resolution
-    from fieldcam.io.atomic import write_folder_durably
     from fieldcam.store.folder import find_data_path
 
     if arguments.out is not None:
@@ -345,8 +345,8 @@ def _write_calibration(
     out: Path, result: CalibrationResult, serials: tuple[str, str] | None
 ) -> None:
     """Write the calibration files, JSON report and coverage plot to the folder `out`."""
+    from fieldcam._util.atomic import write_folder_durably
     from fieldcam.calibration.procedure import format_calibration_files
-    from fieldcam.io.atomic import write_folder_durably
     from fieldcam.io.images import encode_png
     from fieldcam.report.coverage_plot import draw_coverage
     from fieldcam.report.documents.calibration import calibration_report

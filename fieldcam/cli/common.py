@@ -11,10 +11,10 @@ from shutil import copyfile
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
+from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli.arguments import Parser, make_plausible_parser
 from fieldcam.cli.console import narrate
 from fieldcam.errors import ModelError
-from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.folder import find_data_path
 from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.plausibility import SETTING_RANGES

@@ -116,7 +116,7 @@ def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
 
 def _check_targets(arguments: argparse.Namespace) -> None:
     """Validate the `--csv` and `--report` output paths before any work is done."""
-    from fieldcam.io.atomic import check_target
+    from fieldcam._util.atomic import check_target
 
     if arguments.csv is not None:
         check_target(arguments.csv, ".csv", CSV_REASON)
@@ -125,7 +125,7 @@ def _check_targets(arguments: argparse.Namespace) -> None:
 
 
 def _write_files(arguments: argparse.Namespace, found: Evaluation) -> None:
-    from fieldcam.io.atomic import write_target
+    from fieldcam._util.atomic import write_target
     from fieldcam.report.documents.evaluation import evaluation_csv
     from fieldcam.report.evaluation_page import render_evaluation_page
 

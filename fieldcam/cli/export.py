@@ -86,13 +86,13 @@ def _run_csv(arguments: argparse.Namespace) -> None:
 
     Tables of annotations and of captures are also written if requested.
     """
+    from fieldcam._util.atomic import check_new_targets, write_target
     from fieldcam.dataset.export import (
         iter_annotation_rows,
         iter_capture_rows,
         iter_fruitlet_rows,
         list_block_captures,
     )
-    from fieldcam.io.atomic import check_new_targets, write_target
     from fieldcam.io.block_tables import ANNOTATION_COLUMNS, CAPTURE_COLUMNS, FRUITLET_COLUMNS
     from fieldcam.io.output import format_csv_table
 
@@ -141,7 +141,7 @@ def _make_color_lookup(store: ReadOnlyStore) -> ColorLookup:
 
 def _run_wide(arguments: argparse.Namespace) -> None:
     """Export a block's tracked fruitlet sizes as a CSV in the wide caliper table layout."""
-    from fieldcam.io.atomic import check_new_target, write_target
+    from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.report.wide_table import format_wide_table
 
     check_new_target(arguments.out, ".csv", CSV_REASON)
@@ -160,9 +160,9 @@ def _run_geojson(arguments: argparse.Namespace) -> None:
     """Export a block's per-tree forecasts as a GeoJSON map."""
     import json
 
+    from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.dataset.trees import forecast_trees
     from fieldcam.growth.forecast import compute_forecast
-    from fieldcam.io.atomic import check_new_target, write_target
     from fieldcam.report.documents.growth import task_map
     from fieldcam.types import DataKind
 
@@ -189,8 +189,8 @@ def _run_geojson(arguments: argparse.Namespace) -> None:
 
 def _track_block(database: Database, block: BlockSummary) -> BlockRecord:
     """Track a block's fruitlets as `fieldcam growth` does."""
-    from fieldcam.dataset.clusters import load_block_rows
     from fieldcam.dataset.forecast import load_block_record, track_clusters
+    from fieldcam.store.clusters import load_block_rows
     from fieldcam.store.queries.blocks import is_untagged_block
 
     if is_untagged_block(database, block.id):
@@ -225,8 +225,8 @@ def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
 
     `files_of` converts the captures to the files of the export format.
     """
+    from fieldcam._util.atomic import atomic_folder, check_new_folder
     from fieldcam.dataset.export import list_accepted_captures
-    from fieldcam.io.atomic import atomic_folder, check_new_folder
 
     check_new_folder(arguments.out)
     skipped: list[str] = []

@@ -124,8 +124,8 @@ def _run_growth(arguments: argparse.Namespace) -> None:
 
     An HTML page is also written if `--report` is given.
     """
+    from fieldcam._util.atomic import check_target, write_target
     from fieldcam.cli.growth_text import format_growth
-    from fieldcam.io.atomic import check_target, write_target
 
     if arguments.report is not None:
         check_target(arguments.report, ".html", HTML_REASON)

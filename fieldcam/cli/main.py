@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
-from fieldcam import __version__
 from fieldcam._util import system
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam._util.safe_path import enable_safe_path
+from fieldcam._version import __version__
 from fieldcam.cli import (
     blocks,
     calibrate,

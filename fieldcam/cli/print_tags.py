@@ -52,7 +52,7 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _run_print(arguments: argparse.Namespace) -> None:
     """Run `fieldcam tags-print`: write a PDF of printable AprilTags."""
-    from fieldcam.io.atomic import check_target
+    from fieldcam._util.atomic import check_target
 
     check_target(arguments.out, ".pdf", "the tags are written as PDF")
     last = arguments.first + arguments.count - 1
@@ -81,7 +81,7 @@ def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
 
 def _write_pdf(arguments: argparse.Namespace, last: int, size_mm: float) -> None:
     """Write the PDF of tags from `--first` to ID `last`, each `size_mm` wide."""
-    from fieldcam.io.atomic import write_target
+    from fieldcam._util.atomic import write_target
     from fieldcam.report.printables import Paper, SheetLayout, encode_pdf, make_tag_sheets
 
     layout = SheetLayout(Paper[arguments.paper.upper()], size_mm)

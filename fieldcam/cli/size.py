@@ -336,7 +336,7 @@ def _save_disparity(path: Path, disparity: FloatMap) -> None:
     """Write a disparity map to a file in NumPy's .npy format."""
     import numpy as np
 
-    from fieldcam.io.atomic import write_target
+    from fieldcam._util.atomic import write_target
 
     written = BytesIO()
     np.save(written, disparity)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import date
 from pathlib import Path
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.dataset.forecast import (
     CachedCluster,
     build_block_report,
@@ -18,7 +19,6 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.report import UntaggedReport
 from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.growth.warnings import WarningCode, warn_of, warn_of_count
-from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
 from fieldcam.store.queries.blocks import is_untagged_block

@@ -7,8 +7,14 @@ from itertools import combinations, pairwise, product
 
 from sqlite_utils import Database
 
-from fieldcam.dataset.calipers import CaliperSheet, load_caliper_sheet
-from fieldcam.dataset.clusters import (
+from fieldcam.dataset.history import choose_tag, list_block_tags
+from fieldcam.growth.numbering import get_numbers
+from fieldcam.growth.rates import NOISE, Growth, compute_growth, flag_growth, is_uncertain_match
+from fieldcam.growth.tracks import ClusterVisit, Track
+from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
+from fieldcam.session.view import build_displayed_capture, count_unexplained
+from fieldcam.store.captures import fetch_result
+from fieldcam.store.clusters import (
     ClusterRows,
     compute_tracks,
     list_undecided,
@@ -17,12 +23,6 @@ from fieldcam.dataset.clusters import (
     load_tracks,
     load_visits,
 )
-from fieldcam.dataset.history import choose_tag, list_block_tags
-from fieldcam.growth.numbering import get_numbers
-from fieldcam.growth.rates import NOISE, Growth, compute_growth, flag_growth, is_uncertain_match
-from fieldcam.growth.tracks import ClusterVisit, Track
-from fieldcam.session.view import build_displayed_capture, count_unexplained
-from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.measurements import StoredVisit
 from fieldcam.types import (

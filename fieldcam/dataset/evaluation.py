@@ -6,8 +6,6 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.dataset.calipers import load_caliper_record
-from fieldcam.dataset.clusters import load_block_rows, load_visits
 from fieldcam.errors import InputError
 from fieldcam.growth.agreement import MIN_CLUSTERS
 from fieldcam.growth.blanks import fill_blanks
@@ -31,6 +29,8 @@ from fieldcam.report.evaluation_notes import (
     format_year_hint,
 )
 from fieldcam.report.growth_warnings import format_choice, format_warnings
+from fieldcam.session.caliper_sheet import load_caliper_record
+from fieldcam.store.clusters import load_block_rows, load_visits
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.measurements import list_named_fruitlets

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from sqlite_utils import Database
 
-from fieldcam.dataset.clusters import load_numbers
 from fieldcam.io.block_tables import BlockRows, TableRow
 from fieldcam.store.captures import fetch_packed_result, fetch_result
+from fieldcam.store.clusters import load_numbers
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes, list_caliper_visits
 from fieldcam.store.queries.history import (

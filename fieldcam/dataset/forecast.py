@@ -18,14 +18,8 @@ import msgspec
 from sqlite_utils import Database
 
 import fieldcam.growth
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
-from fieldcam.dataset.clusters import (
-    ClusterRows,
-    compute_tracks,
-    load_block_rows,
-    load_cluster_rows,
-    load_visits,
-)
 from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
@@ -45,7 +39,13 @@ from fieldcam.growth.tracks import (
 )
 from fieldcam.growth.untagged import SampledCluster, SizeSample, merge_consecutive_walks
 from fieldcam.growth.warnings import WarningCode, warn_of
-from fieldcam.io.atomic import write_durably
+from fieldcam.store.clusters import (
+    ClusterRows,
+    compute_tracks,
+    load_block_rows,
+    load_cluster_rows,
+    load_visits,
+)
 from fieldcam.store.merging import find_conflicts
 from fieldcam.store.queries.blocks import (
     get_block_name,

@@ -10,16 +10,16 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.dataset.clusters import (
+from fieldcam.growth.agreement import Agreement, compute_agreement
+from fieldcam.session.view import build_displayed_capture
+from fieldcam.store.captures import fetch_result
+from fieldcam.store.clusters import (
     ClusterRows,
     load_block_rows,
     load_cluster_rows,
     load_numbers,
     load_tracks,
 )
-from fieldcam.growth.agreement import Agreement, compute_agreement
-from fieldcam.session.view import build_displayed_capture
-from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import (

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Self
 
 import msgspec
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.dataset.block_report import get_report_path
 from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.io.atomic import write_durably
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.types import SprayRecord
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 import cv2
 import numpy as np
 
-from fieldcam import __version__
+from fieldcam._version import __version__
 from fieldcam.io.images import encode_png
 from fieldcam.io.output import Json, round_optional
 from fieldcam.types import Flag, Fruitlet, ImageU8, Mask, ReviewedCapture

@@ -12,8 +12,8 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
+from fieldcam._util.atomic import check_target, write_target
 from fieldcam.errors import ImageReadError
-from fieldcam.io.atomic import check_target, write_target
 from fieldcam.io.capture_folders import CaptureFile, PairPaths
 from fieldcam.io.images_raw import (
     RAW_SUFFIXES,

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
 from functools import partial
 
-from fieldcam import EARLIEST_DAY
 from fieldcam._util.text import format_count, normalize_name
+from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import StorageFullError
 from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON

@@ -26,14 +26,14 @@ import msgspec
 from sqlite_utils import Database
 
 from fieldcam._util import system
-from fieldcam._util.paths import UserFolder, expand_user, get_user_folder
-from fieldcam.errors import ImageOffloadedError, InputError, StorageError, StorageFullError
-from fieldcam.io.atomic import (
+from fieldcam._util.atomic import (
     make_folder,
     to_storage_error,
     translate_disk_errors,
     write_durably,
 )
+from fieldcam._util.paths import UserFolder, expand_user, get_user_folder
+from fieldcam.errors import ImageOffloadedError, InputError, StorageError, StorageFullError
 from fieldcam.store.connection import get_database_path
 from fieldcam.types import DataKind, SavedCapture
 

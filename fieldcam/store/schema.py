@@ -16,8 +16,8 @@ from pathlib import Path
 from sqlite_utils import Database
 
 from fieldcam._util import system
+from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.errors import DatabaseVersionError, StorageError
-from fieldcam.io.atomic import translate_disk_errors
 from fieldcam.store import upgrade
 from fieldcam.store.connection import (
     APPLICATION_ID,

@@ -21,8 +21,8 @@ from uuid import UUID
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.errors import InputError, StorageError
-from fieldcam.io.atomic import write_durably
 from fieldcam.types import EntryId
 
 KEY_NAME = "device.key"

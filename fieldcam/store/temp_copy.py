@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 
 from sqlite_utils import Database
 
-from fieldcam.io.atomic import translate_disk_errors
+from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.store.captures import CorruptResult, revoke_corrupt_results
 from fieldcam.store.connection import connect, connect_pristine, get_wal_index_path, get_wal_path
 from fieldcam.store.queries.devices import get_local_device

@@ -14,7 +14,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Self
 
-from fieldcam.io.atomic import hash_from_disk
+from fieldcam._util.atomic import hash_from_disk
 from fieldcam.types import EntryId
 
 LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER = "log", "objects", "receipts"

@@ -18,9 +18,9 @@ from socket import gethostname
 from msgspec.structs import replace
 from sqlite_utils import Database
 
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, RemoteError, StorageError
-from fieldcam.io.atomic import write_durably
 from fieldcam.store.folder import find_database, open_data_folder, read_data_kind
 from fieldcam.store.ingest import Trust
 from fieldcam.store.journal import get_last_seqs

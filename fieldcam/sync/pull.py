@@ -16,14 +16,14 @@ from tempfile import TemporaryDirectory
 from sqlite_utils import Database
 
 from fieldcam._util import system
-from fieldcam._util.limits import IMAGE, LOG, read_untrusted
-from fieldcam.errors import InputError, StorageBusyError, StorageError
-from fieldcam.io.atomic import (
+from fieldcam._util.atomic import (
     TEMP_FILE_GLOB,
     make_folder,
     to_storage_error,
     write_durably,
 )
+from fieldcam._util.limits import IMAGE, LOG, read_untrusted
+from fieldcam.errors import InputError, StorageBusyError, StorageError
 from fieldcam.store.folder import FolderLock, Objects, read_offloaded_images
 from fieldcam.store.ingest import IngestResult, RowBatch, RowOutcome, Trust, ingest_rows
 from fieldcam.store.journal import STAGING_FOLDER, SYNC_STATE_FOLDER

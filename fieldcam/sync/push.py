@@ -9,8 +9,8 @@ from typing import NamedTuple
 from msgspec.structs import replace
 from sqlite_utils import Database
 
+from fieldcam._util.atomic import to_storage_error
 from fieldcam.errors import TargetFullError
-from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.folder import DataFolder
 from fieldcam.store.ingest import find_forked_devices
 from fieldcam.store.journal import get_last_seqs

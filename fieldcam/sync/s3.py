@@ -16,8 +16,8 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.errors import MissingExtraError, RemoteError, RemoteUnreachableError
-from fieldcam.io.atomic import write_durably
 from fieldcam.sync.layout import REFUSED_FOLDER, get_hash_from_name
 from fieldcam.sync.transport import transfer_in_parallel
 

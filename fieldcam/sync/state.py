@@ -10,9 +10,9 @@ from pathlib import Path
 
 import msgspec
 
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
-from fieldcam.io.atomic import write_durably
 from fieldcam.store.journal import SYNC_STATE_FOLDER
 from fieldcam.store.signing import SigningKey, find_signer, format_fingerprint
 from fieldcam.sync.layout import ReceiptName, SeqRanges

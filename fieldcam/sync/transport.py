@@ -13,8 +13,7 @@ from time import time
 from typing import Generic, Protocol, TypeVar
 
 from fieldcam._util import system
-from fieldcam.errors import InputError, StorageFullError, TargetFullError
-from fieldcam.io.atomic import (
+from fieldcam._util.atomic import (
     TEMP_FILE_GLOB,
     SourceReadError,
     copy_durably,
@@ -22,6 +21,7 @@ from fieldcam.io.atomic import (
     to_storage_error,
     write_durably,
 )
+from fieldcam.errors import InputError, StorageFullError, TargetFullError
 from fieldcam.sync.layout import REFUSED_FOLDER, is_intact
 
 PARALLEL_TRANSFERS = 4

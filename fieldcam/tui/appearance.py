@@ -18,9 +18,9 @@ from pathlib import Path
 from textual.theme import Theme
 
 from fieldcam._util import system
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
-from fieldcam.io.atomic import write_durably
 from fieldcam.tui.terminal import Graphics, load_image_widgets
 from fieldcam.tui.text.glyphs import has_utf8
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from shutil import rmtree
 
 from fieldcam._util import system
+from fieldcam._util.atomic import make_temp_path
 from fieldcam._util.subprocesses import run_task
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import GPS_VARIABLE
@@ -22,7 +23,6 @@ from fieldcam.camera.simulated import OrchardDay, OrchardProcess, plan_block, pl
 from fieldcam.camera.virtual import CONNECTION_FAULTS, CameraFault, CaptureProcess, VirtualCamera
 from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import InputError
-from fieldcam.io.atomic import make_temp_path
 from fieldcam.io.capture_folders import CaptureFile, read_capture_folder
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.setup import WalkSetup

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from fieldcam._util import system
+from fieldcam._util.atomic import write_durably
 from fieldcam.camera.discovery import CameraFinder, check_camera_present
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.interface import StereoCamera
@@ -21,7 +22,6 @@ from fieldcam.errors import (
     StorageError,
     UnsupportedSystemError,
 )
-from fieldcam.io.atomic import write_durably
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig

@@ -15,10 +15,10 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.cpu import FAST_INT8_CPU_CLASSES, detect_cpu_class
 from fieldcam._util.paths import find_bundled_folder
 from fieldcam.errors import InputError, ModelError
-from fieldcam.io.atomic import write_durably
 from fieldcam.types.results import Uncertainty
 
 MANIFEST_NAME = "manifest.json"

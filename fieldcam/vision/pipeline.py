@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Self
 
 import numpy as np
 
-from fieldcam import __version__
 from fieldcam._util.cpu import detect_cpu_class
+from fieldcam._version import __version__
 from fieldcam.errors import CalibrationError, InputError
 from fieldcam.types import (
     AnalysisResult,

@@ -22,9 +22,9 @@ from tempfile import TemporaryDirectory
 from threading import Timer
 from typing import TYPE_CHECKING, Any, ParamSpec, Self, TypeVar
 
-from fieldcam import __version__
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.subprocesses import describe_exit, open_log
+from fieldcam._version import __version__
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,

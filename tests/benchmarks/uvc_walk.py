@@ -93,9 +93,9 @@ def main(captures: int) -> None:
     from support.emulated_camera.plugged_bus import find_unsupported_reason
     from support.emulated_uvc import ZED, Camera, VideoBus
 
+    from fieldcam._util.atomic import write_folder_durably
     from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.calibration.rig import RigLens, StereoRig, make_camera_matrix
-    from fieldcam.io.atomic import write_folder_durably
     from fieldcam.simulator import BlockPlan, render_capture
     from fieldcam.store.calibrations import get_next_calibration_path
     from fieldcam.types.cameras import CameraPreset

@@ -12,9 +12,9 @@ from types import SimpleNamespace
 import pytest
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
+from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli import console, launcher, main
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
-from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.walks import load_route

@@ -18,6 +18,7 @@ from support.emulated_camera.scenes import gradients
 from support.emulated_camera.sensor import Sensor
 from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
+from fieldcam._util.atomic import write_durably
 from fieldcam.camera import discovery
 from fieldcam.cli import main
 from fieldcam.errors import (
@@ -27,7 +28,6 @@ from fieldcam.errors import (
     ExitCode,
     StorageFullError,
 )
-from fieldcam.io.atomic import write_durably
 from fieldcam.io.capture_folders import read_capture_folder
 from fieldcam.io.images import read_pair
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair

@@ -33,9 +33,7 @@ def cluster(tmp_path: Path) -> Iterator[Revisited]:
 def test_last_visit_is_shown_before_capture(cluster: Revisited) -> None:
     last = cluster.look_back()
     assert format_last_heading(last) == "Last visit, 21 May: 6 fruitlets"
-    assert format_last_sizes(last) == (
-        "21 May (mm)  1:9.0  2:8.5  3:8.0  4:7.5  5:7.0  6:6.5"
-    )
+    assert format_last_sizes(last) == ("21 May (mm)  1:9.0  2:8.5  3:8.0  4:7.5  5:7.0  6:6.5")
     assert (last.growth, last.missing, last.result_id) == ({}, (), None)
 
 

@@ -9,11 +9,11 @@ from support.walks.grown import DAYS, START
 from support.walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
 from support.walks.stored import small_store
 
-from fieldcam.dataset.clusters import compute_tracks, load_block_rows, load_visits
 from fieldcam.dataset.forecast import build_block_report, track_clusters
 from fieldcam.dataset.reprocess import ReprocessOutcome, activate_results, reprocess_captures
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import ForecastWarning, WarningCode
+from fieldcam.store.clusters import compute_tracks, load_block_rows, load_visits
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.blocks import list_blocks

@@ -11,12 +11,12 @@ from support.walks.grown import GROWN, LATER_DAYS, grown_field, photograph
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset import forecast
-from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
 from fieldcam.dataset.precompute import Precomputer
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.session.view import VisitView
+from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.store import Store
 from fieldcam.types import ClusterState
 from fieldcam.types.events import Changed

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from fieldcam._util.atomic import write_target
 from fieldcam.errors import ExitCode, FieldcamError, InputError, StorageError, StorageFullError
-from fieldcam.io.atomic import write_target
 
 
 def fail_with(monkeypatch: pytest.MonkeyPatch, number: int) -> None:

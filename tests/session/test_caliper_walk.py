@@ -11,8 +11,6 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 import fieldcam
 from fieldcam.dataset.block_report import forecast_stored_block
-from fieldcam.dataset.calipers import CaliperSheet, load_caliper_record, load_caliper_sheet
-from fieldcam.dataset.clusters import load_cluster_rows, load_tracks
 from fieldcam.dataset.evaluation import evaluate_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.dataset.numbers import update_fruitlet_numbers
@@ -20,9 +18,11 @@ from fieldcam.errors import InputError
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_record, load_caliper_sheet
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.view import WalkView
+from fieldcam.store.clusters import load_cluster_rows, load_tracks
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_blocks
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.rows.fruit import CaliperSize

@@ -10,11 +10,11 @@ from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
-from fieldcam.dataset.clusters import compute_tracks, load_cluster_rows, load_visits
 from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
 from fieldcam.io.coco import _annotations
 from fieldcam.store.captures import build_result_row
+from fieldcam.store.clusters import compute_tracks, load_cluster_rows, load_visits
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.rows.fruit import ManualFruitlet
 from fieldcam.store.store import Store

@@ -15,11 +15,11 @@ from support.recorded_pairs import Encoding, ImmediateAnalyzer
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.cli.common import resolve_tag_size
-from fieldcam.dataset.clusters import load_cluster_rows, load_visits
 from fieldcam.dataset.importer import ImportOptions, import_pairs
 from fieldcam.errors import ExitCode
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import with_block_tag_size
+from fieldcam.store.clusters import load_cluster_rows, load_visits
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_settings, get_tag_size_mm
 from fieldcam.store.read_only import open_read_only

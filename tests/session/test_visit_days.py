@@ -10,11 +10,11 @@ from support.cli import Capture, run
 from support.walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.dataset.clusters import load_block_rows
 from fieldcam.dataset.forecast import load_block_record, track_clusters
 from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.growth.visits import group_visits
 from fieldcam.session.setup import WalkSetup
+from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_day_corrections, list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from support.factories.results import TAG, disc_mask, encoded, made_fruitlet, make_analysis_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.dataset.clusters import load_block_rows, load_cluster_rows, load_visits
 from fieldcam.store.captures import build_result_row
+from fieldcam.store.clusters import load_block_rows, load_cluster_rows, load_visits
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import identify, insert
 from fieldcam.store.queries.calipers import list_caliper_sizes

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from support.sync import Laptop, Office, images
 
+from fieldcam._util.atomic import copy_durably
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, RemoteUnreachableError
-from fieldcam.io.atomic import copy_durably
 from fieldcam.sync.office import list_device_statuses
 from fieldcam.sync.pull import NO_FILE
 from fieldcam.sync.push import push_folder

@@ -157,7 +157,7 @@ def _nothing(what: object) -> None:
 FLAWS: dict[str, dict[str, Callable[..., object]]] = {
     "": {},
     "rows": {"fieldcam.store.store.connect": _with_lazy_log},
-    "images": {"fieldcam.io.atomic.os.fsync": _nothing},
+    "images": {"fieldcam._util.atomic.os.fsync": _nothing},
     "names": {
         "fieldcam._util.system.flush_folder": _nothing,
     },

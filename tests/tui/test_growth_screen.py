@@ -15,13 +15,13 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import OptionList
 
-from fieldcam.dataset.clusters import ClusterRows, load_block_rows
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.report.growth_text import HEADLINES, Gauge
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import build_result_row
+from fieldcam.store.clusters import ClusterRows, load_block_rows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray

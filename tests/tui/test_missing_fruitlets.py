@@ -9,9 +9,9 @@ from support.factories.tracks import tracked_by_id
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.growth.tracks import ClusterVisit, Track
 from fieldcam.session.view import WalkView
+from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.fruit import MissingFruitlet
 from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind

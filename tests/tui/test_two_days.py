@@ -14,10 +14,10 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.dataset.clusters import ClusterRows
 from fieldcam.dataset.comparison import ClusterContext, pair_captures
 from fieldcam.growth.tracks import ClusterVisit, Track, TrackedVisit
 from fieldcam.session.view import WalkView
+from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.fruit import ManualMatch
 from fieldcam.tui.appearance import Appearance, ImageStyle

@@ -15,10 +15,10 @@ import pytest
 
 import fieldcam
 from fieldcam._util import system
+from fieldcam._util.atomic import write_durably, write_folder_durably, write_target
 from fieldcam._util.limits import MIB, FileLimits, read_in_subprocess
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, InputError, StorageError
-from fieldcam.io.atomic import write_durably, write_folder_durably, write_target
 from fieldcam.store.folder import FolderLock, open_data_folder
 from fieldcam.store.store import open_store
 from fieldcam.sync.remotes import normalize_address, open_remote

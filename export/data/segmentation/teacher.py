@@ -38,11 +38,11 @@ from export.data.segmentation.labels import LabeledImage, load_labeled_images
 from export.data.segmentation.yolo import try_read_image
 from export.models.pretrained import IMAGENET_MEAN, IMAGENET_SD, load_pretrained
 from export.train.resume import handle_stop_signals
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.cli.console import format_time_left
 from fieldcam.errors import InputError
-from fieldcam.io.atomic import write_durably
 from fieldcam.types import BoolMask, Floats, ImageU8
 
 TEACHER = "facebook/sam2.1-hiera-tiny"

@@ -14,6 +14,7 @@ from typing import Self
 import usb.core
 from usb.backend import IBackend
 
+from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import FEATURES, read_untrusted
 from fieldcam._util.paths import UserFolder, get_temp_folder, get_user_folder
 from fieldcam.camera.genapi import FeatureFile, load_feature_file
@@ -44,7 +45,6 @@ from fieldcam.errors import (
     StorageError,
     UnsupportedCameraError,
 )
-from fieldcam.io.atomic import write_durably
 
 
 @dataclass(frozen=True, slots=True, eq=False)

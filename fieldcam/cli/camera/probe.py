@@ -27,7 +27,7 @@ def register(actions: Subparsers[Parser]) -> None:
 
 def _run_probe(arguments: argparse.Namespace) -> None:
     """Run `fieldcam camera probe`: print diagnostics, and write them to any `--out` zip."""
-    from fieldcam.io.atomic import check_new_target, write_target
+    from fieldcam._util.atomic import check_new_target, write_target
 
     if arguments.out is not None:
         check_new_target(arguments.out, ".zip", "the bundle is a zip archive")

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from datetime import date
 
-from fieldcam.dataset.calipers import CaliperSheet, SheetRow, load_caliper_sheet
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.session.actions.context import check_diameter, check_tag_id, ensure_tree
 from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_sheet
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.view import WalkView
 from fieldcam.store.queries.captures import get_row

@@ -3,9 +3,9 @@
 A tag that is not on the route is added to the tree being walked.
 """
 
-from fieldcam.dataset.clusters import list_undecided_views, load_numbers
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView, format_unfinished, is_learning
+from fieldcam.store.clusters import list_undecided_views, load_numbers
 from fieldcam.store.queries.blocks import get_trees
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.walks import find_tree_at_capture

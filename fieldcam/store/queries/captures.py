@@ -10,7 +10,7 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam import __version__
+from fieldcam._version import __version__
 from fieldcam.errors import StorageError
 from fieldcam.store.connection import connect_read_only, fetch_as, fetch_rows
 from fieldcam.store.rows.base import MIN_LOGICAL_TIME, EntryReason, Row

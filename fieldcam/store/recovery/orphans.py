@@ -11,7 +11,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from fieldcam.io.atomic import TEMP_FILE_GLOB
+from fieldcam._util.atomic import TEMP_FILE_GLOB
 from fieldcam.store.captures import Sidecar
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import CALIBRATION_SUFFIX, SIDECAR_SUFFIX, read_offloaded_images

@@ -18,9 +18,9 @@ from typing import Any
 from sqlite_utils import Database
 
 from fieldcam._util import system
+from fieldcam._util.atomic import to_storage_error
 from fieldcam._util.text import format_count
 from fieldcam.errors import CorruptDatabaseError, MissingRowsError, StorageBusyError, StorageError
-from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.captures import iter_sidecars
 from fieldcam.store.connection import (
     connect_pristine,

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
+from fieldcam._util.atomic import to_storage_error
 from fieldcam._util.text import format_count
 from fieldcam.errors import StorageFullError
-from fieldcam.io.atomic import to_storage_error
 from fieldcam.store.captures import (
     CorruptResult,
     find_corrupt_results,

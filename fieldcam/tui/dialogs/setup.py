@@ -7,7 +7,7 @@ from functools import partial
 
 from textual.app import App
 
-from fieldcam import EARLIEST_DAY
+from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.io.route_table import read_route
 from fieldcam.session.errors import SetupConfirmationError

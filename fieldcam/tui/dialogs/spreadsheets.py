@@ -10,12 +10,12 @@ from pathlib import Path
 from msgspec.structs import replace
 from textual.app import App
 
+from fieldcam._util.atomic import check_new_target, write_target
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam._util.text import format_count
 from fieldcam.dataset.seasons import Season
 from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, SeveralGroupsError
-from fieldcam.io.atomic import check_new_target, write_target
 from fieldcam.io.calipers.blank import build_blank_workbook
 from fieldcam.session.setup import MAX_SAMPLED_TREES
 from fieldcam.tui.dialogs import answers

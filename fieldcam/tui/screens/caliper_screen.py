@@ -8,9 +8,9 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.events import Key, Resize
 
-from fieldcam.dataset.calipers import CaliperSheet, SheetRow
 from fieldcam.dataset.comparison import load_sheet_and_photo
 from fieldcam.errors import InputError
+from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog
 from fieldcam.tui.keys import FRUITLET_BINDINGS

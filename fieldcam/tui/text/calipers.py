@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from rich.text import Text
 
-from fieldcam.dataset.calipers import CaliperSheet, SheetRow
+from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow
 from fieldcam.session.view import format_unfinished
 from fieldcam.tui.text.walk import Banner, Tone, build_done_banner
 from fieldcam.types import Presence, SizeSource

@@ -6,7 +6,7 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from fieldcam import __version__
+from fieldcam._version import __version__
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.errors import AnalysisError, FieldcamError
 from fieldcam.store.calibrations import get_next_calibration_path

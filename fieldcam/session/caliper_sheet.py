@@ -5,8 +5,8 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.dataset.clusters import load_rows_with_undecided, load_tracks
 from fieldcam.growth.tracks import Track
+from fieldcam.store.clusters import load_rows_with_undecided, load_tracks
 from fieldcam.store.queries.blocks import get_block_name, get_tree_by_tag
 from fieldcam.store.queries.calipers import list_caliper_entries
 from fieldcam.types import (
