@@ -1,58 +1,45 @@
+# The steps are defined in .ci/run.
 name: checks
 
-on: [push, pull_request]
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
 
 jobs:
-  test:
-    runs-on: ubuntu-latest
+  check:
+    if: github.event_name != 'schedule'
+    name: ${{ matrix.steps }} (${{ matrix.system }}, Python ${{ matrix.python }})
+    runs-on: ${{ matrix.system }}
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13"]
+        include:
+          # These two run without system packages, as on a newcomer's machine.
+          - { system: ubuntu-latest, python: "3.11", steps: demo test }
+          - { system: ubuntu-latest, python: "3.13", steps: demo test runtime }
+          - { system: ubuntu-latest, python: "3.12", steps: packages test integration docs }
+          - { system: ubuntu-latest, python: "3.12", steps: export }
+          - { system: windows-latest, python: "3.12", steps: portable }
+          - { system: macos-latest, python: "3.12", steps: portable }
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      # The README's two commands come first, to show that they need no system package.
-      - run: make demo
-      - run: make test
-      - run: make docs
-      - run: sudo apt-get update && sudo apt-get install -y strace umockdev libumockdev0 aravis-tools-cli gir1.2-aravis-0.8 python3-gi
-      - name: Run the tests that were skipped without those packages
-        run: make test PYTEST_ARGS="tests/camera tests/cli tests/store"
-      - run: make test-integration
+      - run: .ci/run ${{ matrix.steps }}
+        shell: bash
+        env:
+          PYTHON: python
 
-  runtime:
-    # The wheel without any extra.
+  slow:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
-      - run: make test-runtime
-
-  portable:
-    runs-on: ${{ matrix.system }}
-    strategy:
-      fail-fast: false
-      matrix:
-        system: [windows-latest, macos-latest]
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.12"
-      - run: python -m pip install --constraint constraints.txt . pytest pytest-timeout hypothesis filelock
-      - run: fieldcam demo --headless --clusters 1 --days 0,2
-      - run: python -P -m pytest "@tests/portable.txt"
-
-  export:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.12"
-      - run: make test-export
+      - run: .ci/run packages slow
