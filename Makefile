@@ -11,29 +11,18 @@ INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
 # One more worker than there are cores, because tests also wait for I/O.
 WORKERS ?= $(shell expr $$(nproc) + 1)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
-DEMO_ARGS ?=
-PYTEST_ARGS ?=
-TORTURE_ARGS ?=
-MEASURE_ARGS ?=
-STUDY_ARGS ?=
-ADVICE_ARGS ?=
-COVERAGE_ARGS ?=
-BENCH_ARGS ?=
-ACCURACY_ARGS ?=
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-integration test-export test-browser test-runtime test-kernel test-windows bench accuracy cameras fuzz torture soak measure sweep-calibrations advice coverage-sizes growth-speed study reference screenshots docs clean
+.PHONY: demo test lint test-integration test-export test-marked fuzz coverage mutants torture \
+	bench measure accuracy cameras study advice reference screenshots docs
 
 demo: $(VENV)/.demo-ready
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
 
 test: lint
 	$(PYTEST) $(PYTEST_ARGS)
-
-test-integration: $(VENV)/.test-ready
-	$(PYTEST) -m 'integration and not slow' $(PYTEST_ARGS)
 
 lint: $(VENV)/.test-ready
 	$(BIN)/ruff check .
@@ -42,12 +31,52 @@ lint: $(VENV)/.test-ready
 	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
 
+test-integration: $(VENV)/.test-ready
+	$(PYTEST) -m 'integration and not slow' $(PYTEST_ARGS)
+
 test-export: $(VENV)/.export-ready
 	$(BIN)/mypy export $(wildcard tests/export/*.py)
 	$(BIN)/python -m pytest -m export $(PYTEST_ARGS)
 
-test-browser: $(VENV)/.test-ready
-	$(BIN)/python -m pytest -m browser $(PYTEST_ARGS)
+# pyproject.toml lists the markers.
+test-marked: $(VENV)/.test-ready
+	$(BIN)/python -m pytest --ignore tests/export --timeout 3600 -m '$(or $(MARK),slow)' $(PYTEST_ARGS)
+
+fuzz: $(VENV)/.test-ready
+	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
+
+coverage: $(VENV)/.audit-ready
+	$(BIN)/coverage erase
+	$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or windows)' $(PYTEST_ARGS)
+	$(BIN)/coverage combine --quiet
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.branches
+
+mutants: $(VENV)/.audit-ready
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.mutants $(MUTANTS_ARGS)
+
+torture: $(VENV)/.test-ready
+	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
+
+bench: $(VENV)/.export-ready
+	$(BIN)/python -m export benchmark $(BENCH_ARGS)
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.uvc_walk
+
+# SCRIPT names a module of tests/benchmarks.
+measure: $(VENV)/.test-ready
+	PYTHONPATH=tests $(BIN)/python -m benchmarks$(SCRIPT:%=.%) $(MEASURE_ARGS)
+
+accuracy: $(VENV)/.demo-ready
+	$(BIN)/python -m export evaluate-accuracy --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
+
+cameras: $(VENV)/.demo-ready
+	$(BIN)/python -m export evaluate-cameras
+
+study: $(VENV)/.test-ready
+	$(BIN)/python -m export capture-study $(STUDY_ARGS)
+	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
+
+advice: $(VENV)/.test-ready
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
 
 reference: $(VENV)/.demo-ready
 	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
@@ -57,56 +86,6 @@ screenshots: $(VENV)/.test-ready
 
 docs: $(VENV)/.docs-ready
 	$(BIN)/mkdocs build
-
-test-runtime: $(VENV)/.test-ready
-	$(BIN)/python -m pytest -m runtime $(PYTEST_ARGS)
-
-test-kernel: $(VENV)/.test-ready
-	$(BIN)/python -m pytest -m kernel $(PYTEST_ARGS)
-
-test-windows: $(VENV)/.test-ready
-	$(BIN)/python -m pytest -m windows --timeout 3600 $(PYTEST_ARGS)
-
-bench: $(VENV)/.export-ready
-	$(BIN)/python -m export benchmark $(BENCH_ARGS)
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.uvc_walk
-
-accuracy: $(VENV)/.demo-ready
-	$(BIN)/python -m export evaluate-accuracy --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
-
-cameras: $(VENV)/.demo-ready
-	$(BIN)/python -m export evaluate-cameras
-
-fuzz: $(VENV)/.test-ready
-	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
-
-torture: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
-
-soak: $(VENV)/.test-ready
-	$(BIN)/python -m pytest -m slow tests/camera/test_rig_soak.py $(PYTEST_ARGS)
-
-measure: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks $(MEASURE_ARGS)
-
-sweep-calibrations: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.sweep_calibrations
-
-study: $(VENV)/.test-ready
-	$(BIN)/python -m export capture-study $(STUDY_ARGS)
-	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
-
-advice: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
-
-coverage-sizes: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.size_coverage $(COVERAGE_ARGS)
-
-growth-speed: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.growth_speed
-
-clean:
-	rm -rf $(VENV) build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 # An interrupted setup leaves no marker file, so it is repeated.
 $(VENV)/.created:
@@ -123,6 +102,10 @@ $(VENV)/.demo-ready: pyproject.toml constraints.txt | $(VENV)/.created
 $(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) '.[cluster,mirror,s3,test]'
 	touch $@ $(VENV)/.demo-ready
+
+$(VENV)/.audit-ready: $(VENV)/.test-ready
+	$(INSTALL) '.[audit]'
+	touch $@
 
 $(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) '.[docs]'

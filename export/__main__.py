@@ -33,17 +33,11 @@ COMMANDS = {
     "evaluate-accuracy": ("evaluate.accuracy", "write the accuracy page, with real photos first"),
     "evaluate-frames": ("evaluate.frames", "count the fruitlets measured in real frames"),
     "evaluate-cameras": ("evaluate.cameras", "compare the supported cameras on rendered pairs"),
-    "evaluate-sizes": ("evaluate.sizes", "measure sizing accuracy on held-out rendered pairs"),
-    "evaluate-stages": ("evaluate.stages", "measure mask and disparity quality"),
     "evaluate-verdict": (
         "evaluate.verdict",
         "measure how often the verdict is correct on simulated faults",
     ),
     "evaluate-ablation": ("evaluate.ablation", "measure the effect of each sizing correction"),
-    "evaluate-ood": (
-        "evaluate.out_of_distribution",
-        "test the verdict on out-of-distribution scenes",
-    ),
     "capture-study": (
         "evaluate.study_captures",
         "render and analyze the captures of the simulated growth study",
@@ -52,9 +46,7 @@ COMMANDS = {
         "evaluate.study",
         "reproduce the paper's tables on the simulated growth study",
     ),
-    "tune-sizing": ("evaluate.tune_sizing", "sweep the sizing thresholds"),
     "tune-uncertainty": ("evaluate.tune_uncertainty", "fit the size uncertainty model"),
-    "tune-verdict": ("evaluate.tune_verdict", "check the verdict's thresholds on degraded pairs"),
     "benchmark": ("benchmarks.runner", "measure speed and memory against the paper's method"),
 }
 """The module and summary of each command. Modules load on demand, since many need PyTorch."""

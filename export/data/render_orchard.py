@@ -105,15 +105,6 @@ def write_capture(job: RenderJob, folder: Path) -> None:
     _write_image(folder / "left.png", rendered.raw.left)
     _write_image(folder / "right.png", rendered.raw.right)
     (folder / "calibration.yml").write_bytes(format_rectified_calibration(rendered.calibration))
-    window = _find_target_window(rendered)
-    np.savez_compressed(
-        folder / "disparity.npz",
-        x0=window[1].start,
-        y0=window[0].start,
-        disparity_px=rendered.truth.left_disparity_px[window],
-        matched=rendered.truth.left_matched[window],
-        fruit=_make_label_map(rendered)[window],
-    )
     # This file marks the folder as complete, so it is written last.
     write_durably(folder / "truth.json", json.dumps(_truth_to_dict(job, rendered)).encode())
 
@@ -150,22 +141,6 @@ def _fruitlet_to_dict(fruitlet: TrueFruitlet) -> dict[str, object]:
         "range_mm": fruitlet.range_mm,
         "visible_px": fruitlet.visible.area_px,
     }
-
-
-def _make_label_map(rendered: SimulatedCapture) -> ImageU8:
-    """Return a label map of the left image, with k at the visible pixels of fruitlet k - 1."""
-    labels = np.zeros(rendered.raw.left.shape[:2], np.uint8)
-    for k, fruitlet in enumerate(rendered.truth.fruitlets, 1):
-        labels[fruitlet.visible.region.slices][fruitlet.visible.window] = k
-    return labels
-
-
-def _find_target_window(rendered: SimulatedCapture) -> tuple[slice, slice]:
-    """Return the row and column slices around the visible target fruitlets."""
-    boxes = np.array([f.box_px for f in rendered.truth.target] or [(0.0, 0.0, 8.0, 8.0)])
-    x0, y0 = np.maximum(boxes[:, :2].min(axis=0) - 40, 0).astype(int)
-    x1, y1 = (boxes[:, 2:].max(axis=0) + 40).astype(int)
-    return slice(int(y0), int(y1)), slice(int(x0), int(x1))
 
 
 def _write_image(path: Path, image: ImageU8) -> None:

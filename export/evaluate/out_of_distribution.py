@@ -1,22 +1,16 @@
-"""Test whether the verdict flags out-of-distribution scenes.
+"""Out-of-distribution scenes, with which the accuracy page tests the verdict.
 
-`python -m export evaluate-ood [--clusters N]` renders each variant in `VARIANTS`, runs the bundled
-networks as `fieldcam size` does, and prints the recall of clearly visible target fruitlets and the
-verdicts for each. The variants are designed to differ from the simulated orchard, the training
-windows and each other.
+The variants are designed to differ from the simulated orchard, the training windows and each other.
 """
 
-import argparse
-import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import cv2
 import numpy as np
 
 from export.data.render_orchard import PAIRS, RenderJob, write_capture
-from export.evaluate.sizes import Outcome, measure
+from export.evaluate.sizes import Outcome
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture
 from fieldcam.simulator import meshes as shapes
@@ -199,17 +193,3 @@ def _format_row(name: str, outcomes: Sequence[Outcome]) -> str:
     wrong = sum(is_false_accept(o) for o in outcomes)
     mean = f"{np.mean(recalls):.0%}" if recalls else "-"
     return f"| {name} | {len(outcomes)} | {mean} | {counts} | {wrong} |"
-
-
-def main() -> None:
-    """Render and evaluate all variants, and print the table."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--clusters", type=int, default=6)
-    arguments = parser.parse_args()
-    cv2.setNumThreads(1)
-    outcomes = measure(iter_variant_folders(arguments.clusters), [])
-    sys.stdout.write("\n".join(format_table(outcomes)) + "\n")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,25 +1,16 @@
-"""Measure the accuracy of `fieldcam size` on held-out rendered pairs.
-
-`python -m export evaluate-sizes [--folder DIR] [-- --method paper]` renders any missing pairs of
-the validation orchard, runs the command on each pair and prints the summary metrics. Arguments
-after `--` are passed to `fieldcam size`. These pairs were not used for training or tuning.
-"""
+"""The accuracy of `fieldcam size` on rendered pairs, whose true sizes are known."""
 
 from __future__ import annotations
 
-import argparse
 import contextlib
 import io
 import json
-import sys
-from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 
-from export.data.render_orchard import VALIDATION, iter_pair_folders
 from export.data.rendered import Json, read_truth
 from export.evaluate.boxes import box_iou
 from fieldcam.cli.main import main as fieldcam
@@ -47,9 +38,7 @@ class Metrics:
     sized_fraction_well_visible: float
     sized_fraction: float
     false_positive_fraction: float
-    target_right_fraction: float
     retake_fraction: float
-    median_seconds: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,11 +86,6 @@ class Outcome:
         """The number of target detections that match no fruitlet of the true cluster."""
         return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.matches)
 
-    @property
-    def is_target_correct(self) -> bool:
-        """Whether the target cluster is non-empty and has no false positives."""
-        return bool(self.target) and self.false_positives == 0
-
 
 def measure(folders: Iterable[Path], extra: Sequence[str]) -> list[Outcome]:
     """Run `fieldcam size` on each capture folder."""
@@ -138,12 +122,8 @@ def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
         false_positive_fraction=round(
             sum(o.false_positives for o in outcomes) / max(detections, 1), 4
         ),
-        target_right_fraction=round(sum(o.is_target_correct for o in outcomes) / len(outcomes), 4),
         retake_fraction=round(
             sum(o.report["verdict"]["status"] == "retake" for o in outcomes) / len(outcomes), 4
-        ),
-        median_seconds=round(
-            float(np.median([o.report["timing_ms"]["total"] for o in outcomes])) / 1000, 3
         ),
     )
 
@@ -177,29 +157,3 @@ def _match_fruitlets(report: Json, truth: Json) -> tuple[int | None, ...]:
         if iou >= SAME_BOX_IOU and i not in found and k not in found.values():
             found[i] = k
     return tuple(found.get(i) for i in range(len(target)))
-
-
-def main() -> None:
-    """Evaluate the pairs and print the metrics as JSON."""
-    own_args, _, passed_on = " ".join(sys.argv[1:]).partition(" -- ")
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--folder", type=Path, default=VALIDATION)
-    parser.add_argument("--each", action="store_true", help="also print a line for each pair")
-    arguments = parser.parse_args(own_args.split())
-    outcomes = measure(iter_pair_folders(arguments.folder), passed_on.split())
-    if arguments.each:
-        for o in outcomes:
-            status = o.report["verdict"]["status"]
-            codes = [r["code"] for r in o.report["verdict"]["reasons"]]
-            rounded = [round(e, 2) for e in o.errors_mm.values()]
-            sys.stderr.write(
-                f"{o.name} {status} {codes} false_positives={o.false_positives} {rounded}\n"
-            )
-    counted = Counter(r["code"] for o in outcomes for r in o.report["verdict"]["reasons"])
-    sys.stdout.write(
-        json.dumps(asdict(compute_metrics(outcomes)) | {"reasons": counted}, indent=1) + "\n"
-    )
-
-
-if __name__ == "__main__":
-    main()

@@ -15,7 +15,6 @@ from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Question
 from fieldcam.types import HIGHEST_TAG_ID, Matcher, Method
 from fieldcam.types.plausibility import PlausibleRange
-from fieldcam.vision.model_registry import Precision
 
 Subparsers = argparse._SubParsersAction  # argparse has no public name for this type.
 Handler = Callable[[argparse.Namespace], None]
@@ -106,27 +105,10 @@ def add_method(parser: Parser) -> None:
 
 
 def add_networks(parser: Parser) -> None:
-    """Add `--models` and `--precision`, which both set `models` to a folder or None."""
-    which = parser.add_mutually_exclusive_group()
-    which.add_argument(
+    """Add the `--models` option."""
+    parser.add_argument(
         "--models", type=Path, metavar="DIR", help="a folder of networks (default: those in use)"
     )
-    which.add_argument(
-        "--precision",
-        type=_parse_precision,
-        dest="models",
-        metavar="|".join(Precision),
-        help="use the bundled networks in this precision (default: the fastest on this CPU)",
-    )
-
-
-def _parse_precision(precision: str) -> Path:
-    """Return the folder of the bundled networks for a `--precision` value."""
-    try:
-        return Precision(precision).folder
-    except ValueError:
-        known = " or ".join(Precision)
-        raise argparse.ArgumentTypeError(f"{precision!r} is not {known}.") from None
 
 
 def add_stereo(parser: Parser) -> None:

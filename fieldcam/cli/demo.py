@@ -81,9 +81,6 @@ def register(commands: Subparsers[Parser]) -> None:
         action="store_true",
         help="use a simulated block with three visits, the last unfinished",
     )
-    demo.add_argument(
-        "--without-tags", action="store_true", help="ignore the tags (with --headless)"
-    )
     demo.epilog = (
         "The demo uses a separate data folder: the one given with --data, or FIELDCAM_DATA with"
         " -demo appended, or else fieldcam-demo in the user's data folder."
@@ -99,11 +96,6 @@ def _run_demo(arguments: argparse.Namespace) -> None:
         _run_replay(arguments)
     elif arguments.season:
         _run_season(arguments)
-    elif arguments.without_tags and not (arguments.headless or arguments.json):
-        raise InputError(
-            "--without-tags requires --headless.",
-            "In the app, mark a block as untagged in Setup (E).",
-        )
     elif _is_interactive(arguments):
         _run_in_app(arguments)
     else:
@@ -174,10 +166,6 @@ def _run_season(arguments: argparse.Namespace) -> None:
     """Prepare the simulated demo season, and open it in the app if run interactively."""
     from fieldcam.tui.demo import ensure_season, get_season_folder, run_season
 
-    if arguments.without_tags:
-        raise InputError(
-            "--season cannot be combined with --without-tags, because its clusters are tagged."
-        )
     if _is_interactive(arguments):
         load_verified_models(arguments.data)
         launch(partial(run_season, arguments.data))
@@ -203,8 +191,7 @@ def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
         resolve_data_path(arguments.data),
     )
     with open_numbered_store(path, DataKind.SIMULATED) as store:
-        walked = (block, arguments.days, networks, narrate, arguments.without_tags)
-        for analyzed in walk_row(store, *walked):
+        for analyzed in walk_row(store, block, arguments.days, networks, narrate):
             truth = analyzed.capture.truth
             scored = score_capture(analyzed.result, truth)
             yield _Stop(truth.tag_id, analyzed.capture.day, scored, analyzed.duration_ms)

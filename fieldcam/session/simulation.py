@@ -17,17 +17,15 @@ from fieldcam.session.blocks import import_route
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.captures import fetch_result
-from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.walks import is_planned
-from fieldcam.store.rows.orchard import Block, BlockSetting
+from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
 from fieldcam.types import (
     AnalysisResult,
     EntryId,
     PlannedRoute,
     PlannedStop,
-    Setting,
     Status,
     is_untagged,
 )
@@ -58,16 +56,6 @@ RENDER_DEADLINE_S = TIMEOUT_MAX
 SIMULATION_LIMITS = WorkerLimits(pair_s=30.0)
 """Rendering competes for the cores that the worker has to itself in the field."""
 Reporter = Callable[[str], None]
-
-
-def ensure_untagged_block(store: Store, seed: int, clusters: int) -> EntryId:
-    """Return the untagged block for a simulated row, creating it if necessary."""
-    block = store.ensure_block(
-        Block(f"Row {seed}, {format_count(clusters, 'cluster')}, without tags")
-    )
-    if not is_untagged_block(store.database, block):
-        store.append(BlockSetting(block, Setting.WITHOUT_TAGS, 1))
-    return block
 
 
 def ensure_tagged_block(store: Store, seed: int, row: SimulatedRow, walked: str) -> EntryId:
@@ -113,20 +101,15 @@ def walk_row(
     days: Sequence[int],
     networks: Path,
     report: Reporter,
-    without_tags: bool = False,
 ) -> Iterator[RowResult]:
     """Capture each cluster of a simulated block once per day and yield the results.
 
     `report` receives messages about problems. `networks` is the data folder that may hold custom
-    networks. `without_tags` ignores the tags. Camera and storage errors are raised, because nothing
-    more can be saved.
+    networks. Camera and storage errors are raised, because nothing more can be saved.
     """
     store.sign_in(OPERATOR)
     row = describe_block(block)
-    if without_tags:
-        block_id = ensure_untagged_block(store, block.seed, len(row.tag_ids))
-    else:
-        block_id = ensure_tagged_block(store, block.seed, row, "without a screen")
+    block_id = ensure_tagged_block(store, block.seed, row, "without a screen")
     calibration, setup = (
         store_fixed_calibration(store, row.calibration),
         WorkerConfig(row.calibration, data=networks),
@@ -146,7 +129,7 @@ def walk_row(
         ):
             walked = _ScriptedWalk(store, day, camera, walk, events, pending, report)
             for tag_id in row.tag_ids:
-                yield from walked.take(None if without_tags else tag_id)
+                yield from walked.take(tag_id)
             if day == days[-1]:
                 yield from walked.retry_failed()
 
@@ -168,13 +151,12 @@ class _ScriptedWalk:
     _awaited: set[EntryId] = field(default_factory=set)
     """The captures whose outcome is needed before continuing."""
 
-    def take(self, tag_id: int | None) -> Iterator[RowResult]:
+    def take(self, tag_id: int) -> Iterator[RowResult]:
         """Capture the cluster with this tag, wait for the analysis and yield the results.
 
-        The cluster is captured even if it is already done. None captures the next untagged cluster.
+        The cluster is captured even if it is already done.
         """
-        if tag_id is not None:
-            self.walk.submit(GoTo(tag_id))
+        self.walk.submit(GoTo(tag_id))
         self.walk.submit(Shoot())
         saved = False
         while not saved or self._awaited:

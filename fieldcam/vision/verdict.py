@@ -1,7 +1,7 @@
 """The verdict on a capture: ACCEPT, CONFIRM or RETAKE, with its reasons.
 
-Thresholds come from photographs and from good pairs degraded in image space (see `python -m export
-tune-verdict`). They never come from the simulator's faults, which are used to evaluate the verdict.
+Thresholds come from photographs and from good pairs degraded in image space. They never come from
+the simulator's faults, which are used to evaluate the verdict.
 
 A retake cannot fix calibration drift, but drift makes all sizes unreliable. A small drift therefore
 gives CONFIRM, and a large one stops the walk with RETAKE.

@@ -1,8 +1,8 @@
 """Interval coverage of untagged forecasts on simulated blocks, without rendering.
 
-`make coverage-sizes` prints the table in docs/explanation/method.md. Each block is a separate
-variety, and its two walks sample different clusters. The interval must contain the mean fraction,
-over such blocks, of the first walk's fruitlets that persist.
+`make measure SCRIPT=size_coverage` prints the table in docs/explanation/method.md. Each block is a
+separate variety, and its two walks sample different clusters. The interval must contain the mean
+fraction, over such blocks, of the first walk's fruitlets that persist.
 """
 
 import argparse

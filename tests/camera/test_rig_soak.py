@@ -1,4 +1,4 @@
-"""Soak tests of the rig: random unplugging and full-rate capture (`make soak`)."""
+"""Soak tests of the rig: random unplugging and full-rate capture."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""The UVC driver on Debian's kernel and its real uvcvideo module, in QEMU (`make test-kernel`).
+"""The UVC driver on Debian's kernel and its real uvcvideo module, in QEMU.
 
+Run it with `make test-marked MARK=kernel`.
 `FIELDCAM_KERNEL` names a folder into which a linux-image package was unpacked; by default the
 installed kernel is used. The guest mounts this machine's files read-only and runs this module.
 """

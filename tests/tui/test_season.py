@@ -88,16 +88,6 @@ def test_season_is_created_atomically(tmp_path: Path, monkeypatch: pytest.Monkey
     assert not list(tmp_path.iterdir())
 
 
-def test_season_cannot_be_untagged(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    options = "demo", "--season", "--without-tags", "--headless"
-    assert main(["--data", str(tmp_path / "new"), *options]) == ExitCode.BAD_INPUT
-    assert (
-        "season cannot be combined with --without-tags, because its clusters are tagged"
-        in capsys.readouterr().err
-    )
-    assert not (tmp_path / "new").exists()
-
-
 def test_without_terminal_prints_season_path(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
