@@ -67,7 +67,7 @@ def save_screenshot(name: str, state: WalkState, *keys: str, on_console: bool = 
     """Press keys in the app and save its screen as `docs/NAME.png`."""
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press(*keys)
         image = draw_screen(driven, with_pixels=not on_console)
         image.quantize(method=Image.Quantize.FASTOCTREE).save(TUTORIAL.with_name(f"{name}.png"))

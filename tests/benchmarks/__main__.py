@@ -35,7 +35,7 @@ POINT_ANSWERS = "No fruit was found|Added a fruitlet|That fruitlet is"
 ARROWS = ("\x1b[C", "\x1b[B", "\x1b[D", "\x1b[A")
 KEY_S = 2.0
 PRESSES = 40
-PICTURES, CAPTURES, READ = 3, 1000, 200
+CAPTURES, CAPTURES, READ = 3, 1000, 200
 SETTLE_S, IDLE_S = 10.0, 60.0
 
 
@@ -45,7 +45,7 @@ def main() -> None:
     say(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} before this began;")
     say(f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC.\n")
     say("| figure | measured | goal |\n| --- | ---: | ---: |")
-    scenery = render(PICTURES)
+    scenery = render(CAPTURES)
     for name in options.only:
         with tempfile.TemporaryDirectory(prefix="measuring-") as folder:
             for line in PARTS[name](Path(folder), scenery):
@@ -63,62 +63,62 @@ def p95(values: Sequence[float]) -> float:
 
 def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure key latency while captures are analyzed continuously."""
-    with run_instrumented_app(folder, scenery) as told:
-        heard_ms: list[float] = []
+    with run_instrumented_app(folder, scenery) as app:
+        received_ms: list[float] = []
         done_ms: list[float] = []
         for number in range(PRESSES):
-            while told.pending < 2:
-                told.terminal.press(" ")
-                told.look_on(0.3)
-            for keys, heard, done in KEYS.values():
-                took_ms = _pressed(told, keys, heard, done)
-                heard_ms.append(took_ms[0])
+            while app.pending < 2:
+                app.terminal.press(" ")
+                app.look_on(0.3)
+            for keys, listener, done in KEYS.values():
+                took_ms = _pressed(app, keys, listener, done)
+                received_ms.append(took_ms[0])
                 done_ms.append(took_ms[1])
-                told.look_on(0.05 + 0.01 * (number % 7))
+                app.look_on(0.05 + 0.01 * (number % 7))
     for place, name in enumerate(KEYS):
-        own = heard_ms[place :: len(KEYS)]
+        own = received_ms[place :: len(KEYS)]
         yield f"| {name} to screen: slowest (median {median(own):.0f} ms) | {max(own):.0f} ms | |"
-    for what, goal, took in ("screen", "50 ms", heard_ms), ("its answer", "", done_ms):
+    for what, goal, took in ("screen", "50 ms", received_ms), ("its answer", "", done_ms):
         yield (
             f"| key press to {what}, both networks running: p95 of {len(took)}"
             f" (median {median(took):.0f} ms) | {p95(took):.0f} ms | {goal} |"
         )
 
 
-def _pressed(told: InstrumentedApp, keys: str, heard: str, done: str) -> tuple[float, float]:
+def _pressed(reported: InstrumentedApp, keys: str, listener: str, done: str) -> tuple[float, float]:
     """Return the milliseconds from a key press to its acknowledgment and to its result.
 
     A result that arrives before the screen is drawn also counts as the acknowledgment.
     """
-    terminal = told.terminal
+    terminal = reported.terminal
     terminal.forget()
     started = perf_counter()
     terminal.press(keys)
-    heard_ms: float | None = None
+    received_ms: float | None = None
     while True:
         took_ms = (perf_counter() - started) * 1000
         seen = ESCAPE.sub("", terminal.seen)
         is_done = re.search(done, seen)
-        if heard_ms is None and (re.search(heard, seen) or is_done):
-            heard_ms = took_ms
+        if received_ms is None and (re.search(listener, seen) or is_done):
+            received_ms = took_ms
         if is_done or took_ms > KEY_S * 1000:
-            return took_ms if heard_ms is None else heard_ms, took_ms
+            return took_ms if received_ms is None else received_ms, took_ms
         terminal.read_output(0.5)
 
 
 def _points(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure the time from pointing on the Photo screen to the answer, along a square."""
     took_ms = []
-    with run_instrumented_app(folder, scenery) as told:
-        told.terminal.press(" ")
-        told.wait_for(read=1)
-        told.look_on(1.0)
-        told.terminal.press("z")
+    with run_instrumented_app(folder, scenery) as app:
+        app.terminal.press(" ")
+        app.wait_for(read=1)
+        app.look_on(1.0)
+        app.terminal.press("z")
         for arrow in ARROWS:
             for _ in range(4):
-                told.terminal.press(arrow * 2)
-                told.look_on(1.0)
-                took_ms.append(_pressed(told, "\r", "Measuring", POINT_ANSWERS)[1])
+                app.terminal.press(arrow * 2)
+                app.look_on(1.0)
+                took_ms.append(_pressed(app, "\r", "Measuring", POINT_ANSWERS)[1])
     yield (
         f"| point to answer: slowest of {len(took_ms)} (median {median(took_ms):.0f} ms)"
         f" | {max(took_ms):.0f} ms | 500 ms |"
@@ -127,12 +127,12 @@ def _points(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure sequential captures, each analyzed before the next is taken."""
-    with run_instrumented_app(folder, scenery) as told:
+    with run_instrumented_app(folder, scenery) as app:
         for number in range(1, 31):
-            told.terminal.press(" ")
-            told.wait_for(saved=number, read=number)
-            told.look_on(0.3)
-    saved, read = told.saved_ms, told.verdict_ms[1:]
+            app.terminal.press(" ")
+            app.wait_for(saved=number, read=number)
+            app.look_on(0.3)
+    saved, read = app.saved_ms, app.verdict_ms[1:]
     yield f"| capture to saved, median of {len(saved)} | {median(saved):.0f} ms | 30 ms |"
     yield (
         f"| capture to verdict, median of {len(read)} (p95 {p95(read) / 1000:.2f} s)"
@@ -142,31 +142,31 @@ def _times(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 def _idle(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure the idle app after the first capture has been analyzed."""
-    with run_instrumented_app(folder, scenery) as told:
-        told.terminal.press(" ")
-        told.wait_for(read=1)
-        told.look_on(SETTLE_S)
-        (analysis,) = children(told.app)
-        before = [cpu_s(told.app), cpu_s(analysis)]
-        told.look_on(IDLE_S)
-        used = [cpu_s(told.app) - before[0], cpu_s(analysis) - before[1]]
+    with run_instrumented_app(folder, scenery) as pipe:
+        pipe.terminal.press(" ")
+        pipe.wait_for(read=1)
+        pipe.look_on(SETTLE_S)
+        (analysis,) = children(pipe.app)
+        before = [cpu_s(pipe.app), cpu_s(analysis)]
+        pipe.look_on(IDLE_S)
+        used = [cpu_s(pipe.app) - before[0], cpu_s(analysis) - before[1]]
     app, apart = (f"{seconds / IDLE_S:.2%}" for seconds in used)
     yield f"| idle app, of one core over {IDLE_S:.0f} s (its analysis: {apart}) | {app} | 1 % |"
 
 
 def _captures(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure back-to-back full-size captures with an instant analyzer."""
-    with run_instrumented_app(folder, scenery, QUICK) as told:
+    with run_instrumented_app(folder, scenery, QUICK) as app:
         size_mib: list[float] = []
         for number in range(1, CAPTURES + 1):
-            told.terminal.press(" ")
-            told.wait_for(saved=number, read=number)
+            app.terminal.press(" ")
+            app.wait_for(saved=number, read=number)
             if number % 2 == 0:
-                told.terminal.press("\x1b[C")
+                app.terminal.press("\x1b[C")
             if number % 100 == 0:
-                size_mib.append(resident_mib(told.app))
-        saved = told.saved_ms
-        announced = Announced(set(told.keys))
+                size_mib.append(resident_mib(app.app))
+        saved = app.saved_ms
+        announced = Announced(set(app.keys))
     with open_folder(folder) as store:
         losses = inspect(store, announced)
     growth = size_mib[-1] / size_mib[0] - 1
@@ -181,17 +181,17 @@ def _captures(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 def _networks(folder: Path, scenery: Scenery) -> Iterator[str]:
     """Measure the worker process over many captures."""
-    with run_instrumented_app(folder, scenery) as told:
+    with run_instrumented_app(folder, scenery) as app:
         size_mib: list[float] = []
         for number in range(1, READ + 1):
-            told.terminal.press(" ")
-            told.wait_for(saved=number, read=number)
+            app.terminal.press(" ")
+            app.wait_for(saved=number, read=number)
             if number % 20 == 0:
-                (analysis,) = children(told.app)
+                (analysis,) = children(app.app)
                 size_mib.append(resident_mib(analysis))
     growth = size_mib[-1] / size_mib[0] - 1
     yield (
-        f"| {READ} pictures read: memory of the analysis from the 20th"
+        f"| {READ} captures analyzed: memory of the analysis from the 20th"
         f" ({size_mib[0]:.0f} MiB) to the last | {growth:+.1%} | 5 % |"
     )
 

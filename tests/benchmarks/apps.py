@@ -34,12 +34,12 @@ class Scenery:
     pairs: Sequence[RawPair]
 
 
-def render(pictures: int) -> Scenery:
+def render(captures: int) -> Scenery:
     """Render clusters of one simulated block, which takes seconds for each."""
-    block = plan_block(1, pictures)
-    with SimulatedCamera(block, [SimulatedVisit(index, 0) for index in range(pictures)]) as camera:
+    block = plan_block(1, captures)
+    with SimulatedCamera(block, [SimulatedVisit(index, 0) for index in range(captures)]) as camera:
         assert camera.calibration is not None
-        pairs = [_to_raw_pair(camera.capture(RENDER_S)) for _ in range(pictures)]
+        pairs = [_to_raw_pair(camera.capture(RENDER_S)) for _ in range(captures)]
         return Scenery(camera.calibration, pairs)
 
 
@@ -69,9 +69,9 @@ class SceneryCamera(ScriptedCamera):
 class InstrumentedApp:
     """The running app and the events that it has reported."""
 
-    def __init__(self, terminal: Terminal, told: int) -> None:
+    def __init__(self, terminal: Terminal, reported: int) -> None:
         self.terminal = terminal
-        self._told, self._rest = told, b""
+        self._updates, self._rest = reported, b""
         self.app = 0
         self.pending = 0
         self.saved_ms: list[float] = []
@@ -79,7 +79,7 @@ class InstrumentedApp:
         self.unread = 0
         """Captures that got no verdict, for example because a busy machine missed the deadline."""
         self.keys: list[str] = []
-        os.set_blocking(told, False)
+        os.set_blocking(reported, False)
 
     def look_on(self, seconds: float) -> None:
         until_s = monotonic() + seconds
@@ -99,7 +99,7 @@ class InstrumentedApp:
 
     def _listen(self) -> None:
         try:
-            piece = os.read(self._told, 1 << 16)
+            piece = os.read(self._updates, 1 << 16)
         except BlockingIOError:
             return
         *lines, self._rest = (self._rest + piece).split(b"\n")
@@ -128,18 +128,18 @@ def run_instrumented_app(
     reader, writer = os.pipe()
     with Terminal(partial(_screens, folder, scenery, child, writer), (120, 40)) as terminal:
         os.close(writer)
-        told = InstrumentedApp(terminal, reader)
+        app = InstrumentedApp(terminal, reader)
         terminal.wait_for("North")
-        told.look_on(0.5)
-        yield told
+        app.look_on(0.5)
+        yield app
     os.close(reader)
 
 
-def _screens(folder: Path, scenery: Scenery, child: Sequence[str], tell: int) -> None:
+def _screens(folder: Path, scenery: Scenery, child: Sequence[str], send: int) -> None:
     store, visit = open_row(folder)
-    os.write(tell, f"app {os.getpid()}\n".encode())
+    os.write(send, f"app {os.getpid()}\n".encode())
     with store:
-        run_app(partial(_start, store, visit, scenery, child, tell), ())
+        run_app(partial(_start, store, visit, scenery, child, send), ())
 
 
 def _start(
@@ -147,19 +147,19 @@ def _start(
     visit: EntryId,
     scenery: Scenery,
     child: Sequence[str],
-    tell: int,
+    send: int,
     listener: Listener,
 ) -> LiveWalk:
     def hear(event: LiveEvent) -> None:
         listener(event)
         if isinstance(event, Saved):
-            os.write(tell, f"saved {event.duration_ms} {event.capture.key}\n".encode())
+            os.write(send, f"saved {event.duration_ms} {event.capture.key}\n".encode())
         elif isinstance(event, VerdictReady):
-            os.write(tell, f"read {event.duration_ms}\n".encode())
+            os.write(send, f"read {event.duration_ms}\n".encode())
         elif isinstance(event, AnalysisFailed):
-            os.write(tell, b"unread\n")
+            os.write(send, b"unread\n")
         elif isinstance(event, Changed):
-            os.write(tell, f"pending {event.state.analysis.pending}\n".encode())
+            os.write(send, f"pending {event.state.analysis.pending}\n".encode())
 
     setup = WorkerConfig(scenery.calibration)
     return LiveWalk(

@@ -46,7 +46,7 @@ class Trial:
 
     start: int
     """The day of the first walk."""
-    persist_share: float
+    persist_fraction: float
     """The variety's fraction of persisting fruitlets."""
     true_pct: float
     """The true fruit set over the clusters of both walks."""
@@ -79,9 +79,9 @@ def trial(case: Case, seed: int) -> Trial:
 
 def expected_pct(trials: Sequence[Trial]) -> Floats:
     """Return the (N,) mean fruit set for each trial's variety and start day."""
-    known = np.array([(each.persist_share, each.start) for each in trials])
-    share, start = known.T
-    terms = np.stack([np.ones(len(known)), share, share**2, start, start * share], axis=1)
+    known = np.array([(each.persist_fraction, each.start) for each in trials])
+    fraction, start = known.T
+    terms = np.stack([np.ones(len(known)), fraction, fraction**2, start, start * fraction], axis=1)
     true = np.array([each.true_pct for each in trials])
     return np.asarray(terms @ np.linalg.lstsq(terms, true)[0])
 

@@ -72,14 +72,14 @@ class Outcome:
 def outcome(condition: Condition, seed: int) -> Outcome:
     """Calibrate one random rig."""
     rng = np.random.default_rng(seed)
-    head, printed = random_rig(rng), PRINTED[condition.kind](COLUMNS, ROWS, SQUARE_MM)
+    rig, printed = random_rig(rng), PRINTED[condition.kind](COLUMNS, ROWS, SQUARE_MM)
     board = Board(condition.kind, COLUMNS, ROWS, SQUARE_MM)
-    result = calibrate(board, detect_boards(board, _pairs(rng, head, printed, condition)))
-    eyes = (head.left, result.camera.left), (head.right, result.camera.right)
+    result = calibrate(board, detect_boards(board, _pairs(rng, rig, printed, condition)))
+    sides = (rig.left, result.camera.left), (rig.right, result.camera.right)
     used = [each.fit.view.name for each in result.kept]
     return Outcome(
-        max(abs(found.camera_matrix[0, 0] / true.fx - 1) for true, found in eyes),
-        abs(result.camera.baseline_mm - head.baseline_mm),
+        max(abs(found.camera_matrix[0, 0] / true.fx - 1) for true, found in sides),
+        abs(result.camera.baseline_mm - rig.baseline_mm),
         result.rows_px,
         len(used),
         sum(name.startswith("spoiled") for name in used),

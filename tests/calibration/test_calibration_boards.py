@@ -39,7 +39,7 @@ PRINTED = {CHECKERBOARD: printed_checkerboard(9, 6, 20.0), CHARUCO: printed_char
 RECTANGLE = re.compile(rb"([\d.]+) ([\d.]+) ([\d.]+) ([\d.]+) re\n")
 PX_PER_MM = 4
 
-Pictures = dict[Board, tuple[ImageU8, ImageU8]]
+Images = dict[Board, tuple[ImageU8, ImageU8]]
 
 
 @pytest.fixture(scope="module")
@@ -56,15 +56,15 @@ def held(range_mm: float = 420.0, x_mm: float = -50.0, turn_deg: float = 8.0) ->
 
 
 @pytest.fixture(scope="module")
-def pictures(head: Rig) -> Pictures:
+def board_images(head: Rig) -> Images:
     """The left and right images of each board."""
     rng = np.random.default_rng(1)
     return {board: photograph(head, printed, held(), rng) for board, printed in PRINTED.items()}
 
 
 @pytest.mark.parametrize("board", [CHECKERBOARD, CHARUCO], ids=lambda board: str(board.kind))
-def test_corners_are_accurate(head: Rig, pictures: Pictures, board: Board) -> None:
-    view = detect_board(board, BoardPair("1", *pictures[board]))
+def test_corners_are_accurate(head: Rig, board_images: Images, board: Board) -> None:
+    view = detect_board(board, BoardPair("1", *board_images[board]))
     assert not isinstance(view, FailedDetection) and len(view.board_mm) == 40
     pose, right = held(), head.right_pose(held())
     # OpenCV may number the corners of a checkerboard from either end.
@@ -88,12 +88,12 @@ def test_partial_charuco_board_is_enough(head: Rig) -> None:
     assert not isinstance(view, FailedDetection) and 9 <= len(view.board_mm) < 40
 
 
-def test_legacy_charuco_layout_is_detected(head: Rig, pictures: Pictures) -> None:
+def test_legacy_charuco_layout_is_detected(head: Rig, board_images: Images) -> None:
     older = printed_charuco(9, 6, 20.0, older=True)
     view = detect_board(
         CHARUCO, BoardPair("1", *photograph(head, older, held(), np.random.default_rng(1)))
     )
-    now = detect_board(CHARUCO, BoardPair("1", *pictures[CHARUCO]))
+    now = detect_board(CHARUCO, BoardPair("1", *board_images[CHARUCO]))
     assert not isinstance(view, FailedDetection) and not isinstance(now, FailedDetection)
     assert np.abs(view.left_px - now.left_px).max() < 0.3
 
@@ -111,7 +111,7 @@ def test_wrong_marker_family_is_named(head: Rig) -> None:
 
 @pytest.mark.parametrize("blind_to", DETECTION_FLAGS)
 def test_checkerboard_detection_tries_several_flags(
-    pictures: Pictures, monkeypatch: pytest.MonkeyPatch, blind_to: int
+    board_images: Images, monkeypatch: pytest.MonkeyPatch, blind_to: int
 ) -> None:
     """OpenCV finds some boards only with this flag, others only without."""
     find = cv2.findChessboardCornersSB
@@ -120,11 +120,11 @@ def test_checkerboard_detection_tries_several_flags(
         return (False, None) if flags == blind_to else find(gray, grid, flags=flags)
 
     monkeypatch.setattr(cv2, "findChessboardCornersSB", found)
-    assert len(find_corners(CHECKERBOARD, pictures[CHECKERBOARD][0]).ids) == 40
+    assert len(find_corners(CHECKERBOARD, board_images[CHECKERBOARD][0]).ids) == 40
 
 
-def test_reversed_checkerboard_corners_are_reordered(pictures: Pictures) -> None:
-    left, right = pictures[CHECKERBOARD]
+def test_reversed_checkerboard_corners_are_reordered(board_images: Images) -> None:
+    left, right = board_images[CHECKERBOARD]
     found = find_corners(CHECKERBOARD, left), find_corners(CHECKERBOARD, right)
     turned = Corners(found[1].ids, found[1].positions_px[::-1].copy())
     straight = match_corners(CHECKERBOARD, "1", *found)
@@ -143,25 +143,25 @@ def test_reversed_checkerboard_corners_are_reordered(pictures: Pictures) -> None
     ],
 )
 def test_camera_that_misses_the_board_is_reported(
-    pictures: Pictures, blind: tuple[int, ...], why: str
+    board_images: Images, blind: tuple[int, ...], why: str
 ) -> None:
-    eyes = list(pictures[CHARUCO])
-    for eye in blind:
-        eyes[eye] = np.full_like(eyes[eye], 90)
-    found = detect_board(CHARUCO, BoardPair("1", *eyes))
+    sides = list(board_images[CHARUCO])
+    for side in blind:
+        sides[side] = np.full_like(sides[side], 90)
+    found = detect_board(CHARUCO, BoardPair("1", *sides))
     assert (found.reason if isinstance(found, FailedDetection) else "") == why
 
 
 @pytest.mark.parametrize(
-    ("kind", "columns", "rows", "words"),
+    ("kind", "columns", "rows", "phrase"),
     [
         (BoardKind.CHECKERBOARD, 7, 7, "has an ambiguous orientation"),
         (BoardKind.CHECKERBOARD, 3, 6, "cannot be used"),
         (BoardKind.CHARUCO, 9, 41, "cannot be used"),
     ],
 )
-def test_invalid_board_is_rejected(kind: BoardKind, columns: int, rows: int, words: str) -> None:
-    with pytest.raises(InputError, match=words):
+def test_invalid_board_is_rejected(kind: BoardKind, columns: int, rows: int, phrase: str) -> None:
+    with pytest.raises(InputError, match=phrase):
         Board(kind, columns, rows, 20.0)
 
 

@@ -17,7 +17,7 @@ from fieldcam.calibration.coverage import (
 
 BOARD = Board(BoardKind.CHECKERBOARD, 9, 6, 20.0)
 SIZE = (1440, 1080)
-MIDDLE_MM = np.array([90.0, 60.0, 0.0])
+CENTER_MM = np.array([90.0, 60.0, 0.0])
 LENS = Lens(1728.0, 1728.0, 719.5, 539.5, (0.0, 0.0, 0.0, 0.0, 0.0))
 HEAD = Rig(LENS, LENS, np.eye(3), np.array([-60.0, 0.0, 0.0]))
 TILTED_DEG = 30.0
@@ -39,7 +39,7 @@ def held(tilt: Tilt, range_mm: float, left_x_px: float, y_px: float) -> BoardVie
     cross = np.array([(0, -z, y), (z, 0, -x), (-y, x, 0)])
     rotation = np.eye(3) + np.sin(angle) * cross + (1 - np.cos(angle)) * cross @ cross
     away = np.array([(left_x_px - LENS.cx) / LENS.fx, (y_px - LENS.cy) / LENS.fy, 1.0]) * range_mm
-    pose = Pose(rotation, away - rotation @ MIDDLE_MM)
+    pose = Pose(rotation, away - rotation @ CENTER_MM)
     right = HEAD.right_pose(pose)
     return BoardView(
         "1",

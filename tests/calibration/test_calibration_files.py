@@ -88,7 +88,7 @@ def test_the_real_cameras_files_are_read(
 
 
 @pytest.mark.parametrize(
-    ("entries", "words"),
+    ("entries", "phrase"),
     [
         (with_projection(p3=0.0), "left camera's file"),
         (with_projection(p3=0.0, p7=-100.0), "which is not supported"),
@@ -119,15 +119,15 @@ def test_the_real_cameras_files_are_read(
     ],
 )
 def test_impossible_rectified_camera_is_rejected(
-    tmp_path: Path, entries: dict[str, object], words: str
+    tmp_path: Path, entries: dict[str, object], phrase: str
 ) -> None:
     with pytest.raises(CalibrationError) as refused:
         load_rectified(write(tmp_path / "right.yml", entries))
-    assert words in str(refused.value)
+    assert phrase in str(refused.value)
 
 
 @pytest.mark.parametrize(
-    ("content", "words"),
+    ("content", "phrase"),
     [
         (b"", "is empty"),
         (b"\n \n", "is empty"),
@@ -139,13 +139,13 @@ def test_impossible_rectified_camera_is_rejected(
         (b"a: " + b"x" * 2_000_000, "too large"),
     ],
 )
-def test_non_calibration_file_is_rejected(tmp_path: Path, content: bytes, words: str) -> None:
+def test_non_calibration_file_is_rejected(tmp_path: Path, content: bytes, phrase: str) -> None:
     path = tmp_path / "right.yml"
     path.write_bytes(content)
     for load in (load_rectified, load_stereo_rig):
         with pytest.raises(CalibrationError) as refused:
             load(path)
-        assert words in str(refused.value)
+        assert phrase in str(refused.value)
 
 
 def test_missing_files_and_folders_are_rejected(tmp_path: Path) -> None:
@@ -217,7 +217,7 @@ def test_missing_rectification_is_computed(tmp_path: Path, names: str, version: 
 
 
 @pytest.mark.parametrize(
-    ("changes", "words"),
+    ("changes", "phrase"),
     [
         ({"T": np.array([-60.0, 0.5, 0.2])}, "`units: cm` or `units: mm`"),
         ({"T": np.array([-3.34, 0.05, 0.0])}, "is measured in calibration board"),
@@ -237,14 +237,14 @@ def test_missing_rectification_is_computed(tmp_path: Path, names: str, version: 
     ],
 )
 def test_impossible_raw_camera_is_rejected(
-    tmp_path: Path, changes: dict[str, Entry], words: str
+    tmp_path: Path, changes: dict[str, Entry], phrase: str
 ) -> None:
     intrinsics, extrinsics = opencv_parts()
     size: dict[str, Entry] = {"image_width": 1440, "image_height": 1080}
     path = write_opencv(tmp_path / "s.yml", {**intrinsics, **extrinsics, **size, **changes})
     with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(path)
-    assert words in str(refused.value)
+    assert phrase in str(refused.value)
 
 
 def test_folder_with_left_and_right_files_is_read(tmp_path: Path) -> None:

@@ -100,7 +100,7 @@ def test_kalibr_camchain_is_a_raw_pair(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "words"),
+    ("before", "after", "phrase"),
     [
         ("distortion_model: radtan", "distortion_model: equidistant", "fisheye lens"),
         ("camera_model: pinhole", "camera_model: omni", "model (camera_model: omni)"),
@@ -109,13 +109,13 @@ def test_kalibr_camchain_is_a_raw_pair(tmp_path: Path) -> None:
     ],
 )
 def test_unsupported_kalibr_cameras_are_named(
-    tmp_path: Path, before: str, after: str, words: str
+    tmp_path: Path, before: str, after: str, phrase: str
 ) -> None:
     path = tmp_path / "camchain.yaml"
     path.write_text((CASES / "kalibr_camchain.yaml").read_text().replace(before, after))
     with pytest.raises(CalibrationError) as refused:
         load_stereo_rig(path)
-    assert words in str(refused.value)
+    assert phrase in str(refused.value)
 
 
 def make_stereo_ost() -> str:
@@ -160,7 +160,7 @@ def as_two_files(path: Path, text: str) -> Path:
 
 @pytest.mark.parametrize("written", [as_ost, as_tarball, as_two_files])
 @pytest.mark.parametrize(
-    ("before", "after", "words"),
+    ("before", "after", "phrase"),
     [
         (
             "732.900000",
@@ -173,24 +173,24 @@ def as_two_files(path: Path, text: str) -> Path:
     ],
 )
 def test_rectified_cameras_must_match_in_center_and_focal_length(
-    tmp_path: Path, written: Callable[[Path, str], Path], before: str, after: str, words: str
+    tmp_path: Path, written: Callable[[Path, str], Path], before: str, after: str, phrase: str
 ) -> None:
     path = written(tmp_path, moved_left(before, after))
-    if not words:
+    if not phrase:
         assert_right_camera(load_rectified(path))
         return
     with pytest.raises(CalibrationError) as refused:
         load_rectified(path)
-    assert words in str(refused.value)
+    assert phrase in str(refused.value)
     assert "--rectify" in refused.value.hint
 
 
 @pytest.mark.parametrize("mode", ["w:gz", "w:bz2", "w:xz", "w"])
 def test_stereo_tarball_is_a_raw_pair(tmp_path: Path, mode: str) -> None:
     path = tmp_path / "calibrationdata"
-    ost, picture = make_stereo_ost().encode(), bytes(3_000_000)
+    ost, image = make_stereo_ost().encode(), bytes(3_000_000)
     with tarfile.open(path, mode) as archive:  # type: ignore[call-overload]
-        for name, content in (("left-0000.png", picture), ("ost.txt", ost)):
+        for name, content in (("left-0000.png", image), ("ost.txt", ost)):
             member = tarfile.TarInfo(name)
             member.size = len(content)
             archive.addfile(member, io.BytesIO(content))
@@ -375,7 +375,7 @@ def test_lengths_in_board_squares_get_an_actionable_hint(tmp_path: Path, units: 
 
 
 @pytest.mark.parametrize(
-    ("content", "words"),
+    ("content", "phrase"),
     [
         (b"PK\x03\x04....", "is a zip archive"),
         (b"MATLAB 5.0 MAT-file", "is a MATLAB file"),
@@ -389,12 +389,12 @@ def test_lengths_in_board_squares_get_an_actionable_hint(tmp_path: Path, units: 
         (b"header: 1\n---\nheader: 2\n", "has no entry P"),
     ],
 )
-def test_unsupported_camera_is_named(tmp_path: Path, content: bytes, words: str) -> None:
+def test_unsupported_camera_is_named(tmp_path: Path, content: bytes, phrase: str) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(content)
     with pytest.raises(CalibrationError) as refused:
         load_rectified(path)
-    assert words in str(refused.value)
+    assert phrase in str(refused.value)
 
 
 BOMBS = {

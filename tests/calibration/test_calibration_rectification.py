@@ -28,9 +28,9 @@ def make_rig(path: Path, flags: int = cv2.CALIB_ZERO_DISPARITY) -> StereoRig:
     r1, r2, p1, p2, *_ = cv2.stereoRectify(
         MATRIX, DISTORTION, MATRIX, DISTORTION, SIZE, ROTATION, TRANSLATION, flags=flags, alpha=0
     )
-    eyes = [RigLens(MATRIX, DISTORTION, np.asarray(rotation, np.float64)) for rotation in (r1, r2)]
+    sides = [RigLens(MATRIX, DISTORTION, np.asarray(rotation, np.float64)) for rotation in (r1, r2)]
     projections = np.asarray(p1, np.float64), np.asarray(p2, np.float64)
-    return assemble_rig(CalibrationDocument(path, {}), eyes[0], eyes[1], projections, SIZE)
+    return assemble_rig(CalibrationDocument(path, {}), sides[0], sides[1], projections, SIZE)
 
 
 POINTS_MM = np.array([(0, 0, 400), (60, 40, 450), (-70, 30, 520), (20, -60, 600)], dtype=np.float64)
@@ -42,15 +42,15 @@ def spots(points_mm: Array, rotation: Array, translation_mm: Array) -> ImageU8:
         points_mm, cv2.Rodrigues(rotation)[0], translation_mm, MATRIX, DISTORTION
     )
     rows, columns = np.mgrid[0 : SIZE[1], 0 : SIZE[0]]
-    picture = np.zeros(rows.shape)
+    image = np.zeros(rows.shape)
     for x, y in projected.reshape(-1, 2):
-        picture += 200 * np.exp(-((columns - x) ** 2 + (rows - y) ** 2) / (2 * 1.5**2))
-    return np.repeat(np.rint(picture).astype(np.uint8)[..., None], 3, axis=2)
+        image += 200 * np.exp(-((columns - x) ** 2 + (rows - y) ** 2) / (2 * 1.5**2))
+    return np.repeat(np.rint(image).astype(np.uint8)[..., None], 3, axis=2)
 
 
-def spot_near(picture: ImageU8, expected: Array) -> Array:
+def spot_near(image: ImageU8, expected: Array) -> Array:
     x0, y0 = np.rint(expected).astype(int) - 6
-    window = picture[y0 : y0 + 13, x0 : x0 + 13, 0].astype(np.float64)
+    window = image[y0 : y0 + 13, x0 : x0 + 13, 0].astype(np.float64)
     rows, columns = np.mgrid[0:13, 0:13]
     return np.array(
         [(columns * window).sum() / window.sum() + x0, (rows * window).sum() / window.sum() + y0]

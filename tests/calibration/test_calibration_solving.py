@@ -64,11 +64,11 @@ def assert_is(result: CalibrationResult, head: Rig) -> None:
 @pytest.mark.parametrize("seed", range(3))
 def test_camera_parameters_are_recovered(seed: int) -> None:
     rng = np.random.default_rng(seed)
-    head = random_rig(rng)
-    result = solved(views(rng, head))
-    assert_is(result, head)
+    rig = random_rig(rng)
+    result = solved(views(rng, rig))
+    assert_is(result, rig)
     assert len(result.kept) == 16
-    pose = next(iter(random_poses(rng, head, printed_checkerboard(9, 6, 20.0), 1)))
+    pose = next(iter(random_poses(rng, rig, printed_checkerboard(9, 6, 20.0), 1)))
     probe = result.rig.rectified
     assert probe.baseline_mm == result.camera.baseline_mm
     assert probe.range_mm(probe.disparity_px(pose.place_mm[2])) == pytest.approx(pose.place_mm[2])
@@ -76,18 +76,18 @@ def test_camera_parameters_are_recovered(seed: int) -> None:
 
 def test_outlier_views_are_dropped() -> None:
     rng = np.random.default_rng(11)
-    head = random_rig(rng)
-    good = list(views(rng, head, 14))
+    rig = random_rig(rng)
+    good = list(views(rng, rig, 14))
     pose = Pose(np.eye(3), np.array([-70.0, -50.0, 430.0]))
     moved = view(
-        rng, head, pose, "moved", Pose(pose.rotation, pose.place_mm + np.array([2.0, 1.0, -3.0]))
+        rng, rig, pose, "moved", Pose(pose.rotation, pose.place_mm + np.array([2.0, 1.0, -3.0]))
     )
-    smeared = view(rng, head, pose, "smeared")
+    smeared = view(rng, rig, pose, "smeared")
     smeared = replace(smeared, left_px=smeared.left_px + rng.normal(0, 1.5, (40, 2)).astype("f4"))
-    turned = view(rng, head, pose, "turned")
+    turned = view(rng, rig, pose, "turned")
     turned = replace(turned, right_px=turned.right_px[::-1].copy())
     result = solved([*good[:5], moved, *good[5:9], smeared, turned, *good[9:]])
-    assert_is(result, head)
+    assert_is(result, rig)
     dropped = {
         each.fit.view.name: each.fit.drop_reason for each in result.views if each.fit.drop_reason
     }
@@ -113,11 +113,11 @@ def test_too_few_views_are_rejected() -> None:
 
 def test_repeated_pose_is_rejected() -> None:
     rng = np.random.default_rng(2)
-    head = random_rig(rng)
-    tilted = next(iter(random_poses(rng, head, printed_checkerboard(9, 6, 20.0), 1)))
+    rig = random_rig(rng)
+    tilted = next(iter(random_poses(rng, rig, printed_checkerboard(9, 6, 20.0), 1)))
     for pose in (tilted, Pose(np.eye(3), np.array([-70.0, -50.0, 430.0]))):
         held = [replace(pose, place_mm=pose.place_mm + i * STEP_MM) for i in range(12)]
-        found = [view(rng, head, each, str(i)) for i, each in enumerate(held)]
+        found = [view(rng, rig, each, str(i)) for i, each in enumerate(held)]
         assert "tilted the same way" in refused(found)
 
 
@@ -132,8 +132,8 @@ def test_swapped_cameras_are_rejected() -> None:
 
 def test_vertically_stacked_cameras_are_rejected() -> None:
     rng = np.random.default_rng(2)
-    head = random_rig(rng)
-    stacked = replace(head, translation_mm=np.array([1.0, -60.0, 0.5]))
+    rig = random_rig(rng)
+    stacked = replace(rig, translation_mm=np.array([1.0, -60.0, 0.5]))
     assert "side by side" in refused(list(views(rng, stacked)))
 
 
@@ -149,8 +149,8 @@ def test_an_implausible_square_is_rejected(factor: float) -> None:
 
 def test_inconsistent_views_are_rejected() -> None:
     rng = np.random.default_rng(2)
-    head = random_rig(rng)
-    found = list(views(rng, head, 12))
+    rig = random_rig(rng)
+    found = list(views(rng, rig, 12))
     spoiled = [
         replace(each, right_px=each.right_px + rng.normal(0, 40, 2).astype("f4")) if i % 2 else each
         for i, each in enumerate(found)
@@ -171,11 +171,11 @@ def fisheye_views(
         place = np.array([rng.uniform(-0.4, 0.4) * z_mm, rng.uniform(-0.3, 0.3) * z_mm, z_mm])
         points = (board - board.mean(axis=0)) @ turn.T + place
         of_right = points - np.array([60.0, 0.0, 0.0])
-        eyes = (
+        sides = (
             cv2.fisheye.projectPoints(own[None], still, still, camera, bend)[0]
             for own in (points, of_right)
         )
-        left, right = (_found(rng, np.asarray(eye, np.float64)[0]) for eye in eyes)
+        left, right = (_found(rng, np.asarray(side, np.float64)[0]) for side in sides)
         yield BoardView(str(name), BOARD.corners_mm, left, right)
 
 

@@ -103,7 +103,7 @@ def test_opencv_reads_its_own_layout(tmp_path: Path) -> None:
 def test_right_camera_file_stores_the_baseline_in_meters(tmp_path: Path) -> None:
     rig = write(tmp_path, 1)
     left, right = (
-        yaml.safe_load((tmp_path / f"{eye}.yml").read_text()) for eye in ("left", "right")
+        yaml.safe_load((tmp_path / f"{side}.yml").read_text()) for side in ("left", "right")
     )
     assert left["P"][3] == 0
     assert -right["P"][3] / right["P"][0] * 1000 == pytest.approx(rig.rectified.baseline_mm)

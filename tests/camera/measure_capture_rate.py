@@ -19,19 +19,19 @@ DEADLINE_S = 2.0
 def main(data: Path, seconds: float) -> None:
     """Capture individually triggered pairs at RATE_HZ."""
     took_ms = []
-    with CameraFinder(data).open_rig() as head:
+    with CameraFinder(data).open_rig() as rig:
         exposure_ms = 0.3
-        head.capture(DEADLINE_S)
+        rig.capture(DEADLINE_S)
         started_s = time.monotonic()
         for due in range(int(seconds * RATE_HZ)):
             time.sleep(max(0.0, started_s + due / RATE_HZ - time.monotonic()))
             before_s = time.monotonic()
-            pair = head.capture(DEADLINE_S)
+            pair = rig.capture(DEADLINE_S)
             took_ms.append((time.monotonic() - before_s) * 1000 - exposure_ms)
             assert pair.trigger_ordinal == due + 2
         total_s = time.monotonic() - started_s
-    middle, high, worst = np.percentile(took_ms, [50, 99, 100])
-    found = {"rate_hz": len(took_ms) / total_s, "ms": [middle, high, worst]}
+    center, high, worst = np.percentile(took_ms, [50, 99, 100])
+    found = {"rate_hz": len(took_ms) / total_s, "ms": [center, high, worst]}
     sys.stdout.write(json.dumps(found))
 
 

@@ -210,8 +210,8 @@ def leader(
     payload_type: int = 1,
 ) -> bytes:
     """Build an image leader."""
-    head = struct.pack("<IHHQHHQ", 0x4C563355, 0, 52, block_id, 0, payload_type, timestamp_ns)
-    return head + struct.pack("<IIIIIHH", pixel_format, width, height, 0, 0, padding_x, 0)
+    rig = struct.pack("<IHHQHHQ", 0x4C563355, 0, 52, block_id, 0, payload_type, timestamp_ns)
+    return rig + struct.pack("<IIIIIHH", pixel_format, width, height, 0, 0, padding_x, 0)
 
 
 def trailer(block_id: int, valid_bytes: int, height: int, status: int = 0) -> bytes:

@@ -105,7 +105,7 @@ def test_aravis_finds_both_devices(plugged: PluggedBus) -> None:
 def test_aravis_reads_every_feature(plugged: PluggedBus) -> None:
     found = tool(plugged, "-n", LEFT, "values")
     for line in (
-        "'DeviceModelName' = 'Flash Eye 1440'",
+        "'DeviceModelName' = 'Flash Cam 1440'",
         "'DeviceTemperature' = 38.5 C",
         "'PixelFormat' = 'BayerRG8'",
         "'PixelSize' = 8",

@@ -31,7 +31,7 @@ from support.emulated_camera.shapes import (
 )
 
 SOURCE = gradients(64, 48, 8)
-EYE = Sensor(width_px=64, height_px=48)
+SIDE = Sensor(width_px=64, height_px=48)
 
 
 @pytest.fixture
@@ -41,9 +41,9 @@ def bus() -> UsbBus:
 
 @pytest.fixture
 def camera(bus: UsbBus) -> Camera:
-    head = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, EYE)
-    head.plug()
-    return head.cameras[0]
+    rig = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, SIDE)
+    rig.plug()
+    return rig.cameras[0]
 
 
 @pytest.fixture
@@ -55,7 +55,7 @@ def host(bus: UsbBus, camera: Camera) -> Iterator[PlainHost]:
 
 
 def test_devices_are_distinguished_by_serial_number(bus: UsbBus) -> None:
-    make_emulated_rig(bus, Shape.TWO_DEVICES, SOURCE, EYE).plug()
+    make_emulated_rig(bus, Shape.TWO_DEVICES, SOURCE, SIDE).plug()
     found = cameras(EmulatedBackend(bus))
     assert [host.serial for host in found] == [LEFT_SERIAL, RIGHT_SERIAL]
     assert found[0].device.address != found[1].device.address
@@ -70,7 +70,7 @@ def test_descriptors_identify_a_usb3_vision_device(host: PlainHost) -> None:
     special = bytes(configuration.interfaces()[0].extra_descriptors)
     assert special[:3] == bytes([20, 0x24, 1])
     names = [usb.util.get_string(host.device, index) for index in special[11:19]]
-    assert names[1:3] == ["Emulated Optics", "Flash Eye 1440"]
+    assert names[1:3] == ["Emulated Optics", "Flash Cam 1440"]
     assert names[6] == HEAD_SERIAL
     assert host.device.bcdUSB == 0x0300
     assert host.device.speed == 4
@@ -88,8 +88,8 @@ def test_usb_2_speed_is_reported_consistently(bus: UsbBus, camera: Camera) -> No
 
 @pytest.mark.parametrize("kind", FileKind)
 def test_manifest_points_to_the_file_and_its_hash(bus: UsbBus, kind: FileKind) -> None:
-    eye = Sensor(width_px=64, height_px=48, file_kind=kind)
-    make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, eye).plug()
+    side = Sensor(width_px=64, height_px=48, file_kind=kind)
+    make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, side).plug()
     (host,) = cameras(EmulatedBackend(bus))
     entry = host.read(host.number(0x1D0, 8) + 8, 64)
     file = host.file()
@@ -248,7 +248,7 @@ def test_reset_disconnects_the_camera_temporarily(
 
 
 FUZZED = UsbBus(SteppedClock())
-FUZZED.plug(make_emulated_rig(FUZZED, Shape.SIDE_BY_SIDE, SOURCE, EYE).cameras[0])
+FUZZED.plug(make_emulated_rig(FUZZED, Shape.SIDE_BY_SIDE, SOURCE, SIDE).cameras[0])
 
 
 @given(st.binary(max_size=1100) | st.builds(command, st.integers(0, 0xFFFF), st.binary()))

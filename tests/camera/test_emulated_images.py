@@ -28,11 +28,11 @@ def test_gradients_have_positive_disparity_and_vary_by_exposure() -> None:
 
 def test_exposure_model_scales_clips_and_caches() -> None:
     darkroom = Darkroom()
-    picture = np.full((2, 2), 100, np.uint8)
+    image = np.full((2, 2), 100, np.uint8)
     double = Development(2.0, black_level=5.0, red=0.5, blue=2.0)
-    found = darkroom.develop(picture, double)
+    found = darkroom.develop(image, double)
     assert found.tolist() == [[105, 205], [205, 255]]
-    assert darkroom.develop(picture, double) is found
+    assert darkroom.develop(image, double) is found
     with pytest.raises(ValueError, match="read-only"):
         found[0, 0] = 1
 
@@ -43,7 +43,7 @@ def test_orchard_advances_through_clusters() -> None:
 
     with closing(Orchard(seed=5, clusters=2, day=0)) as orchard:
         first = orchard(0)
-        assert [eye.shape for eye in first] == [(1080, 1440), (1080, 1440)]
+        assert [side.shape for side in first] == [(1080, 1440), (1080, 1440)]
         assert orchard.advance() == orchard.tag_ids[1]
         assert not np.array_equal(orchard(1)[0], first[0])
         assert orchard.advance() == orchard.tag_ids[0]

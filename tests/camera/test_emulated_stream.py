@@ -24,14 +24,14 @@ LINE1, LINE2 = 1, 2
 Image = npt.NDArray[np.uint8]
 
 
-def opened(shape: Shape, eye: Sensor | None = None) -> tuple[EmulatedRig, list[PlainHost]]:
+def opened(shape: Shape, side: Sensor | None = None) -> tuple[EmulatedRig, list[PlainHost]]:
     bus = UsbBus(SteppedClock())
-    head = make_emulated_rig(bus, shape, SOURCE, eye or Sensor())
-    head.plug()
+    rig = make_emulated_rig(bus, shape, SOURCE, side or Sensor())
+    rig.plug()
     hosts = cameras(EmulatedBackend(bus))
     for host in hosts:
         host.load_addresses()
-    return head, hosts
+    return rig, hosts
 
 
 def triggered(host: PlainHost, source: int = 0) -> None:
@@ -59,9 +59,9 @@ def started(host: PlainHost) -> None:
     host.put("AcquisitionStart", 1)
 
 
-def ready(shape: Shape, eye: Sensor | None = None) -> tuple[EmulatedRig, list[PlainHost]]:
+def ready(shape: Shape, side: Sensor | None = None) -> tuple[EmulatedRig, list[PlainHost]]:
     """Return a rig whose first camera waits for a software trigger and fires the flash."""
-    head, hosts = opened(shape, eye)
+    rig, hosts = opened(shape, side)
     triggered(hosts[0])
     strobed(hosts[0])
     if len(hosts) > 1:
@@ -70,7 +70,7 @@ def ready(shape: Shape, eye: Sensor | None = None) -> tuple[EmulatedRig, list[Pl
         triggered(hosts[1], source=1 + LINE2)
     for host in reversed(hosts):
         started(host)
-    return head, hosts
+    return rig, hosts
 
 
 def image(payload: bytes, width: int = WIDTH) -> Image:
@@ -184,8 +184,8 @@ def test_white_balance_affects_only_its_channel() -> None:
     strobed(host)
     host.put("BalanceRatio", 512, 0)
     started(host)
-    picture = image(shot(host).payload, 2 * WIDTH)
-    red, green, blue = picture[0::2, 0::2], picture[0::2, 1::2], picture[1::2, 1::2]
+    photo = image(shot(host).payload, 2 * WIDTH)
+    red, green, blue = photo[0::2, 0::2], photo[0::2, 1::2], photo[1::2, 1::2]
     assert red.mean() == pytest.approx(green.mean() / 2, rel=0.03)
     assert blue.mean() == pytest.approx(green.mean(), rel=0.03)
 
@@ -219,12 +219,12 @@ def test_camera_free_runs_without_a_trigger() -> None:
 
 
 def test_trigger_while_busy_is_ignored() -> None:
-    head, (host,) = ready(Shape.SIDE_BY_SIDE)
+    rig, (host,) = ready(Shape.SIDE_BY_SIDE)
     host.put("TriggerSoftware", 1)
     assert shot(host).block_id == 0
     with pytest.raises(usb.core.USBTimeoutError):
         host.block()
-    assert head.cameras[0].shutter.missed == 1
+    assert rig.cameras[0].shutter.missed == 1
 
 
 def test_slow_host_loses_blocks_and_their_ids() -> None:
@@ -260,8 +260,8 @@ def test_clocks_drift_apart() -> None:
 
 def test_usb_2_limits_bandwidth() -> None:
     bus = UsbBus(SteppedClock())
-    head = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
-    bus.plug(head.cameras[0], Speed.HIGH)
+    rig = make_emulated_rig(bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    bus.plug(rig.cameras[0], Speed.HIGH)
     (host,) = cameras(EmulatedBackend(bus))
     host.load_addresses()
     triggered(host)
@@ -271,24 +271,24 @@ def test_usb_2_limits_bandwidth() -> None:
     assert 0.07 < (bus.clock.now_ns() - before_ns) / 1e9 < 0.12
 
 
-@pytest.mark.parametrize("limited", [False, True], ids=["the link is slow", "it is told to be"])
+@pytest.mark.parametrize("limited", [False, True], ids=["the link is slow", "the link is limited"])
 def test_slow_link_limits_bandwidth(limited: bool) -> None:
-    head, (host,) = opened(Shape.SIDE_BY_SIDE, Sensor(bytes_per_s=None if limited else 10e6))
+    rig, (host,) = opened(Shape.SIDE_BY_SIDE, Sensor(bytes_per_s=None if limited else 10e6))
     triggered(host)
     if limited:
         host.put("DeviceLinkThroughputLimitMode", 1)
         host.put("DeviceLinkThroughputLimit", 10_000_000)
     started(host)
-    before_ns = head.head.now_ns()
+    before_ns = rig.head.now_ns()
     shot(host)
-    assert 0.31 < (head.head.now_ns() - before_ns) / 1e9 < 0.33
+    assert 0.31 < (rig.head.now_ns() - before_ns) / 1e9 < 0.33
 
 
 def test_a_slow_camera_answers_late() -> None:
-    head, (host,) = opened(Shape.SIDE_BY_SIDE, Sensor(ack_ms=80))
-    before_ns = head.head.now_ns()
+    rig, (host,) = opened(Shape.SIDE_BY_SIDE, Sensor(ack_ms=80))
+    before_ns = rig.head.now_ns()
     host.read(0x1CC, 4)
-    assert 0.08 <= (head.head.now_ns() - before_ns) / 1e9 < 0.09
+    assert 0.08 <= (rig.head.now_ns() - before_ns) / 1e9 < 0.09
 
 
 def test_single_frame_mode_gives_one_frame() -> None:
@@ -351,9 +351,9 @@ REST = 2 * WIDTH * HEIGHT - 2 * MIB
     ],
 )
 def test_stream_faults(fault: Fault | None, expected: list[int | bytes]) -> None:
-    head, (host,) = ready(Shape.SIDE_BY_SIDE)
+    rig, (host,) = ready(Shape.SIDE_BY_SIDE)
     if fault:
-        head.cameras[0].faults.arm(fault)
+        rig.cameras[0].faults.arm(fault)
     host.put("TriggerSoftware", 1)
     assert transfers(host) == expected
     assert host.get("LinkErrorCount") == (1 if fault is Fault.LINK_ERROR else 0)
@@ -388,8 +388,8 @@ def events(host: PlainHost) -> list[tuple[int, int]]:
 
 
 def test_events_are_sent_only_when_enabled() -> None:
-    head, (host,) = ready(Shape.SIDE_BY_SIDE)
-    camera = head.cameras[0]
+    rig, (host,) = ready(Shape.SIDE_BY_SIDE)
+    camera = rig.cameras[0]
     eirm = host.number(host.number(0x1D8, 8) + 0x2C, 8)
     camera.press_shutter()
     assert events(host) == []

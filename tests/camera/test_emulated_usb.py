@@ -110,7 +110,7 @@ for host in cameras():
     print(host.serial, host.device.speed, bytes(special)[:3].hex(), host.read(0x44, 64)[:9])
 """
     assert answer(served_bus, script).splitlines() == [
-        f"{serial} 4 142401 b'Flash Eye'" for serial in (LEFT_SERIAL, RIGHT_SERIAL)
+        f"{serial} 4 142401 b'Flash Cam'" for serial in (LEFT_SERIAL, RIGHT_SERIAL)
     ]
 
 
@@ -143,9 +143,9 @@ open({str(tmp_path / "payload")!r}, "wb").write(block.payload)
 
 
 def test_unplugging_mid_frame_and_replugging(served_bus: PluggedBus) -> None:
-    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
-    head.plug()
-    head.cameras[0].faults.arm(Fault.UNPLUG_MID_FRAME)
+    rig = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    rig.plug()
+    rig.cameras[0].faults.arm(Fault.UNPLUG_MID_FRAME)
     script = """
 (host,) = cameras()
 host.stream()
@@ -167,7 +167,7 @@ print(again.block().status)
     with client(served_bus, script) as running:
         assert running.line() == "ENODEV"
         assert running.line() == "gone"
-        head.plug()
+        rig.plug()
         running.go_on()
         assert running.line() == f"{HEAD_SERIAL} 1"
         assert running.line() == "0"
@@ -175,7 +175,7 @@ print(again.block().status)
 
 
 def test_every_process_gets_hotplug_events(served_bus: PluggedBus) -> None:
-    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    rig = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
     script = """
 await_devices(0)
 print("listens")
@@ -187,7 +187,7 @@ print("heard")
         # Its socket has the same descriptor number, so it takes over the first one's name.
         with client(served_bus, script) as second:
             assert second.line() == "listens"
-            head.plug()
+            rig.plug()
             assert (first.line(), second.line()) == ("heard", "heard")
 
 
@@ -244,9 +244,9 @@ for number in range(3):
     [(Fault.STALL, "EPIPE"), (Fault.BABBLE, "EOVERFLOW"), (Fault.LINK_ERROR, "EIO")],
 )
 def test_faults_become_pyusb_errors(served_bus: PluggedBus, fault: Fault, expected: str) -> None:
-    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
-    head.plug()
-    head.cameras[0].faults.arm(fault)
+    rig = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    rig.plug()
+    rig.cameras[0].faults.arm(fault)
     script = """
 (host,) = cameras()
 host.load_addresses()
@@ -309,8 +309,8 @@ print(len(os.listdir("/proc/self/fd")) < 20)
 
 
 def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
-    head = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
-    head.plug()
+    rig = make_emulated_rig(served_bus.bus, Shape.SIDE_BY_SIDE, SOURCE, Sensor())
+    rig.plug()
     # The server opens a directory every few milliseconds, but only while it holds this lock.
     with served_bus.bus.changed:
         before = take_leak_baseline()
@@ -318,11 +318,11 @@ def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
     with client(served_bus, AGAIN_AND_AGAIN) as running:
         for _ in range(CYCLES):
             assert running.line() == "open"
-            pulled = threading.Timer(rng.uniform(0, 0.15), head.unplug)
+            pulled = threading.Timer(rng.uniform(0, 0.15), rig.unplug)
             pulled.start()
             assert running.line() == "ENODEV"
             pulled.join()
-            head.plug()
+            rig.plug()
             running.go_on()
         assert running.line() == "True"
         assert running.ended() == 0

@@ -144,7 +144,7 @@ def test_a_feature_file_is_read(data: bytes) -> None:
 
 
 @pytest.mark.parametrize(
-    ("data", "words"),
+    ("data", "phrase"),
     [
         (b"", "not valid XML"),
         (b"<a>", "not valid XML"),
@@ -170,8 +170,8 @@ def test_a_feature_file_is_read(data: bytes) -> None:
         (zipped()[:60], "corrupted"),
     ],
 )
-def test_invalid_feature_file_is_rejected(data: bytes, words: str) -> None:
-    with pytest.raises(FeatureFileError, match=words):
+def test_invalid_feature_file_is_rejected(data: bytes, phrase: str) -> None:
+    with pytest.raises(FeatureFileError, match=phrase):
         load_feature_file(data)
 
 
@@ -208,9 +208,9 @@ def ask_everything(data: bytes, registers: MemoryRegisters | NoCamera) -> None:
                 assert "\n" not in error.message
 
 
-@given(data=st.binary(max_size=200), head=st.sampled_from([b"", b"PK\x03\x04", HEAD.encode()]))
-def test_fuzz_random_bytes_are_read_or_rejected(data: bytes, head: bytes) -> None:
-    ask_everything(head + data, MemoryRegisters())
+@given(data=st.binary(max_size=200), rig=st.sampled_from([b"", b"PK\x03\x04", HEAD.encode()]))
+def test_fuzz_random_bytes_are_read_or_rejected(data: bytes, rig: bytes) -> None:
+    ask_everything(rig + data, MemoryRegisters())
 
 
 RICH = feature_file(
@@ -441,13 +441,13 @@ def test_listing_marks_features_that_need_the_camera(
 
 
 @pytest.mark.parametrize(
-    ("content", "words"), [(None, "camera.xml does not exist"), (b"x", "not valid XML")]
+    ("content", "phrase"), [(None, "camera.xml does not exist"), (b"x", "not valid XML")]
 )
 def test_bad_file_gives_a_one_line_error(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], content: bytes | None, words: str
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], content: bytes | None, phrase: str
 ) -> None:
     path = tmp_path / "camera.xml"
     if content is not None:
         path.write_bytes(content)
     assert main(["camera", "features", "--xml", str(path)]) == ExitCode.BAD_INPUT
-    assert words in capsys.readouterr().err
+    assert phrase in capsys.readouterr().err

@@ -100,7 +100,7 @@ def test_float_formulas(text: str, value: float) -> None:
 
 
 @pytest.mark.parametrize(
-    ("domain", "text", "words"),
+    ("domain", "text", "phrase"),
     [
         (INTEGER_DOMAIN, "1/ZERO", "division"),
         (INTEGER_DOMAIN, "1%ZERO", "division"),
@@ -112,13 +112,13 @@ def test_float_formulas(text: str, value: float) -> None:
         (FLOAT_DOMAIN, "1e19 & 1", "64-bit"),
     ],
 )
-def test_undefined_result_is_reported(domain: Domain, text: str, words: str) -> None:
-    with pytest.raises(FeatureAccessError, match=words):
+def test_undefined_result_is_reported(domain: Domain, text: str, phrase: str) -> None:
+    with pytest.raises(FeatureAccessError, match=phrase):
         parse_formula(text, domain).evaluate(VARIABLES.get)
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "phrase"),
     [
         ("", "its end"),
         ("1+", "its end"),
@@ -136,8 +136,8 @@ def test_undefined_result_is_reported(domain: Domain, text: str, words: str) -> 
         ("1+" * 20_000 + "1", "characters"),
     ],
 )
-def test_invalid_formula_is_rejected(text: str, words: str) -> None:
-    with pytest.raises(FeatureFileError, match=words):
+def test_invalid_formula_is_rejected(text: str, phrase: str) -> None:
+    with pytest.raises(FeatureFileError, match=phrase):
         whole(text)
 
 

@@ -186,16 +186,16 @@ def test_an_unplugged_camera_is_reported_at_once() -> None:
 
 
 @pytest.mark.parametrize(
-    ("act", "words"),
+    ("act", "phrase"),
     [
         (lambda channel: channel.read(0x10, 4), r"to read 4 bytes at 0x10: invalid address"),
         (lambda channel: channel.write(0x20, b"abc"), r"to write 3 bytes at 0x20: invalid address"),
     ],
 )
 def test_refusal_names_the_refused_request(
-    act: Callable[[ControlChannel], object], words: str
+    act: Callable[[ControlChannel], object], phrase: str
 ) -> None:
-    with pytest.raises(CameraRefusedError, match=words):
+    with pytest.raises(CameraRefusedError, match=phrase):
         act(opened(ScriptedControl()))
 
 

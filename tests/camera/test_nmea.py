@@ -66,8 +66,8 @@ def test_no_bytes_or_read_size_lose_a_message(gaps: list[bytes], read_bytes: int
 
 @pytest.mark.parametrize("talker", ["GP", "GN", "GL", "GA", "GB", "BD", "GQ", "GI"])
 def test_any_talker_is_accepted(talker: str) -> None:
-    words = f"{talker}GGA,091500.00,3459.4321,S,07114.8765,W,1,07,0.8,120.0,M,14.0,M,,"
-    (fix,) = serial_fixes(BINARY["ubx raw"] + build_nmea(words), 1)
+    phrase = f"{talker}GGA,091500.00,3459.4321,S,07114.8765,W,1,07,0.8,120.0,M,14.0,M,,"
+    (fix,) = serial_fixes(BINARY["ubx raw"] + build_nmea(phrase), 1)
     assert fix is not None
     assert (fix.latitude_deg, fix.longitude_deg) == pytest.approx((-34.990535, -71.247942))
 

@@ -139,7 +139,7 @@ WIDTH = (
 
 
 @pytest.mark.parametrize(
-    ("value", "words"),
+    ("value", "phrase"),
     [
         (12, "Width cannot be 12: it accepts 16 to 64 in steps of 4 px."),
         (68, "16 to 64 in steps of 4 px"),
@@ -148,9 +148,9 @@ WIDTH = (
         (20.0, "integers"),
     ],
 )
-def test_an_integer_outside_its_range_is_rejected(value: int, words: str) -> None:
+def test_an_integer_outside_its_range_is_rejected(value: int, phrase: str) -> None:
     features = node_map(*WIDTH)
-    with pytest.raises(FeatureAccessError, match=words):
+    with pytest.raises(FeatureAccessError, match=phrase):
         features.integer("Width").value = value
     features.integer("Width").value = 20
     assert features.integer("WidthReg").value == 20
@@ -491,7 +491,7 @@ def test_non_integer_address_is_rejected() -> None:
 
 
 @pytest.mark.parametrize(
-    ("nodes", "words"),
+    ("nodes", "phrase"),
     [
         ('<Integer Name="X"><pValue>X</pValue></Integer>', "depends on itself"),
         ('<Integer Name="X"><pValue>Y</pValue></Integer>', "refers to the missing node Y"),
@@ -507,8 +507,8 @@ def test_non_integer_address_is_rejected() -> None:
         ('<IntConverter Name="X"/>', "no pValue"),
     ],
 )
-def test_a_broken_node_is_named(nodes: str, words: str) -> None:
-    with pytest.raises(FeatureFileError, match=words):
+def test_a_broken_node_is_named(nodes: str, phrase: str) -> None:
+    with pytest.raises(FeatureFileError, match=phrase):
         _ = node_map(nodes).integer("X").value
 
 

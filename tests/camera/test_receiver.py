@@ -58,7 +58,7 @@ def place(point: GeoPoint) -> tuple[float, float]:
 
 
 @pytest.mark.parametrize(
-    ("begins", "goes_on", "trouble"),
+    ("begins", "goes_on", "error"),
     [
         (WALK, lambda n: lie(GeoPoint(0.0, 0.0), n), "position 0, 0"),
         (WALK, lambda n: lie(FAR, n), "jumped 4.1 km"),
@@ -73,7 +73,7 @@ def place(point: GeoPoint) -> tuple[float, float]:
 def test_implausible_fix_is_never_a_position(
     begins: list[Fix],
     goes_on: Callable[[int], Fix | None],
-    trouble: str,
+    error: str,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def source() -> Iterator[Fix | None]:
@@ -89,7 +89,7 @@ def test_implausible_fix_is_never_a_position(
     found = next(found for found in poll_status(receiver) if found.error)
     receiver.close()
     assert found.position is None
-    assert trouble in found.error
+    assert error in found.error
 
 
 def test_duplicate_timestamp_is_not_an_error() -> None:
@@ -189,7 +189,7 @@ def _closed_port() -> int:
 
 
 @pytest.mark.parametrize(
-    ("source", "trouble"),
+    ("source", "error"),
     [
         (
             lambda: partial(gpsd_fixes, "127.0.0.1", _closed_port()),
@@ -215,14 +215,14 @@ def _closed_port() -> int:
     ],
 )
 def test_unreachable_receiver_gives_a_one_line_error(
-    source: Callable[[], Source], trouble: str, monkeypatch: pytest.MonkeyPatch
+    source: Callable[[], Source], error: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.camera.gps.SILENCE_TIMEOUT_S", 0.2)
     monkeypatch.setattr("fieldcam.camera.gps.SILENCE_TIMEOUT_S", 0.2)
     receiver = Receiver(source())
     found = next(each for each in poll_status(receiver) if each.error)
     receiver.close()
-    assert trouble in found.error and "\n" not in found.error
+    assert error in found.error and "\n" not in found.error
     assert "Errno" not in found.error
 
 
@@ -303,16 +303,16 @@ def test_receiver_without_accuracy_is_reported() -> None:
 
 
 def test_position_jump_is_not_treated_as_movement(monkeypatch: pytest.MonkeyPatch) -> None:
-    away, all_said = GeoPoint(TRACK[0].latitude_deg + 0.005, TRACK[0].longitude_deg), Event()
+    away, all_sent = GeoPoint(TRACK[0].latitude_deg + 0.005, TRACK[0].longitude_deg), Event()
 
     def source() -> Iterator[Fix | None]:
         for second in range(1, 60):
             monkeypatch.setattr("fieldcam.camera.gps._now_s", partial(float, second))
             yield lie(TRACK[0] if second < 4 else away, second)
-        all_said.set()
+        all_sent.set()
 
     receiver = Receiver(source)
-    assert all_said.wait(10)
+    assert all_sent.wait(10)
     receiver.close()
     assert receiver.status().position is None
 

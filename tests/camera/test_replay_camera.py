@@ -31,9 +31,9 @@ def recording(tmp_path: Path) -> Path:
     for name, level in {"21/8_1": 10, "21/8_2": 30, "21/9_1": 60, "24/9_1": 90}.items():
         folder = tmp_path / "rows" / f"2026-05-{name[:2]}"
         folder.mkdir(parents=True, exist_ok=True)
-        for eye, extra in (("left", 0), ("right", 5)):
+        for side, extra in (("left", 0), ("right", 5)):
             image = np.full((4, 6, 3), level + extra, np.uint8)
-            write_png(folder / f"{name[3:]}_{eye}.png", image)
+            write_png(folder / f"{name[3:]}_{side}.png", image)
     return tmp_path / "rows"
 
 

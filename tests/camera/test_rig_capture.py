@@ -16,7 +16,7 @@ from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
 from support.emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
 from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
-from fieldcam.camera.rig import cameras as eyes
+from fieldcam.camera.rig import cameras as rig_cameras
 from fieldcam.camera.rig.device import camera_log
 from fieldcam.camera.rig.monitors import IdleTimer
 from fieldcam.camera.usb3vision import bootstrap
@@ -66,24 +66,24 @@ def assert_pair(pair: RawPair) -> None:
 @pytest.mark.parametrize("shape", Shape)
 def test_every_layout_gives_pairs_and_previews(tmp_path: Path, shape: Shape) -> None:
     bench = Bench(tmp_path, shape)
-    with bench.opened() as head:
+    with bench.opened() as rig:
         for ordinal in (1, 2, 3):
-            pair = head.capture(DEADLINE_S)
+            pair = rig.capture(DEADLINE_S)
             assert_pair(pair)
             assert (pair.trigger_ordinal, pair.taken_at.tzinfo is None) == (ordinal, False)
-            assert (pair.left_serial, pair.right_serial) == head.serials
-            seen = head.preview(DEADLINE_S)
+            assert (pair.left_serial, pair.right_serial) == rig.serials
+            seen = rig.preview(DEADLINE_S)
             assert seen is not None and seen.left.shape == (HEIGHT // 2, WIDTH // 2, 3)
         assert bench.emulated.head.flashes == 3
-        assert_pair(head.capture(DEADLINE_S))
+        assert_pair(rig.capture(DEADLINE_S))
     assert bench.backend.open_handles == 0
 
 
 def test_preview_exposure_adapts_to_ambient_light(bench: Bench) -> None:
-    with bench.opened(QUICK + "preview_us = 100\n") as head:
+    with bench.opened(QUICK + "preview_us = 100\n") as rig:
         means = []
         for _ in range(4):
-            seen = head.preview(DEADLINE_S)
+            seen = rig.preview(DEADLINE_S)
             assert seen is not None
             means.append(seen.left.mean())
     assert means[0] < 5 and 50 < means[-1] < 140
@@ -115,19 +115,19 @@ OUTCOMES: list[tuple[Fault, type[DeviceError]]] = [
 def test_corrupt_pair_is_reported_and_the_next_is_intact(
     bench: Bench, fault: Fault, leaf: type[DeviceError]
 ) -> None:
-    with bench.opened() as head:
-        head.capture(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.capture(DEADLINE_S)
         bench.arm(fault)
         with pytest.raises(leaf) as caught:
-            head.capture(BRIEF_S)
+            rig.capture(BRIEF_S)
         assert caught.value.message.endswith(".") and caught.value.hint
         gone = isinstance(caught.value, CameraUnpluggedError)
         if not gone:
-            assert_pair(head.capture(DEADLINE_S))
+            assert_pair(rig.capture(DEADLINE_S))
     if gone:
         bench.emulated.plug()
-        with bench.finder.open_rig() as head:
-            assert_pair(head.capture(DEADLINE_S))
+        with bench.finder.open_rig() as rig:
+            assert_pair(rig.capture(DEADLINE_S))
     assert bench.backend.open_handles == 0
 
 
@@ -142,32 +142,32 @@ HARMLESS = (
 
 @pytest.mark.parametrize("fault", HARMLESS)
 def test_recovered_fault_needs_no_retake_or_second_flash(bench: Bench, fault: Fault) -> None:
-    with bench.opened() as head:
-        head.capture(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.capture(DEADLINE_S)
         for skip in range(4):
             bench.arm(fault, skip=skip)
-            assert_pair(head.capture(DEADLINE_S))
+            assert_pair(rig.capture(DEADLINE_S))
         assert bench.emulated.head.flashes == 5
 
 
 def test_follower_that_misses_a_trigger_is_named_and_resyncs(bench: Bench) -> None:
-    with bench.opened() as head:
-        head.capture(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.capture(DEADLINE_S)
         bench.cameras[1].faults.arm(Fault.SILENT)
         with pytest.raises(CaptureTimeoutError, match="The right camera did not send an image"):
-            head.capture(BRIEF_S)
+            rig.capture(BRIEF_S)
         for _ in range(3):
-            assert_pair(head.capture(DEADLINE_S))
+            assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_late_frame_is_not_used_for_the_next_capture(bench: Bench) -> None:
-    with bench.opened() as head:
-        head.capture(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.capture(DEADLINE_S)
         with pytest.raises(CaptureTimeoutError):
-            head.capture(0.005)
+            rig.capture(0.005)
         for _ in range(3):
             before = bench.emulated.head.ordinal
-            pair = head.capture(DEADLINE_S)
+            pair = rig.capture(DEADLINE_S)
             assert_pair(pair)
             assert bench.emulated.head.ordinal == before + 1
 
@@ -180,42 +180,44 @@ def refused(registers: Registers) -> ClockSample:
 def test_cameras_without_a_timestamp_latch_work(
     bench: Bench, latched: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(eyes, "latch_clock", refused)
+    monkeypatch.setattr(rig_cameras, "latch_clock", refused)
     if not latched:
-        monkeypatch.setattr(eyes, "has_feature", lambda features, name: name != "TimestampLatch")
-    with bench.opened() as head:
-        assert_pair(head.capture(DEADLINE_S))
+        monkeypatch.setattr(
+            rig_cameras, "has_feature", lambda features, name: name != "TimestampLatch"
+        )
+    with bench.opened() as rig:
+        assert_pair(rig.capture(DEADLINE_S))
         for camera in bench.cameras:
             assert bool(camera.settings.integer("TimestampLatchValue")) is latched
         bench.cameras[1].faults.arm(Fault.SILENT)
         with pytest.raises(CaptureTimeoutError):
-            head.capture(BRIEF_S)
+            rig.capture(BRIEF_S)
         for _ in range(3):
-            assert_pair(head.capture(DEADLINE_S))
+            assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_settings_file_corrects_swapped_cameras(bench: Bench) -> None:
     for camera in bench.cameras:
-        camera.faults.arm(Fault.SWAPPED_EYES, ALWAYS)
-    with bench.opened() as head:
-        pair = head.capture(DEADLINE_S)
+        camera.faults.arm(Fault.SWAPPED_CAMERAS, ALWAYS)
+    with bench.opened() as rig:
+        pair = rig.capture(DEADLINE_S)
         assert np.array_equal(pair.right[:, DISPARITY:], pair.left[:, :-DISPARITY])
     swapped = f'left = "{RIGHT_SERIAL}"\nright = "{LEFT_SERIAL}"\n'
     # The flash stays with the camera that it is wired to.
-    with bench.opened(QUICK + swapped) as head:
-        assert head.serials == (RIGHT_SERIAL, LEFT_SERIAL)
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.opened(QUICK + swapped) as rig:
+        assert rig.serials == (RIGHT_SERIAL, LEFT_SERIAL)
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_earlier_settings_do_not_persist(bench: Bench) -> None:
-    with bench.opened() as head:
+    with bench.opened() as rig:
         before = [camera.settings.snapshot() for camera in bench.cameras]
     odd = 'pixel_format = "Mono8"\nwhite_balance_red = 3\nthroughput_bytes_per_s = 5000000\n'
-    with bench.opened(QUICK + odd) as head:
-        assert head.capture(DEADLINE_S).pixel_format is PixelFormat.MONO8
-    with bench.opened() as head:
+    with bench.opened(QUICK + odd) as rig:
+        assert rig.capture(DEADLINE_S).pixel_format is PixelFormat.MONO8
+    with bench.opened() as rig:
         assert [camera.settings.snapshot() for camera in bench.cameras] == before
-        assert head.capture(DEADLINE_S).pixel_format is PixelFormat.BAYER_RG8
+        assert rig.capture(DEADLINE_S).pixel_format is PixelFormat.BAYER_RG8
 
 
 def test_disconnect_on_trigger_is_reported_as_low_power(
@@ -224,40 +226,40 @@ def test_disconnect_on_trigger_is_reported_as_low_power(
     usual = NodeMap.command
 
     def command(features: NodeMap, name: str) -> CommandFeature:
-        if name == eyes.FIRE:
+        if name == rig_cameras.FIRE:
             raise CameraUnpluggedError("The camera is gone.")
         return usual(features, name)
 
     # The other camera is slow to time out.
-    monkeypatch.setattr(eyes, "SLICE_S", 0.1)
-    with bench.opened() as head:
+    monkeypatch.setattr(rig_cameras, "SLICE_S", 0.1)
+    with bench.opened() as rig:
         monkeypatch.setattr(NodeMap, "command", command)
         with pytest.raises(CameraPowerError):
-            head.capture(DEADLINE_S)
+            rig.capture(DEADLINE_S)
 
 
 def test_missing_io_line_is_reported(tmp_path: Path) -> None:
-    with Bench(tmp_path).opened(QUICK + 'charged_line = "Line99"\n') as head:
-        assert any("Line99" in note for note in head.notes)
+    with Bench(tmp_path).opened(QUICK + 'charged_line = "Line99"\n') as rig:
+        assert any("Line99" in note for note in rig.notes)
 
 
 def test_replugged_rig_is_found_by_serial_and_reconfigured(bench: Bench) -> None:
-    with bench.opened(QUICK + "exposure_us = 250\ngain_db = 2\n") as head:
-        assert "as the left camera" in head.notes[0]
-        head.capture(DEADLINE_S)
+    with bench.opened(QUICK + "exposure_us = 250\ngain_db = 2\n") as rig:
+        assert "as the left camera" in rig.notes[0]
+        rig.capture(DEADLINE_S)
         before = bench.cameras[0].settings.snapshot()
         bench.emulated.unplug()
         with pytest.raises(CameraUnpluggedError):
-            head.capture(DEADLINE_S)
+            rig.capture(DEADLINE_S)
     with pytest.raises(CameraUnpluggedError, match="No camera is plugged in"):
         bench.finder.open_rig()
     # Use the reverse order, so that the ports change.
     for camera in reversed(bench.cameras):
         bench.bus.plug(camera)
-    with bench.finder.open_rig() as head:
-        assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
-        assert head.notes == ()
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.finder.open_rig() as rig:
+        assert rig.serials == (LEFT_SERIAL, RIGHT_SERIAL)
+        assert rig.notes == ()
+        assert_pair(rig.capture(DEADLINE_S))
         assert bench.cameras[0].settings.snapshot() == before
 
 
@@ -274,28 +276,28 @@ def test_unresponsive_camera_is_released_quickly_and_recovers(
 ) -> None:
     monkeypatch.setattr(bootstrap, "_MIN_RESPONSE_S", 0.01)
     finder = bench.finder
-    with bench.opened() as head:
-        head.capture(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.capture(DEADLINE_S)
         for camera in bench.cameras:
             camera.faults.arm(Fault.NO_ACK, ALWAYS)
         with pytest.raises(CameraUnresponsiveError):
-            head.check_connected()
+            rig.check_connected()
         for camera in bench.cameras:
             camera.commands = 0
     # Each command takes a second: the attempts that detect the fault, and one to stop the camera.
     assert 0 < max(each.commands for each in bench.cameras) <= ATTEMPTS + 1
     for camera in bench.cameras:
         camera.faults.disarm(Fault.NO_ACK)
-    with finder.open_rig() as head:
-        assert_pair(head.capture(DEADLINE_S))
+    with finder.open_rig() as rig:
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_stream_left_running_by_a_crash_is_stopped(bench: Bench) -> None:
     crashed = bench.finder.open_rig()
     crashed.capture(DEADLINE_S)
     # Simulate a process that exited and lost its handles without stopping anything.
-    with bench.finder.open_rig() as head:
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.finder.open_rig() as rig:
+        assert_pair(rig.capture(DEADLINE_S))
     crashed.close()
 
 
@@ -309,8 +311,8 @@ def test_camera_in_use_is_reported(
     if leaf is not None:
         with pytest.raises(leaf):
             bench.finder.open_rig()
-    with bench.finder.open_rig() as head:
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.finder.open_rig() as rig:
+        assert_pair(rig.capture(DEADLINE_S))
     assert bench.backend.open_handles == 0
 
 
@@ -325,18 +327,18 @@ def test_permission_error_shows_the_udev_rule(bench: Bench) -> None:
 
 def test_usb_2_port_works_with_a_warning(bench: Bench) -> None:
     bench.emulated.plug(Speed.HIGH)
-    with bench.opened() as head:
-        assert sum("USB 2" in note for note in head.notes) == 2
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.opened() as rig:
+        assert sum("USB 2" in note for note in rig.notes) == 2
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_missing_features_are_reported_and_capture_works(bench: Bench) -> None:
     wrong = 'pixel_format = "BayerRG12p"\nexposure_us = 5\nwhite_balance_red = 40\n'
-    with bench.opened(QUICK + wrong) as head:
-        told = " ".join(head.notes)
+    with bench.opened(QUICK + wrong) as rig:
+        text = " ".join(rig.notes)
         for word in ("PixelFormat", "ExposureTime", "BalanceRatio", LEFT_SERIAL, RIGHT_SERIAL):
-            assert word in told
-        head.capture(DEADLINE_S)
+            assert word in text
+        rig.capture(DEADLINE_S)
 
 
 def test_unsupported_trigger_is_an_error(bench: Bench) -> None:
@@ -349,16 +351,16 @@ def test_unsupported_trigger_is_an_error(bench: Bench) -> None:
 def test_layout_that_does_not_match_the_images_is_reported(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.ALTERNATING)
     for layout, doubts in ((f'layout = "{Shape.SIDE_BY_SIDE}"\n', 1), ("", 0)):
-        with bench.opened(QUICK + layout) as head:
-            assert sum("alternating left and right views" in n for n in head.notes) == doubts
+        with bench.opened(QUICK + layout) as rig:
+            assert sum("alternating left and right views" in n for n in rig.notes) == doubts
 
 
 def test_camera_cropped_by_another_program_uses_its_full_size(tmp_path: Path) -> None:
     bench = Bench(tmp_path, Shape.SIDE_BY_SIDE)
-    with bench.opened() as head:
+    with bench.opened() as rig:
         bench.cameras[0].settings.register("Width").integer = HEIGHT
-    with bench.opened() as head:
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.opened() as rig:
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_two_device_layout_on_a_single_device_is_reported(tmp_path: Path) -> None:
@@ -371,10 +373,10 @@ def test_two_device_layout_on_a_single_device_is_reported(tmp_path: Path) -> Non
 
 def test_timeout_from_a_wrong_layout_names_the_setting(tmp_path: Path) -> None:
     with (
-        Bench(tmp_path).opened(QUICK + 'layout = "alternating"\n') as head,
+        Bench(tmp_path).opened(QUICK + 'layout = "alternating"\n') as rig,
         pytest.raises(CaptureTimeoutError, match="1 of 2 images") as caught,
     ):
-        head.capture(0.5)
+        rig.capture(0.5)
     assert "`layout`" in caught.value.hint
 
 
@@ -387,35 +389,35 @@ def test_single_camera_is_not_a_rig(bench: Bench) -> None:
 
 def test_timer_controls_the_flash_duration(bench: Bench) -> None:
     timed = 'strobe_source = "Timer0Active"\nflash_us = 150\n'
-    with bench.opened(QUICK + timed) as head:
-        half = head.capture(DEADLINE_S).left.mean()
-    with bench.opened() as head:
-        assert 0.4 < half / head.capture(DEADLINE_S).left.mean() < 0.65
+    with bench.opened(QUICK + timed) as rig:
+        half = rig.capture(DEADLINE_S).left.mean()
+    with bench.opened() as rig:
+        assert 0.4 < half / rig.capture(DEADLINE_S).left.mean() < 0.65
 
 
 def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
-    with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as head:
+    with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as rig:
         taken: list[RawPair] = []
         pressed = threading.Event()
-        head.watch_shutter(pressed.set)
-        assert head.preview(DEADLINE_S) is None
+        rig.watch_shutter(pressed.set)
+        assert rig.preview(DEADLINE_S) is None
         for _ in range(2):
             pressed.clear()
             time.sleep(0.35)  # A second press within this time would be debounced.
             bench.cameras[0].press_shutter()
             assert pressed.wait(DEADLINE_S)
-            taken.append(head.capture(DEADLINE_S))
+            taken.append(rig.capture(DEADLINE_S))
         for pair in taken:
             assert_pair(pair)
         with pytest.raises(CaptureTimeoutError):
-            head.capture(BRIEF_S)
+            rig.capture(BRIEF_S)
 
 
 def test_shutter_button_is_detected_between_captures(bench: Bench) -> None:
     pressed = threading.Semaphore(0)
-    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
-        head.watch_shutter(lambda: pressed.release())
-        head.capture(DEADLINE_S)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as rig:
+        rig.watch_shutter(lambda: pressed.release())
+        rig.capture(DEADLINE_S)
         assert not pressed.acquire(timeout=0.2)
         bench.cameras[0].press_shutter()
         assert pressed.acquire(timeout=DEADLINE_S)
@@ -431,41 +433,41 @@ def wait_until(true: Callable[[], bool]) -> None:
 
 
 def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
-    with bench.opened(QUICK + "rest_after_s = 1\n") as head:
-        head.capture(DEADLINE_S)
+    with bench.opened(QUICK + "rest_after_s = 1\n") as rig:
+        rig.capture(DEADLINE_S)
         wait_until(lambda: bench.backend.open_handles == 0)
         assert not bench.cameras[0].shutter.running
-        assert_pair(head.capture(DEADLINE_S))
+        assert_pair(rig.capture(DEADLINE_S))
         assert bench.backend.open_handles == 2
 
 
 def test_camera_added_while_idle_is_not_adopted(bench: Bench) -> None:
-    with bench.opened(QUICK + "rest_after_s = 1\n") as head:
-        head.capture(DEADLINE_S)
+    with bench.opened(QUICK + "rest_after_s = 1\n") as rig:
+        rig.capture(DEADLINE_S)
         wait_until(lambda: bench.backend.open_handles == 0)
         # Its serial number would make it the left camera.
         other = Camera(Identity("AAA-00"), SMALL, bench.emulated.head)
         bench.bus.plug(other)
-        assert_pair(head.capture(DEADLINE_S))
+        assert_pair(rig.capture(DEADLINE_S))
         assert not other.shutter.running
 
 
 def test_corrected_layout_applies_on_the_next_open(bench: Bench) -> None:
-    with bench.opened() as head:
-        assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
-    with bench.opened(QUICK + 'layout = "side-by-side"\n') as head:
-        assert head.serials == (LEFT_SERIAL, LEFT_SERIAL)
-    with bench.opened() as head:
-        assert head.serials == (LEFT_SERIAL, RIGHT_SERIAL)
-        assert_pair(head.capture(DEADLINE_S))
+    with bench.opened() as rig:
+        assert rig.serials == (LEFT_SERIAL, RIGHT_SERIAL)
+    with bench.opened(QUICK + 'layout = "side-by-side"\n') as rig:
+        assert rig.serials == (LEFT_SERIAL, LEFT_SERIAL)
+    with bench.opened() as rig:
+        assert rig.serials == (LEFT_SERIAL, RIGHT_SERIAL)
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_flash_is_off_during_preview(bench: Bench) -> None:
-    with bench.opened() as head:
-        head.preview(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.preview(DEADLINE_S)
         strobe = LINES[STROBE_LINE]
         assert bench.cameras[0].settings.chosen("LineSource", strobe) == "Off"
-        head.capture(DEADLINE_S)
+        rig.capture(DEADLINE_S)
         assert bench.cameras[0].settings.chosen("LineSource", strobe) == "ExposureActive"
 
 
@@ -483,31 +485,31 @@ def test_leader_with_an_invalid_image_is_rejected(bench: Bench) -> None:
 
 
 def test_persistent_link_faults_raise(bench: Bench) -> None:
-    with bench.opened() as head:
+    with bench.opened() as rig:
         bench.arm(Fault.LINK_ERROR, ALWAYS)
         for _ in range(3):
             with pytest.raises((IncompleteFrameError, TransferError, CaptureTimeoutError)):
-                head.capture(BRIEF_S)
+                rig.capture(BRIEF_S)
         bench.cameras[0].faults.disarm(Fault.LINK_ERROR)
-        assert_pair(head.capture(DEADLINE_S))
+        assert_pair(rig.capture(DEADLINE_S))
 
 
 def test_setup_and_errors_go_to_the_camera_log(bench: Bench) -> None:
-    with camera_log(bench.folder / "logs"), bench.opened() as head:
+    with camera_log(bench.folder / "logs"), bench.opened() as rig:
         bench.arm(Fault.DISCARDED)
         with pytest.raises(IncompleteFrameError):
-            head.capture(DEADLINE_S)
-    with bench.opened() as head:
-        head.capture(DEADLINE_S)
-    told = (bench.folder / "logs" / "camera.log").read_text()
-    for words in (
+            rig.capture(DEADLINE_S)
+    with bench.opened() as rig:
+        rig.capture(DEADLINE_S)
+    text = (bench.folder / "logs" / "camera.log").read_text()
+    for phrase in (
         "'ExposureTime': 300.0",
         "DeviceTemperature 38.5",
         "IncompleteFrameError",
         "1 corrupted",
     ):
-        assert words in told
-    assert told.count("was set up") == 2
+        assert phrase in text
+    assert text.count("was set up") == 2
 
 
 def test_shutter_button_survives_a_device_error(
@@ -522,8 +524,8 @@ def test_shutter_button_survives_a_device_error(
 
     monkeypatch.setattr("fieldcam.camera.rig.monitors.detect_by_event", lambda *_: went_down)
     monkeypatch.setattr("fieldcam.camera.rig.monitors.RETRY_S", 0.0)
-    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
-        head.watch_shutter(pressed.set)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as rig:
+        rig.watch_shutter(pressed.set)
         assert pressed.wait(30)
 
 
@@ -531,13 +533,13 @@ def test_internal_error_in_the_button_thread_is_raised(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("fieldcam.camera.rig.monitors.detect_by_event", lambda *_: lambda: 1 / 0)
-    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as head:
-        head.watch_shutter(lambda: None)
+    with bench.opened(QUICK + 'shutter_line = "Line0"\n') as rig:
+        rig.watch_shutter(lambda: None)
         for thread in threading.enumerate():
             if thread.name == "shutter":
                 thread.join(30)
         with pytest.raises(ZeroDivisionError):
-            head.check_connected()
+            rig.check_connected()
 
 
 def test_error_in_the_idle_thread_is_propagated() -> None:

@@ -43,8 +43,8 @@ class Twin:
     def sample(self, host_ns: int, chance: random.Random) -> ClockSample:
         """Return a clock sample latched at a random moment during the request."""
         before, after = chance.randrange(1, 2_000_000), chance.randrange(1, 2_000_000)
-        middle_ns, spread_ns = host_ns + (after - before) // 2, (after + before) // 2
-        return ClockSample(self.time_ns(host_ns), middle_ns, spread_ns)
+        center_ns, spread_ns = host_ns + (after - before) // 2, (after + before) // 2
+        return ClockSample(self.time_ns(host_ns), center_ns, spread_ns)
 
     def samples(self, count: int, chance: random.Random) -> list[ClockSample]:
         return [self.sample(HOST_EPOCH_NS + s * SECOND_NS, chance) for s in range(count)]

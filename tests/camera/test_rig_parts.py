@@ -74,7 +74,7 @@ def test_boolean_auto_feature_is_turned_off() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wanted", "words"),
+    ("wanted", "phrase"),
     [
         (Adjustment("Gain", "High"), "Gain does not accept High"),
         (Adjustment("Gain", 11), "Gain cannot be 11"),
@@ -82,9 +82,9 @@ def test_boolean_auto_feature_is_turned_off() -> None:
         (Adjustment("BalanceRatio", 2.0), "no feature BalanceRatio"),
     ],
 )
-def test_missing_feature_gives_a_note_or_an_error(wanted: Adjustment, words: str) -> None:
+def test_missing_feature_gives_a_note_or_an_error(wanted: Adjustment, phrase: str) -> None:
     done = adjust(node_map(*MAP), [wanted, Adjustment("Gain", 2)])
-    assert len(done.warnings) == 1 and words in done.warnings[0]
+    assert len(done.warnings) == 1 and phrase in done.warnings[0]
     assert done.values == {"Gain": 2}
     quiet = Adjustment("BalanceRatio", 2.0, need=Need.IF_PRESENT)
     assert adjust(node_map(*MAP), [quiet]).warnings == []
@@ -137,12 +137,12 @@ def test_button_without_events_is_polled(monkeypatch: pytest.MonkeyPatch) -> Non
     went_down = monitors.detect_by_polling(
         node_map(*nodes, registers=registers), "Line1", threading.RLock(), threading.Event()
     )
-    told = []
+    reported = []
     # A button that is held down while the camera opens does not count as a press.
     for level in (1, 1, 0, 1, 1, 0, 0, 1):
         registers.memory[12] = level
-        told.append(went_down())
-    assert told == [False, False, False, True, False, False, False, True]
+        reported.append(went_down())
+    assert reported == [False, False, False, True, False, False, False, True]
     assert registers.memory[8] == 1
 
 
@@ -180,10 +180,10 @@ def test_flash_is_disabled_with_an_available_line_source() -> None:
 
 
 def test_disabling_the_flash_changes_no_other_line() -> None:
-    for line, words in (("Line7", "accepts Line0, Line1"), ("", "fires its flash on its own")):
+    for line, phrase in (("Line7", "accepts Line0, Line1"), ("", "fires its flash on its own")):
         features, registers = line_features("ExposureActive", "Off")
         before = bytes(registers.memory)
-        with pytest.raises(FeatureAccessError, match=words):
+        with pytest.raises(FeatureAccessError, match=phrase):
             plan_preview(features, line, 5000.0)
         assert bytes(registers.memory) == before
 
@@ -277,7 +277,7 @@ def test_gray_and_color_previews_are_subsampled() -> None:
 
 
 @pytest.mark.parametrize(
-    ("carrying", "size_px", "sources", "words"),
+    ("carrying", "size_px", "sources", "phrase"),
     [
         (
             StereoLayout.SIDE_BY_SIDE,
@@ -303,17 +303,17 @@ def test_gray_and_color_previews_are_subsampled() -> None:
     ],
 )
 def test_layout_that_does_not_match_the_image_gives_a_warning(
-    carrying: StereoLayout, size_px: tuple[int, int], sources: int, words: str
+    carrying: StereoLayout, size_px: tuple[int, int], sources: int, phrase: str
 ) -> None:
     doubt = check_layout(carrying, size_px, sources)
-    assert doubt is not None and words in doubt and "`layout`" in doubt
+    assert doubt is not None and phrase in doubt and "`layout`" in doubt
     assert f"{size_px[0]} x {size_px[1]} pixels" in doubt
     assert check_layout(guess_layout(size_px, sources), size_px, sources) is None
 
 
-def attached(serial: str, trouble: CameraPermissionError | None = None) -> AttachedCamera:
-    names = CameraNames("Maker", "Eye", serial)
-    return AttachedCamera(names, (1, 2), 1, 5, (1,), LinkSpeed.SUPER, 112, trouble)
+def attached(serial: str, error: CameraPermissionError | None = None) -> AttachedCamera:
+    names = CameraNames("Maker", "Cam", serial)
+    return AttachedCamera(names, (1, 2), 1, 5, (1,), LinkSpeed.SUPER, 112, error)
 
 
 def test_unconfigured_cameras_are_ordered_by_serial() -> None:
@@ -332,7 +332,7 @@ def test_right_camera_is_inferred_if_only_left_is_set() -> None:
 
 
 @pytest.mark.parametrize(
-    ("settings", "plugged", "words"),
+    ("settings", "plugged", "phrase"),
     [
         (RigSettings(), "", "No camera is plugged in"),
         (
@@ -347,8 +347,8 @@ def test_right_camera_is_inferred_if_only_left_is_set() -> None:
         ),
     ],
 )
-def test_missing_camera_is_named(settings: RigSettings, plugged: str, words: str) -> None:
-    with pytest.raises(CameraUnpluggedError, match=words):
+def test_missing_camera_is_named(settings: RigSettings, plugged: str, phrase: str) -> None:
+    with pytest.raises(CameraUnpluggedError, match=phrase):
         choose_cameras(settings, [attached(serial) for serial in plugged])
 
 

@@ -37,7 +37,7 @@ def test_all_settings_are_parsed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "phrase"),
     [
         ("left = ", "is not valid TOML"),
         ("left = \x00", "is not valid TOML"),
@@ -59,8 +59,8 @@ def test_all_settings_are_parsed() -> None:
         ('left = "A"\nright = "B"\nlayout = "stacked"', "the stacked layout has only one"),
     ],
 )
-def test_invalid_setting_gives_a_one_line_error(text: str, words: str) -> None:
-    with pytest.raises(CameraSettingsError, match=words) as caught:
+def test_invalid_setting_gives_a_one_line_error(text: str, phrase: str) -> None:
+    with pytest.raises(CameraSettingsError, match=phrase) as caught:
         parsed(text)
     assert "\n" not in caught.value.message or "TOML" in caught.value.message
     assert caught.value.message.startswith("camera.toml ")

@@ -48,12 +48,12 @@ def one_cycle(bench: Bench, rng: random.Random) -> int:
     pulled.start()
     ends_s = time.monotonic() + PATIENCE_S
     try:
-        with bench.finder.open_rig() as head:
-            head.watch_shutter(lambda: None)
+        with bench.finder.open_rig() as rig:
+            rig.watch_shutter(lambda: None)
             while True:
-                head.capture(2.0)
+                rig.capture(2.0)
                 pairs += 1
-                head.preview(2.0)
+                rig.preview(2.0)
                 assert time.monotonic() < ends_s, "the pulled plug was not noticed"
     except DeviceError:
         pulled.join()
@@ -102,10 +102,10 @@ def test_thirty_triggered_pairs_a_second(
         check=True,
     )
     found = json.loads(done.stdout)
-    middle, high, worst = found["ms"]
+    center, high, worst = found["ms"]
     note(
         f"{shape}: {found['rate_hz']:.2f} pairs/s, capture to pair beyond exposure "
-        f"{middle:.0f} ms median, {high:.0f} ms at 99 %, {worst:.0f} ms worst"
+        f"{center:.0f} ms median, {high:.0f} ms at 99 %, {worst:.0f} ms worst"
     )
-    assert middle <= LATENCY_MS
+    assert center <= LATENCY_MS
     assert found["rate_hz"] > 29.9

@@ -78,29 +78,29 @@ def head_process(served: PluggedBus, data: Path) -> Iterator[Callable[[], str]]:
 def test_pairs_arrive_and_errors_are_named(
     served_bus: PluggedBus, shape: Shape, tmp_path: Path
 ) -> None:
-    head = make_emulated_rig(served_bus.bus, shape, SCENE, SMALL)
-    head.plug()
+    rig = make_emulated_rig(served_bus.bus, shape, SCENE, SMALL)
+    rig.plug()
     with head_process(served_bus, tmp_path) as shoot:
         assert [shoot(), shoot()] == ["pair True True"] * 2
-        head.cameras[0].faults.arm(Fault.DARK)
+        rig.cameras[0].faults.arm(Fault.DARK)
         assert [shoot(), shoot()] == ["FlashError", "pair True True"]
-        head.unplug()
+        rig.unplug()
         assert [shoot(), shoot()] == ["CameraUnpluggedError"] * 2
-        head.plug()
+        rig.plug()
         assert shoot() == "pair True True"
 
 
 def test_rig_is_found_again_without_a_hotplug_event(
     served_bus: PluggedBus, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    head = make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL)
-    head.plug()
+    rig = make_emulated_rig(served_bus.bus, Shape.TWO_DEVICES, SCENE, SMALL)
+    rig.plug()
     with head_process(served_bus, tmp_path) as shoot:
         assert shoot() == "pair True True"
         monkeypatch.setattr(Listeners, "announce", lambda *message: None)
-        head.unplug()
+        rig.unplug()
         assert [shoot(), shoot()] == ["CameraUnpluggedError"] * 2
-        head.plug()
+        rig.plug()
         assert shoot() == "pair True True"
 
 

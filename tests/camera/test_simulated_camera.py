@@ -47,62 +47,60 @@ class GatedImageSource:
 
 
 @pytest.fixture
-def pictures() -> GatedImageSource:
+def source() -> GatedImageSource:
     found = GatedImageSource()
     found.may.set()
     return found
 
 
 @pytest.fixture
-def camera(pictures: GatedImageSource) -> Iterator[VirtualCamera]:
-    with VirtualCamera(pictures) as opened:
+def camera(source: GatedImageSource) -> Iterator[VirtualCamera]:
+    with VirtualCamera(source) as opened:
         yield opened
-        pictures.may.set()
+        source.may.set()
 
 
-def test_first_image_is_prefetched(pictures: GatedImageSource) -> None:
-    pictures.may.clear()
-    camera = VirtualCamera(pictures)
-    Timer(0.2, pictures.may.set).start()
+def test_first_image_is_prefetched(source: GatedImageSource) -> None:
+    source.may.clear()
+    camera = VirtualCamera(source)
+    Timer(0.2, source.may.set).start()
     camera.prefetch_first(9, PATIENCE_S)
-    assert pictures.asked[0] == CaptureRequest(9, 0) and pictures.may.is_set()
-    pictures.may.clear()
+    assert source.asked[0] == CaptureRequest(9, 0) and source.may.is_set()
+    source.may.clear()
     with camera:
         assert camera.capture(PATIENCE_S) is not None
-        pictures.may.set()
+        source.may.set()
 
 
 def test_current_and_next_clusters_are_prefetched(
-    pictures: GatedImageSource, camera: VirtualCamera
+    source: GatedImageSource, camera: VirtualCamera
 ) -> None:
     camera.aim(9)
     assert camera.capture(PATIENCE_S).simulated
     camera.aim(10)
     camera.capture(PATIENCE_S)
-    assert {CaptureRequest(9, 0), CaptureRequest(10, 0)} <= set(pictures.asked)
-    assert CaptureRequest(9, 1) not in pictures.asked[: pictures.asked.index(CaptureRequest(10, 0))]
+    assert {CaptureRequest(9, 0), CaptureRequest(10, 0)} <= set(source.asked)
+    assert CaptureRequest(9, 1) not in source.asked[: source.asked.index(CaptureRequest(10, 0))]
 
 
-def test_repeated_cluster_gives_a_new_view(
-    pictures: GatedImageSource, camera: VirtualCamera
-) -> None:
+def test_repeated_cluster_gives_a_new_view(source: GatedImageSource, camera: VirtualCamera) -> None:
     for _ in range(2):
         camera.capture(PATIENCE_S)
-    assert {CaptureRequest(8, 0), CaptureRequest(8, 1)} <= set(pictures.asked)
+    assert {CaptureRequest(8, 0), CaptureRequest(8, 1)} <= set(source.asked)
 
 
-def test_views_continue_from_an_earlier_walk(pictures: GatedImageSource) -> None:
-    with VirtualCamera(pictures, {8: 4}) as camera:
+def test_views_continue_from_an_earlier_walk(source: GatedImageSource) -> None:
+    with VirtualCamera(source, {8: 4}) as camera:
         camera.capture(PATIENCE_S)
         camera.aim(9)
         camera.capture(PATIENCE_S)
-    assert {CaptureRequest(8, 4), CaptureRequest(9, 0)} <= set(pictures.asked)
-    assert CaptureRequest(8, 0) not in pictures.asked
+    assert {CaptureRequest(8, 4), CaptureRequest(9, 0)} <= set(source.asked)
+    assert CaptureRequest(8, 0) not in source.asked
 
 
-def test_rendering_timeout_is_reported(pictures: GatedImageSource, camera: VirtualCamera) -> None:
+def test_rendering_timeout_is_reported(source: GatedImageSource, camera: VirtualCamera) -> None:
     camera.capture(PATIENCE_S)
-    pictures.may.clear()
+    source.may.clear()
     camera.aim(10)
     with pytest.raises(CaptureTimeoutError) as caught:
         camera.capture(0.01)
@@ -131,10 +129,10 @@ def test_unplugged_camera_is_unavailable_until_replugged(camera: VirtualCamera) 
 
 
 def test_cable_can_be_pulled_during_a_capture(
-    pictures: GatedImageSource, camera: VirtualCamera
+    source: GatedImageSource, camera: VirtualCamera
 ) -> None:
     camera.capture(PATIENCE_S)
-    pictures.may.clear()
+    source.may.clear()
     camera.aim(10)
     Timer(0.05, camera.inject_fault, [CameraFault.UNPLUGGED]).start()
     with pytest.raises(CameraUnpluggedError):
@@ -143,24 +141,24 @@ def test_cable_can_be_pulled_during_a_capture(
 
 @pytest.mark.parametrize("mishap", [each for each in CameraFault if each not in CONNECTION_FAULTS])
 def test_fault_affects_one_capture(
-    pictures: GatedImageSource, camera: VirtualCamera, mishap: CameraFault
+    source: GatedImageSource, camera: VirtualCamera, mishap: CameraFault
 ) -> None:
     camera.capture(PATIENCE_S)
     camera.inject_fault(mishap)
     for _ in range(2):
         camera.capture(PATIENCE_S)
-    spoiled = [wanted for wanted in pictures.asked if wanted.fault is not None]
+    spoiled = [wanted for wanted in source.asked if wanted.fault is not None]
     assert spoiled == [CaptureRequest(8, 1, mishap)]
-    assert CaptureRequest(8, 2) in pictures.asked
+    assert CaptureRequest(8, 2) in source.asked
     FaultKind(mishap.value)  # The simulator accepts this value.
 
 
-def test_preview_shows_the_next_capture(pictures: GatedImageSource, camera: VirtualCamera) -> None:
+def test_preview_shows_the_next_capture(source: GatedImageSource, camera: VirtualCamera) -> None:
     camera.capture(PATIENCE_S)
-    pictures.may.clear()
+    source.may.clear()
     camera.aim(10)
     assert camera.preview(1) is None
-    pictures.may.set()
+    source.may.set()
     camera.capture(PATIENCE_S)
     while (preview := camera.preview(1)) is None:
         pass
@@ -168,29 +166,31 @@ def test_preview_shows_the_next_capture(pictures: GatedImageSource, camera: Virt
     assert (preview.downsample, preview.flash_ready) == (PREVIEW_DOWNSAMPLE, False)
 
 
-def test_rendering_failure_is_reported(pictures: GatedImageSource, camera: VirtualCamera) -> None:
-    pictures.damaged = True
+def test_rendering_failure_is_reported(source: GatedImageSource, camera: VirtualCamera) -> None:
+    source.damaged = True
     camera.aim(10)
     with pytest.raises(ImageReadError):
         camera.capture(PATIENCE_S)
 
 
 def test_cluster_grows_in_preview_on_approach() -> None:
-    picture = np.zeros((90, 120), np.uint8)
-    picture[30:60, 40:80] = 255
-    shares = [
-        float((simulate_approach(picture, seconds) > 0).mean()) for seconds in (0.0, 1.5, 3.0, 9.0)
+    image = np.zeros((90, 120), np.uint8)
+    image[30:60, 40:80] = 255
+    fractions = [
+        float((simulate_approach(image, seconds) > 0).mean()) for seconds in (0.0, 1.5, 3.0, 9.0)
     ]
-    assert shares == sorted(shares)
-    assert shares[0] < shares[1] < shares[2] == shares[3] == pytest.approx(1 / 9, abs=0.01)
+    assert fractions == sorted(fractions)
+    assert (
+        fractions[0] < fractions[1] < fractions[2] == fractions[3] == pytest.approx(1 / 9, abs=0.01)
+    )
 
 
 def test_shutter_button_can_be_pressed(camera: VirtualCamera) -> None:
-    heard: list[str] = []
+    listener: list[str] = []
     camera.press()
-    camera.watch_shutter(lambda: heard.append("pressed"))
+    camera.watch_shutter(lambda: listener.append("pressed"))
     camera.press()
-    assert heard == ["pressed"]
+    assert listener == ["pressed"]
 
 
 def test_each_fault_has_a_palette_command(camera: VirtualCamera) -> None:
@@ -209,9 +209,9 @@ def test_each_fault_has_a_palette_command(camera: VirtualCamera) -> None:
     assert camera.capture(PATIENCE_S).simulated
 
 
-@pytest.mark.parametrize(("named", "told"), [("", 0), ("none", 0), ("gpsd", 1)])
-def test_unused_gps_setting_is_reported(named: str, told: int) -> None:
-    assert len([*iter_gps_notices({"FIELDCAM_GPS": named})]) == told
+@pytest.mark.parametrize(("named", "expected"), [("", 0), ("none", 0), ("gpsd", 1)])
+def test_unused_gps_setting_is_reported(named: str, expected: int) -> None:
+    assert len([*iter_gps_notices({"FIELDCAM_GPS": named})]) == expected
 
 
 def test_closed_camera_cannot_capture(camera: VirtualCamera) -> None:

@@ -37,7 +37,7 @@ def camera() -> ScriptedControl:
     """Return a camera with a plausible register layout."""
     scripted = ScriptedControl()
     scripted.put(0, struct.pack("<HH", 3, 1))
-    names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "left eye")
+    names = ("Orchard Optics", "Twin", "Stereo", "1.2", "info", "A-17", "left cam")
     scripted.put(4, b"".join(text(name) for name in names))
     scripted.put(0x1C4, struct.pack("<QIQQ", 0, 250, MANIFEST, SBRM))
     scripted.put(0x1F0, struct.pack("<QI", 123_456_789_000, 0))

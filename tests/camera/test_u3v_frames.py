@@ -40,8 +40,8 @@ PLAN = plan_transfers(SIRM, TRANSFER)
 
 
 def block(block_id: int, payload: bytes = PAYLOAD) -> list[bytes]:
-    head, tail = leader(block_id, WIDTH, HEIGHT), trailer(block_id, len(payload), HEIGHT)
-    return [head, *cut(payload, TRANSFER), tail]
+    rig, tail = leader(block_id, WIDTH, HEIGHT), trailer(block_id, len(payload), HEIGHT)
+    return [rig, *cut(payload, TRANSFER), tail]
 
 
 def assembled(
@@ -82,10 +82,10 @@ def test_leaders_and_trailers_are_parsed() -> None:
 
 @given(st.binary(max_size=80))
 def test_fuzz_any_transfer_is_a_leader_a_trailer_or_neither(transfer: bytes) -> None:
-    for head in (b"", b"U3VL", b"U3VT", leader(1, 2, 3)[:20], trailer(1, 2, 3)[:20]):
-        parse_leader(head + transfer)
-        parse_trailer(head + transfer)
-        find_trailer_at_end(transfer + head)
+    for rig in (b"", b"U3VL", b"U3VT", leader(1, 2, 3)[:20], trailer(1, 2, 3)[:20]):
+        parse_leader(rig + transfer)
+        parse_trailer(rig + transfer)
+        find_trailer_at_end(transfer + rig)
 
 
 @pytest.mark.parametrize(
@@ -115,9 +115,9 @@ def test_every_plan_is_aligned_and_large_enough(size: int, log2: int, largest: i
     plan = plan_transfers(sirm, largest)
     for length in (plan.leader, plan.trailer, plan.payload, plan.final):
         assert length % sirm.alignment_bytes == 0
-    told_camera = plan.payload * plan.payload_count + plan.final
-    assert size <= told_camera < size + sirm.alignment_bytes
-    assert told_camera <= plan.capacity
+    announced = plan.payload * plan.payload_count + plan.final
+    assert size <= announced < size + sirm.alignment_bytes
+    assert announced <= plan.capacity
     assert all(window % 1024 == 0 for window in plan.windows)
     assert plan.windows
 

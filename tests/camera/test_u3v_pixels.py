@@ -93,7 +93,7 @@ def test_eight_bit_images_are_not_copied(value: int, padding: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("received", "words"),
+    ("received", "phrase"),
     [
         (frame(bytes(64), 0x01080099, 8, 8), "0x01080099 is not supported"),
         (frame(bytes(64), 0x010C0059, 3, 3), "3 x 3 pixels"),
@@ -102,8 +102,8 @@ def test_eight_bit_images_are_not_copied(value: int, padding: int) -> None:
         (UsbFrame(Leader(1, 0x1001, 0, None), np.zeros(8, np.uint8)), "type 0x1001"),
     ],
 )
-def test_non_image_payload_is_rejected(received: UsbFrame, words: str) -> None:
-    with pytest.raises(UnsupportedCameraError, match=words):
+def test_non_image_payload_is_rejected(received: UsbFrame, phrase: str) -> None:
+    with pytest.raises(UnsupportedCameraError, match=phrase):
         decode_frame(received)
 
 

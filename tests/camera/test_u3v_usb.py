@@ -52,7 +52,7 @@ from fieldcam.errors import (
 
 ROOT = Path(__file__).parents[2]
 INFO = bytes((20, 0x24, 1, *[0] * 8, 4, 1, 2, 0, 0, 0, 3, 5, 8))
-STRINGS = {1: "Orchard Optics", 2: "Twin", 3: "A-17", 4: "GUID-17", 5: "left eye", 6: "iProduct"}
+STRINGS = {1: "Orchard Optics", 2: "Twin", 3: "A-17", 4: "GUID-17", 5: "left cam", 6: "iProduct"}
 
 
 @dataclass
@@ -104,8 +104,8 @@ class FakeBackend(usb.backend.IBackend):
         self.devices = devices
         self.open_handles = 0
 
-    def _call(self, device: FakeDevice, name: str, *told: object) -> None:
-        device.calls.append(" ".join([name, *map(str, told)]))
+    def _call(self, device: FakeDevice, name: str, *reported: object) -> None:
+        device.calls.append(" ".join([name, *map(str, reported)]))
         if name in device.failing:
             raise usb.core.USBError(name, None, device.failing[name])
 
@@ -269,7 +269,7 @@ def test_camera_is_listed_with_its_names_and_released() -> None:
     backend = FakeBackend(FakeDevice())
     (camera,) = list_cameras(backend)
     assert camera == AttachedCamera(
-        CameraNames("Orchard Optics", "Twin", "A-17", "GUID-17", "left eye"),
+        CameraNames("Orchard Optics", "Twin", "A-17", "GUID-17", "left cam"),
         usb_id=(0x1AB2, 1),
         bus=2,
         address=7,

@@ -16,9 +16,9 @@ GOLDEN = Path(__file__).parents[1] / "golden"
 def get_rejection(capsys: Capture, data: Path, role: str, file: Path) -> str:
     assert main(["--data", str(data), "models", "add", role, str(file)]) == ExitCode.BAD_INPUT
     assert not data.exists()
-    said = capsys.readouterr().err
-    assert len(said.splitlines()) == 1
-    return said
+    stderr = capsys.readouterr().err
+    assert len(stderr.splitlines()) == 1
+    return stderr
 
 
 def write_sidecar(file: Path, model: ModelFile) -> None:
@@ -66,7 +66,7 @@ def test_fixed_input_size_is_reported(capsys: Capture, tmp_path: Path) -> None:
 
 @pytest.mark.export
 @pytest.mark.parametrize(
-    ("element", "shape", "operator", "told"),
+    ("element", "shape", "operator", "expected"),
     [
         ("UINT8", [3, "h", "w"], "Identity", "image is tensor(uint8) of shape 3 x h x w"),
         ("FLOAT", [1, 3, "h", "w"], "Identity", "image is tensor(float) of shape 1 x 3 x h x w"),
@@ -75,7 +75,12 @@ def test_fixed_input_size_is_reported(capsys: Capture, tmp_path: Path) -> None:
     ],
 )
 def test_wrong_input_format_is_reported(
-    capsys: Capture, tmp_path: Path, element: str, shape: list[int | str], operator: str, told: str
+    capsys: Capture,
+    tmp_path: Path,
+    element: str,
+    shape: list[int | str],
+    operator: str,
+    expected: str,
 ) -> None:
     onnx = pytest.importorskip("onnx")
     kind, make = onnx.TensorProto.DataType.Value(element), onnx.helper
@@ -90,11 +95,11 @@ def test_wrong_input_format_is_reported(
     versions = [make.make_opsetid("", 17), make.make_opsetid("lab", 1)]
     file = tmp_path / "mine.onnx"
     onnx.save(make.make_model(graph, opset_imports=versions, ir_version=9), file)
-    assert told in get_rejection(capsys, tmp_path / "data", "segmentation", file)
+    assert expected in get_rejection(capsys, tmp_path / "data", "segmentation", file)
 
 
 def test_truncated_network_is_reported(capsys: Capture, tmp_path: Path) -> None:
     whole = find_models().stereo.path.read_bytes()
     (tmp_path / "mine.onnx").write_bytes(whole[: len(whole) // 2])
-    said = get_rejection(capsys, tmp_path / "data", "stereo", tmp_path / "mine.onnx")
-    assert "is truncated" in said
+    message = get_rejection(capsys, tmp_path / "data", "stereo", tmp_path / "mine.onnx")
+    assert "is truncated" in message

@@ -50,7 +50,7 @@ BAD_PAIRS: dict[str, Spoil] = {
     "binary calibration": lambda left, right, calibration: calibration.write_bytes(bytes(256)),
     "no baseline": lambda left, right, calibration: describe_camera(calibration, 0.0),
     "NaN baseline": lambda left, right, calibration: describe_camera(calibration, ".nan"),
-    "swapped eyes": lambda left, right, calibration: describe_camera(calibration, 45.6),
+    "swapped cameras": lambda left, right, calibration: describe_camera(calibration, 45.6),
     "millimeters": lambda left, right, calibration: describe_camera(calibration, -45600.0),
 }
 

@@ -81,19 +81,19 @@ def size(
         assert main([str(each) for each in argv]) == ExitCode.OK
         out, err = capsys.readouterr()
         assert "Traceback" not in err
-        reading: Reading = json.loads(out)
-        return reading
+        result: Reading = json.loads(out)
+        return result
 
     monkeypatch.setattr(Pipeline, "from_models", opened)
     return run
 
 
-def codes(reading: Reading) -> set[str]:
-    return {reason["code"] for reason in reading["verdict"]["reasons"]}
+def codes(result: Reading) -> set[str]:
+    return {reason["code"] for reason in result["verdict"]["reasons"]}
 
 
-def sizes(reading: Reading) -> list[float]:
-    found = (f["diameter_mm"] for f in reading["fruitlets"])
+def sizes(result: Reading) -> list[float]:
+    found = (f["diameter_mm"] for f in result["fruitlets"])
     return [diameter for diameter in found if diameter is not None]
 
 
@@ -127,20 +127,20 @@ def leaves() -> ImageU8:
 )
 def test_empty_image_has_no_sizes(size: Size, left: ImageU8, expected: set[str]) -> None:
     right = np.roll(left, -90, axis=1)
-    reading = size(StereoPair(left, right), SMALL, "--tag", 17, "--expect", 5)
-    assert reading["tag"] is None
-    assert reading["verdict"]["status"] == "retake"
-    assert expected <= codes(reading)
-    assert sizes(reading) == []
+    result = size(StereoPair(left, right), SMALL, "--tag", 17, "--expect", 5)
+    assert result["tag"] is None
+    assert result["verdict"]["status"] == "retake"
+    assert expected <= codes(result)
+    assert sizes(result) == []
 
 
 def test_the_good_pair_has_sizes(size: Size, scene: SimulatedCapture) -> None:
-    reading = size(scene.pair, scene.calibration)
+    result = size(scene.pair, scene.calibration)
     truth = [f.diameter_mm for f in scene.truth.fruitlets]
-    assert reading["tag"]["id"] == scene.truth.tag_id
-    assert len(sizes(reading)) >= 2
-    assert min(truth) - 1.5 < min(sizes(reading)) <= max(sizes(reading)) < max(truth) + 1.5
-    assert not codes(reading) & {"no_tag", "no_fruitlets", "no_depth", "swapped_eyes", "mispaired"}
+    assert result["tag"]["id"] == scene.truth.tag_id
+    assert len(sizes(result)) >= 2
+    assert min(truth) - 1.5 < min(sizes(result)) <= max(sizes(result)) < max(truth) + 1.5
+    assert not codes(result) & {"no_tag", "no_fruitlets", "no_depth", "swapped_eyes", "mispaired"}
 
 
 def tag_box(scene: SimulatedCapture, shift_px: float = 0.0) -> Region:
@@ -159,20 +159,20 @@ def find_tag_boxes(scene: SimulatedCapture) -> tuple[Region, Region]:
 
 
 def without_tag(scene: SimulatedCapture) -> StereoPair:
-    eyes = [scene.pair.left.copy(), scene.pair.right.copy()]
-    for eye, box in zip(eyes, find_tag_boxes(scene), strict=True):
-        eye[box.slices] = GRAY
-    left, right = eyes
+    sides = [scene.pair.left.copy(), scene.pair.right.copy()]
+    for side, box in zip(sides, find_tag_boxes(scene), strict=True):
+        side[box.slices] = GRAY
+    left, right = sides
     return StereoPair(left, right)
 
 
 def only_tag(scene: SimulatedCapture) -> StereoPair:
-    eyes: list[ImageU8] = []
-    for eye, box in zip((scene.pair.left, scene.pair.right), find_tag_boxes(scene), strict=True):
-        bare = np.full_like(eye, GRAY)
-        bare[box.slices] = eye[box.slices]
-        eyes.append(bare)
-    left, right = eyes
+    sides: list[ImageU8] = []
+    for side, box in zip((scene.pair.left, scene.pair.right), find_tag_boxes(scene), strict=True):
+        bare = np.full_like(side, GRAY)
+        bare[box.slices] = side[box.slices]
+        sides.append(bare)
+    left, right = sides
     return StereoPair(left, right)
 
 
@@ -192,34 +192,34 @@ def make_crowded_pair(scene: SimulatedCapture, count: int = 60) -> StereoPair:
         if not (abs(row - box.y0) < 110 and abs(column - box.x0) < 110)
     ]
     for row, column in cells[:count]:
-        for eye, start in ((left, column), (right, column - shift)):
-            if 0 <= row < eye.shape[0] - height and 0 <= start < eye.shape[1] - width:
-                eye[row : row + height, start : start + width] = patch
+        for side, start in ((left, column), (right, column - shift)):
+            if 0 <= row < side.shape[0] - height and 0 <= start < side.shape[1] - width:
+                side[row : row + height, start : start + width] = patch
     return StereoPair(left, right)
 
 
 def test_fruit_without_a_tag_has_no_target_cluster(size: Size, scene: SimulatedCapture) -> None:
-    reading = size(without_tag(scene), scene.calibration)
-    assert reading["tag"] is None
-    assert "no_tag" in codes(reading)
-    assert reading["verdict"]["status"] == "retake"
-    assert reading["fruitlets"]
-    assert not any(f["in_target"] for f in reading["fruitlets"])
+    result = size(without_tag(scene), scene.calibration)
+    assert result["tag"] is None
+    assert "no_tag" in codes(result)
+    assert result["verdict"]["status"] == "retake"
+    assert result["fruitlets"]
+    assert not any(f["in_target"] for f in result["fruitlets"])
 
 
 def test_a_tag_without_fruit_has_no_sizes(size: Size, scene: SimulatedCapture) -> None:
-    reading = size(only_tag(scene), scene.calibration)
-    assert reading["tag"]["id"] == scene.truth.tag_id
-    assert reading["verdict"]["status"] == "retake"
-    assert "no_fruitlets" in codes(reading)
-    assert sizes(reading) == []
+    result = size(only_tag(scene), scene.calibration)
+    assert result["tag"]["id"] == scene.truth.tag_id
+    assert result["verdict"]["status"] == "retake"
+    assert "no_fruitlets" in codes(result)
+    assert sizes(result) == []
 
 
 def test_unexpected_tag_is_reported(size: Size, scene: SimulatedCapture) -> None:
     other = scene.truth.tag_id + 1
-    reading = size(only_tag(scene), scene.calibration, "--tag", other)
-    assert reading["verdict"]["status"] == "retake"
-    assert "wrong_tag" in codes(reading)
+    result = size(only_tag(scene), scene.calibration, "--tag", other)
+    assert result["verdict"]["status"] == "retake"
+    assert "wrong_tag" in codes(result)
 
 
 @pytest.mark.parametrize(
@@ -237,16 +237,16 @@ def test_mismatched_images_are_never_accepted(
     spoil: Callable[[StereoPair], StereoPair],
     expected: set[str],
 ) -> None:
-    reading = size(spoil(scene.pair), scene.calibration)
-    assert reading["verdict"]["status"] == "retake"
-    assert codes(reading) & expected
-    assert sizes(reading) == []
+    result = size(spoil(scene.pair), scene.calibration)
+    assert result["verdict"]["status"] == "retake"
+    assert codes(result) & expected
+    assert sizes(result) == []
 
 
 def test_sixty_fruitlets_are_detected(size: Size, scene: SimulatedCapture) -> None:
-    reading = size(make_crowded_pair(scene), scene.calibration)
-    assert len(reading["fruitlets"]) >= MIN_OF_60
-    for fruitlet in reading["fruitlets"]:
+    result = size(make_crowded_pair(scene), scene.calibration)
+    assert len(result["fruitlets"]) >= MIN_OF_60
+    for fruitlet in result["fruitlets"]:
         assert (fruitlet["diameter_mm"] is None) == bool(fruitlet["flags"])
 
 
@@ -290,8 +290,10 @@ def test_every_command_rejects_corrupt_image(
     for path in (image, other):
         write_png(path, noise())
     spoil(image)
-    said = get_rejection(capsys, command, image, *([other, out] if command == "disparity" else []))
-    assert str(image) in said
+    message = get_rejection(
+        capsys, command, image, *([other, out] if command == "disparity" else [])
+    )
+    assert str(image) in message
     assert not out.exists()
 
 
@@ -336,5 +338,5 @@ def test_a_search_beyond_the_image_is_rejected(
 ) -> None:
     image, out = tmp_path / "image.png", tmp_path / "out.npy"
     write_png(image, noise()[:96, :128])
-    said = get_rejection(capsys, "disparity", image, image, out, "--max-disparity", 999_999)
-    assert "128 px" in said
+    message = get_rejection(capsys, "disparity", image, image, out, "--max-disparity", 999_999)
+    assert "128 px" in message

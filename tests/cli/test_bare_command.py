@@ -38,7 +38,7 @@ def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("FIELDCAM_DATA", raising=False)
     monkeypatch.setattr(launcher, "is_terminal", lambda: True)
     monkeypatch.setattr(launcher, "load_verified_models", lambda data: None)
-    monkeypatch.setattr("fieldcam.tui.launch.confirm_recovery", lambda trouble: False)
+    monkeypatch.setattr("fieldcam.tui.launch.confirm_recovery", lambda error: False)
 
 
 @pytest.fixture
@@ -325,13 +325,13 @@ def test_file_as_data_folder_is_rejected_immediately(
 
 
 @pytest.mark.parametrize("yes", [True, False])
-@pytest.mark.parametrize("trouble", ["lost", "damaged"])
+@pytest.mark.parametrize("failure", ["lost", "damaged"])
 def test_recovery_is_confirmed_before_any_write(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     opened: list[Sequence[str]],
     capsys: Capture,
-    trouble: str,
+    failure: str,
     yes: bool,
 ) -> None:
     data = tmp_path / "data"
@@ -339,7 +339,7 @@ def test_recovery_is_confirmed_before_any_write(
         walk = StoredWalk(store)
         walk.take(walk.visit(), 11)
     file = data / DATABASE_NAME
-    if trouble == "lost":
+    if failure == "lost":
         file.unlink()
     else:
         damage(data)
@@ -376,7 +376,7 @@ def test_partly_copied_folder_needs_confirmation(
             walk.take(walk.visit(), tag)
     shutil.rmtree(data / "objects")
     before = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
-    monkeypatch.setattr("fieldcam.tui.launch.confirm_missing_images", lambda trouble: yes)
+    monkeypatch.setattr("fieldcam.tui.launch.confirm_missing_images", lambda error: yes)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert bool(opened) is yes
     if not yes:

@@ -74,24 +74,24 @@ def test_folder_becomes_active_calibration(
     data = tmp_path / "data"
     save(folder / "12_left.png", np.zeros((9, 9), np.uint8))
     assert main(["calibrate", str(folder), "--data", str(data), *OPTIONS]) == ExitCode.OK
-    said = capsys.readouterr()
+    captured = capsys.readouterr()
     in_use = find_current_calibration(data)
-    assert in_use is not None and str(in_use.parent) in said.out
+    assert in_use is not None and str(in_use.parent) in captured.out
     assert (
-        "12_left.png has no matching image" in said.err
-        and "The app will use this calibration from now on." in said.err
+        "12_left.png has no matching image" in captured.err
+        and "The app will use this calibration from now on." in captured.err
     )
     rig = load_stereo_rig(in_use)
     # These images have one ninth as many pixels as real ones.
     assert rig.rectified.baseline_mm == pytest.approx(head.baseline_mm, abs=0.3)
     assert rig.left.camera_matrix[0, 0] == pytest.approx(head.left.fx, rel=5e-3)
-    assert f"Baseline {rig.rectified.baseline_mm:.2f} mm" in said.out
+    assert f"Baseline {rig.rectified.baseline_mm:.2f} mm" in captured.out
     known = check_calibration(data)
     assert known.health is Health.GOOD and known.text.startswith("0001-")
     in_use.write_text("M1: nothing")
     assert check_calibration(data).health is Health.BAD
     assert check_calibration(tmp_path).health is Health.WARNING
-    rows = said.out.split("\n\n")[0].splitlines()
+    rows = captured.out.split("\n\n")[0].splitlines()
     assert rows[0].split()[0] == "view" and len(rows) == 1 + VIEWS + 1
     assert rows[-1].endswith("no: neither camera sees the board")
     assert read_image(in_use.parent / "coverage.png").shape[1] == 1200
@@ -100,19 +100,19 @@ def test_folder_becomes_active_calibration(
 def test_json_output_matches_saved_report(tmp_path: Path, folder: Path, capsys: Capture) -> None:
     out = tmp_path / "new" / "calibration"
     assert main(["calibrate", str(folder), "--out", str(out), "--json", *OPTIONS]) == ExitCode.OK
-    said = json.loads(capsys.readouterr().out)
+    document = json.loads(capsys.readouterr().out)
     assert {path.name for path in out.iterdir()} == {
         "left.yml", "right.yml", "intrinsics.yml", "extrinsics.yml", "calibration.yml",
         "report.json", "coverage.png",
     }  # fmt: skip
-    assert said.pop("out") == str(out)
-    assert json.loads((out / "report.json").read_text()) == said
-    assert said["baseline_mm"] == pytest.approx(60.0, abs=0.6)
-    assert said["board"] == {"kind": "charuco", "columns": 6, "rows": 4, "square_mm": 30.0}
-    assert [view["name"] for view in said["views"]] == [str(i + 1) for i in range(VIEWS)]
-    assert all(view["used"] != bool(view["why_dropped"]) for view in said["views"])
-    assert said["unseen"] == [{"name": "11", "why": "neither camera sees the board"}]
-    assert len(said["coverage"]["left_corners"]) == 3
+    assert document.pop("out") == str(out)
+    assert json.loads((out / "report.json").read_text()) == document
+    assert document["baseline_mm"] == pytest.approx(60.0, abs=0.6)
+    assert document["board"] == {"kind": "charuco", "columns": 6, "rows": 4, "square_mm": 30.0}
+    assert [view["name"] for view in document["views"]] == [str(i + 1) for i in range(VIEWS)]
+    assert all(view["used"] != bool(view["why_dropped"]) for view in document["views"])
+    assert document["unseen"] == [{"name": "11", "why": "neither camera sees the board"}]
+    assert len(document["coverage"]["left_corners"]) == 3
     before = (out / "report.json").read_bytes()
     assert main(["calibrate", str(folder), "--out", str(out), *OPTIONS]) == ExitCode.BAD_INPUT
     assert "calibrations are never overwritten" in capsys.readouterr().err
@@ -136,7 +136,7 @@ def test_pairs_are_found_in_each_layout(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("names", "words"),
+    ("names", "phrase"),
     [
         (
             ["1_left.png", "2_left.png"],
@@ -155,15 +155,15 @@ def test_pairs_are_found_in_each_layout(tmp_path: Path) -> None:
     ],
 )
 def test_folder_without_pairs_reports_the_missing_files(
-    tmp_path: Path, capsys: Capture, names: list[str], words: str
+    tmp_path: Path, capsys: Capture, names: list[str], phrase: str
 ) -> None:
     for name in names:
         path = tmp_path / name
         path.parent.mkdir(exist_ok=True)
         path.touch()
     assert main(["calibrate", str(tmp_path)]) == ExitCode.BAD_INPUT
-    said = capsys.readouterr()
-    assert said.out == "" and f"{tmp_path} {words}" in said.err
+    captured = capsys.readouterr()
+    assert captured.out == "" and f"{tmp_path} {phrase}" in captured.err
 
 
 @pytest.mark.parametrize("content", ["", "[]", "{}", '{"left_serial": 1, "right_serial": "B"}'])
@@ -181,8 +181,8 @@ Spoil = Callable[[Path], object]
 
 
 def resize_pair(folder: Path) -> None:
-    for eye in ("left", "right"):
-        save(folder / f"3_{eye}.png", np.full((200, 300), 90, np.uint8))
+    for side in ("left", "right"):
+        save(folder / f"3_{side}.png", np.full((200, 300), 90, np.uint8))
 
 
 def resize_one_image(folder: Path) -> None:
@@ -213,7 +213,7 @@ def cut(folder: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("spoil", "options", "words"),
+    ("spoil", "options", "phrase"),
     [
         (resize_pair, OPTIONS, "300 x 200 pixels"),
         (resize_one_image, OPTIONS, "Use the left and right images of the same capture"),
@@ -226,13 +226,13 @@ def cut(folder: Path) -> None:
     ],
 )
 def test_unusable_pairs_write_no_files(
-    tmp_path: Path, folder: Path, capsys: Capture, spoil: Spoil, options: list[str], words: str
+    tmp_path: Path, folder: Path, capsys: Capture, spoil: Spoil, options: list[str], phrase: str
 ) -> None:
     spoil(folder)
     out = tmp_path / "calibration"
     assert main(["calibrate", str(folder), "--out", str(out), *options]) == ExitCode.BAD_INPUT
-    said = capsys.readouterr()
-    assert said.out == "" and words in said.err.splitlines()[-1]
+    captured = capsys.readouterr()
+    assert captured.out == "" and phrase in captured.err.splitlines()[-1]
     assert not [path for path in tmp_path.iterdir() if "calibration" in path.name]
 
 
@@ -264,13 +264,13 @@ def test_wrong_usage_gives_one_line_error(
 def test_a_board_is_printed(tmp_path: Path, capsys: Capture) -> None:
     out = tmp_path / "board.pdf"
     assert main(["calibrate", "--print-board", str(out), *OPTIONS, "--json"]) == ExitCode.OK
-    said = json.loads(capsys.readouterr().out)
-    assert said["file"] == str(out) and said["board"]["square_mm"] == 30.0
+    document = json.loads(capsys.readouterr().out)
+    assert document["file"] == str(out) and document["board"]["square_mm"] == 30.0
     assert out.read_bytes().startswith(b"%PDF-1.4")
     printed = out.read_bytes()
     assert main(["calibrate", "--print-board", str(out)]) == ExitCode.BAD_INPUT
-    said = capsys.readouterr()
-    assert said.out == "" and f"{out} already exists." in said.err
+    document = capsys.readouterr()
+    assert document.out == "" and f"{out} already exists." in document.err
     assert out.read_bytes() == printed
     other = tmp_path / "other.pdf"
     assert main(["calibrate", "--print-board", str(other)]) == ExitCode.OK
@@ -335,13 +335,13 @@ def test_camera_captures_until_disconnected(
     argv = ["calibrate", str(taken), "--out", str(out), *OPTIONS]
     assert main([*argv, "--camera", "--views", "10"]) == ExitCode.DEVICE
     assert camera.closed
-    said = capsys.readouterr().err.splitlines()
-    assert said[1].startswith("View 1 kept. Hold the board in the ")
-    assert said[2].startswith("This view is too similar to an earlier one. Hold the board ")
-    assert said[3] == "The camera gave no pair within 5 s."
-    assert said[4].startswith("Neither camera sees the board. Hold the board ")
-    assert said[5].startswith("Only the left camera sees the board. ")
-    assert said[-1] == "fieldcam: The camera is unplugged. Check its cable."
+    reported = capsys.readouterr().err.splitlines()
+    assert reported[1].startswith("View 1 kept. Hold the board in the ")
+    assert reported[2].startswith("This view is too similar to an earlier one. Hold the board ")
+    assert reported[3] == "The camera gave no pair within 5 s."
+    assert reported[4].startswith("Neither camera sees the board. Hold the board ")
+    assert reported[5].startswith("Only the left camera sees the board. ")
+    assert reported[-1] == "fieldcam: The camera is unplugged. Check its cable."
     found = read_pair_folder(taken)
     assert len(found.pairs) == VIEWS and not found.problems
     assert np.array_equal(read_image(found.pairs[0].left)[..., 0], pairs[0][0])
@@ -360,8 +360,8 @@ def test_enough_views_are_solved_immediately(
     monkeypatch.setattr(coverage.Guide, "done", property(lambda self: self.kept >= VIEWS))
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main([*argv, *OPTIONS]) == ExitCode.OK
-    said = capsys.readouterr()
-    assert f"of {VIEWS} pairs. Reprojection error" in said.out
+    captured = capsys.readouterr()
+    assert f"of {VIEWS} pairs. Reprojection error" in captured.out
     assert len(list((tmp_path / "taken").glob("*.png"))) == 2 * VIEWS
 
 

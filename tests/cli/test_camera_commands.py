@@ -38,8 +38,8 @@ HERE = Path(__file__).parents[1]
 Capture = pytest.CaptureFixture[str]
 
 
-def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
-    code = main(["camera", *map(str, words)])
+def run(capsys: Capture, *phrase: object) -> tuple[int, str, str]:
+    code = main(["camera", *map(str, phrase)])
     printed = capsys.readouterr()
     return code, printed.out, printed.err
 
@@ -57,7 +57,7 @@ def test_cameras_are_listed_with_their_ports(capsys: Capture, stereo_cameras: Em
     assert (left["port"], left["usb3"], left["power_ma"]) == ("2-1", True, 896)
     assert left["error"] is None and left["guid"] != right["guid"]
     _, out, _ = run(capsys, "list")
-    assert f"Flash Eye 1440 {LEFT_SERIAL}\n" in out and "896 mA" in out and "slow" not in out
+    assert f"Flash Cam 1440 {LEFT_SERIAL}\n" in out and "896 mA" in out and "slow" not in out
 
 
 def test_usb_2_port_gives_warning(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
@@ -74,8 +74,8 @@ def test_no_camera_is_an_empty_list(capsys: Capture, usb_bus: UsbBus) -> None:
 
 
 def test_a_forbidden_camera_is_listed_with_the_udev_rule(capsys: Capture, usb_bus: UsbBus) -> None:
-    head = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
-    usb_bus.plug(head.cameras[0], permitted=False)
+    rig = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
+    usb_bus.plug(rig.cameras[0], permitted=False)
     (camera,) = list_cameras_json(capsys)
     assert camera["serial"] == "" and UDEV_RULE in camera["error"]["hint"]
     assert UDEV_RULE in run(capsys, "list")[1]
@@ -95,9 +95,9 @@ def test_process_holding_camera_is_named(
 
 
 def test_terminal_escape_codes_are_not_printed(capsys: Capture, usb_bus: UsbBus) -> None:
-    head = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
-    object.__setattr__(head.cameras[0].identity, "model", "\x1b[31mRed")
-    head.plug()
+    rig = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
+    object.__setattr__(rig.cameras[0].identity, "model", "\x1b[31mRed")
+    rig.plug()
     assert "?[31mRed" in run(capsys, "list")[1]
 
 
@@ -145,7 +145,7 @@ def test_non_finite_value_is_omitted(
 
 
 @pytest.mark.parametrize(
-    ("choice", "code", "words"),
+    ("choice", "code", "phrase"),
     [
         ((), ExitCode.BAD_INPUT, f"{LEFT_SERIAL}, {RIGHT_SERIAL}"),
         (("--serial", "X-9"), ExitCode.DEVICE, "Camera X-9 is not attached"),
@@ -157,10 +157,10 @@ def test_camera_must_be_specified_unambiguously(
     stereo_cameras: EmulatedRig,
     choice: tuple[str, ...],
     code: ExitCode,
-    words: str,
+    phrase: str,
 ) -> None:
     found, _, err = run(capsys, "features", *choice)
-    assert found == code and words in err
+    assert found == code and phrase in err
 
 
 def test_features_command_reports_a_missing_camera(capsys: Capture, usb_bus: UsbBus) -> None:
@@ -179,18 +179,18 @@ def test_invalid_feature_file_is_reported_as_a_camera_error(
 
 
 @pytest.mark.parametrize(
-    ("spoil", "words"),
+    ("spoil", "phrase"),
     [
-        (lambda head: head.cameras[0].faults.arm(Fault.IN_USE, ALWAYS), "is using the camera"),
-        (lambda head: head.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS), "did not respond after"),
+        (lambda rig: rig.cameras[0].faults.arm(Fault.IN_USE, ALWAYS), "is using the camera"),
+        (lambda rig: rig.cameras[0].faults.arm(Fault.NO_ACK, ALWAYS), "did not respond after"),
     ],
 )
 def test_features_of_failing_camera_give_one_line_error(
-    capsys: Capture, stereo_cameras: EmulatedRig, spoil: Callable[[EmulatedRig], None], words: str
+    capsys: Capture, stereo_cameras: EmulatedRig, spoil: Callable[[EmulatedRig], None], phrase: str
 ) -> None:
     spoil(stereo_cameras)
     code, out, err = run(capsys, "features", "--serial", LEFT_SERIAL)
-    assert (code, out) == (ExitCode.DEVICE, "") and words in err
+    assert (code, out) == (ExitCode.DEVICE, "") and phrase in err
 
 
 def test_camera_unplugged_while_read_is_reported(
@@ -216,13 +216,13 @@ def run_camera_checks() -> list[tuple[str, str]]:
 def test_doctor_checks_each_camera(usb_bus: UsbBus) -> None:
     ((health, text),) = run_camera_checks()
     assert health == "warning" and "none attached" in text
-    head = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
-    left, right = head.cameras
+    rig = make_emulated_rig(usb_bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64))
+    left, right = rig.cameras
     usb_bus.plug(left)
     usb_bus.plug(right, permitted=False)
     (_, good), (_, bad) = sorted(run_camera_checks(), reverse=True)
     assert f"{LEFT_SERIAL}: USB 3" in good and UDEV_RULE in bad
-    head.plug(Speed.HIGH)
+    rig.plug(Speed.HIGH)
     assert [health for health, _ in run_camera_checks()] == ["warning"] * 2
 
 
@@ -248,10 +248,10 @@ def test_missing_libusb_gives_installation_instructions(
 
 
 def test_unencodable_character_is_replaced(tmp_path: Path) -> None:
-    head = HEAD.replace("Made", "Made µ")
+    rig = HEAD.replace("Made", "Made µ")
     exposure = '<Float Name="Exposure"><Value>1.5</Value><Unit>µs</Unit></Float>'
     root = '<Category Name="Root"><pFeature>Exposure</pFeature></Category>'
-    (tmp_path / "a.xml").write_text(f"{head}{root}{exposure}</RegisterDescription>", "utf-8")
+    (tmp_path / "a.xml").write_text(f"{rig}{root}{exposure}</RegisterDescription>", "utf-8")
     command = [sys.executable, "-m", "fieldcam", "camera", "features", "--xml", "a.xml"]
     environment = os.environ | {"PYTHONIOENCODING": "ascii", "PYTHONPATH": str(HERE.parent)}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True)
@@ -260,10 +260,10 @@ def test_unencodable_character_is_replaced(tmp_path: Path) -> None:
 
 @pytest.mark.integration
 def test_the_installed_command_lists_over_libusb(served_bus: PluggedBus) -> None:
-    head = make_emulated_rig(
+    rig = make_emulated_rig(
         served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64)
     )
-    head.plug()
+    rig.plug()
     ask = partial(subprocess.run, env=served_bus.environment, capture_output=True, text=True)
     command = [sys.executable, "-m", "fieldcam", "camera"]
     done = ask([*command, "list", "--json"])

@@ -95,15 +95,15 @@ Plug = Callable[..., ScriptedRig]
 @pytest.fixture
 def plug(monkeypatch: pytest.MonkeyPatch) -> Plug:
     def plug(*outcomes: RawPair | DeviceError) -> ScriptedRig:
-        head = ScriptedRig(*outcomes)
-        monkeypatch.setattr(discovery, "open_camera", lambda data: head)
-        return head
+        rig = ScriptedRig(*outcomes)
+        monkeypatch.setattr(discovery, "open_camera", lambda data: rig)
+        return rig
 
     return plug
 
 
-def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
-    code = main(["camera", "grab", *map(str, words)])
+def run(capsys: Capture, *phrase: object) -> tuple[int, str, str]:
+    code = main(["camera", "grab", *map(str, phrase)])
     printed = capsys.readouterr()
     return code, printed.out, printed.err
 
@@ -111,12 +111,12 @@ def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
 def test_pairs_are_written_as_import_reads_them(
     capsys: Capture, tmp_path: Path, plug: Plug
 ) -> None:
-    head = plug(make_raw_pair(1), make_raw_pair(2, left=255 - 40))
+    rig = plug(make_raw_pair(1), make_raw_pair(2, left=255 - 40))
     out = tmp_path / "new" / "captures"
     code, printed, _ = run(capsys, out, "--count", 2, "--tag", 17, "--json")
     document = json.loads(printed)
     captures = read_capture_folder(out).captures
-    assert code == ExitCode.OK and head.closed
+    assert code == ExitCode.OK and rig.closed
     assert [(c.tag_id, c.view, c.day.isoformat()) for c in captures] == [
         (17, 1, "2026-05-03"),
         (17, 2, "2026-05-03"),
@@ -158,11 +158,11 @@ def test_text_output_shows_brightness_and_timing(
 def test_pairs_saved_before_unplugging_are_reported(
     capsys: Capture, tmp_path: Path, plug: Plug, form: tuple[str, ...]
 ) -> None:
-    head = plug(
+    rig = plug(
         make_raw_pair(1), CameraUnpluggedError("The camera was disconnected.", "Check its cable.")
     )
     code, out, err = run(capsys, tmp_path, "--count", 5, *form)
-    assert code == ExitCode.DEVICE and head.closed
+    assert code == ExitCode.DEVICE and rig.closed
     assert "0_1_left.png" in out and "The camera was disconnected." in err
     assert len(read_capture_folder(tmp_path).captures) == 1
     if form:
@@ -183,31 +183,31 @@ NEAR, FAR = WIDE[:, 80:560], WIDE[:, 160:]
 
 
 @pytest.mark.parametrize(
-    ("left", "right", "eyes", "words"),
+    ("left", "right", "sides", "phrase"),
     [
         (NEAR, FAR, None, ""),
         (FAR, NEAR, "swapped_eyes", "image, so the cameras are swapped"),
         (WIDE[:, :320], WIDE[:, 320:], "mispaired", "Check `layout`"),
         (np.full_like(NEAR, 90), np.full_like(NEAR, 90), None, ""),
     ],
-    ids=["in order", "swapped", "halves of one eye's picture", "nothing to be seen"],
+    ids=["in order", "swapped", "halves of one image", "nothing to be seen"],
 )
 def test_left_and_right_are_inferred_from_images(
     capsys: Capture, tmp_path: Path, plug: Plug,
-    left: ImageU8, right: ImageU8, eyes: str | None, words: str,
+    left: ImageU8, right: ImageU8, sides: str | None, phrase: str,
 ) -> None:  # fmt: skip
     pair = replace(make_raw_pair(1), left=left, right=right, pixel_format=PixelFormat.MONO8)
     plug(pair, pair)
-    code, printed, told = run(capsys, tmp_path, "--count", 2, "--json")
+    code, printed, output = run(capsys, tmp_path, "--count", 2, "--json")
     assert code == ExitCode.OK
-    assert [each["pairing_problem"] for each in json.loads(printed)["pairs"]] == [eyes, eyes]
-    assert told.count("camera.toml") == (eyes is not None) and words in told
+    assert [each["pairing_problem"] for each in json.loads(printed)["pairs"]] == [sides, sides]
+    assert output.count("camera.toml") == (sides is not None) and phrase in output
 
 
 def test_rig_with_other_serials_is_rejected(capsys: Capture, tmp_path: Path, plug: Plug) -> None:
-    head = plug(make_raw_pair(1))
+    rig = plug(make_raw_pair(1))
     code, _, err = run(capsys, tmp_path, "--serial", "L-9")
-    assert code == ExitCode.DEVICE and "L-1 and R-2, not L-9" in err and head.closed
+    assert code == ExitCode.DEVICE and "L-1 and R-2, not L-9" in err and rig.closed
     assert run(capsys, tmp_path, "--serial", "R-2")[0] == ExitCode.OK
 
 
@@ -230,10 +230,10 @@ def test_unwritable_folder_is_reported_before_flash(
     capsys: Capture, tmp_path: Path, plug: Plug, name: str
 ) -> None:
     (tmp_path / "file").write_text("")
-    head = plug(make_raw_pair(1))
+    rig = plug(make_raw_pair(1))
     code, _, err = run(capsys, tmp_path / name)
     assert code == ExitCode.BAD_INPUT and "Cannot write to" in err
-    assert not head.closed
+    assert not rig.closed
 
 
 def test_full_disk_leaves_no_half_pair(
@@ -263,10 +263,10 @@ def test_invalid_options_are_rejected(
 
 @pytest.mark.integration
 def test_the_installed_command_grabs_over_libusb(served_bus: PluggedBus, tmp_path: Path) -> None:
-    head = make_emulated_rig(
+    rig = make_emulated_rig(
         served_bus.bus, Shape.TWO_DEVICES, gradients(64, 48), Sensor(width_px=64, height_px=48)
     )
-    head.plug()
+    rig.plug()
     command = [sys.executable, "-m", "fieldcam", "camera", "grab", str(tmp_path / "out"), "--json"]
     done = subprocess.run(
         [*command, "--count", "2", "--data", str(tmp_path)],
@@ -277,5 +277,5 @@ def test_the_installed_command_grabs_over_libusb(served_bus: PluggedBus, tmp_pat
     assert done.returncode == ExitCode.OK, done.stderr
     document = json.loads(done.stdout)
     assert document["serials"] == {"left": LEFT_SERIAL, "right": RIGHT_SERIAL}
-    assert (len(document["pairs"]), head.head.flashes) == (2, 2)
+    assert (len(document["pairs"]), rig.head.flashes) == (2, 2)
     assert len(read_capture_folder(tmp_path / "out").captures) == 2

@@ -42,14 +42,14 @@ from fieldcam.errors import CameraRefusedError, ExitCode
 Capture = pytest.CaptureFixture[str]
 
 
-def run(capsys: Capture, *words: object) -> tuple[int, str, str]:
-    code = main(["camera", "probe", *map(str, words)])
+def run(capsys: Capture, *phrase: object) -> tuple[int, str, str]:
+    code = main(["camera", "probe", *map(str, phrase)])
     printed = capsys.readouterr()
     return code, printed.out, printed.err
 
 
-def run_probe(capsys: Capture, *words: object) -> dict[str, Any]:
-    code, out, _ = run(capsys, "--json", *words)
+def run_probe(capsys: Capture, *phrase: object) -> dict[str, Any]:
+    code, out, _ = run(capsys, "--json", *phrase)
     assert code == ExitCode.OK
     found: dict[str, Any] = json.loads(out)
     return found
@@ -164,8 +164,8 @@ def test_unplugged_camera_keeps_partial_report(
     monkeypatch.setattr(ControlChannel, "answer", pulled)
     (camera,) = run_probe(capsys, "--serial", LEFT_SERIAL)["cameras"]
     assert camera["problems"][0].startswith("The camera was disconnected.")
-    told = len(camera["registers"]), len(camera["features"])
-    assert told[0] == min(commands, 46) and (told[1] > 0) == (commands == 110)
+    reported = len(camera["registers"]), len(camera["features"])
+    assert reported[0] == min(commands, 46) and (reported[1] > 0) == (commands == 110)
 
 
 def test_busy_camera_still_has_descriptors(capsys: Capture, stereo_cameras: EmulatedRig) -> None:
@@ -175,8 +175,8 @@ def test_busy_camera_still_has_descriptors(capsys: Capture, stereo_cameras: Emul
 
 
 def test_forbidden_camera_is_reported_with_udev_rule(capsys: Capture, usb_bus: UsbBus) -> None:
-    head = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
-    usb_bus.plug(head.cameras[0], permitted=False)
+    rig = make_emulated_rig(usb_bus, Shape.SIDE_BY_SIDE, gradients(64, 48), Sensor(width_px=64))
+    usb_bus.plug(rig.cameras[0], permitted=False)
     code, out, _ = run(capsys)
     assert code == ExitCode.OK
     assert "interface 0.0: class ef/05/00" in out and UDEV_RULE in out

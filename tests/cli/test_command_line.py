@@ -38,7 +38,7 @@ pytestmark = pytest.mark.usefixtures("own_folders")
 def pipeline(pipeline: FakePipeline) -> FakePipeline:
     """A pipeline that flags one of two fruitlets and also detects another cluster."""
     reasons = (Reason(ReasonCode.FEWER_THAN_BEFORE, "2 fruitlets where 3 were counted."),)
-    reading = make_analysis_result(
+    result = make_analysis_result(
         [
             made_fruitlet(0, (300.0, 200.0), 9.13),
             made_fruitlet(1, (330.0, 210.0), None, flags=(Flag.HIDDEN,)),
@@ -46,7 +46,7 @@ def pipeline(pipeline: FakePipeline) -> FakePipeline:
         ],
         Verdict(Status.CONFIRM, reasons),
     )
-    pipeline.answer = lambda expectation: reading
+    pipeline.answer = lambda expectation: result
     return pipeline
 
 
@@ -100,12 +100,12 @@ def test_size_writes_the_overlay(
     pipeline: FakePipeline,
 ) -> None:
     left, right, calibration = pair
-    picture = tmp_path / "overlay.png"
+    image = tmp_path / "overlay.png"
     run(
         capsys, "size", left, right, "--calibration", calibration, "--data", data,
-        "--overlay", picture,
+        "--overlay", image,
     )  # fmt: skip
-    assert read_image(picture).shape == (1080, 1440, 3)
+    assert read_image(image).shape == (1080, 1440, 3)
     code, out, err = run(
         capsys, "size", left, right, "--calibration", calibration, "--data", data,
         "--overlay", tmp_path / "nowhere" / "overlay.png",
@@ -188,7 +188,7 @@ def test_doctor_test_pair_has_tag_in_both_images() -> None:
     from fieldcam.vision.tags import detect_tags
 
     drawn = make_synthetic_pair()
-    left, right = (detect_tags(eye, CAMERA) for eye in (drawn.left, drawn.right))
+    left, right = (detect_tags(side, CAMERA) for side in (drawn.left, drawn.right))
     assert [t.id for t in left] == [t.id for t in right] == [TAG_ID]
     assert left[0].range_mm == pytest.approx(RANGE_MM, rel=0.01)
     shift = left[0].center_px[0] - right[0].center_px[0]

@@ -16,7 +16,7 @@ from fieldcam.io.images import write_png
 GRAY = np.full((64, 64), 110, np.uint8)
 
 
-@pytest.mark.parametrize("name", ["picture.jpg", "missing/picture.png", "folder.png"])
+@pytest.mark.parametrize("name", ["image.jpg", "missing/image.png", "folder.png"])
 def test_unwritable_overlay_is_rejected_before_analysis(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, name: str
 ) -> None:

@@ -51,12 +51,12 @@ def test_json_has_metrics_of_paper(capsys: Capture, field: Path, tmp_path: Path)
     assert code == ExitCode.OK
     found = json.loads(out)
     assert (found["block"], found["simulated"]) == ("North", False)
-    (readings,) = found["result_sets"]
-    sizes = readings["sizes"]["all"]
+    (results,) = found["result_sets"]
+    sizes = results["sizes"]["all"]
     assert (sizes["measured"], sizes["sized_pct"]) == (16, 100.0)
     assert sizes["mae_mm"] == OFF_MM
     assert sizes["bias_mm"] == -OFF_MM and sizes["r2"] == 1.0
-    geometry = readings["end_to_end"][0]
+    geometry = results["end_to_end"][0]
     assert geometry["association"] == {
         "right": 8,
         "made": 8,
@@ -65,7 +65,7 @@ def test_json_has_metrics_of_paper(capsys: Capture, field: Path, tmp_path: Path)
         "recall_pct": None,
     }
     assert found["calipers"]["persist_pct"] is geometry["persist_pct"] is None
-    assert readings["known_association"]["aapd_pct"] is None
+    assert results["known_association"]["aapd_pct"] is None
     assert found["refused"] == [
         "The 95% limits of agreement are not reported: the camera and calipers have 16"
         " sizes in common, and 20 are needed.",

@@ -87,8 +87,8 @@ def test_point_clouds_label_fruitlets_and_target(
     assert set(vertices["fruitlet"]) == {-1, 0, 2, 3}
     assert set(vertices["fruitlet"][vertices["target"] == 1]) == {0, 2}
     fruit = vertices[vertices["fruitlet"] == 0]
-    middle = np.array([fruit[axis].mean() for axis in "xyz"])
-    assert CAMERA.project(middle) == pytest.approx(TARGET[0], abs=0.5)
+    center = np.array([fruit[axis].mean() for axis in "xyz"])
+    assert CAMERA.project(center) == pytest.approx(TARGET[0], abs=0.5)
     assert fruit["red"].mean() == pytest.approx(TARGET[0][0], abs=0.5)
     corrected = np.frombuffer(second.read_bytes().partition(b"end_header\n")[2], VERTEX)
     assert set(corrected["fruitlet"][corrected["target"] == 1]) == {3}
@@ -103,16 +103,20 @@ def test_unusable_capture_is_reported(capsys: Capture, tmp_path: Path) -> None:
         store.objects.path(get_row(store.database, "capture", gone)["left_file"]).unlink()
     out = tmp_path / "labels"
     code, _, err = run(capsys, "export", "coco", out, "--data", tmp_path / "field")
-    told = [line for line in err.splitlines() if line.startswith("Skipped ")]
-    assert code == ExitCode.OK and len(told) == 2
-    assert "tag 12" in told[0] and "has no stored calibration" in told[0] and "tag 21" in told[1]
+    reported = [line for line in err.splitlines() if line.startswith("Skipped ")]
+    assert code == ExitCode.OK and len(reported) == 2
+    assert (
+        "tag 12" in reported[0]
+        and "has no stored calibration" in reported[0]
+        and "tag 21" in reported[1]
+    )
     document = json.loads((out / "annotations" / "instances_default.json").read_text())
     assert len(document["images"]) == len(list((out / "images" / "default").iterdir())) == 1
 
 
 @pytest.mark.parametrize("shape", ["coco", "ply"])
 @pytest.mark.parametrize(
-    ("name", "told"),
+    ("name", "expected"),
     [
         ("full", "full already exists"),
         ("file", "file already exists"),
@@ -120,7 +124,7 @@ def test_unusable_capture_is_reported(capsys: Capture, tmp_path: Path) -> None:
     ],
 )
 def test_existing_folder_is_not_overwritten(
-    capsys: Capture, field: Path, tmp_path: Path, shape: str, name: str, told: str
+    capsys: Capture, field: Path, tmp_path: Path, shape: str, name: str, expected: str
 ) -> None:
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "precious").touch()
@@ -128,7 +132,7 @@ def test_existing_folder_is_not_overwritten(
     before = sorted(tmp_path.rglob("*"))
     done = run(capsys, "export", shape, tmp_path / name, "--data", field)
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
-    assert told in done[2] and sorted(tmp_path.rglob("*")) == before
+    assert expected in done[2] and sorted(tmp_path.rglob("*")) == before
 
 
 def test_empty_output_folder_is_accepted(capsys: Capture, field: Path, tmp_path: Path) -> None:

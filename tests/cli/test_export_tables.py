@@ -31,14 +31,14 @@ def test_annotations_and_captures_get_separate_tables(
         made = StoredWalk(store)
         store.sign_in("Ana")
         store.append(Note("Hail in the night.", made.visit()), why="seen on the leaves")
-    files = [tmp_path / f"{name}.csv" for name in ("all", "said", "taken")]
+    files = [tmp_path / f"{name}.csv" for name in ("all", "marks", "taken")]
     options = "--block", "North", "--annotations", files[1], "--captures", files[2]
     code, _, err = run(capsys, "export", "csv", files[0], "--data", field, *options)
     assert code == ExitCode.OK and all(str(file) in err for file in files)
-    readings, said, taken = map(table, files)
-    assert {row["capture"] for row in taken} == {row["capture"] for row in readings}
-    assert {row["kind"] for row in said} == {"decision", "fruitlet_name", "note"}
-    (note,) = [row for row in said if row["kind"] == "note"]
+    results, message, taken = map(table, files)
+    assert {row["capture"] for row in taken} == {row["capture"] for row in results}
+    assert {row["kind"] for row in message} == {"decision", "fruitlet_name", "note"}
+    (note,) = [row for row in message if row["kind"] == "note"]
     assert (note["text"], note["operator"], note["reason"]) == (
         "note: Hail in the night.",
         "Ana",

@@ -52,10 +52,13 @@ def test_trees_have_correct_coordinates(field: Path, tmp_path: Path, capsys: Cap
     assert (facts["clusters"], facts["fruitlets"], facts["captures"]) == (2, 8, 4)
     assert (facts["spread_m"], facts["accuracy_m"]) == (10.0, 2.5)
     assert facts["target_fruit_per_tree"] == 10 and "recommendation" not in facts
-    (told,) = grown["trees"]
-    assert facts.items() >= {name: told[name] for name in told if name != "coordinates"}.items()
-    assert told["coordinates"] == pytest.approx(tree.geometry.coordinates, abs=1e-6)
-    assert told["set_pct"] == round(grown["set_pct_of_initial"], 1)
+    (document,) = grown["trees"]
+    assert (
+        facts.items()
+        >= {name: document[name] for name in document if name != "coordinates"}.items()
+    )
+    assert document["coordinates"] == pytest.approx(tree.geometry.coordinates, abs=1e-6)
+    assert document["set_pct"] == round(grown["set_pct_of_initial"], 1)
 
 
 def test_corrections_from_screens_apply(field: Path, tmp_path: Path, capsys: Capture) -> None:

@@ -310,11 +310,11 @@ def test_terminal_shows_progress_bar(capsys: Capture, monkeypatch: pytest.Monkey
 
 
 @pytest.mark.parametrize(
-    ("seconds", "told"),
+    ("seconds", "expected"),
     [(9, ""), (40, ", 40 s left"), (200, ", 3 min left"), (9000, ", 2 h left")],
 )
-def test_long_import_shows_remaining_time(seconds: float, told: str) -> None:
-    assert format_time_left(seconds) == told
+def test_long_import_shows_remaining_time(seconds: float, expected: str) -> None:
+    assert format_time_left(seconds) == expected
 
 
 def test_ctrl_c_keeps_imported_pairs(
@@ -352,8 +352,8 @@ def test_real_worker_analyzes_png(capsys: Capture, tmp_path: Path) -> None:
     assert code == ExitCode.OK
     assert json.loads(out)["analyzed"] == 1
     database = connect_read_only(data / "fieldcam.db")
-    (reading,) = fetch_rows(database, "SELECT tag_read FROM result")
-    assert reading["tag_read"] == self_test.TAG_ID
+    (result,) = fetch_rows(database, "SELECT tag_read FROM result")
+    assert result["tag_read"] == self_test.TAG_ID
 
 
 NOT_UTF_8 = os.fsdecode(b"caf\xe9 \x1b]0;owned\x07")

@@ -17,8 +17,8 @@ from fieldcam.cli import launcher
 from fieldcam.errors import FieldcamError
 
 
-def say(words: str) -> None:
-    sys.stdout.write(words)
+def say(phrase: str) -> None:
+    sys.stdout.write(phrase)
     sys.stdout.flush()
 
 
@@ -47,14 +47,14 @@ def wait() -> None:
     signal.pause()
 
 
-def start_launcher(deed: Callable[[], object]) -> Terminal:
-    """Start a launcher whose UI takes over the terminal, runs `deed` and restores nothing."""
+def start_launcher(action: Callable[[], object]) -> Terminal:
+    """Start a launcher whose UI takes over the terminal, runs `action` and restores nothing."""
 
     def screens() -> None:
         tty.setraw(0)
         sys.stderr.write("\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?1000h\x1b[>25u")
         sys.stderr.flush()
-        deed()
+        action()
 
     def run() -> None:
         try:
@@ -69,8 +69,8 @@ def start_launcher(deed: Callable[[], object]) -> Terminal:
 
 @pytest.mark.parametrize("how", ENDS)
 def test_terminal_is_restored(how: str) -> None:
-    deed, status, sentence = ENDS[how]
-    with start_launcher(deed) as terminal:
+    action, status, sentence = ENDS[how]
+    with start_launcher(action) as terminal:
         assert terminal.ended() == status
         assert sentence in terminal.seen
         assert terminal.left_on() == []

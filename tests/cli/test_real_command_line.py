@@ -64,8 +64,8 @@ def test_apples_are_segmented_in_a_photograph(
         assert outline.ndim == 2 and outline.shape[1] == 2
         assert 0 < instance["area_px"] <= 640 * 640
         # The outline matches the box, within the usual disagreement between mask and box heads.
-        middle = outline.mean(axis=0)
-        assert x0 - 5 < middle[0] < x1 + 5 and y0 - 5 < middle[1] < y1 + 5
+        center = outline.mean(axis=0)
+        assert x0 - 5 < center[0] < x1 + 5 and y0 - 5 < center[1] < y1 + 5
 
 
 @pytest.mark.parametrize("matcher", ["raft", "sgbm"])
@@ -73,13 +73,13 @@ def test_disparity_is_computed_for_a_real_pair(
     capsys: pytest.CaptureFixture[str], real: Path, tmp_path: Path, matcher: str
 ) -> None:
     folder, out = real / "stereo" / "middlebury2003_Teddy", tmp_path / "disparity.npy"
-    said = document(
+    message = document(
         capsys, "disparity", folder / "im2.png", folder / "im6.png", out,
         "--stereo", matcher, "--max-disparity", 64,
     )  # fmt: skip
     disparity = np.load(out)
     assert disparity.dtype == np.float32
     assert disparity.shape == read_image(folder / "im2.png").shape[:2]
-    assert said["known_fraction"] == pytest.approx(np.isfinite(disparity).mean())
-    assert 0.5 < said["known_fraction"] < 1
+    assert message["known_fraction"] == pytest.approx(np.isfinite(disparity).mean())
+    assert 0.5 < message["known_fraction"] < 1
     assert np.nanmin(disparity) > 0 and np.nanmax(disparity) <= 64

@@ -133,7 +133,7 @@ def test_cut_marks_are_only_at_cards(cards: int, crosses: int) -> None:
     layout = SheetLayout(Paper.A4, TAG_SIZE_MM)
     assert layout.grid[0] == 4
     (sheet,) = make_tag_sheets(0, cards, layout)
-    middles = {
+    centers = {
         (round(box.x_mm + box.width_mm / 2, 3), round(box.y_mm + box.height_mm / 2, 3))
         for box in sheet.rectangles
         if 3.0 in (box.width_mm, box.height_mm)
@@ -145,7 +145,7 @@ def test_cut_marks_are_only_at_cards(cards: int, crosses: int) -> None:
         for across in (0, 1)
         for up in (0, 1)
     }
-    assert middles == corners and len(middles) == crosses
+    assert centers == corners and len(centers) == crosses
 
 
 def test_text_cannot_break_out_of_its_string() -> None:
@@ -167,8 +167,8 @@ def test_command_reports_the_written_file(
     out = tmp_path / "tags.pdf"
     options = ["--first", "17", "--count", "25", "--paper", "letter"]
     assert main(["tags-print", str(out), *options, "--json"]) == ExitCode.OK
-    said = json.loads(capsys.readouterr().out)
-    assert said == {
+    document = json.loads(capsys.readouterr().out)
+    assert document == {
         "file": str(out),
         "first": 17,
         "last": 41,

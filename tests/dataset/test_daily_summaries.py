@@ -46,7 +46,7 @@ def test_daily_sizes_come_from_accepted_captures(walk: StoredWalk) -> None:
     walk.take(later, 11)
     first, second = load_cluster_days(walk.store.database, walk.block, 11)
     assert (first.day, len(first.captures), len(second.captures)) == (FIRST_DAY, 3, 1)
-    assert [picture.id for picture in first.counted] == [few, many]
+    assert [image.id for image in first.counted] == [few, many]
     assert first.sizes_mm == (9.0, 10.0, 11.0, 12.0, 13.0)
     assert (second.counted, second.sizes_mm) == ((), ())
 
@@ -56,26 +56,26 @@ def test_last_two_of_equal_captures_count(walk: StoredWalk) -> None:
     walk.accept(visit, 11)
     last = [walk.accept(visit, 11) for _ in range(2)]
     (day,) = load_cluster_days(walk.store.database, walk.block, 11)
-    assert [picture.id for picture in day.counted] == last
+    assert [image.id for image in day.counted] == last
 
 
 def test_removed_fruitlet_has_no_size_and_added_has_one(walk: StoredWalk) -> None:
     capture = walk.accept(walk.visit(), 11, 3)
     record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
-    reading = record.result.id
+    result = record.result.id
     by_hand = MarkKind.ADDED_BY_HAND
     walk.store.append(
-        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 0),
-        FruitletMark(by_hand, result=reading, diameter_mm=9.5),
-        FruitletMark(by_hand, result=reading, count=2),
+        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, 0),
+        FruitletMark(by_hand, result=result, diameter_mm=9.5),
+        FruitletMark(by_hand, result=result, count=2),
     )
     (day,) = load_cluster_days(walk.store.database, walk.block, 11)
     assert day.sizes_mm == (9.5, 10.0, 11.0)
-    (picture,) = day.counted
-    assert picture.result is not None
-    assert picture.result.by_hand_mm == (9.5, None, None)
-    assert picture.result.living == day.fruitlets == 5
+    (image,) = day.counted
+    assert image.result is not None
+    assert image.result.by_hand_mm == (9.5, None, None)
+    assert image.result.living == day.fruitlets == 5
 
 
 def test_latest_king_mark_applies_until_undone(walk: StoredWalk) -> None:
@@ -120,13 +120,13 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     other = walk.accept(visit, 12)
     store.sign_in("Ann")
     capture = walk.take(visit, 11).key
-    reading = walk.read(capture, 11)
+    result = walk.read(capture, 11)
     sayings = (
         Decision(capture, Action.ACCEPT, Answer.FALLEN),
         FruitletMark.on_cluster(MarkKind.FALLEN, visit, 11, 2),
-        FruitletMark.on_fruitlet(MarkKind.KING, reading, 1),
+        FruitletMark.on_fruitlet(MarkKind.KING, result, 1),
         TagCorrection(capture, 11),
-        TargetCorrection(reading, 1),
+        TargetCorrection(result, 1),
         Note("A leaf.", capture),
         Skip(visit, 11),
     )
@@ -171,12 +171,12 @@ def test_bytes_per_capture_and_last_camera(walk: StoredWalk) -> None:
         walk.store.objects.path(name).stat().st_size for name in (row.left_file, row.right_file)
     ]
     assert before == sum(sizes)
-    reading = walk.read(capture, 11)
+    result = walk.read(capture, 11)
     assert (estimate_bytes_per_capture(database) or 0) > before
     camera = find_last_camera(database)
     assert camera is not None
     assert (camera.left_serial, camera.right_serial) == ("L1", "R1")
-    assert list_recent_results(database, 3) == (reading,)
+    assert list_recent_results(database, 3) == (result,)
 
 
 @pytest.mark.parametrize(("free", "left"), [(999, 0), (1000, 1), (1099, 1), (1100, 2)])

@@ -216,14 +216,14 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize(("spoil", "words"), SPOILT.values(), ids=SPOILT)
+@pytest.mark.parametrize(("spoil", "phrase"), SPOILT.values(), ids=SPOILT)
 def test_only_invalid_pairs_are_skipped(
-    store: Store, folder: Path, spoil: Spoil, words: str
+    store: Store, folder: Path, spoil: Spoil, phrase: str
 ) -> None:
     found = read_capture_folder(folder).captures
     spoil(folder / "2026-05-21")
     bad, *good = import_pairs(store, Block("North"), ImmediateAnalyzer(FakeAnalyst()), found)
-    assert bad.storage is StorageOutcome.SKIPPED and words in bad.problem
+    assert bad.storage is StorageOutcome.SKIPPED and phrase in bad.problem
     assert count_outcomes(good) == {"added": 2}
     assert len(captures(store)) == 2
 
@@ -387,7 +387,7 @@ def test_file_with_wrong_checksum_is_skipped(
     (folder / f"{THREE[1]}_right.png").unlink()
     found = read_capture_folder(folder)
     assert [problem.text for problem in found.problems] == [
-        f"18_1_{eye}.png is listed in {name} but is missing." for eye in ("left", "right")
+        f"18_1_{side}.png is listed in {name} but is missing." for side in ("left", "right")
     ]
     outcomes = list(
         import_pairs(

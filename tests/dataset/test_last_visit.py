@@ -77,8 +77,8 @@ def test_missing_fruitlet_is_marked_at_expected_position(
 
 def test_explained_missing_fruitlet_needs_no_confirmation(cluster: Revisited) -> None:
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
-    said = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.HIDDEN)
-    cluster.made.store.append(said, FruitletMark.on_cluster(MarkKind.HIDDEN, cluster.visit, TAG))
+    marked = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.HIDDEN)
+    cluster.made.store.append(marked, FruitletMark.on_cluster(MarkKind.HIDDEN, cluster.visit, TAG))
     state, last = cluster.state, cluster.look_back()
     assert list(format_missing_lines(last)) == ["  3?   8.00 mm: hidden, marked by hand"]
     assert state.shown is not None and format_second_view_hint(last, state.shown, None) == ""
@@ -109,9 +109,9 @@ def test_names_determine_matches(cluster: Revisited) -> None:
     names = {cluster.first: ("1", "2"), now: ("2", "1")}
     cluster.made.store.append(
         *(
-            CaliperIdentity(reading, fruitlet, name)
-            for reading, of_reading in names.items()
-            for fruitlet, name in enumerate(of_reading)
+            CaliperIdentity(result, fruitlet, name)
+            for result, of_result in names.items()
+            for fruitlet, name in enumerate(of_result)
         )
     )
     grown = cluster.look_back().growth

@@ -59,9 +59,9 @@ def sizes(store: Store) -> dict[int, list[float]]:
 def get_displayed_fruitlets(store: Store, tag_id: int) -> tuple[FruitletSummary, ...]:
     """Return the fruitlets that the screens show for the first day's capture."""
     (block,) = list_blocks(store.database)
-    reading = list_cluster_captures(store.database, block.id, tag_id)[0].result
-    assert reading is not None
-    return reading.fruitlets
+    result = list_cluster_captures(store.database, block.id, tag_id)[0].result
+    assert result is not None
+    return result.fruitlets
 
 
 def get_first_capture(store: Store) -> CaptureResults:
@@ -200,8 +200,8 @@ def test_expectations_do_not_depend_on_order(store: Store) -> None:
         return smaller(setup, saved, expectation)
 
     reprocess_all(store, read)
-    of_pictures = [expected[each.id] for each in list_captures_by_config(store.database, NEW)]
-    assert of_pictures == [
+    of_captures = [expected[each.id] for each in list_captures_by_config(store.database, NEW)]
+    assert of_captures == [
         Expectation(11), Expectation(12), Expectation(11, 4), Expectation(12, 4)
     ]  # fmt: skip
 
@@ -210,21 +210,21 @@ def test_block_with_mixed_configurations_gives_warning(store: Store) -> None:
     (block,) = list_blocks(store.database)
     reprocess_all(store)
     assert count_analyzed_differently(store.database, block.id) == 0
-    pictures = list_captures_by_config(store.database, NEW)
-    activate_results(store, pictures[:1])
+    images = list_captures_by_config(store.database, NEW)
+    activate_results(store, images[:1])
     assert count_analyzed_differently(store.database, block.id) == 1
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block.id), {}))
     found = build_block_report(store.database, block.id, known)
     assert ForecastWarning(WarningCode.ANALYZED_DIFFERENTLY, value=1) in found.warnings
-    activate_results(store, pictures)
+    activate_results(store, images)
     assert count_analyzed_differently(store.database, block.id) == 0
 
 
 def test_results_are_compared_in_aggregate(store: Store) -> None:
     reprocess_all(store)
-    pictures = list_captures_by_config(store.database, NEW)
-    before = compute_totals(store.database, [each.result for each in pictures if each.result])
-    after = compute_totals(store.database, [each.made for each in pictures if each.made])
+    images = list_captures_by_config(store.database, NEW)
+    before = compute_totals(store.database, [each.result for each in images if each.result])
+    after = compute_totals(store.database, [each.made for each in images if each.made])
     assert (before.accept, before.sized, after.accept, after.sized) == (4, 16, 4, 12)
     assert before.mean_mm is not None and after.mean_mm is not None
     assert compute_totals(store.database, []).mean_mm is None

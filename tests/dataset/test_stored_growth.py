@@ -120,8 +120,8 @@ def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
         store.append(Decision(discarded, Action.DISCARD))
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
-    told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["unanalyzed_captures"].startswith("Photos of 3 clusters are not analyzed (2")
+    document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
+    assert document["unanalyzed_captures"].startswith("Photos of 3 clusters are not analyzed (2")
 
 
 def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
@@ -134,8 +134,8 @@ def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
         walk.read(turned_down, 23)
         store.append(Decision(turned_down, Action.DISCARD))
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
-    told = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert told["undecided_captures"].startswith("Photos of 2 clusters were never accepted")
+    document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
+    assert document["undecided_captures"].startswith("Photos of 2 clusters were never accepted")
 
 
 def test_report_shows_each_cluster_with_its_photo(

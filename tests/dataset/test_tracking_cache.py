@@ -41,10 +41,12 @@ def followed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
 
 def request_growth(store: Store, before: dict[int, CachedCluster] | None = None) -> ForecastOutcome:
-    def heard(cluster: CachedCluster, done: int, clusters: int) -> bool:
+    def listener(cluster: CachedCluster, done: int, clusters: int) -> bool:
         return True
 
-    return forecast_block_cached(store.database, StoredWalk(store).block, before or {}, None, heard)
+    return forecast_block_cached(
+        store.database, StoredWalk(store).block, before or {}, None, listener
+    )
 
 
 def test_only_changed_clusters_are_tracked_again(tmp_path: Path, followed: list[int]) -> None:

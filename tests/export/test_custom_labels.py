@@ -80,7 +80,7 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("bad", "told"),
+    ("bad", "expected"),
     [
         (label(segmentation=[[1, 2, 3, 4]]), "fewer than three points"),
         (label(segmentation=[[1, 2, 3, 4, 5, "x"]]), "with malformed data"),
@@ -95,15 +95,15 @@ def test_masks_and_boxes_are_read(tmp_path: Path) -> None:
     ],
 )
 def test_invalid_labels_are_reported_and_skipped(
-    capsys: pytest.CaptureFixture[str], tmp_path: Path, bad: dict[str, Any], told: str
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, bad: dict[str, Any], expected: str
 ) -> None:
     found = read(coco(tmp_path, label(), bad))
     assert len(found.masks) >= 1
-    assert told in capsys.readouterr().err
+    assert expected in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
-    ("labels", "names", "fruit", "told"),
+    ("labels", "names", "fruit", "expected"),
     [
         ((), ("apple",), (), "no labels"),
         ((label(), label(category_id=2)), ("apple", "leaf"), (), "Its classes are: apple, leaf"),
@@ -115,14 +115,14 @@ def test_classes_without_a_label_or_a_choice_are_rejected(
     labels: tuple[dict[str, Any], ...],
     names: tuple[str, ...],
     fruit: tuple[str, ...],
-    told: str,
+    expected: str,
 ) -> None:
-    with pytest.raises(InputError, match=told):
+    with pytest.raises(InputError, match=expected):
         load_labeled_images(coco(tmp_path, *labels, names=names), fruit)
 
 
 @pytest.mark.parametrize(
-    ("name", "content", "told"),
+    ("name", "content", "expected"),
     [
         ("a.json", "[1, 2]", "is not a valid COCO file"),
         ("a.json", '{"images": 3}', "is not a valid COCO file"),
@@ -133,11 +133,11 @@ def test_classes_without_a_label_or_a_choice_are_rejected(
     ],
 )
 def test_invalid_label_file_is_reported(
-    tmp_path: Path, name: str, content: str | None, told: str
+    tmp_path: Path, name: str, content: str | None, expected: str
 ) -> None:
     if content is not None:
         (tmp_path / name).write_text(content)
-    with pytest.raises(InputError, match=told):
+    with pytest.raises(InputError, match=expected):
         load_labeled_images(tmp_path / name)
 
 
@@ -160,9 +160,9 @@ def test_yolo_boxes_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path)
     (tmp_path / "labels" / "train" / "IMG_1.txt").write_text("0 1.5 0.5 0.25 0.25\n")
     (tmp_path / "labels" / "train" / "IMG_2.txt").unlink()
     assert len(load_labeled_images(tmp_path)) == 2
-    told = capsys.readouterr().err
-    assert "Skipped IMG_1.png" in told and "outside the image" in told
-    assert "Skipped IMG_2.png" in told
+    stderr = capsys.readouterr().err
+    assert "Skipped IMG_1.png" in stderr and "outside the image" in stderr
+    assert "Skipped IMG_2.png" in stderr
     (tmp_path / "labels" / "train" / "IMG_3.txt").write_text("1 0.5 0.5 0.2 0.2\n")
     with pytest.raises(InputError, match="--fruitlet 0"):
         load_labeled_images(tmp_path)
@@ -170,12 +170,12 @@ def test_yolo_boxes_are_read(capsys: pytest.CaptureFixture[str], tmp_path: Path)
 
 
 def test_each_image_is_held_out_in_one_fold(tmp_path: Path) -> None:
-    pictures = load_labeled_images(yolo(tmp_path, 7))
-    held_back = [split_images(pictures, 3, fold)[1] for fold in (1, 2, 3)]
-    assert sorted(each.path for fold in held_back for each in fold) == [p.path for p in pictures]
-    assert all(set(split_images(pictures, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
+    images = load_labeled_images(yolo(tmp_path, 7))
+    held_back = [split_images(images, 3, fold)[1] for fold in (1, 2, 3)]
+    assert sorted(each.path for fold in held_back for each in fold) == [p.path for p in images]
+    assert all(set(split_images(images, 3, k)[0]).isdisjoint(held_back[k - 1]) for k in (1, 2, 3))
     with pytest.raises(InputError, match="Too few labeled images"):
-        split_images(pictures[:1], 5, 1)
+        split_images(images[:1], 5, 1)
 
 
 @pytest.mark.parametrize(("cut", "whole"), [(0.0, True), (0.5, False)])
@@ -271,10 +271,10 @@ def test_resized_or_corrupt_images_are_skipped(
     document["images"][0] |= {"width": SIDE, "height": SIDE}
     document["images"][1] |= {"width": 2 * SIDE, "height": 2 * SIDE}
     path.write_text(json.dumps(document))
-    (tmp_path / "gone.png").write_bytes(b"no picture")
+    (tmp_path / "gone.png").write_bytes(b"no image")
     assert [each.path.name for each in load_labeled_images(tmp_path)] == ["a.png"]
-    told = capsys.readouterr().err
-    assert "resized or rotated" in told and "outside" not in told
+    stderr = capsys.readouterr().err
+    assert "resized or rotated" in stderr and "outside" not in stderr
 
 
 def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> None:
@@ -295,13 +295,13 @@ def test_run_resumes_only_with_the_same_fold(tmp_path: Path) -> None:
         record_split(checkpoint, ["a", "c"], ["b"])
 
 
-@pytest.mark.parametrize("said", ["--batch=0", "--threads=0", "--rate=-1", "--seed=-1"])
+@pytest.mark.parametrize("expected", ["--batch=0", "--threads=0", "--rate=-1", "--seed=-1"])
 def test_invalid_numbers_are_rejected(
-    capsys: pytest.CaptureFixture[str], tmp_path: Path, said: str
+    capsys: pytest.CaptureFixture[str], tmp_path: Path, expected: str
 ) -> None:
     for command in (main, stereo.main):
-        assert command(["--out", str(tmp_path), "--rate", "5e-4", said]) == 2
-        assert said.partition("=")[0] in capsys.readouterr().err
+        assert command(["--out", str(tmp_path), "--rate", "5e-4", expected]) == 2
+        assert expected.partition("=")[0] in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

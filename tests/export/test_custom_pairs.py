@@ -135,9 +135,9 @@ def test_unusable_pairs_are_reported_and_skipped(
     (tmp_path / "2_right.png").write_bytes(b"")
     (tmp_path / "3_right.png").unlink()
     assert [Path(each.name).name for each in find_custom_pairs(tmp_path)] == ["0_left.png"]
-    told = capsys.readouterr().err
-    assert told.count("Skipped") == 3
-    assert "not the same size" in told and "is empty" in told and "no matching image" in told
+    stderr = capsys.readouterr().err
+    assert stderr.count("Skipped") == 3
+    assert "not the same size" in stderr and "is empty" in stderr and "no matching image" in stderr
 
 
 @pytest.mark.parametrize("name", ["missing", "."])
@@ -179,10 +179,10 @@ def test_photometric_error_is_lowest_at_the_true_disparity(tmp_path: Path) -> No
 
 def judged_as(monkeypatch: pytest.MonkeyPatch, before: float, after: float) -> None:
     """Patch evaluation to return `before` the first time and `after` from then on."""
-    told = iter([before])
+    reported = iter([before])
 
     def judged(*arguments: object) -> PairScores:
-        found, figure = score_pairs(*arguments), next(told, after)  # type: ignore[arg-type]
+        found, figure = score_pairs(*arguments), next(reported, after)  # type: ignore[arg-type]
         if found.error_px is None:
             return replace(found, difference=figure)
         return replace(found, error_px=figure)
@@ -233,7 +233,7 @@ def test_worse_network_is_not_offered_for_installation(
 
 
 @pytest.mark.parametrize(
-    ("arguments", "told"),
+    ("arguments", "expected"),
     [
         ([], "No training data"),
         (["pairs"], "Too few stereo pairs"),
@@ -245,9 +245,9 @@ def test_run_with_invalid_input_is_rejected(
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
     arguments: list[str],
-    told: str,
+    expected: str,
 ) -> None:
     monkeypatch.chdir(tmp_path)
     write_pair(tmp_path / "pairs", "left.png", "right.png")
     assert main([*arguments, "--out", "out"]) == 2
-    assert told in capsys.readouterr().err and not (tmp_path / "out").exists()
+    assert expected in capsys.readouterr().err and not (tmp_path / "out").exists()

@@ -41,7 +41,7 @@ def test_boxes_are_clipped_and_in_pixels(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("labels", "said"),
+    ("labels", "expected"),
     [
         ("0 0.5 0.5 0.2", "line 1"),
         ("0 0.5 0.5 0.2 0.2\nx y z", "line 2"),
@@ -55,14 +55,14 @@ def test_boxes_are_clipped_and_in_pixels(tmp_path: Path) -> None:
     ],
 )
 def test_tile_with_bad_labels_is_reported_and_skipped(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], labels: str | bytes | None, said: str
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], labels: str | bytes | None, expected: str
 ) -> None:
     _tile(tmp_path, "a_1", labels)
     _tile(tmp_path, "bb_1")
     assert [t.path.stem for t in yolo.read_tiles(tmp_path)] == ["bb_1"]
     message = capsys.readouterr().err
     assert "Skipped a_1.png" in message
-    assert said in message
+    assert expected in message
 
 
 def test_stray_clicks_are_dropped_and_slivers_ignored(tmp_path: Path) -> None:

@@ -17,8 +17,8 @@ def _disc(radius: float, center: tuple[float, float], side: int) -> torch.Tensor
     zoom = 8
     axis = (np.arange(side * zoom) + 0.5) / zoom
     inside = np.hypot(axis[None] - center[0], axis[:, None] - center[1]) < radius
-    shares = inside.reshape(side, zoom, side, zoom).mean(axis=(1, 3))
-    return torch.from_numpy(shares.astype(np.float32))[None, None]
+    fractions = inside.reshape(side, zoom, side, zoom).mean(axis=(1, 3))
+    return torch.from_numpy(fractions.astype(np.float32))[None, None]
 
 
 @pytest.mark.parametrize("radius", [8.0, 17.3, 35.0, 60.0])
@@ -31,8 +31,10 @@ def test_half_level_contour_of_a_disc_target_is_the_disc(
     box = torch.tensor([[x - radius, y - radius, x + radius, y + radius]])
     window = mask_branch.expand_boxes(box, 1.4)
     target = mask_branch.make_soft_targets(_disc(radius, (x, y), 200), window, 56)[0, 0].numpy()
-    shares = np.clip(target, 1e-5, 1 - 1e-5)
-    drawn = resample(np.log(shares / (1 - shares)), window[0].tolist(), Region(0, 0, 200, 200))
+    fractions = np.clip(target, 1e-5, 1 - 1e-5)
+    drawn = resample(
+        np.log(fractions / (1 - fractions)), window[0].tolist(), Region(0, 0, 200, 200)
+    )
     outline = trace_zero_contour(drawn, 0, 0).points_px + 0.5
     assert np.hypot(*(outline - (x, y)).T) == pytest.approx(radius, abs=0.1)
 

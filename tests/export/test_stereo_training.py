@@ -83,11 +83,11 @@ def test_confidence_target_is_correctness_not_visibility() -> None:
     off[..., :32] += 3.0
     sure = torch.where(off == 6.0, 9.0, -9.0)
     volume = torch.zeros(1, 16, 16, 16)
-    told = [
+    reported = [
         float(losses.compute_stereo_loss(raft.StereoPrediction([off], c, volume), batch).confidence)
         for c in (sure, -sure)
     ]
-    assert told[0] < 0.01 < 5 < told[1]
+    assert reported[0] < 0.01 < 5 < reported[1]
 
 
 def test_small_error_has_a_larger_gradient_than_a_large_one() -> None:
@@ -107,7 +107,7 @@ def test_a_few_steps_lower_the_loss() -> None:
 
 def test_learning_rate_warms_up_then_decays() -> None:
     state = states.TrainingState(raft.RaftStereo(TINY), 1.0, 0)
-    rates = [state.set_rate(share) for share in (0.0, 0.03, 0.5, 1.0, 1.7)]
+    rates = [state.set_rate(fraction) for fraction in (0.0, 0.03, 0.5, 1.0, 1.7)]
     assert rates == pytest.approx([0.1, 1.0, 0.52, 0.02, 0.02], abs=0.03)
 
 

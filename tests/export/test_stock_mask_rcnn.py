@@ -67,8 +67,8 @@ def test_detections_match_detectron2(
 
 def test_mask_edges_match_detectron2() -> None:
     places = (torch.arange(28) + 0.5) / 14 - 1
-    from_middle = torch.hypot(*torch.meshgrid(places, places, indexing="ij"))
-    logits = 20 * (0.97 - from_middle)[None, None]
+    from_center = torch.hypot(*torch.meshgrid(places, places, indexing="ij"))
+    logits = 20 * (0.97 - from_center)[None, None]
     box = torch.tensor([[5.3, 4.8, 64.9, 85.6]])
     (window,), (wider,) = (each.numpy() for each in graphs.pad_masks(box, logits))
     mine = resample(wider[0], window.tolist(), Region(0, 0, 72, 96)) > 0
@@ -100,9 +100,9 @@ def test_torchvision_with_custom_anchors_and_normalization(tmp_path: Path) -> No
         conversion.load_network(path, config, from_coco=False)
     config.write_text(json.dumps({"anchor_sizes": sizes, "aspect_ratios": [1], **own}))
     graph = graphs.StockGraph(conversion.load_network(path, config, from_coco=False))
-    picture = torch.from_numpy(make_test_image(160, 224))
+    image = torch.from_numpy(make_test_image(160, 224))
     with torch.no_grad():
-        ours, theirs = graph(picture)[0], source.eval()([picture / 255])[0]["boxes"]
+        ours, theirs = graph(image)[0], source.eval()([image / 255])[0]["boxes"]
     assert len(theirs) and torch.allclose(ours, theirs, atol=0.01)
 
 
@@ -116,20 +116,20 @@ def test_detections_match_torchvision(tmp_path: Path) -> None:
     )
     source = MaskRCNN(body, num_classes=2, min_size=160, max_size=224).eval()
     torch.save(source.state_dict(), tmp_path / "mine.pth")
-    picture = torch.from_numpy(make_test_image(160, 224))
+    image = torch.from_numpy(make_test_image(160, 224))
     network = conversion.load_network(tmp_path / "mine.pth", None, from_coco=False)
     for model in (source, network):  # A thousand proposals would be slow.
         model.rpn._post_nms_top_n = {"testing": 20}
     with torch.no_grad():
-        (theirs,) = source([picture / 255])
-        boxes, scores, _, _ = graphs.StockGraph(network)(picture)
+        (theirs,) = source([image / 255])
+        boxes, scores, _, _ = graphs.StockGraph(network)(image)
     assert len(boxes) == len(theirs["boxes"]) > 0
     assert torch.allclose(boxes, theirs["boxes"], atol=1e-3)
     assert torch.allclose(scores, theirs["scores"], atol=1e-5)
     assert conversion.compute_input_scale(network) == pytest.approx(800 / 1080)
     graph = graphs.StockGraph(network)
     networks.write_onnx(graph, tmp_path / "mine.onnx")
-    agreement = graphs.measure_agreement(graph, tmp_path / "mine.onnx", [picture])
+    agreement = graphs.measure_agreement(graph, tmp_path / "mine.onnx", [image])
     assert agreement.is_within_limits
     assert agreement.fruitlets
 

@@ -24,7 +24,7 @@ def test_arrays_become_tensors(tmp_path: Path, protocol: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("content", "told"),
+    ("content", "expected"),
     [
         (pickle.dumps({"model": os.getcwd}), "loading them could run code"),
         (pickle.dumps({"model": np.load}), "loading them could run code"),
@@ -33,7 +33,7 @@ def test_arrays_become_tensors(tmp_path: Path, protocol: int) -> None:
     ],
     ids=["code", "code of NumPy", "objects", "half"],
 )
-def test_other_pickled_objects_are_rejected(tmp_path: Path, content: bytes, told: str) -> None:
+def test_other_pickled_objects_are_rejected(tmp_path: Path, content: bytes, expected: str) -> None:
     (tmp_path / "model.pkl").write_bytes(content)
-    with pytest.raises(WeightsError, match=told):
+    with pytest.raises(WeightsError, match=expected):
         read_weights(tmp_path / "model.pkl")

@@ -239,12 +239,12 @@ class TestOperatorAnnotations:
             made_visit(0, made_view("a", ring())),
             made_visit(2, made_view("b", later(ring()))),
         ]
-        words = [
+        phrase = [
             MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 1)),
             MatchAnnotation(FruitletRef("b", 1), FruitletRef("a", 0)),
         ]
         assert {(0, 1), (1, 0), (2, 2)} <= set(
-            list_track_ids(track_fruitlets(visits, annotations=words))
+            list_track_ids(track_fruitlets(visits, annotations=phrase))
         )
 
     def test_can_split_a_match(self) -> None:
@@ -310,9 +310,9 @@ def test_groups_contain_each_sighting_once_and_no_capture_twice(
         for i in range(j)
     }
     groups = group_sightings(counts, odds)
-    picture = np.repeat(np.arange(len(counts)), counts)
+    image = np.repeat(np.arange(len(counts)), counts)
     assert sorted(k for g in groups for k in g) == list(range(sum(counts)))
-    assert all(len({int(picture[k]) for k in g}) == len(g) for g in groups)
+    assert all(len({int(image[k]) for k in g}) == len(g) for g in groups)
 
 
 @given(

@@ -39,8 +39,8 @@ def tracked(number: int, *visits: tuple[int, list[tuple[str, int]] | Presence]) 
 
 GONE = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[NAN, 9.0, 9.5, 8.9]]})
 LOST = {
-    said: tracked(1, (0, [("17/0/0", 0)]), (4, said))
-    for said in (Presence.FALLEN, Presence.NOT_SEEN)
+    message: tracked(1, (0, [("17/0/0", 0)]), (4, message))
+    for message in (Presence.FALLEN, Presence.NOT_SEEN)
 }
 """Fruit "a" is not visible on day 4."""
 
@@ -98,7 +98,7 @@ def test_each_visit_is_scored_against_the_next() -> None:
 
 
 @pytest.mark.parametrize(
-    ("said", "later_mm", "score"),
+    ("expected", "later_mm", "score"),
     [
         (Presence.FALLEN, None, FateScore(1, 0, 0, 0)),
         (Presence.FALLEN, 9.5, FateScore(0, 1, 0, 0)),
@@ -107,10 +107,10 @@ def test_each_visit_is_scored_against_the_next() -> None:
     ],
 )
 def test_fates_of_missing_fruitlets_are_scored(
-    said: Presence, later_mm: float | None, score: FateScore
+    expected: Presence, later_mm: float | None, score: FateScore
 ) -> None:
     truth = {"a": caliper_fruit(17, "a", {0: 9.0, 4: later_mm})}
-    found = score_fates(GONE, [LOST[said]], truth)
+    found = score_fates(GONE, [LOST[expected]], truth)
     assert found == score
     assert found.right == score.fallen + score.not_seen
 
@@ -124,9 +124,9 @@ def test_fates_without_ground_truth_are_not_scored() -> None:
 @pytest.mark.parametrize(
     "cluster",
     [
-        pytest.param(GROWN, id="a picture shows it, so that it was only matched wrongly"),
+        pytest.param(GROWN, id="a capture shows it, so that it was only matched wrongly"),
         pytest.param(
-            replace(GONE, out_of_sight=frozenset({("a", day(4))})), id="no picture shows its place"
+            replace(GONE, out_of_sight=frozenset({("a", day(4))})), id="no capture shows its place"
         ),
     ],
 )
@@ -166,10 +166,10 @@ def test_fruitlets_without_names_are_counted() -> None:
 
 
 def test_operator_annotations_are_applied() -> None:
-    words = (MatchAnnotation(FruitletRef("17/0/0", 0), FruitletRef("17/4/0", 1)),)
-    turned = NamedCluster(17, GROWN.visits, GROWN.names, words)
-    said = score_results("raft", [turned], caliper_block([]), lambda _: None)
-    assert said.tracking[0].association.right < 4
+    phrase = (MatchAnnotation(FruitletRef("17/0/0", 0), FruitletRef("17/4/0", 1)),)
+    turned = NamedCluster(17, GROWN.visits, GROWN.names, phrase)
+    message = score_results("raft", [turned], caliper_block([]), lambda _: None)
+    assert message.tracking[0].association.right < 4
     assert score_association(GROWN, track_fruitlets(GROWN.visits)).right == 4
 
 

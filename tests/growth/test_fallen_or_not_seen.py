@@ -147,16 +147,16 @@ def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     whole = made_view("b", later(ring())).result
     left = tuple(f for f in whole.fruitlets if f.id not in gone)
     view = replace(made_view("b", later(ring())), result=replace(whole, fruitlets=left))
-    said = replace(
+    marked = replace(
         made_visit(2, view),
         fallen=1,
         hidden=1,
         marked_fallen=frozenset({FruitletRef("a", gone[fell])}),
         marked_hidden=frozenset({FruitletRef("a", gone[1 - fell])}),
     )
-    tracks = track_fruitlets([START, said])
+    tracks = track_fruitlets([START, marked])
     fates = {
-        track.visits[START.day].refs[0].fruitlet: track.visits[said.day].sighting.presence
+        track.visits[START.day].refs[0].fruitlet: track.visits[marked.day].sighting.presence
         for track in tracks
     }
     assert fates[gone[fell]] is Presence.FALLEN

@@ -29,9 +29,9 @@ def test_one_cluster_gives_no_block_interval() -> None:
     assert growth.forecast.interval90_pct is None
     assert growth.crop is not None
     assert growth.crop.interval90_fruit is None
-    told = growth_document(growth, ())
-    assert told["interval90_pct"] is None and told["crop"]["verdict"] is None
-    assert told["crop"]["interval90_fruit_per_tree"] is None
+    document = growth_document(growth, ())
+    assert document["interval90_pct"] is None and document["crop"]["verdict"] is None
+    assert document["crop"]["interval90_fruit_per_tree"] is None
     text = "\n".join(format_growth(growth, ()))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
     assert "one cluster" in extract_page_text(render_growth_page(growth, ()))

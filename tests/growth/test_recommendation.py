@@ -153,7 +153,7 @@ def test_thin_again_is_conditional_without_a_spray_date() -> None:
 
 
 @pytest.mark.parametrize(
-    ("middle", "shifts", "expected"),
+    ("center", "shifts", "expected"),
     [
         (150, (-20, 50), THIN),
         (150, (-10, -45), Question.UNSEEN),
@@ -164,7 +164,7 @@ def test_thin_again_is_conditional_without_a_spray_date() -> None:
     ],
 )
 def test_only_alternatives_that_change_whether_to_spray_withhold_advice(
-    middle: int, shifts: tuple[int, int], expected: Outcome
+    center: int, shifts: tuple[int, int], expected: Outcome
 ) -> None:
     """Two alternatives that only do so together also count."""
     choices = (
@@ -174,7 +174,7 @@ def test_only_alternatives_that_change_whether_to_spray_withhold_advice(
 
     def estimate(assumptions: Assumptions) -> Evidence:
         made = (each.alternatives[0] in assumptions.answers for each in choices)
-        fruit = middle + sum(shift * is_made for shift, is_made in zip(shifts, made, strict=True))
+        fruit = center + sum(shift * is_made for shift, is_made in zip(shifts, made, strict=True))
         return replace(make_evidence(fruit - 10, fruit + 10), choices=choices)
 
     assert get_outcome(recommend(estimate, NO_ASSUMPTIONS)) is expected

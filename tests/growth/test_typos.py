@@ -57,11 +57,11 @@ def test_the_last_few_growing_fruitlets_are_not_typos() -> None:
 
 
 @pytest.mark.parametrize("persist_share", [0.06, 0.3, 0.6])
-def test_a_clean_simulated_block_has_no_certain_typos(persist_share: float) -> None:
-    plan = BlockPlan.plan(7, 70, Variety(7.5, persist_share, 1.05))
+def test_a_clean_simulated_block_has_no_certain_typos(persist_fraction: float) -> None:
+    plan = BlockPlan.plan(7, 70, Variety(7.5, persist_fraction, 1.05))
     typos = find_season_typos(measured_block(plan, Measuring(SizeSource.CALIPERS, (0, 4, 8)), 7))
     # With very little set, a vigorous king fruit can stand out from the few that still grow.
-    assert len(typos) <= 2 * (persist_share < 0.1) and not any(each.is_certain for each in typos)
+    assert len(typos) <= 2 * (persist_fraction < 0.1) and not any(each.is_certain for each in typos)
 
 
 @pytest.mark.parametrize("source", SizeSource)

@@ -108,7 +108,7 @@ def test_times_before_4_am_belong_to_the_previous_day(started: datetime, day: da
 
 
 @pytest.mark.parametrize(
-    ("odd", "words"),
+    ("odd", "phrase"),
     [
         ("2026-05-21/5_1_left.png", "no matching image"),
         ("2026-05-21/5_1_right.png", "no matching image"),
@@ -126,13 +126,15 @@ def test_times_before_4_am_belong_to_the_previous_day(started: datetime, day: da
         ("0001-01-01", "neither a day folder nor a recording"),
     ],
 )
-def test_problem_files_are_listed_with_the_valid_ones(tmp_path: Path, odd: str, words: str) -> None:
+def test_problem_files_are_listed_with_the_valid_ones(
+    tmp_path: Path, odd: str, phrase: str
+) -> None:
     inside = "" if Path(odd).suffix else "/IR/LEFT.png"
     fill(tmp_path, *pair_file_names("2026-05-21/17_1"), "calibration.yml", odd + inside)
     assert [capture[:3] for capture in listed(tmp_path)] == [("2026-05-21", 17, 1)]
     ((path, text),) = problems(tmp_path).items()
     assert Path(path).with_suffix("") == Path(odd).with_suffix("")
-    assert words in text and text.endswith(".")
+    assert phrase in text and text.endswith(".")
 
 
 def test_hidden_files_are_ignored(tmp_path: Path) -> None:

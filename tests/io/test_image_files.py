@@ -85,7 +85,7 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
 
 
 @pytest.mark.parametrize(
-    ("content", "words"),
+    ("content", "phrase"),
     [
         (b"", "is empty"),
         (b"hello, world", "is not a PNG, JPEG, TIFF, PGM or PPM image"),
@@ -107,11 +107,11 @@ PNG, JPEG, PPM = (encode(suffix, RGB) for suffix in (".png", ".jpg", ".ppm"))
         (encode(".pgm", np.full((4, 4), 999, np.uint16)), "16 bits"),
     ],
 )
-def test_unusable_image_gives_a_one_line_error(tmp_path: Path, content: bytes, words: str) -> None:
+def test_unusable_image_gives_a_one_line_error(tmp_path: Path, content: bytes, phrase: str) -> None:
     path = saved(tmp_path, content)
     with pytest.raises(ImageReadError) as refused:
         read_image(path)
-    assert words in refused.value.message
+    assert phrase in refused.value.message
     assert refused.value.message.startswith(str(path)) and refused.value.message.endswith(".")
 
 
@@ -202,13 +202,13 @@ MUTATIONS: dict[str, Mutation] = {
 @given(
     content=st.sampled_from([PNG, JPEG, PPM, encode(".pgm", GRAY)]),
     mutation=st.sampled_from(sorted(MUTATIONS)),
-    share=st.floats(0, 1, exclude_max=True),
+    fraction=st.floats(0, 1, exclude_max=True),
     value=st.integers(0, 255),
 )
 def test_fuzz_corrupt_images_are_read_or_rejected(
-    tmp_path: Path, content: bytes, mutation: str, share: float, value: int
+    tmp_path: Path, content: bytes, mutation: str, fraction: float, value: int
 ) -> None:
-    damaged = MUTATIONS[mutation](content, int(share * len(content)), value)
+    damaged = MUTATIONS[mutation](content, int(fraction * len(content)), value)
     path = saved(tmp_path, damaged)
     try:
         image = read_image(path)

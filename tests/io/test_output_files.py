@@ -70,13 +70,13 @@ def test_symlink_is_preserved(tmp_path: Path) -> None:
 
 
 def test_named_pipe_is_preserved(tmp_path: Path) -> None:
-    pipe, heard = tmp_path / "out.csv", []
+    pipe, listener = tmp_path / "out.csv", []
     os.mkfifo(pipe)
-    reader = threading.Thread(target=lambda: heard.append(pipe.read_bytes()))
+    reader = threading.Thread(target=lambda: listener.append(pipe.read_bytes()))
     reader.start()
     write_target(pipe, b"new")
     reader.join(timeout=60)
-    assert heard == [b"new"] and stat.S_ISFIFO(pipe.stat().st_mode)
+    assert listener == [b"new"] and stat.S_ISFIFO(pipe.stat().st_mode)
 
 
 def test_the_longest_name_can_be_written(tmp_path: Path) -> None:

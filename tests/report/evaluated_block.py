@@ -21,12 +21,10 @@ def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -
         [caliper_fruit(tag, name, {0: one, 4: other}) for tag in tags for name, one, other in table]
     )
     named = [named_cluster(tag, seen, "abc?") for tag in tags]
-    readings = score_results("RAFT-Stereo", named, calipers, persist_pct)
+    results = score_results("RAFT-Stereo", named, calipers, persist_pct)
     timed = summarize_times([4.0, 6.0] * 5)
     assert timed is not None
-    return Evaluation(
-        name, persist_pct(calipers), (readings,), {"at the cluster": timed}, simulated
-    )
+    return Evaluation(name, persist_pct(calipers), (results,), {"at the cluster": timed}, simulated)
 
 
 FOUND = evaluated()

@@ -33,21 +33,21 @@ def document() -> dict[str, Any]:
 
 def test_document_contains_both_tables_and_every_pair() -> None:
     found = document()
-    (readings,) = found["result_sets"]
+    (results,) = found["result_sets"]
     assert found["calipers"] == {"persist_pct": 40.0, "abscise_pct": 60.0}
-    assert list(readings["sizes"]) == [str(day(0)), str(day(4)), "all"]
-    assert readings["sizes"]["all"]["measured"] == 28
-    assert readings["sizes"]["all"]["mae_mm"] == pytest.approx(0.1)
-    assert readings["known_association"]["aapd_pct"] == 2.5
-    assert [each["method"] for each in readings["end_to_end"]] == [
+    assert list(results["sizes"]) == [str(day(0)), str(day(4)), "all"]
+    assert results["sizes"]["all"]["measured"] == 28
+    assert results["sizes"]["all"]["mae_mm"] == pytest.approx(0.1)
+    assert results["known_association"]["aapd_pct"] == 2.5
+    assert [each["method"] for each in results["end_to_end"]] == [
         "geometry",
         "paper",
         "size-order",
     ]
-    assert readings["end_to_end"][0]["association"]["recall_pct"] == 100.0
-    assert len(readings["pairs"]) == 28
-    assert readings["only_by_calipers"][0] == {"date": str(day(0)), "tag": 17, "fruit": "z"}
-    assert readings["unnamed"] == 8
+    assert results["end_to_end"][0]["association"]["recall_pct"] == 100.0
+    assert len(results["pairs"]) == 28
+    assert results["only_by_calipers"][0] == {"date": str(day(0)), "tag": 17, "fruit": "z"}
+    assert results["unnamed"] == 8
     assert found["seconds_per_cluster"]["at the cluster"]["times_faster_than_calipers"] == 6.0
 
 
@@ -127,9 +127,9 @@ def test_equal_data_give_equal_pages(page: str) -> None:
 
 def test_percentage_is_withheld_for_few_missing_fruitlets() -> None:
     def shown(fates: FateScore) -> str:
-        (readings,) = FOUND.result_sets
-        run = replace(readings.tracking[0], fates=fates)
-        found = replace(FOUND, result_sets=(replace(readings, tracking=(run,)),))
+        (results,) = FOUND.result_sets
+        run = replace(results.tracking[0], fates=fates)
+        found = replace(FOUND, result_sets=(replace(results, tracking=(run,)),))
         return extract_page_text(render_evaluation_page([found]))
 
     assert "fallen 3 3 \N{EN DASH}" in shown(FateScore(3, 0, 1, 0))

@@ -115,9 +115,9 @@ def test_unsized_fruitlet_is_not_called_unseen() -> None:
 def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
     left = gray_image()
     shown = {"1": made_fruitlet(0, (300.0, 200.0)), "2": made_fruitlet(1, (340.0, 220.0))}
-    picture = cv2.imdecode(np.frombuffer(render_thumbnail(left, shown), np.uint8), 1)
-    assert picture is not None and picture.shape == (THUMBNAIL_PX, THUMBNAIL_PX, 3)
-    colorful = np.ptp(picture.astype(int), axis=2) > 60
+    image = cv2.imdecode(np.frombuffer(render_thumbnail(left, shown), np.uint8), 1)
+    assert image is not None and image.shape == (THUMBNAIL_PX, THUMBNAIL_PX, 3)
+    colorful = np.ptp(image.astype(int), axis=2) > 60
     assert colorful.any() and colorful.mean() < 0.2
     empty = cv2.imdecode(np.frombuffer(render_thumbnail(left[..., 0], {}), np.uint8), 1)
     assert empty is not None and np.ptp(empty) < 10

@@ -24,13 +24,13 @@ ZOOM = 2.25
 """The test images are 640 pixels wide, and the overlay is 1440."""
 
 
-def overlay(reading: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
-    return draw_overlay(gray_image() if image is None else image, reading, NOTE)
+def overlay(result: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
+    return draw_overlay(gray_image() if image is None else image, result, NOTE)
 
 
-def close_to(picture: ImageU8, color: tuple[int, int, int], tolerance: int = 30) -> int:
+def close_to(image: ImageU8, color: tuple[int, int, int], tolerance: int = 30) -> int:
     """Count the pixels of approximately this color."""
-    difference = np.abs(picture.astype(int) - color).max(axis=-1)
+    difference = np.abs(image.astype(int) - color).max(axis=-1)
     return int((difference <= tolerance).sum())
 
 
@@ -44,11 +44,11 @@ def test_input_image_is_not_modified() -> None:
 
 
 def test_target_outlines_are_drawn_and_the_rest_is_dimmed() -> None:
-    picture = overlay(make_analysis_result(CLUSTER))
+    image = overlay(make_analysis_result(CLUSTER))
     x, y = (round((v + 0.5) * ZOOM) for v in CLUSTER[0].center_px)
-    ring = picture[y - 24 : y + 25, x - 24 : x + 25]
+    ring = image[y - 24 : y + 25, x - 24 : x + 25]
     assert close_to(ring, TARGET) > 40
-    assert picture[200, 1300].max() < 70
+    assert image[200, 1300].max() < 70
     assert overlay(make_analysis_result())[200, 1300].max() == 90
 
 
@@ -68,9 +68,9 @@ def test_locations_to_confirm_are_circled(code: ReasonCode, drawn: bool) -> None
 @pytest.mark.parametrize("status", list(Status))
 def test_verdict_has_its_color(status: Status) -> None:
     reason = Reason(ReasonCode.TOO_DARK, "The image is too dark.")
-    picture = overlay(make_analysis_result(CLUSTER, Verdict(status, (reason,))))
+    image = overlay(make_analysis_result(CLUSTER, Verdict(status, (reason,))))
     for each, color in STATUS_COLORS.items():
-        found = close_to(picture[:60, :160], color, 3)
+        found = close_to(image[:60, :160], color, 3)
         assert (found > 800) == (each is status)
 
 
@@ -86,9 +86,9 @@ def test_a_fruitlet_without_a_size_is_drawn_dashed() -> None:
     "shape", [(48, 64, 3), (480, 640, 3), (480, 640), (1080, 1440, 3), (900, 1800, 3)]
 )
 def test_overlay_works_at_any_image_size(shape: tuple[int, ...]) -> None:
-    picture = overlay(make_analysis_result(CLUSTER), np.full(shape, 90, np.uint8))
-    assert picture.shape[1] == max(1440, shape[1])
-    assert picture.dtype == np.uint8
+    image = overlay(make_analysis_result(CLUSTER), np.full(shape, 90, np.uint8))
+    assert image.shape[1] == max(1440, shape[1])
+    assert image.dtype == np.uint8
 
 
 def test_shapes_beyond_the_border_are_clipped() -> None:
@@ -106,8 +106,8 @@ def test_many_fruitlets_and_long_reasons_fit() -> None:
         for i in range(60)
     ]
     reasons = tuple(Reason(ReasonCode.BLURRED, "A sentence that goes on. " * 5) for _ in range(4))
-    reading = make_analysis_result(crowd, Verdict(Status.RETAKE, reasons), TAG, Expectation(17, 9))
-    assert overlay(reading).shape == (1080, 1440, 3)
+    result = make_analysis_result(crowd, Verdict(Status.RETAKE, reasons), TAG, Expectation(17, 9))
+    assert overlay(result).shape == (1080, 1440, 3)
 
 
 def shared_px(a: Rect, b: Rect) -> float:

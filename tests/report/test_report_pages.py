@@ -60,8 +60,8 @@ def test_wide_tables_label_each_cell_on_a_phone() -> None:
 
 def test_fruit_fates_use_consistent_terms() -> None:
     for page in (growth(), render_evaluation_page([FOUND])):
-        words = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)
-        assert not re.search(r"persist|abscis(?!sion\))", words, re.IGNORECASE)
+        phrase = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)
+        assert not re.search(r"persist|abscis(?!sion\))", phrase, re.IGNORECASE)
 
 
 @pytest.mark.browser
@@ -73,9 +73,9 @@ def test_nothing_is_clipped_on_a_phone(tmp_path: Path, name: str) -> None:
     frame.write_text(
         f'<iframe src="page.html" width="{PHONE_PX}" height="4000"></iframe>{MEASURED % PHONE_PX}'
     )
-    said = browsed(frame, "--allow-file-access-from-files", "--dump-dom")
-    assert re.search(r"<title>(.*)</title>", said, re.DOTALL)
-    assert "<title>cut: </title>" in said
+    text = browsed(frame, "--allow-file-access-from-files", "--dump-dom")
+    assert re.search(r"<title>(.*)</title>", text, re.DOTALL)
+    assert "<title>cut: </title>" in text
 
 
 @pytest.mark.browser

@@ -17,8 +17,8 @@ def extract_svg_texts(svg: str) -> list[str]:
 def test_each_tree_shows_its_name_and_crop_load() -> None:
     drawn = plot_tree_map(ROWS)
     assert drawn is not None
-    told = extract_svg_texts(drawn)
-    assert {"10: 60", "11: 100", "22: 160", "2 m", "N"} <= set(told)
+    reported = extract_svg_texts(drawn)
+    assert {"10: 60", "11: 100", "22: 160", "2 m", "N"} <= set(reported)
 
 
 @pytest.mark.parametrize("trees", [[], [replace(ROWS[0], location=None)]])

@@ -58,8 +58,8 @@ def test_detections_match_the_fruitlet_that_they_overlap() -> None:
 
 def test_false_positives_are_counted_but_not_scored() -> None:
     truth = scene(true_one(0, 100.0), true_one(-1, 300.0, in_target=False))
-    reading = make_analysis_result([seen(0, 100.0), seen(1, 300.0), seen(2, 500.0)])
-    scored = score_capture(reading, truth)
+    result = make_analysis_result([seen(0, 100.0), seen(1, 300.0), seen(2, 500.0)])
+    scored = score_capture(result, truth)
     assert scored.false_positives == 2
     figures = summarize_scores([scored])
     assert figures["sizes"] == 1
@@ -76,8 +76,8 @@ def test_duplicate_detection_is_a_false_positive() -> None:
 def test_summary_counts_unsized_fruitlets() -> None:
     hidden = StubTrueFruitlet(1, True, 9.0, disc_mask(200.0, 100.0, 18), visible_fraction=0.3)
     truth = scene(true_one(0, 100.0), hidden, true_one(2, 300.0), true_one(3, 400.0))
-    reading = make_analysis_result([seen(0, 100.0, 9.2), seen(1, 200.0, None), seen(2, 300.0, 8.9)])
-    figures = summarize_scores([score_capture(reading, truth)])
+    result = make_analysis_result([seen(0, 100.0, 9.2), seen(1, 200.0, None), seen(2, 300.0, 8.9)])
+    figures = summarize_scores([score_capture(result, truth)])
     assert figures["mae_mm"] == pytest.approx(0.15)
     assert figures["bias_mm"] == pytest.approx(0.05)
     assert figures["sized_fraction_well_visible"] == pytest.approx(2 / 3, abs=1e-4)

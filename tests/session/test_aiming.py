@@ -43,31 +43,31 @@ def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarnes
     monkeypatch.setattr(shutter, "REOPEN_EVERY_S", 0.01)
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
     with open_walk_harness(tmp_path / "data") as found:
-        found.analysis.sights = [(tag(11),)]
+        found.analysis.preview_tags = [(tag(11),)]
         yield found
 
 
 def test_previews_run_only_while_aiming(walk: WalkHarness) -> None:
     walk.start()
-    assert walk.camera.looks == 0
+    assert walk.camera.preview_count == 0
     walk.live.submit(StartPreview())
-    first, second = (walk.heard.next(Previewed) for _ in range(2))
+    first, second = (walk.listener.next(Previewed) for _ in range(2))
     assert (first.cue.expected_tag, first.cue.visible_tags, first.cue.still) == (11, (11,), None)
     assert second.cue.ready
     assert second.image.shape == (6, 8)
     walk.live.submit(StopPreview())
     walk.shoot()
-    looks = walk.camera.looks
+    preview_count = walk.camera.preview_count
     walk.shoot()
-    assert walk.camera.looks == looks
+    assert walk.camera.preview_count == preview_count
 
 
 def test_expected_tag_wins_among_two_in_view(walk: WalkHarness) -> None:
     """The neighboring tag is closer and appears intermittently."""
-    walk.analysis.sights = [(tag(12, 300.0), tag(11)), (tag(12, 300.0),), (tag(11), tag(12))]
+    walk.analysis.preview_tags = [(tag(12, 300.0), tag(11)), (tag(12, 300.0),), (tag(11), tag(12))]
     walk.start()
     walk.live.submit(StartPreview())
-    first, second, third = (walk.heard.next(Previewed).cue for _ in range(3))
+    first, second, third = (walk.listener.next(Previewed).cue for _ in range(3))
     assert (first.expected_tag, first.visible_tags, first.range_mm) == (11, (11, 12), 440.0)
     assert not second.in_view and second.range_mm is None
     assert third.in_view and third.moved_mm is None
@@ -78,10 +78,10 @@ def test_expected_tag_wins_among_two_in_view(walk: WalkHarness) -> None:
 
 
 def test_duplicate_tag_in_view_is_never_ready(walk: WalkHarness) -> None:
-    walk.analysis.sights = [(tag(11), tag(11, 460.0))]
+    walk.analysis.preview_tags = [(tag(11), tag(11, 460.0))]
     walk.start()
     walk.live.submit(StartPreview())
-    cues = [walk.heard.next(Previewed).cue for _ in range(3)]
+    cues = [walk.listener.next(Previewed).cue for _ in range(3)]
     assert not any(cue.in_view or cue.ready for cue in cues)
 
 
@@ -89,7 +89,7 @@ def test_previews_continue_after_capture(walk: WalkHarness) -> None:
     walk.start()
     walk.live.submit(StartPreview())
     walk.shoot(make_walk_result(11))
-    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
+    assert walk.listener.next(Previewed).cue.visible_tags == (11,)
 
 
 def test_previews_stop_when_the_camera_is_idle(
@@ -97,62 +97,62 @@ def test_previews_stop_when_the_camera_is_idle(
 ) -> None:
     walk.start()
     walk.live.submit(StartPreview())
-    walk.heard.next(Previewed)
+    walk.listener.next(Previewed)
     with monkeypatch.context() as patch:
         patch.setattr(aiming, "IDLE_AFTER_S", -1.0)
-        walk.heard.next(PreviewStopped)
-    count = walk.camera.looks
+        walk.listener.next(PreviewStopped)
+    count = walk.camera.preview_count
     walk.shoot()
-    assert walk.camera.looks == count
+    assert walk.camera.preview_count == count
     assert not list(get_preview_folder(walk.store.folder.path).iterdir())
     walk.live.submit(StartPreview())
-    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
+    assert walk.listener.next(Previewed).cue.visible_tags == (11,)
 
 
 def test_shutter_cancels_the_preview_and_only_the_capture_is_stored(walk: WalkHarness) -> None:
-    walk.analysis.sights = []
+    walk.analysis.preview_tags = []
     walk.start()
     walk.live.submit(StartPreview())
-    while not walk.analysis.glances:
+    while not walk.analysis.pending_previews:
         pass
     walk.shoot(make_walk_result(11))
-    assert walk.analysis.glances[0].cancelled()
+    assert walk.analysis.pending_previews[0].cancelled()
     images = [path for path in walk.store.objects.iter_paths() if path.suffix != ".json"]
     assert len(images) == 2
 
 
 def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
-    walk.camera.sight = None
+    walk.camera.next_preview = None
     walk.start()
     walk.live.submit(StartPreview())
-    while walk.camera.looks < 3:
+    while walk.camera.preview_count < 3:
         pass
-    walk.camera.sight = PREVIEW
-    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
+    walk.camera.next_preview = PREVIEW
+    assert walk.listener.next(Previewed).cue.visible_tags == (11,)
 
 
 def test_replugged_camera_is_found(walk: WalkHarness) -> None:
     walk.start()
     walk.live.submit(StartPreview())
-    walk.heard.next(Previewed)
+    walk.listener.next(Previewed)
     walk.camera.plugged = False
-    trouble = walk.heard.next(CameraFailed)
-    assert trouble.error.hint == "Plug it in."
-    walk.heard.until(lambda state: state.camera is CameraState.LOST)
+    error = walk.listener.next(CameraFailed)
+    assert error.error.hint == "Plug it in."
+    walk.listener.until(lambda state: state.camera is CameraState.LOST)
     walk.camera.plugged = True
-    walk.heard.next(CameraReady)
-    walk.heard.until(lambda state: state.camera is CameraState.READY)
-    assert walk.heard.next(Previewed).cue.visible_tags == (11,)
+    walk.listener.next(CameraReady)
+    walk.listener.until(lambda state: state.camera is CameraState.READY)
+    assert walk.listener.next(Previewed).cue.visible_tags == (11,)
     assert walk.shoot(make_walk_result(11)).shown is not None
 
 
 def test_camera_connected_late_is_found_automatically(walk: WalkHarness) -> None:
     walk.camera.plugged = False
     if walk.start().camera is not CameraState.LOST:
-        walk.heard.until(lambda state: state.camera is CameraState.LOST)
+        walk.listener.until(lambda state: state.camera is CameraState.LOST)
     walk.camera.plugged = True
-    walk.heard.until(lambda state: state.camera is CameraState.READY)
-    assert sum(isinstance(event, CameraFailed) for event in walk.heard.events) == 1
+    walk.listener.until(lambda state: state.camera is CameraState.READY)
+    assert sum(isinstance(event, CameraFailed) for event in walk.listener.events) == 1
 
 
 def test_repeated_camera_error_is_reported_once(
@@ -162,19 +162,19 @@ def test_repeated_camera_error_is_reported_once(
     walk.start()
 
     def fail(deadline_s: float) -> Preview | None:
-        walk.camera.looks += 1
+        walk.camera.preview_count += 1
         raise CaptureTimeoutError("The camera gave no preview.")
 
     monkeypatch.setattr(walk.camera, "preview", fail)
     walk.live.submit(StartPreview())
-    while walk.camera.looks < 4:
+    while walk.camera.preview_count < 4:
         pass
     saved, _ = walk.after(Shoot(), Saved)
-    before = walk.heard.events[: walk.heard.events.index(saved)]
+    before = walk.listener.events[: walk.listener.events.index(saved)]
     assert sum(isinstance(event, CameraFailed) for event in before) == 1
 
 
-TROUBLES: dict[str, FieldcamError] = {
+ERRORS: dict[str, FieldcamError] = {
     "unplugged": CameraUnpluggedError("The camera is unplugged.", "Check its cable."),
     "slow": CaptureTimeoutError(
         "The camera did not deliver a photo within 5 s.", "Retake the photo."
@@ -182,7 +182,7 @@ TROUBLES: dict[str, FieldcamError] = {
 }
 
 
-@pytest.mark.parametrize("name", TROUBLES)
+@pytest.mark.parametrize("name", ERRORS)
 def test_camera_error_during_capture_loses_nothing(
     walk: WalkHarness, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
@@ -190,14 +190,14 @@ def test_camera_error_during_capture_loses_nothing(
     walk.shoot(make_walk_result(11))
 
     def fail(deadline_s: float) -> Any:  # noqa: ANN401 (it gives nothing)
-        raise TROUBLES[name]
+        raise ERRORS[name]
 
     with monkeypatch.context() as patch:
         patch.setattr(walk.camera, "capture", fail)
         walk.live.submit(Shoot())
-        assert walk.heard.next(CameraFailed).error is TROUBLES[name]
-    assert walk.heard.next(CameraReady).missed
-    state = walk.heard.until(lambda state: state.camera is CameraState.READY)
+        assert walk.listener.next(CameraFailed).error is ERRORS[name]
+    assert walk.listener.next(CameraReady).missed
+    state = walk.listener.until(lambda state: state.camera is CameraState.READY)
     assert state.shown is not None and state.shown.living == 5
     walk.shoot(make_walk_result(11))
     assert len(list_visit_captures(walk.store.database, walk.visit)) == 2
@@ -214,8 +214,8 @@ def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: P
     assert folder.is_relative_to(tmp_path / "run")
     walk.start()
     walk.live.submit(StartPreview())
-    walk.heard.next(Previewed)
-    walk.heard.next(Previewed)
+    walk.listener.next(Previewed)
+    walk.listener.next(Previewed)
     image = decode_raw((folder / IMAGE_NAME).read_bytes(), IMAGE_NAME)
     np.testing.assert_array_equal(image, PREVIEW.left)
     cue = json.loads((folder / CUE_NAME).read_text())
@@ -253,14 +253,14 @@ class AimingSession:
     """An aiming session at tag 11, with the events that it published."""
 
     def __init__(self, folder: Path) -> None:
-        self.analysis, self.told = ScriptedAnalysis(), list[Previewed]()
+        self.analysis, self.reported = ScriptedAnalysis(), list[Previewed]()
         self.aiming = Aiming(PreviewFile(folder), self.analysis, self._hear)
         self.aiming.expect(Expectation(11, 5))
         self.aiming.start()
 
     def _hear(self, event: LiveEvent) -> None:
         assert isinstance(event, Previewed)
-        self.told.append(event)
+        self.reported.append(event)
 
 
 @pytest.fixture
@@ -271,8 +271,8 @@ def aimed(tmp_path: Path) -> AimingSession:
 def test_fruitlets_are_counted_against_the_last_visit(aimed: AimingSession, tmp_path: Path) -> None:
     aimed.aiming.show(PREVIEW)
     fruitlets = make_fruitlets(8.0, None, 7.5, 9.1)
-    aimed.analysis.glances[0].set_result(replace(seen(tag(11)), fruitlets=fruitlets))
-    cue = aimed.told[0].cue
+    aimed.analysis.pending_previews[0].set_result(replace(seen(tag(11)), fruitlets=fruitlets))
+    cue = aimed.reported[0].cue
     assert (cue.fruitlets, cue.previous_count, cue.lacks_fruitlets) == (fruitlets, 5, True)
     monitored = PreviewFile(tmp_path / "run").load()
     assert monitored is not None and monitored.cue == cue
@@ -284,29 +284,31 @@ def test_skipped_preview_is_shown_only_if_the_worker_stays_busy(
 ) -> None:
     monkeypatch.setattr(aiming, "MAX_SILENCE_S", max_silence_s)
     aimed.aiming.show(PREVIEW)
-    aimed.analysis.glances[0].cancel()
-    assert [each.cue.problem for each in aimed.told] == [aiming.BUSY_MESSAGE] * shown
+    aimed.analysis.pending_previews[0].cancel()
+    assert [each.cue.problem for each in aimed.reported] == [aiming.BUSY_MESSAGE] * shown
 
 
 def test_failed_analysis_keeps_preview(aimed: AimingSession) -> None:
     aimed.aiming.show(PREVIEW)
-    aimed.analysis.glances[0].set_exception(WorkerStoppedError("It has stopped.", "Start it."))
-    assert aimed.told[0].cue.problem == "It has stopped. Start it."
-    assert not aimed.told[0].cue.ready
+    aimed.analysis.pending_previews[0].set_exception(
+        WorkerStoppedError("It has stopped.", "Start it.")
+    )
+    assert aimed.reported[0].cue.problem == "It has stopped. Start it."
+    assert not aimed.reported[0].cue.ready
 
 
 def test_unwritable_folder_keeps_preview(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     aimed = AimingSession(tmp_path / "file" / "run")
     aimed.aiming.show(PREVIEW)
-    aimed.analysis.glances[0].set_result(seen(tag(11)))
-    assert aimed.told[0].cue.visible_tags == (11,)
+    aimed.analysis.pending_previews[0].set_result(seen(tag(11)))
+    assert aimed.reported[0].cue.visible_tags == (11,)
 
 
 def test_late_preview_leaves_no_files(aimed: AimingSession, tmp_path: Path) -> None:
     aimed.aiming.show(PREVIEW)
-    aimed.analysis.glances[0].set_running_or_notify_cancel()
+    aimed.analysis.pending_previews[0].set_running_or_notify_cancel()
     aimed.aiming.stop()
-    aimed.analysis.glances[0].set_result(seen(tag(11)))
+    aimed.analysis.pending_previews[0].set_result(seen(tag(11)))
     assert not list(tmp_path.glob("run/*"))
-    assert not aimed.told
+    assert not aimed.reported

@@ -101,7 +101,7 @@ def test_the_walk_reports_the_end_after_the_start(tmp_path: Path) -> None:
         walk.start()
         _, state = walk.after(StartSync(str(tmp_path / "stick")), SyncEnded)
         assert not state.sync.running
-        assert any(isinstance(event, Done) for event in walk.heard.events)
+        assert any(isinstance(event, Done) for event in walk.listener.events)
 
 
 @pytest.mark.parametrize("outcome", SyncOutcome)

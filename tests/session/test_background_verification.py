@@ -26,9 +26,9 @@ def store_many_captures(folder: Path) -> Path:
 
 
 def collect_scan_events(folder: Path) -> list[events.LiveEvent]:
-    heard: list[events.LiveEvent] = []
-    verify_old_files(folder, heard.append, threading.Event(), pause_s=0.0)
-    return heard
+    listener: list[events.LiveEvent] = []
+    verify_old_files(folder, listener.append, threading.Event(), pause_s=0.0)
+    return listener
 
 
 @pytest.mark.parametrize("missing", [False, True])
@@ -45,8 +45,8 @@ def test_corruption_of_oldest_file_is_reported(tmp_path: Path, missing: bool) ->
     (event,) = collect_scan_events(tmp_path)
     assert isinstance(event, events.CorruptionFound)
     assert f"tag 11 on {FIRST_DAY:%d %b %Y}" in event.message
-    told = to_notice(event)
-    assert told is not None and told.bad and not told.unsaved
+    notice = to_notice(event)
+    assert notice is not None and notice.bad and not notice.unsaved
 
 
 def test_intact_folder_gives_no_events(tmp_path: Path) -> None:

@@ -62,16 +62,16 @@ def test_aiming_picks_up_first_calibration_without_restart(
 ) -> None:
     monkeypatch.setattr(shutter, "PREVIEW_EVERY_S", 0.01)
     with open_walk_harness(tmp_path) as walk:
-        walk.analysis.sights = [()]
+        walk.analysis.preview_tags = [()]
         own = LatestCalibration(walk.store)
         walk.start(own)
         walk.live.submit(StartPreview())
-        walk.heard.next(Previewed)
-        assert walk.analysis.looked_with[-1] is None
+        walk.listener.next(Previewed)
+        assert walk.analysis.preview_calibrations[-1] is None
         calibrate(walk)
         for _ in range(2):  # one preview may already be in flight
-            walk.heard.next(Previewed)
-        assert walk.analysis.looked_with[-1] == own.file is not None
+            walk.listener.next(Previewed)
+        assert walk.analysis.preview_calibrations[-1] == own.file is not None
 
 
 def test_unreadable_calibrations_block_nothing(
@@ -110,7 +110,7 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("serials", "words"),
+    ("serials", "phrase"),
     [
         (("L", "R"), ""),
         (("R", "L"), "The left and right cameras were swapped after calibration. Calibrate"),
@@ -119,7 +119,7 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
     ],
 )
 def test_calibration_of_another_rig_is_reported(
-    tmp_path: Path, serials: tuple[str, str] | None, words: str
+    tmp_path: Path, serials: tuple[str, str] | None, phrase: str
 ) -> None:
     with open_walk_harness(tmp_path) as walk:
         calibrate(walk)
@@ -128,10 +128,10 @@ def test_calibration_of_another_rig_is_reported(
             named = f'left_serial: "{serials[0]}"\nright_serial: "{serials[1]}"\n'
             file.write_text(file.read_text() + named)
         if walk.start(LatestCalibration(walk.store)).camera is not CameraState.READY:
-            walk.heard.until(lambda state: state.camera is CameraState.READY)
-        (ready,) = (event for event in walk.heard.events if isinstance(event, CameraReady))
+            walk.listener.until(lambda state: state.camera is CameraState.READY)
+        (ready,) = (event for event in walk.listener.events if isinstance(event, CameraReady))
         notes = ready.notes
-        assert len(notes) == bool(words) and words in "".join(notes)
+        assert len(notes) == bool(phrase) and phrase in "".join(notes)
         assert capture_and_get_calibration(walk) == file.read_bytes()
 
 

@@ -31,7 +31,7 @@ class Cluster:
         self.store = made.store
         first = made.visit()
         self.visit = made.visit(3)
-        self.pictures = [made.accept(day, tag) for tag in (11, 12) for day in (first, self.visit)]
+        self.captures = [made.accept(day, tag) for tag in (11, 12) for day in (first, self.visit)]
         self._view = WalkView(self.store, self.visit)
 
     def do(self, command: WriteCommand) -> str:
@@ -39,7 +39,7 @@ class Cluster:
 
     def match(self, tag_id: int, fruitlet: int) -> None:
         at = 2 * (tag_id - 11)
-        one, other = (self._get_result_id(capture) for capture in self.pictures[at : at + 2])
+        one, other = (self._get_result_id(capture) for capture in self.captures[at : at + 2])
         self.do(
             MatchFruit(MatchAnnotation(FruitletRef(one, fruitlet), FruitletRef(other, fruitlet)))
         )
@@ -52,8 +52,8 @@ class Cluster:
 
     def _get_result_id(self, capture: EntryId) -> EntryId:
         sql = "SELECT result FROM current_capture WHERE id = ?"
-        reading: EntryId = fetch_rows(self.store.database, sql, capture)[0]["result"]
-        return reading
+        result: EntryId = fetch_rows(self.store.database, sql, capture)[0]["result"]
+        return result
 
 
 @pytest.fixture
@@ -67,10 +67,10 @@ def test_undo_affects_only_matches_of_this_cluster(cluster: Cluster) -> None:
     cluster.match(11, 0)
     cluster.match(11, 1)
     cluster.match(12, 0)
-    cluster.do(NameFruit(cluster.pictures[1], 2, "fl3", 9.5))
+    cluster.do(NameFruit(cluster.captures[1], 2, "fl3", 9.5))
 
-    told = [cluster.do(UndoMatch(11)) for _ in range(2)]
-    assert told == ["Undone: the match on tag 11."] * 2
+    reported = [cluster.do(UndoMatch(11)) for _ in range(2)]
+    assert reported == ["Undone: the match on tag 11."] * 2
     with pytest.raises(CommandRefusedError, match="no match to undo for tag 11"):
         cluster.do(UndoMatch(11))
     left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
@@ -79,19 +79,19 @@ def test_undo_affects_only_matches_of_this_cluster(cluster: Cluster) -> None:
 
 def test_undo_covers_names_sizes_and_king_but_not_decisions(cluster: Cluster) -> None:
     before = cluster.list_active()
-    picture, other = cluster.pictures[1], cluster.pictures[3]
-    said_of: list[WriteCommand] = [
+    image, other = cluster.captures[1], cluster.captures[3]
+    commands: list[WriteCommand] = [
         NameFruit(other, 1, "fl9"),
-        NameFruit(picture, 2, "fl3", 9.5),
-        MarkKing(picture, 0),
-        AddByHand(picture, 8.0),
+        NameFruit(image, 2, "fl3", 9.5),
+        MarkKing(image, 0),
+        AddByHand(image, 8.0),
         GoTo(11),
         Strike(3),
     ]
-    for command in said_of:
+    for command in commands:
         cluster.do(command)
-    told = [cluster.do(UndoFruit(11)) for _ in range(3)]
-    assert told == [
+    reported = [cluster.do(UndoFruit(11)) for _ in range(3)]
+    assert reported == [
         "Undone: the mark on tag 11.",
         "Undone: the mark on tag 11.",
         "Undone: the fruit's name and the caliper size on tag 11.",

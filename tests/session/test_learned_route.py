@@ -77,7 +77,7 @@ def test_new_tag_gets_a_normal_verdict_and_decision(walk: WalkHarness) -> None:
     sentence = "This photo's tag is not known yet."
     assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
     walk.analysis.waiting[0].set_result(encoded(make_walk_result(7)))
-    assert walk.heard.next(VerdictReady).tag_id == 7
+    assert walk.listener.next(VerdictReady).tag_id == 7
     done, state = walk.after(Accept(), Done)
     assert done.message == "Tag 7 accepted."
 
@@ -88,7 +88,7 @@ def test_late_result_joins_tree_where_captured(walk: WalkHarness) -> None:
     walk.shoot()
     walk.after(NextTree(), Done)
     walk.analysis.waiting[0].set_result(encoded(make_walk_result(6)))
-    walk.heard.next(VerdictReady)
+    walk.listener.next(VerdictReady)
     _, state = walk.after(GoTo(6), Done)
     assert list_stops(state) == [("1", 5), ("1", 6)]
 
@@ -150,10 +150,10 @@ def take_planned(walk: WalkHarness) -> None:
     take_again(walk, make_walk_result(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
 
 
-def take_again(walk: WalkHarness, reading: AnalysisResult) -> None:
+def take_again(walk: WalkHarness, result: AnalysisResult) -> None:
     """Take another capture at a cluster that is already done."""
     doubt, _ = walk.after(Shoot(), ConfirmationRequested)
-    walk.analysis.outcomes.append(reading)
+    walk.analysis.outcomes.append(result)
     walk.after(doubt.confirm, VerdictReady)
 
 
@@ -171,5 +171,5 @@ def test_a_learned_route_is_walked_again_in_its_order(walk: WalkHarness) -> None
     assert (done.message, state.tag_id) == ("Tree 2.", 8)
 
 
-def untagged(reading: AnalysisResult) -> AnalysisResult:
-    return replace(reading, tag=None)
+def untagged(result: AnalysisResult) -> AnalysisResult:
+    return replace(result, tag=None)

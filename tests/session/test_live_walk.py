@@ -113,8 +113,8 @@ def test_failed_capture_leaves_camera_open(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path) as walk:
         walk.camera = DarkOnceCamera()
         walk.start()
-        trouble, state = walk.after(Shoot(), CameraFailed)
-        assert trouble.error.message == "The flash did not fire."
+        error, state = walk.after(Shoot(), CameraFailed)
+        assert error.error.message == "The flash did not fire."
         assert state.camera is CameraState.READY
         walk.after(Shoot(), Saved)
         assert (walk.camera.opened, walk.camera.closed) == (1, 0)
@@ -126,8 +126,8 @@ def test_capture_is_saved_analyzed_and_accepted(walk: WalkHarness) -> None:
     assert state.shown is not None
     assert (state.shown.stage, state.waiting) == (Stage.ANALYZING, 1)
     walk.analysis.waiting[0].set_result(encoded(make_walk_result(11)))
-    verdict = walk.heard.next(VerdictReady)
-    state = walk.heard.next(Changed).state
+    verdict = walk.listener.next(VerdictReady)
+    state = walk.listener.next(Changed).state
     assert (verdict.tag_id, state.waiting) == (11, 0)
     assert state.shown is not None and state.shown.living == 5
     done, state = walk.after(Accept(), Done)
@@ -157,8 +157,8 @@ def test_newer_capture_replaces_previous(walk: WalkHarness) -> None:
 def test_unplugged_camera_is_reported_and_reopened(walk: WalkHarness) -> None:
     walk.start()
     walk.camera.plugged = False
-    trouble, state = walk.after(Shoot(), CameraFailed)
-    assert trouble.error.hint == "Plug it in."
+    error, state = walk.after(Shoot(), CameraFailed)
+    assert error.error.hint == "Plug it in."
     assert state.camera is CameraState.LOST
     walk.camera.plugged = True
     assert walk.shoot().camera is CameraState.READY
@@ -176,8 +176,8 @@ def test_lost_camera_is_reported_before_closing(walk: WalkHarness) -> None:
 def test_walk_can_start_without_a_camera(walk: WalkHarness) -> None:
     walk.camera.plugged = False
     if walk.start().camera is not CameraState.LOST:
-        walk.heard.until(lambda state: state.camera is CameraState.LOST)
-    assert any(isinstance(event, CameraFailed) for event in walk.heard.events)
+        walk.listener.until(lambda state: state.camera is CameraState.LOST)
+    assert any(isinstance(event, CameraFailed) for event in walk.listener.events)
 
 
 def test_full_disk_is_detected_before_flash(
@@ -190,8 +190,8 @@ def test_full_disk_is_detected_before_flash(
 
     with monkeypatch.context() as patch:
         patch.setattr(walk.store.space, "check", full)
-        trouble, _ = walk.after(Shoot(), StorageFailed)
-    assert "3 MB" in trouble.error.message
+        error, _ = walk.after(Shoot(), StorageFailed)
+    assert "3 MB" in error.error.message
     assert walk.camera.taken == 0
     assert walk.shoot().shown is not None
 
@@ -199,10 +199,10 @@ def test_full_disk_is_detected_before_flash(
 def test_failed_analysis_keeps_capture(walk: WalkHarness) -> None:
     walk.start()
     walk.analysis.outcomes.append(AnalysisError("The analysis crashed in the middle."))
-    trouble, state = walk.after(Shoot(), AnalysisFailed)
-    assert trouble.error.message == "The analysis crashed in the middle."
+    error, state = walk.after(Shoot(), AnalysisFailed)
+    assert error.error.message == "The analysis crashed in the middle."
     assert state.shown is not None
-    assert (state.shown.stage, state.shown.record.failure) == (Stage.FAILED, trouble.error.message)
+    assert (state.shown.stage, state.shown.record.failure) == (Stage.FAILED, error.error.message)
     assert (state.waiting, state.failed) == (0, 1)
     doubt, _ = walk.after(Accept(), ConfirmationRequested)
     _, state = walk.after(doubt.confirm, Done)
@@ -215,9 +215,9 @@ def test_timed_out_analysis_is_retried_once(walk: WalkHarness) -> None:
     state = walk.shoot(late)
     assert (state.waiting, state.failed) == (1, 0)
     walk.analysis.waiting[0].set_exception(late)
-    trouble = walk.heard.next(AnalysisFailed)
-    assert trouble.error is late
-    state = walk.heard.next(Changed).state
+    error = walk.listener.next(AnalysisFailed)
+    assert error.error is late
+    state = walk.listener.next(Changed).state
     assert (state.waiting, state.failed, len(walk.analysis.asked)) == (0, 1, 2)
 
 
@@ -242,8 +242,8 @@ def test_retry_of_failed_analysis_is_shown(walk: WalkHarness) -> None:
     _, state = walk.after(RestartAnalysis(), Done)
     assert state.shown is not None and state.shown.stage is Stage.ANALYZING
     walk.analysis.waiting[-1].set_exception(failed)
-    walk.heard.next(AnalysisFailed)
-    state = walk.heard.next(Changed).state
+    walk.listener.next(AnalysisFailed)
+    state = walk.listener.next(Changed).state
     assert state.shown is not None and state.shown.stage is Stage.FAILED
 
 
@@ -266,7 +266,7 @@ def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     assert state.tag_id == 12 and state.shown is not None
     assert [asked for _, asked in walk.analysis.asked] == [Expectation(12)]
     if state.waiting:
-        state = walk.heard.until(lambda state: state.waiting == 0)
+        state = walk.listener.until(lambda state: state.waiting == 0)
     assert state.shown is not None and state.shown.stage is Stage.ANALYZED
 
 
@@ -325,18 +325,18 @@ def test_each_missing_fruitlet_is_answered_separately(later: WalkHarness) -> Non
     assert state.shown is not None
     capture, earlier = state.shown.id, get_earlier_result(later)
 
-    def tell(fruitlet: int, answer: Answer) -> ExplainMissing:
+    def send(fruitlet: int, answer: Answer) -> ExplainMissing:
         return ExplainMissing(capture, FruitletRef(earlier, fruitlet), answer)
 
-    done, state = later.after(tell(3, Answer.FALLEN), Done)
+    done, state = later.after(send(3, Answer.FALLEN), Done)
     assert done.message == "Marked as fallen, with 1 fruitlet left to mark."
     assert (state.tag_id, state.missing, state.marked_count) == (11, 2, 1)
-    refused, _ = later.after(tell(3, Answer.HIDDEN), Refused)
+    refused, _ = later.after(send(3, Answer.HIDDEN), Refused)
     assert refused == Refused("That fruitlet is already marked.", Alternative.UNDO_ANSWER)
-    done, state = later.after(tell(4, Answer.HIDDEN), Done)
+    done, state = later.after(send(4, Answer.HIDDEN), Done)
     assert done.message == "Tag 11 was accepted because all missing fruitlets are marked."
     assert state.tag_id == 12
-    refused, _ = later.after(tell(2, Answer.HIDDEN), Refused)
+    refused, _ = later.after(send(2, Answer.HIDDEN), Refused)
     assert refused == Refused(
         "This photo has already been accepted or marked for retake.", Alternative.UNDO_DECISION
     )
@@ -381,8 +381,8 @@ def test_captures_of_earlier_visits_can_be_decided(later: WalkHarness) -> None:
     assert (done.message, state.tag_id) == ("Tag 12 accepted.", 11)
     history = list_cluster_captures(later.store.database, block, 12)
     assert history[-1].action is Action.ACCEPT
-    (_, told) = list_cluster_visits(later.store.database, block, 11)
-    assert (told.fallen, [place.fruitlet for place, _ in told.answers]) == (1, [4])
+    (_, reported) = list_cluster_visits(later.store.database, block, 11)
+    assert (reported.fallen, [place.fruitlet for place, _ in reported.answers]) == (1, [4])
 
 
 def get_earlier_result(walk: WalkHarness) -> EntryId:
@@ -577,10 +577,10 @@ def test_invalid_marks_are_rejected(walk: WalkHarness) -> None:
     capture = state.shown.id
     commands: list[Command] = [
         MarkKing(capture, 4),
-        MarkKing("no picture", 0),
+        MarkKing("no image", 0),
         AddByHand(capture, 0.0),
         AddByHand(capture, float("nan")),
-        AddByHand("no picture", 9.0),
+        AddByHand("no image", 9.0),
     ]
     for command in commands:
         _, after = walk.after(command, Refused)

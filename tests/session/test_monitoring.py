@@ -28,27 +28,27 @@ class RecordingMonitor:
     """A monitor that polls frequently, with the updates that it published."""
 
     def __init__(self, folder: Path) -> None:
-        self._told: Queue[MonitorUpdate] = Queue()
-        self.follower = WalkMonitor(folder, self._told.put, poll_s=0.005, retry_s=0.005)
+        self._updates: Queue[MonitorUpdate] = Queue()
+        self.follower = WalkMonitor(folder, self._updates.put, poll_s=0.005, retry_s=0.005)
 
     def until(self, right: Callable[[MonitorUpdate], bool]) -> MonitorUpdate:
         """Return the next update that satisfies the predicate."""
-        while not right(sight := self._told.get(timeout=PATIENCE_S)):
+        while not right(view := self._updates.get(timeout=PATIENCE_S)):
             pass
-        return sight
+        return view
 
     def walk(self, right: Callable[[WalkState], bool]) -> WalkState:
-        found = self.until(lambda sight: isinstance(sight, WalkState) and right(sight))
+        found = self.until(lambda view: isinstance(view, WalkState) and right(view))
         assert isinstance(found, WalkState)
         return found
 
     def preview(self) -> Previewed:
-        found = self.until(lambda sight: isinstance(sight, Previewed))
+        found = self.until(lambda view: isinstance(view, Previewed))
         assert isinstance(found, Previewed)
         return found
 
     def unseen(self, part: str) -> None:
-        self.until(lambda sight: isinstance(sight, NoWalk) and part in sight.message)
+        self.until(lambda view: isinstance(view, NoWalk) and part in view.message)
 
 
 @contextmanager
@@ -88,22 +88,22 @@ def test_active_visit_is_monitored(tmp_path: Path) -> None:
 def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
     file = PreviewFile(get_preview_folder(tmp_path))
-    picture = np.arange(12, dtype=np.uint8).reshape(3, 4)
+    image = np.arange(12, dtype=np.uint8).reshape(3, 4)
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         StoredWalk(store).visit()
         for cue in (good_cue(12), Cue(12, (12, 12)), Cue(12, problem="It is busy.")):
-            file.write_image(picture)
+            file.write_image(image)
             file.write_cue(cue)
             preview = seen.preview()
-            np.testing.assert_array_equal(preview.image, picture)
+            np.testing.assert_array_equal(preview.image, image)
             assert preview.cue == cue
         file.remove()
-        seen.until(lambda sight: isinstance(sight, PreviewStopped))
-        file.write_image(picture)
+        seen.until(lambda view: isinstance(view, PreviewStopped))
+        file.write_image(image)
         seen_again = file.write_cue(good_cue(12))
         assert seen.preview().cue.ready
         os.utime(seen_again, (1e9, 1e9))
-        seen.until(lambda sight: isinstance(sight, PreviewStopped))
+        seen.until(lambda view: isinstance(view, PreviewStopped))
 
 
 @pytest.mark.parametrize("content", [b"", b"[]", b"{}", b'{"place_mm": 3}'])

@@ -87,7 +87,7 @@ def exposing(walk: WalkHarness) -> Iterator[None]:
     camera.go_on.clear()
     walk.live.submit(Shoot())
     assert camera.begun.wait(60)
-    walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
+    walk.listener.until(lambda state: state.camera is CameraState.EXPOSING)
     yield
     camera.go_on.set()
 
@@ -97,8 +97,8 @@ def list_captures(walk: WalkHarness) -> list[CaptureRecord]:
 
 
 def wait_until_saved(walk: WalkHarness) -> WalkState:
-    walk.heard.next(Saved)
-    return walk.heard.next(Changed).state
+    walk.listener.next(Saved)
+    return walk.listener.next(Changed).state
 
 
 def test_presses_do_not_queue(walk: WalkHarness) -> None:
@@ -108,7 +108,7 @@ def test_presses_do_not_queue(walk: WalkHarness) -> None:
         for press in (Shoot(), Shoot(), walk.camera.press, SecondView()):
             assert walk.after(press, Refused)[0].message == BUSY
         walk.analysis.outcomes.append(make_walk_result(11))
-    walk.heard.next(VerdictReady)
+    walk.listener.next(VerdictReady)
     walk.after(Accept(), Done)
     refused, state = walk.after(Accept(), Refused)
     assert refused.message == "This cluster has no photo yet."
@@ -177,12 +177,12 @@ def test_moving_on_cancels_queued_capture(tmp_path: Path, name: str) -> None:
         walk.start()
         assert camera.asked.wait(60)
         walk.live.submit(Shoot())
-        walk.heard.until(lambda state: state.camera is CameraState.EXPOSING)
+        walk.listener.until(lambda state: state.camera is CameraState.EXPOSING)
         done, state = walk.after(MOVES[name], Done)
         assert done.message.endswith("The queued photo of tag 11 was canceled.")
         assert state.camera is not CameraState.EXPOSING
         camera.go_on.set()
-        walk.heard.until(lambda state: state.camera is CameraState.READY)
+        walk.listener.until(lambda state: state.camera is CameraState.READY)
         walk.after(Shoot(), Saved)
         assert [record.tag_expected for record in list_captures(walk)] == [12]
 
@@ -200,8 +200,8 @@ def test_new_tag_joins_tree_where_triggered(tmp_path: Path) -> None:
             done, _ = walk.after(NextTree(), Done)
             assert done.message.startswith("You are at tree 2")
             walk.analysis.outcomes.append(make_walk_result(6))
-        walk.heard.next(VerdictReady)
-        walk.heard.next(Changed)
+        walk.listener.next(VerdictReady)
+        walk.listener.next(Changed)
         assert get_tree_by_tag(walk.store.database, block) == {5: "1", 6: "1"}
         walk.shoot(make_walk_result(7))
         assert get_tree_by_tag(walk.store.database, block)[7] == "2"

@@ -30,7 +30,7 @@ def test_capture_has_position_at_shutter_time(tmp_path: Path) -> None:
         state = walk.start(find_gps=lambda: make_source(WALK))
         while state.gps is None or state.gps.position is None:
             walk.live.submit(Refresh())
-            state = walk.heard.next(Changed).state
+            state = walk.listener.next(Changed).state
         position = capture_position(walk)
     assert position is not None
     assert position.distance_m(TRACK[-1]) < 0.1
@@ -48,11 +48,11 @@ def test_missing_fix_is_reported_once_and_walk_continues(tmp_path: Path) -> None
     with open_walk_harness(tmp_path) as walk:
         assert "no position" not in format_progress(walk.start(find_gps=lambda: without_fix))
         begun.set()
-        assert "no fix" in walk.heard.next(PositionLost).message
-        assert "no position" in format_progress(walk.heard.next(Changed).state)
+        assert "no fix" in walk.listener.next(PositionLost).message
+        assert "no position" in format_progress(walk.listener.next(Changed).state)
         assert capture_position(walk) is None
         over.set()
-        assert sum(isinstance(event, PositionLost) for event in walk.heard.events) == 1
+        assert sum(isinstance(event, PositionLost) for event in walk.listener.events) == 1
 
 
 def test_gps_recovery_is_reported(tmp_path: Path) -> None:
@@ -65,10 +65,10 @@ def test_gps_recovery_is_reported(tmp_path: Path) -> None:
 
     with open_walk_harness(tmp_path) as walk:
         state = walk.start(find_gps=lambda: below_a_roof)
-        assert "no position" in format_progress(state) or walk.heard.next(PositionLost)
+        assert "no position" in format_progress(state) or walk.listener.next(PositionLost)
         sky.set()
-        assert walk.heard.next(Done).message == "The GPS receiver has regained its position."
-        assert "no position" not in format_progress(walk.heard.next(Changed).state)
+        assert walk.listener.next(Done).message == "The GPS receiver has regained its position."
+        assert "no position" not in format_progress(walk.listener.next(Changed).state)
 
 
 def test_a_receiver_may_be_plugged_in_during_the_walk(tmp_path: Path) -> None:
@@ -77,7 +77,7 @@ def test_a_receiver_may_be_plugged_in_during_the_walk(tmp_path: Path) -> None:
         assert walk.start(find_gps=lambda: plugged[0] if plugged else None).gps is None
         plugged.append(make_source(WALK))
         walk.live.submit(Refresh())
-        assert walk.heard.until(lambda state: state.gps is not None and bool(state.gps.position))
+        assert walk.listener.until(lambda state: state.gps is not None and bool(state.gps.position))
 
 
 def test_without_a_receiver_there_is_no_thread(tmp_path: Path) -> None:

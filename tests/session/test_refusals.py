@@ -47,8 +47,8 @@ SENTENCES = {
 
 @pytest.mark.parametrize("refused", SENTENCES, ids=str)
 def test_refusal_message_names_the_relevant_keys(refused: tuple[str, Alternative | None]) -> None:
-    told = to_notice(Refused(*refused))
-    assert told is not None and told.bad and told.text == SENTENCES[refused]
+    notice = to_notice(Refused(*refused))
+    assert notice is not None and notice.bad and notice.text == SENTENCES[refused]
 
 
 def test_every_alternative_has_message() -> None:

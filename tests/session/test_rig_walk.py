@@ -31,14 +31,14 @@ class RigWalk:
     def __init__(self, store: Store, bench: Bench) -> None:
         made = StoredWalk(store)
         self.store, self.bench = store, bench
-        self.heard, self.analysis = EventRecorder(), ScriptedAnalysis()
+        self.listener, self.analysis = EventRecorder(), ScriptedAnalysis()
         self.calibration = LatestCalibration(store)
         self.live = LiveWalk(
             store,
             made.visit(),
             bench.finder.open_rig,
             lambda changed: self.analysis,
-            self.heard,
+            self.listener,
             calibration=self.calibration,
         )
 
@@ -49,7 +49,7 @@ class RigWalk:
 
     def shoot(self) -> Saved:
         self.live.submit(Shoot())
-        return self.heard.next(Saved)
+        return self.listener.next(Saved)
 
 
 @pytest.fixture
@@ -74,17 +74,17 @@ def test_captures_are_saved_with_calibration_and_analyzed(walk: RigWalk) -> None
         assert np.array_equal(raw.left[:, DISPARITY:], raw.right[:, :-DISPARITY])
         assert raw.trigger_ordinal == ordinal
         assert saved.calibration is not None and saved.calibration.read_text() == CALIBRATION
-        walk.heard.next(VerdictReady)
+        walk.listener.next(VerdictReady)
         walk.live.submit(Accept())
     roles = fetch_rows(walk.store.database, "SELECT file, role FROM object_file")
     assert [row["role"] for row in roles] == [ObjectRole.CALIBRATION]
 
 
 def test_uncalibrated_captures_wait_for_first_calibration(walk: RigWalk) -> None:
-    assert UNCALIBRATED_MESSAGE in walk.heard.next(CameraReady).notes
+    assert UNCALIBRATED_MESSAGE in walk.listener.next(CameraReady).notes
     saved = walk.shoot().capture
     assert saved.calibration is None
-    state = walk.heard.next(Changed).state
+    state = walk.listener.next(Changed).state
     assert (state.uncalibrated, state.waiting) == (UNCALIBRATED_MESSAGE, 1)
     # The calibration note stays while it is missing; camera notes clear on reopening.
     (note,) = state.camera_notes
@@ -92,14 +92,14 @@ def test_uncalibrated_captures_wait_for_first_calibration(walk: RigWalk) -> None
     assert walk.analysis.asked == []
     walk.calibrate("nothing: 1\n")
     assert walk.shoot().capture.calibration is None
-    assert walk.heard.next(Changed).state.uncalibrated.startswith(
+    assert walk.listener.next(Changed).state.uncalibrated.startswith(
         "Photos are saved but not analyzed"
     )
     walk.calibrate()
     walk.analysis.outcomes += [make_walk_result(11), make_walk_result(11)]
     walk.live.submit(RestartAnalysis())
-    walk.heard.next(VerdictReady)
-    walk.heard.next(VerdictReady)
+    walk.listener.next(VerdictReady)
+    walk.listener.next(VerdictReady)
     assert {asked.calibration for asked, _ in walk.analysis.asked} == {walk.calibration.file}
 
 
@@ -108,9 +108,9 @@ def test_unplugging_loses_one_capture_and_walk_continues(walk: RigWalk) -> None:
     walk.shoot()
     walk.bench.emulated.unplug()
     walk.live.submit(Shoot())
-    assert walk.heard.next(CameraFailed).error.message == "The camera was disconnected."
+    assert walk.listener.next(CameraFailed).error.message == "The camera was disconnected."
     walk.bench.emulated.plug()
-    assert walk.heard.next(CameraReady).missed == "The camera was disconnected."
+    assert walk.listener.next(CameraReady).missed == "The camera was disconnected."
     assert walk.shoot().capture.calibration is not None
 
 
@@ -121,15 +121,15 @@ def test_idle_rig_is_detected_as_lost_and_reconnected(
     for _ in range(2):
         walk.shoot()
         walk.bench.emulated.unplug()
-        assert walk.heard.next(CameraFailed).error.message == "The camera was disconnected."
+        assert walk.listener.next(CameraFailed).error.message == "The camera was disconnected."
         walk.bench.emulated.plug()
-        assert not walk.heard.next(CameraReady).missed
+        assert not walk.listener.next(CameraReady).missed
 
 
 def test_rig_button_triggers_capture(walk: RigWalk) -> None:
-    walk.heard.next(CameraReady)
+    walk.listener.next(CameraReady)
     walk.bench.cameras[0].press_shutter()
-    assert walk.heard.next(Saved).tag_id == 11
+    assert walk.listener.next(Saved).tag_id == 11
 
 
 def test_new_calibration_applies_only_to_later_captures(walk: RigWalk) -> None:

@@ -50,27 +50,27 @@ def read(walk: StoredWalk, visit: EntryId, sizes: Sequence[Known]) -> tuple[Entr
     """Store a capture of tag 11 and its result, and return both IDs."""
     capture = walk.take(visit, 11).key
     fruitlets = [make_sized_fruitlet(n, known) for n, known in enumerate(sizes)]
-    reading = make_analysis_result(fruitlets, tag=replace(TAG, id=11))
-    return capture, walk.store.append(build_result_row(capture, encoded(reading), 400.0))[0]
+    result = make_analysis_result(fruitlets, tag=replace(TAG, id=11))
+    return capture, walk.store.append(build_result_row(capture, encoded(result), 400.0))[0]
 
 
 def test_result_keeps_sd_for_screens(walk: StoredWalk) -> None:
     sizes = ((9.0, 0.11), (8.0, None), (None, None))
-    capture, reading = read(walk, walk.visit(), sizes)
+    capture, result = read(walk, walk.visit(), sizes)
     record = find_capture_record(walk.store.database, capture)
     assert record is not None and record.result is not None
     assert tuple((each.diameter_mm, each.sd_mm) for each in record.result.target) == sizes
     sql = "SELECT diameter_mm, sd_mm FROM current_fruitlet WHERE result = ? ORDER BY fruitlet"
     assert (
-        tuple(tuple(row.values()) for row in fetch_rows(walk.store.database, sql, reading)) == sizes
+        tuple(tuple(row.values()) for row in fetch_rows(walk.store.database, sql, result)) == sizes
     )
 
 
 def test_more_precise_size_is_compared_with_calipers(walk: StoredWalk) -> None:
     visit = walk.visit()
     for sizes in ([(9.0, 0.11), (8.0, None)], [(8.0, 0.09), (7.0, 0.3)]):
-        _, reading = read(walk, visit, sizes)
-        walk.store.append(*(CaliperIdentity(reading, n, f"fl{n}") for n in range(2)))
+        _, result = read(walk, visit, sizes)
+        walk.store.append(*(CaliperIdentity(result, n, f"fl{n}") for n in range(2)))
     measured = [CaliperSize(walk.block, 11, FIRST_DAY, f"fl{n}", 7.9) for n in range(2)]
     walk.store.append(*measured)
     database = walk.store.database
@@ -108,12 +108,12 @@ def test_growth_and_screens_use_the_same_view(capsys: Capture, tmp_path: Path) -
             replace(sphere, sd_mm=sd)
             for sphere, (_, sd) in zip(ring(mm for mm, _ in SECOND_VIEW), SECOND_VIEW, strict=True)
         ]
-        reading = made_view("", spheres).result
-        assert reading.tag is not None
-        reading = replace(reading, tag=replace(reading.tag, id=11))
+        result = made_view("", spheres).result
+        assert result.tag is not None
+        result = replace(result, tag=replace(result.tag, id=11))
         capture = walk.take(walk.visit(LATER_DAYS), 11).key
         store.append(
-            build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
+            build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
         )
         day = load_cluster_days(store.database, walk.block, 11)[1]
         assert sorted(day.sizes_mm) == sorted(mm for mm, _ in COUNT)

@@ -74,12 +74,12 @@ def test_analysis_uses_tag_size_of_block(store: Store) -> None:
     """The size is looked up at analysis time, whichever code requests the analysis."""
     walk, noting = StoredWalk(store), RecordingPipeline()
     other = store.ensure_visit(store.ensure_block(Block("South")), FIRST_DAY)
-    pictures = [walk.take(walk.visit(), 11), walk.take(other, 11)]
+    images = [walk.take(walk.visit(), 11), walk.take(other, 11)]
     analyst = CaptureAnalyzer(cast(Pipeline, noting), CAMERA, Settings())
     for size_mm in (30.0, 32.5):
         store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, size_mm))
-        for picture in pictures:
-            analyst.analyze(picture, Expectation())
+        for image in images:
+            analyst.analyze(image, Expectation())
     assert noting.sizes_mm == [30.0, TAG_SIZE_MM, 32.5, TAG_SIZE_MM]
 
 
@@ -118,9 +118,9 @@ def test_printing_tags_sets_size_of_block(tmp_path: Path, capsys: Capture) -> No
     def printed(name: str, *options: object) -> float:
         out = tmp_path / f"{name}.pdf"
         argv = ("--data", data, "tags-print", out, "--count", "2", "--block", "North", "--json")
-        code, told, _ = run(capsys, *argv, *options)
+        code, output, _ = run(capsys, *argv, *options)
         assert code == ExitCode.OK
-        size_mm: float = json.loads(told)["tag_size_mm"]
+        size_mm: float = json.loads(output)["tag_size_mm"]
         return size_mm
 
     assert (printed("usual"), read_tag_size(data, "North")) == (TAG_SIZE_MM, None)
@@ -148,15 +148,15 @@ def test_import_sets_tag_size_once(store: Store) -> None:
 
 
 @pytest.mark.parametrize(
-    ("said_mm", "block", "counts_mm"),
+    ("entered_mm", "block", "counts_mm"),
     [(None, None, TAG_SIZE_MM), (None, "North", 30.0), (25.0, "North", 25.0), (25.0, None, 25.0)],
 )
 def test_size_command_uses_tag_size_of_block(
-    store: Store, said_mm: float | None, block: str | None, counts_mm: float
+    store: Store, entered_mm: float | None, block: str | None, counts_mm: float
 ) -> None:
     walk = StoredWalk(store)
     store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 30.0))
-    arguments = Namespace(tag_size_mm=said_mm, block=block, data=store.folder.path)
+    arguments = Namespace(tag_size_mm=entered_mm, block=block, data=store.folder.path)
     assert resolve_tag_size(arguments) == counts_mm
 
 
@@ -168,12 +168,12 @@ def test_failed_printing_sets_no_size(tmp_path: Path, capsys: Capture) -> None:
         assert find_block(found.database, "North") is None
 
 
-@pytest.mark.parametrize(("size_mm", "told"), [("30", True), (str(TAG_SIZE_MM), False)])
+@pytest.mark.parametrize(("size_mm", "expected"), [("30", True), (str(TAG_SIZE_MM), False)])
 def test_printing_without_block_gives_hint(
-    tmp_path: Path, capsys: Capture, size_mm: str, told: bool
+    tmp_path: Path, capsys: Capture, size_mm: str, expected: bool
 ) -> None:
     _, _, err = run(capsys, "tags-print", tmp_path / "tags.pdf", "--tag-size-mm", size_mm)
-    assert ("--block NAME" in err) == told
+    assert ("--block NAME" in err) == expected
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarnes
 def assert_shutter_works(walk: WalkHarness) -> None:
     walk.analysis.outcomes.append(make_walk_result(11))
     walk.live.submit(Shoot())
-    walk.heard.next(events.VerdictReady)
+    walk.listener.next(events.VerdictReady)
     assert walk.live.is_responsive
 
 
@@ -76,7 +76,7 @@ def test_camera_is_reopened_after_a_failed_capture(
             patch.setattr(walk.camera, method, fail)
         walk.live.submit(Shoot())
         for _ in methods:
-            assert isinstance(walk.heard.next(events.CameraFailed).error, InternalError)
+            assert isinstance(walk.listener.next(events.CameraFailed).error, InternalError)
     assert_shutter_works(walk)
     assert walk.camera.opened == 2
 
@@ -93,8 +93,8 @@ def test_failed_first_open_is_reported(walk: WalkHarness) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(walk.camera, "watch_shutter", fail)
         walk.start()
-        if not any(isinstance(event, events.CameraFailed) for event in walk.heard.events):
-            walk.heard.next(events.CameraFailed)
+        if not any(isinstance(event, events.CameraFailed) for event in walk.listener.events):
+            walk.listener.next(events.CameraFailed)
     assert_shutter_works(walk)
 
 
@@ -112,14 +112,14 @@ def test_walk_that_cannot_publish_its_state_crashes(
     walk.start()
     monkeypatch.setattr(WalkView, "build_state", fail)
     walk.live.submit(Refresh())
-    assert isinstance(walk.heard.next(events.WalkCrashed).error, InternalError)
+    assert isinstance(walk.listener.next(events.WalkCrashed).error, InternalError)
     walk.live.close()
     assert not walk.live.is_responsive
 
 
 def test_app_shows_a_failed_task() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(events.TaskFailed(InternalError("Marker.")))
+        await driven.send(events.TaskFailed(InternalError("Marker.")))
         assert "Marker." in driven.text
 
     drive(SMALL, script)
@@ -127,7 +127,7 @@ def test_app_shows_a_failed_task() -> None:
 
 def test_app_ends_when_the_walk_crashes() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(events.WalkCrashed(InternalError("Marker.")))
+        await driven.send(events.WalkCrashed(InternalError("Marker.")))
 
     with pytest.raises(InternalError):
         drive(SMALL, script)

@@ -152,7 +152,7 @@ def test_growth_screen_shows_untagged_report(field: Path) -> None:
         state = VisitView(store, list_visits(store.database, block.id)[-1].id).build_state()
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("b", "g")
         assert "Too few clusters were measured" in driven.text and "without tags" in driven.text
 

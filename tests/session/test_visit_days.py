@@ -57,8 +57,8 @@ def wrong_visit(setup: WalkSetup) -> str:
 
 def correct(setup: WalkSetup) -> str:
     visit = wrong_visit(setup)
-    said = setup.correct_day(visit, RIGHT, "the battery was flat")
-    assert said == "Moved the visit from 01 Jan 2000 to 25 May 2026."
+    message = setup.correct_day(visit, RIGHT, "the battery was flat")
+    assert message == "Moved the visit from 01 Jan 2000 to 25 May 2026."
     return visit
 
 
@@ -69,9 +69,13 @@ def block(setup: WalkSetup) -> str:
 
 def test_correction_records_author_and_reason_in_new_row(store: Store, setup: WalkSetup) -> None:
     visit = correct(setup)
-    (word,) = get_day_corrections(store.database, block(setup)).items()
-    assert word[0] == visit
-    assert (word[1].given, word[1].who, word[1].why) == (WRONG, "Ana", "the battery was flat")
+    (annotation,) = get_day_corrections(store.database, block(setup)).items()
+    assert annotation[0] == visit
+    assert (annotation[1].given, annotation[1].who, annotation[1].why) == (
+        WRONG,
+        "Ana",
+        "the battery was flat",
+    )
     kept = fetch_rows(store.database, "SELECT day FROM visit WHERE id = ?", visit)
     assert kept == [{"day": "2000-01-01"}]
 
@@ -112,8 +116,8 @@ def test_a_correction_can_be_corrected_and_undone(store: Store, setup: WalkSetup
 
 def test_two_halves_of_a_day_count_as_one(store: Store, setup: WalkSetup) -> None:
     """This happens when the clock is corrected at noon."""
-    said = setup.correct_day(wrong_visit(setup), FIRST_DAY)
-    assert said.endswith("That day now has two visits, which count as one.")
+    message = setup.correct_day(wrong_visit(setup), FIRST_DAY)
+    assert message.endswith("That day now has two visits, which count as one.")
     known = tuple(track_clusters(store.database, load_block_rows(store.database, block(setup)), {}))
     record = load_block_record(store.database, block(setup), known)
     assert [each.days for each in group_visits(record)] == [(FIRST_DAY,)]
@@ -154,5 +158,5 @@ def test_export_and_forecast_have_the_corrected_day(tmp_path: Path, capsys: Capt
         "diam.2026-05-21",
         "diam.2026-05-26",
     ]
-    _, told, _ = run(capsys, "--data", folder, "growth")
-    assert "2026-05-26" in told and "2026-05-25" not in told
+    _, output, _ = run(capsys, "--data", folder, "growth")
+    assert "2026-05-26" in output and "2026-05-25" not in output

@@ -108,14 +108,14 @@ def test_equal_seeds_give_equal_pixels() -> None:
     plan = BlockPlan.plan(5, 1).clusters[0]
     scene = build_scene(plan, 2.0)
     region = Region(600, 400, 680, 480)
-    pictures = []
+    images = []
     for _ in range(2):
         shot = draw_shot(plan, scene, 2.0, 0, CALIBRATION, Faults())
-        eyes = Renderer(scene, shot.pose, CALIBRATION, shot.light)
-        views = [eyes.view(x, region) for x in (0.0, CALIBRATION.baseline_mm)]
-        pictures.append(expose(shot, views[0], views[1], CALIBRATION))
-    assert np.array_equal(pictures[0][0], pictures[1][0])
-    assert np.array_equal(pictures[0][1], pictures[1][1])
+        sides = Renderer(scene, shot.pose, CALIBRATION, shot.light)
+        views = [sides.view(x, region) for x in (0.0, CALIBRATION.baseline_mm)]
+        images.append(expose(shot, views[0], views[1], CALIBRATION))
+    assert np.array_equal(images[0][0], images[1][0])
+    assert np.array_equal(images[0][1], images[1][1])
 
 
 @pytest.mark.parametrize(
@@ -132,8 +132,8 @@ def test_faults_change_the_exposure_in_order_of_severity(kind: FaultKind, darker
 
 
 def test_captures_of_a_day_have_distinct_times() -> None:
-    eyes = (np.zeros((4, 6, 3), np.uint8),) * 2
-    times = {make_raw_pair(eyes, 2, n, view).taken_at for n in range(30) for view in range(10)}
+    sides = (np.zeros((4, 6, 3), np.uint8),) * 2
+    times = {make_raw_pair(sides, 2, n, view).taken_at for n in range(30) for view in range(10)}
     assert len(times) == 300
 
 

@@ -54,15 +54,13 @@ def test_fewer_fruitlets_than_before_require_confirmation() -> None:
     assert f"instead of {len(before.fruit)}" in verdict.reasons[0].text
 
 
-@pytest.mark.parametrize("eye", ["left", "right"])
-def test_tag_is_detected_at_its_reported_position(eye: str) -> None:
+@pytest.mark.parametrize("side", ["left", "right"])
+def test_tag_is_detected_at_its_reported_position(side: str) -> None:
     (sketch,) = drawn(1, 0)
-    reading = load_result(sketch.text)
-    assert reading.tag is not None
-    (tag,) = detect_tags(getattr(sketch.raw, eye), reading.calibration)
+    result = load_result(sketch.text)
+    assert result.tag is not None
+    (tag,) = detect_tags(getattr(sketch.raw, side), result.calibration)
     assert tag.id == BLOCK.clusters[1].tag_id
-    if eye == "left":
-        np.testing.assert_allclose(tag.center_px, reading.tag.center_px, atol=1.0)
-        np.testing.assert_allclose(
-            np.array(tag.rotation), np.array(reading.tag.rotation), atol=0.35
-        )
+    if side == "left":
+        np.testing.assert_allclose(tag.center_px, result.tag.center_px, atol=1.0)
+        np.testing.assert_allclose(np.array(tag.rotation), np.array(result.tag.rotation), atol=0.35)

@@ -66,7 +66,7 @@ def add_every_annotation(walk: StoredWalk) -> None:
     shown, again = get_result_id(walk, one), get_result_id(walk, two)
     tree = fetch_rows(store.database, "SELECT id FROM tree ORDER BY rowid")[0]["id"]
     target = Setting.TARGET_FRUIT_PER_TREE
-    said: list[Row] = [
+    reported: list[Row] = [
         BlockDetails(walk.block, "Home", "Gala", 2025),
         BlockDetails(walk.block, HOSTILE, "Fuji", 2026),
         Route(walk.block, (12, 11)),
@@ -114,12 +114,12 @@ def add_every_annotation(walk: StoredWalk) -> None:
         *(BlockMerge(walk.block, None) for _ in range(2)),
         *(AccuracyCheck("a.yml", outcome, 20.0, 12, 0.4, 0.9) for outcome in AccuracyOutcome),
     ]
-    written = [store.append(word)[0] for word in said]
+    written = [store.append(annotation)[0] for annotation in reported]
     for undone in written[1::4]:
         store.undo(undone)
     for redone in written[1::8]:
         store.append(Undo(redone, undone=False))
     walk.read(one, 11, fruitlets=3)
-    blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, "The picture is blurred."),))
+    blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, "The capture is blurred."),))
     undecided = encoded(make_analysis_result(verdict=blurred))
     store.append(build_result_row(walk.take(first, 22).key, undecided, 400.0))

@@ -101,7 +101,7 @@ def test_corruption_during_walk_stops_no_screen(tmp_path: Path) -> None:
         walk.shoot(make_walk_result(12))
         damage(tmp_path, "document = '{}'")
         walk.live.submit(GoTo(11))
-        state = walk.heard.until(
+        state = walk.listener.until(
             lambda state: (
                 state.tag_id == 11
                 and state.shown is not None
@@ -109,8 +109,10 @@ def test_corruption_during_walk_stops_no_screen(tmp_path: Path) -> None:
             )
         )
         assert state.waiting == 1
-        told = [each.message for each in walk.heard.events if isinstance(each, CorruptionFound)]
-        assert told == [
+        reported = [
+            each.message for each in walk.listener.events if isinstance(each, CorruptionFound)
+        ]
+        assert reported == [
             "The result for tag 11 on 21 May 2026, view 1 is corrupted. The photo will be"
             " analyzed again."
         ]

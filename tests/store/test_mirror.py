@@ -127,8 +127,8 @@ def test_password_in_the_url_is_rejected_and_not_printed(walk: StoredWalk, writt
 
 
 def test_unreachable_server_is_reported(walk: StoredWalk) -> None:
-    said = r"Cannot reach PostgreSQL at 127\.0\.0\.1: Connection refused\."
-    with pytest.raises(RemoteUnreachableError, match=said):
+    message = r"Cannot reach PostgreSQL at 127\.0\.0\.1: Connection refused\."
+    with pytest.raises(RemoteUnreachableError, match=message):
         run_mirror(walk, "postgresql://me@127.0.0.1:9/orchard")
 
 

@@ -55,13 +55,13 @@ KNOWN = (
 )
 
 
-def store_two_visits(folder: Path, pictures: int = 6) -> list[dict[str, Any]]:
+def store_two_visits(folder: Path, captures: int = 6) -> list[dict[str, Any]]:
     """Store captures of two visits with calibration and shutter times, and return their rows."""
     clock = SteppingClock()
     with small_store(folder, clock) as store:
         walk = StoredWalk(store)
         calibration = store.save_calibration(b"a calibration")
-        for n in range(pictures):
+        for n in range(captures):
             store.save(
                 raw_pair(n),
                 visit=walk.visit(4 * (n % 2)),
@@ -302,7 +302,7 @@ def test_unreadable_database_is_reported(tmp_path: Path) -> None:
 def test_recover_command_reports_its_changes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    store_two_visits(tmp_path, pictures=1)
+    store_two_visits(tmp_path, captures=1)
     (tmp_path / DATABASE_NAME).unlink()
     with small_store(tmp_path / "other"):
         pass
@@ -352,9 +352,9 @@ def test_missing_marker_is_reported_and_repaired(tmp_path: Path, kind: DataKind)
     for opened in (lambda: open_store(tmp_path, kind), lambda: open_read_only(tmp_path)):
         with pytest.raises(
             StorageError, match=f"photos and a database but no {MARKER_NAME}"
-        ) as told:
+        ) as raised:
             opened()
-        assert "`fieldcam recover`" in told.value.hint
+        assert "`fieldcam recover`" in raised.value.hint
     assert not marker.exists()
     recover(tmp_path)
     assert marker.read_bytes() == before
@@ -373,9 +373,9 @@ def test_folder_named_like_database_is_reported(tmp_path: Path) -> None:
     for way in ways:
         with pytest.raises(
             StorageError, match="is a folder, but it should be the database"
-        ) as told:
+        ) as raised:
             way()
-        assert "Move this folder elsewhere" in told.value.hint
+        assert "Move this folder elsewhere" in raised.value.hint
     file.rename(tmp_path / "elsewhere")
     assert recover(tmp_path).capture_count == 6
 

@@ -40,8 +40,8 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
 
 def get_result_id(walk: StoredWalk, capture: EntryId) -> EntryId:
     sql = "SELECT result FROM current_capture WHERE id = ?"
-    reading: EntryId = fetch_rows(walk.store.database, sql, capture)[0]["result"]
-    return reading
+    result: EntryId = fetch_rows(walk.store.database, sql, capture)[0]["result"]
+    return result
 
 
 def size(walk: StoredWalk, fruit: str, diameter_mm: float, tag_id: int = 11) -> CaliperSize:
@@ -74,7 +74,7 @@ def test_latest_daily_size_of_a_fruit_applies(walk: StoredWalk) -> None:
         CaliperIdentity("", 1, ""),
         ManualMatch("same", 1, "same", 2),
     ],
-    ids=["no size", "no name", "no name of a fruitlet", "one picture"],
+    ids=["no size", "no name", "no name of a fruitlet", "one image"],
 )
 def test_invalid_rows_are_rejected(
     walk: StoredWalk, row: CaliperSize | CaliperIdentity | ManualMatch
@@ -87,13 +87,16 @@ NAMES = st.lists(st.tuples(st.integers(0, 2), st.sampled_from("abc"), st.boolean
 
 
 @settings(max_examples=25)
-@given(said=NAMES)
+@given(expected_text=NAMES)
 def test_fruitlets_and_names_are_one_to_one(
-    crowded: StoredWalk, said: list[tuple[int, str, bool]]
+    crowded: StoredWalk, expected_text: list[tuple[int, str, bool]]
 ) -> None:
     """The store is compared with a simple model of the annotations that were not undone."""
-    reading = get_result_id(crowded, crowded.accept(crowded.visit(), 11))
-    made = [(*each, crowded.store.append(CaliperIdentity(reading, *each[:2]))[0]) for each in said]
+    result = get_result_id(crowded, crowded.accept(crowded.visit(), 11))
+    made = [
+        (*each, crowded.store.append(CaliperIdentity(result, *each[:2]))[0])
+        for each in expected_text
+    ]
     standing: list[tuple[int, str]] = []
     for fruitlet, fruit, kept, entry in made:
         if not kept:
@@ -105,7 +108,7 @@ def test_fruitlets_and_names_are_one_to_one(
         for place, (fruitlet, fruit) in enumerate(standing)
         if not any(f == fruitlet or name == fruit for f, name in standing[place + 1 :])
     }
-    assert get_fruit_names(crowded.store.database, reading) == expected
+    assert get_fruit_names(crowded.store.database, result) == expected
 
 
 @pytest.fixture(scope="module")
@@ -166,7 +169,7 @@ MATCHES = {
 @pytest.mark.parametrize("words, kept", MATCHES.values(), ids=MATCHES)
 def test_matches_between_two_captures_are_one_to_one(
     walk: StoredWalk,
-    words: list[tuple[str, int, str, int | None]],
+    annotations: list[tuple[str, int, str, int | None]],
     kept: list[tuple[str, int, str, int | None]],
 ) -> None:
     ids = {
@@ -177,20 +180,22 @@ def test_matches_between_two_captures_are_one_to_one(
     def row(one: str, fruitlet: int, other: str, partner: int | None) -> ManualMatch:
         return ManualMatch(ids[one], fruitlet, ids[other], partner)
 
-    entries = [walk.store.append(row(*word))[0] for word in words]
+    entries = [walk.store.append(row(*annotation))[0] for annotation in annotations]
     found = list_match_annotations(walk.store.database, ids.values())
-    assert found == tuple(row(*word).annotation for word in kept)
+    assert found == tuple(row(*annotation).annotation for annotation in kept)
     assert list_match_annotations(walk.store.database, [ids[A]]) == ()
     walk.store.undo(entries[-1])
-    assert row(*words[0]).annotation in list_match_annotations(walk.store.database, ids.values())
+    assert row(*annotations[0]).annotation in list_match_annotations(
+        walk.store.database, ids.values()
+    )
 
 
 def test_later_clock_wins_between_concurrent_devices(
     walk: StoredWalk,
 ) -> None:
-    reading = get_result_id(walk, walk.accept(walk.visit(), 11))
+    result = get_result_id(walk, walk.accept(walk.visit(), 11))
     database = walk.store.database
-    (known,) = walk.store.append(CaliperIdentity(reading, 0, "known to both"))
+    (known,) = walk.store.append(CaliperIdentity(result, 0, "known to both"))
     (entry,) = fetch_rows(database, "SELECT * FROM entry WHERE id = ?", known)
     other = identify(database, walk.store.folder.path / "other").device
     for device, hour, name in ((other, 12, "late"), (walk.store.identity.device, 10, "early")):
@@ -202,9 +207,9 @@ def test_later_clock_wins_between_concurrent_devices(
         }
         at = {"at_utc": f"2026-05-21T{hour}:00:00.000000+00:00"}
         insert(database, "entry", {**entry, **new, **at})
-        row = {"id": name, "result": reading, "fruitlet": 0, "fruit": name}
+        row = {"id": name, "result": result, "fruitlet": 0, "fruit": name}
         insert(database, "fruitlet_name", row)
-    assert get_fruit_names(database, reading) == {0: "late"}
+    assert get_fruit_names(database, result) == {0: "late"}
 
 
 def test_active_captures_of_each_visit(walk: StoredWalk) -> None:
@@ -214,13 +219,13 @@ def test_active_captures_of_each_visit(walk: StoredWalk) -> None:
     store.append(Decision(discarded, Action.DISCARD))
     walk.take(first, 11)
     later = walk.accept(second, 11, 4)
-    reading = get_result_id(walk, later)
+    result = get_result_id(walk, later)
     store.append(
         TargetCorrection(get_result_id(walk, late), 1),
-        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 2),
-        FruitletMark.on_fruitlet(MarkKind.FALLEN, reading, 3),
-        FruitletMark.on_fruitlet(MarkKind.KING, reading, 0),
-        FruitletMark(MarkKind.ADDED_BY_HAND, result=reading, diameter_mm=9.0),
+        FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, 2),
+        FruitletMark.on_fruitlet(MarkKind.FALLEN, result, 3),
+        FruitletMark.on_fruitlet(MarkKind.KING, result, 0),
+        FruitletMark(MarkKind.ADDED_BY_HAND, result=result, diameter_mm=9.0),
         FruitletMark.on_cluster(MarkKind.HIDDEN, second, 11, 2),
         FruitletMark.on_cluster(MarkKind.FALLEN, third, 11, 3),
     )
@@ -248,7 +253,7 @@ def test_two_robot_views_with_largest_target_area_count(
     visit = walk.visit()
     captures = [accept_discs(walk, visit, sides_px) for sides_px in ROBOT_VIEWS_PX]
     (counted,) = list_cluster_visits(walk.store.database, walk.block, 11)
-    assert [picture.capture for picture in counted.captures] == [captures[1], captures[3]]
+    assert [image.capture for image in counted.captures] == [captures[1], captures[3]]
 
 
 ROBOT_VIEWS_PX = ((18.0,) * 5, (30.0, 30.0), (12.0,) * 6, (24.0,) * 3, (25.0,))
@@ -263,9 +268,9 @@ def accept_discs(walk: StoredWalk, visit: EntryId, sides_px: tuple[float, ...]) 
     near = made_fruitlet(9, (400.0, 300.0), in_target=False, cluster=1)
     other = replace(near, mask=disc_mask(400, 300, 80))
     capture = walk.take(visit, 11).key
-    reading = make_analysis_result([*target, other], tag=replace(TAG, id=11))
+    result = make_analysis_result([*target, other], tag=replace(TAG, id=11))
     walk.store.append(
-        build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
+        build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
     )
     return capture
 
@@ -274,12 +279,12 @@ def test_cluster_is_tracked_with_its_annotations(walk: StoredWalk) -> None:
     captures = [walk.accept(walk.visit(day), 11, 4) for day in (0, 2)]
     walk.accept(walk.visit(), 12)
     a, b = (get_result_id(walk, capture) for capture in captures)
-    words = (Match(FruitletRef(a, 0), FruitletRef(b, 1)), Match(FruitletRef(b, 3), None, a))
-    walk.store.append(*(ManualMatch.from_annotation(word) for word in words))
+    annotations = (Match(FruitletRef(a, 0), FruitletRef(b, 1)), Match(FruitletRef(b, 3), None, a))
+    walk.store.append(*(ManualMatch.from_annotation(annotation) for annotation in annotations))
     database = walk.store.database
     rows_11 = load_cluster_rows(database, walk.block, 11)
     visits = load_visits(database, rows_11)
-    assert rows_11.matches == words
+    assert rows_11.matches == annotations
     assert [[view.id for view in visit.views] for visit in visits] == [[a], [b]]
     assert len(visits[1].views[0].result.target) == 4
     assert load_block_rows(database, walk.block) == (
@@ -301,12 +306,12 @@ def test_fruit_annotations_appear_in_history(walk: StoredWalk) -> None:
         ManualMatch(other, 2, one),
     )
     walk.store.append(size(walk, "fl1", 9.0, tag_id=12), *sayings)
-    words = list_annotations(walk.store.database, walk.block, 11)[-3:]
-    assert [word.text for word in words] == [
+    annotations = list_annotations(walk.store.database, walk.block, 11)[-3:]
+    assert [annotation.text for annotation in annotations] == [
         "fruitlet fl1: 9.00 mm by caliper on 21 May",
         "a fruitlet is named fl1",
         "a fruitlet is not in another photo",
     ]
-    assert [word.capture for word in words] == [None, a, b]
-    assert [word.other_capture for word in words] == [None, None, a]
-    assert [f"{word.day:%d}" for word in words] == ["21", "21", "23"]
+    assert [annotation.capture for annotation in annotations] == [None, a, b]
+    assert [annotation.other_capture for annotation in annotations] == [None, None, a]
+    assert [f"{annotation.day:%d}" for annotation in annotations] == ["21", "21", "23"]

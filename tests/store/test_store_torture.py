@@ -28,7 +28,7 @@ def small_disk(tmp_path: Path) -> Path:
 def check_killed(folder: Path, rounds: int, note: Callable[[str], None]) -> None:
     result = run_for_json([*ROUNDS.split(), "kill", str(folder), str(rounds), "1"])
     note(
-        f"store: {rounds} kills, {result['acknowledged']} pictures saved,"
+        f"store: {rounds} kills, {result['acknowledged']} captures saved,"
         f" {result['lost']} lost, {result['taken_up']} more taken up from their files."
     )
     assert result["acknowledged"] > 0
@@ -59,7 +59,7 @@ def test_a_writer_killed_a_thousand_times_loses_nothing(
 
 def test_a_full_disk_loses_nothing(small_disk: Path) -> None:
     result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} full {small_disk}")
-    assert (result["pictures"], result["rows"]) == ("StorageFullError", "StorageFullError")
+    assert (result["captures"], result["rows"]) == ("StorageFullError", "StorageFullError")
     assert result["acknowledged"] > 0
     assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, False)
 
@@ -85,7 +85,7 @@ def test_read_only_disk_is_reported_and_readable(small_disk: Path) -> None:
 def test_walk_survives_disk_filling_up(small_disk: Path) -> None:
     program = f"{sys.executable} -m torture.full_disk {small_disk} 2 1"
     result = run_on_small_disk(small_disk, "24m", program)
-    assert result["said"]["StorageFailed"] > 0
+    assert result["reported"]["StorageFailed"] > 0
     assert result["did_not_go_on"] == 0
     assert Losses(**result["losses"]).none
 
@@ -114,7 +114,7 @@ def test_failing_analysis_loses_no_capture(
 def test_a_power_cut_loses_nothing(memory_folder: Path) -> None:
     found = power_cuts.record_and_cut(memory_folder / "cuts", 1, every=60, seed=1)
     assert found.states > 10
-    assert found.losses.pictures > 0
+    assert found.losses.captures > 0
     assert found.losses.none
 
 

@@ -217,8 +217,8 @@ def test_cluster_history(walk: StoredWalk) -> None:
     first, second = walk.visit(), walk.visit(3)
     early = walk.accept(first, 11, fruitlets=5)
     late = walk.take(second, 11).key
-    reading = walk.read(late, 11, fruitlets=4)
-    walk.store.append(FruitletMark.on_fruitlet(MarkKind.KING, reading, 2), Note("leaf", late))
+    result = walk.read(late, 11, fruitlets=4)
+    walk.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result, 2), Note("leaf", late))
     walk.store.append(FruitletMark.on_cluster(MarkKind.FALLEN, second, 11))
     records = list_cluster_captures(walk.store.database, walk.block, 11)
     assert [(r.id, r.action) for r in records] == [(early, Action.ACCEPT), (late, None)]
@@ -343,5 +343,5 @@ def test_blocks_settings_and_sprays(walk: StoredWalk) -> None:
     ("tag_id", "cluster"), [(17, "tag 17"), (FIRST_UNTAGGED_ID + 3, "cluster 3")]
 )
 def test_capture_is_named_by_its_cluster(tag_id: int, cluster: str) -> None:
-    picture = CaptureResults("", None, FIRST_DAY, tag_id, 1, None, None)
-    assert picture.name == f"{cluster} on 21 May 2026, view 1"
+    image = CaptureResults("", None, FIRST_DAY, tag_id, 1, None, None)
+    assert image.name == f"{cluster} on 21 May 2026, view 1"

@@ -67,8 +67,8 @@ def test_no_user_directory_gives_one_line_errors(
     capsys: Capture, command: list[str], code: ExitCode
 ) -> None:
     assert main(command) == code
-    said = capsys.readouterr().err
-    assert "Traceback" not in said and ("no home folder" in said) is (code is ExitCode.STORAGE)
+    stderr = capsys.readouterr().err
+    assert "Traceback" not in stderr and ("no home folder" in stderr) is (code is ExitCode.STORAGE)
 
 
 @pytest.mark.parametrize("kind", list(DataKind))

@@ -63,7 +63,7 @@ def run(folder: Path, *statements: str) -> None:
 
 
 LAST = "SELECT id FROM entry WHERE kind = '{}' ORDER BY logical_time DESC LIMIT 1"
-LAST_PICTURE = LAST.format("capture")
+LAST_CAPTURE = LAST.format("capture")
 FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "an image is gone": (lambda f: file_of(f, ".pgm").unlink(), r"missing: .*pgm \(tag 22"),
     "an image is changed": (
@@ -75,7 +75,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
         r"changed: .*yml \(a calibration\)",
     ),
     "an image that no row names": (
-        lambda f: Objects(f).save(b"a picture", ".pgm"),
+        lambda f: Objects(f).save(b"an image", ".pgm"),
         r"extra: .*pgm \(no photo\)",
     ),
     "images where none belong": (
@@ -95,8 +95,8 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
         lambda f: run(f, f"UPDATE result SET sizes = '[]' WHERE id = ({LAST.format('result')})"),
         "The result for tag 21 on .*, view 1 is corrupted",
     ),
-    "a picture is of another tag": (
-        lambda f: run(f, f"UPDATE capture SET tag_expected = 7 WHERE id = ({LAST_PICTURE})"),
+    "a capture is of another tag": (
+        lambda f: run(f, f"UPDATE capture SET tag_expected = 7 WHERE id = ({LAST_CAPTURE})"),
         "The record for tag 7 on .* is corrupted",
     ),
     "a decision is gone": (
@@ -114,15 +114,15 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
 }
 
 
-@pytest.mark.parametrize(("harm", "said"), FAULTS.values(), ids=FAULTS)
+@pytest.mark.parametrize(("harm", "expected"), FAULTS.values(), ids=FAULTS)
 def test_each_fault_is_reported_and_not_repaired(
-    folder: Path, capsys: Capture, harm: Callable[[Path], object], said: str
+    folder: Path, capsys: Capture, harm: Callable[[Path], object], expected: str
 ) -> None:
     harm(folder)
     before = contents(folder)
     assert main(["--data", str(folder), "verify"]) == ExitCode.STORAGE
     out, err = capsys.readouterr()
-    assert re.search(said, out), out
+    assert re.search(expected, out), out
     assert f"Verification of {folder} failed" in err
     assert contents(folder) == before
 

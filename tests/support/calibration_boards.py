@@ -176,8 +176,8 @@ def random_pose(rng: np.random.Generator, head: Rig, board: PrintedBoard) -> Pos
     width, height = head.size_px
     u, v = rng.uniform(0.1, 0.9) * width, rng.uniform(0.1, 0.9) * height
     lens = head.left
-    middle = np.array([(u - lens.cx) / lens.fx, (v - lens.cy) / lens.fy, 1.0]) * range_mm
-    return Pose(rotation, middle - rotation @ np.array([*board.size_mm, 0.0]) / 2)
+    center = np.array([(u - lens.cx) / lens.fx, (v - lens.cy) / lens.fy, 1.0]) * range_mm
+    return Pose(rotation, center - rotation @ np.array([*board.size_mm, 0.0]) / 2)
 
 
 def _inside(head: Rig, board: PrintedBoard, pose: Pose) -> Iterator[bool]:
@@ -210,11 +210,11 @@ def photograph(
 ) -> tuple[ImageU8, ImageU8]:
     """Render both grayscale images; `right` is the board's pose for the right exposure."""
     poses = pose, head.right_pose(right or pose)
-    left, right_picture = (
+    left, right_image = (
         _render_image(lens, head.size_px, board, own, rng, blur_px, noise)
         for lens, own in zip((head.left, head.right), poses, strict=True)
     )
-    return left, right_picture
+    return left, right_image
 
 
 def _render_image(

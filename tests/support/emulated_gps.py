@@ -27,9 +27,9 @@ def clock(second: int) -> str:
     return f"10{second // 60:02}{second % 60:02}"
 
 
-def build_nmea(words: str) -> bytes:
+def build_nmea(phrase: str) -> bytes:
     """Build an NMEA sentence with its checksum."""
-    return f"${words}*{reduce(xor, words.encode()):02X}\r\n".encode()
+    return f"${phrase}*{reduce(xor, phrase.encode()):02X}\r\n".encode()
 
 
 def gga(at: GeoPoint, second: int, quality: int = 1, hdop: float = 0.8) -> bytes:
@@ -47,8 +47,8 @@ def gst(second: int, north_m: float, east_m: float) -> bytes:
 
 def tpv(at: GeoPoint, second: int, **errors_m: float) -> bytes:
     where = {"lat": at.latitude_deg, "lon": at.longitude_deg}
-    said = {"class": "TPV", "mode": 3, "time": clock(second), **where, **errors_m}
-    return json.dumps(said, separators=(",", ":")).encode() + b"\r\n"
+    reported = {"class": "TPV", "mode": 3, "time": clock(second), **where, **errors_m}
+    return json.dumps(reported, separators=(",", ":")).encode() + b"\r\n"
 
 
 class EmulatedGpsd:

@@ -33,11 +33,11 @@ class Bench:
         folder: Path,
         shape: Shape = Shape.TWO_DEVICES,
         source: SceneSource = SCENE,
-        eye: Sensor = SMALL,
+        side: Sensor = SMALL,
     ) -> None:
         self.folder = folder
         self.bus = UsbBus()
-        self.emulated: EmulatedRig = make_emulated_rig(self.bus, shape, source, eye)
+        self.emulated: EmulatedRig = make_emulated_rig(self.bus, shape, source, side)
         self.emulated.plug()
         self.backend = EmulatedBackend(self.bus)
         backend = self.backend
@@ -60,5 +60,5 @@ class Bench:
     @contextmanager
     def opened(self, settings: str = QUICK) -> Iterator[UsbStereoRig]:
         self.write(settings)
-        with self.finder.open_rig() as head:
-            yield head
+        with self.finder.open_rig() as rig:
+            yield rig

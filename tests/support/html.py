@@ -9,7 +9,7 @@ class _Reader(HTMLParser):
     def __init__(self) -> None:
         super().__init__()
         self.open: list[str] = []
-        self.words: list[str] = []
+        self.annotations: list[str] = []
         self.sources: list[str] = []
         self.styles: list[str] = []
 
@@ -26,7 +26,7 @@ class _Reader(HTMLParser):
         assert self.open.pop() == tag
 
     def handle_data(self, data: str) -> None:
-        (self.styles if self.open[-1:] == ["style"] else self.words).append(data)
+        (self.styles if self.open[-1:] == ["style"] else self.annotations).append(data)
 
 
 def extract_page_text(page: str) -> str:
@@ -37,4 +37,4 @@ def extract_page_text(page: str) -> str:
     assert not reader.open
     assert all(source.startswith("data:") for source in reader.sources)
     assert "url(" not in "".join(reader.styles) and "@import" not in "".join(reader.styles)
-    return " ".join(" ".join(reader.words).split())
+    return " ".join(" ".join(reader.annotations).split())

@@ -57,9 +57,9 @@ def write_image(path: Path, seed: int, shape: tuple[int, ...] = (HEIGHT, WIDTH, 
 def write_pairs(folder: Path, stems: Iterable[str], suffix: str = ".png") -> Path:
     """Write a distinct image pair for each stem, such as `2026-05-21/17_1`."""
     for number, stem in enumerate(stems):
-        for eye, side in enumerate(("left", "right")):
+        for view, side in enumerate(("left", "right")):
             shape = (HEIGHT, WIDTH) if suffix == ".pgm" else (HEIGHT, WIDTH, 3)
-            write_image(folder / f"{stem}_{side}{suffix}", 2 * number + eye + 1000, shape)
+            write_image(folder / f"{stem}_{side}{suffix}", 2 * number + view + 1000, shape)
     write_calibration(folder / "calibration.yml")
     return folder
 
@@ -103,8 +103,8 @@ class FakeAnalyst:
         blurred = Reason(ReasonCode.BLURRED, "The image is blurred.")
         fewer = Reason(ReasonCode.FEWER_THAN_BEFORE, QUESTION)
         reasons = {Status.RETAKE: (blurred,), Status.CONFIRM: (fewer,)}.get(self.status, ())
-        reading = make_analysis_result(fruitlets, Verdict(self.status, reasons), tag, expectation)
-        return encoded(reading)
+        result = make_analysis_result(fruitlets, Verdict(self.status, reasons), tag, expectation)
+        return encoded(result)
 
 
 class Analyst(Protocol):

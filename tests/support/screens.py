@@ -135,7 +135,7 @@ class AppDriver:
         )
         self.pilot: Pilot[None]
 
-    async def tell(self, *events: LiveEvent | WalkState) -> None:
+    async def send(self, *events: LiveEvent | WalkState) -> None:
         """Post events as the walk's threads do, and wait until they are shown."""
         for event in events:
             self._listener(Changed(event) if isinstance(event, WalkState) else event)
@@ -207,7 +207,7 @@ def walk_text(size: tuple[int, int], state: WalkState) -> str:
     seen: list[str] = []
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         seen.append(driven.text)
 
     drive(size, script)

@@ -51,7 +51,7 @@ def chatter() -> None:
     sys.stdout.flush()
     sys.stderr.write("a warning\n")
     os.write(1, b"written by native code\n")
-    subprocess.run(["echo", "said by a grandchild"], check=True)
+    subprocess.run(["echo", "printed by a grandchild"], check=True)
 
 
 def garbage() -> None:
@@ -85,9 +85,9 @@ def nothing() -> None:
     pass
 
 
-DEEDS: dict[str, Callable[[], None]] = {
-    deed.__name__: deed
-    for deed in (
+ACTIONS: dict[str, Callable[[], None]] = {
+    action.__name__: action
+    for action in (
         hang, hang_with_interpreter, segfault, leave, fall, chatter, garbage, huge, forged,
         gorge, refuse, stumble, nothing,
     )
@@ -109,13 +109,13 @@ class Scripted:
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         if saved.left.is_fifo():
             saved.left.write_text(str(os.getpid()))
-        DEEDS[saved.key.partition(" ")[0]]()
+        ACTIONS[saved.key.partition(" ")[0]]()
         return make_analysis_result([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Fruitlet | None:
-        DEEDS[saved.key.partition(" ")[0]]()
+        ACTIONS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, get_center_px(at_px))
 
     def analyze_preview(
@@ -126,7 +126,7 @@ class Scripted:
             calibration.write_text(str(os.getpid()))
             interrupted.wait()
         elif calibration is not None:
-            DEEDS[calibration.name]()
+            ACTIONS[calibration.name]()
         return PreviewResult((replace(TAG, id=preview.downsample),), None)
 
 

@@ -31,30 +31,32 @@ class Watched:
 
     def __init__(self, setup: WorkerConfig, log: Path, limits: WorkerLimits, work: str) -> None:
         self._news = threading.Condition()
-        self.heard: list[AnalysisStatus] = []
+        self.listener: list[AnalysisStatus] = []
         self.supervisor = Supervisor(setup, log, self._hear, limits, scripted(work))
         self.submit = self.supervisor.submit
 
     def _hear(self, status: AnalysisStatus) -> None:
         with self._news:
-            self.heard.append(status)
+            self.listener.append(status)
             self._news.notify_all()
 
     def wait_for(self, state: AnalysisState, times: int = 1) -> AnalysisStatus:
         """Wait until this state is entered for the nth time and return that status."""
         with self._news:
-            assert self._news.wait_for(lambda: len(self._in(state)) >= times, LONG_S), self.heard
+            assert self._news.wait_for(lambda: len(self._in(state)) >= times, LONG_S), self.listener
             return self._in(state)[times - 1]
 
     def settled(self) -> AnalysisStatus:
         """Wait until the latest status is READY and return it."""
         with self._news:
-            ready = self._news.wait_for(lambda: self.heard[-1].state is AnalysisState.READY, LONG_S)
-            assert ready, self.heard
-            return self.heard[-1]
+            ready = self._news.wait_for(
+                lambda: self.listener[-1].state is AnalysisState.READY, LONG_S
+            )
+            assert ready, self.listener
+            return self.listener[-1]
 
     def _in(self, state: AnalysisState) -> list[AnalysisStatus]:
-        return [status for status in self.heard if status.state is state]
+        return [status for status in self.listener if status.state is state]
 
     def error(self, key: str, again: bool = False) -> FieldcamError:
         error = self.submit(pair(key), Expectation(), again=again).exception(LONG_S)
@@ -63,8 +65,8 @@ class Watched:
         return error
 
     def reads(self, key: str = "nothing") -> bool:
-        reading = self.submit(pair(key), Expectation(7, 4)).result(LONG_S)
-        return reading.parsed.expectation == Expectation(7, 4) and len(reading.parsed.target) == 1
+        result = self.submit(pair(key), Expectation(7, 4)).result(LONG_S)
+        return result.parsed.expectation == Expectation(7, 4) and len(result.parsed.target) == 1
 
 
 class Watch(Protocol):

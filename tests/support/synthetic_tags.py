@@ -54,6 +54,6 @@ def draw_tag(
         borderValue=(128.0,),
     )
     sharp = cv2.resize(fine, size_px, interpolation=cv2.INTER_AREA) / 255
-    picture = cv2.GaussianBlur(dark + (light - dark) * sharp, (0, 0), blur_px)
-    picture = picture + np.random.default_rng(tag_id).normal(0, noise, picture.shape)
-    return np.asarray(np.clip(np.rint(picture), 0, 255), np.uint8)
+    image = cv2.GaussianBlur(dark + (light - dark) * sharp, (0, 0), blur_px)
+    image = image + np.random.default_rng(tag_id).normal(0, noise, image.shape)
+    return np.asarray(np.clip(np.rint(image), 0, 255), np.uint8)

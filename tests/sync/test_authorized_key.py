@@ -28,7 +28,7 @@ def test_a_key_may_only_use_the_inbox(
 
 
 @pytest.mark.parametrize(
-    ("content", "said"),
+    ("content", "expected"),
     {
         "private": ("-----BEGIN OPENSSH PRIVATE KEY-----\nb3B\n", "private key"),
         "empty": ("", "not an SSH public key"),
@@ -37,10 +37,10 @@ def test_a_key_may_only_use_the_inbox(
         "long": ("x" * 20_000, "too large"),
     }.values(),
 )
-def test_invalid_key_is_rejected(tmp_path: Path, content: str, said: str) -> None:
+def test_invalid_key_is_rejected(tmp_path: Path, content: str, expected: str) -> None:
     key = tmp_path / "id.pub"
     key.write_text(content)
-    with pytest.raises(InputError, match=said):
+    with pytest.raises(InputError, match=expected):
         build_authorized_line(key, tmp_path)
 
 

@@ -243,7 +243,7 @@ def test_restored_office_takes_over_and_retires_the_dead_one(
     laptop.send(inbox)
     office.ingest(inbox)
     (receipt,) = inbox.glob("receipts/*/*")
-    last_words = receipt.read_bytes()
+    last_lines = receipt.read_bytes()
     data = ["--data", str(restored.path)]
     trust = ["--trust", office.fingerprint, "--trust", laptop.fingerprint]
     assert main([*data, "sync", str(tmp_path / "backup"), "--pull", *trust]) == ExitCode.OK
@@ -252,7 +252,7 @@ def test_restored_office_takes_over_and_retires_the_dead_one(
     shutil.rmtree(inbox / "objects")
     assert restored.ingest(inbox).new and not receipt.exists()
     trust_office(laptop.path, restored.fingerprint)
-    receipt.write_bytes(last_words)
+    receipt.write_bytes(last_lines)
     laptop.send(inbox)
     assert laptop.get_sync_status().confirmed == 2
     with restored.opened() as store:
@@ -365,9 +365,9 @@ def test_recovery_invents_no_pairs_from_ingested_images(
     office.walk(21)
     office.ingest(tmp_path / "inbox")
     find_database(office.path).unlink()
-    said = " ".join(format_recovery(recover(office.path)))
+    text = " ".join(format_recovery(recover(office.path)))
     assert office.get_sync_status().captures == 1
-    assert "`fieldcam office ingest`" in said
+    assert "`fieldcam office ingest`" in text
     office.admit(laptop)
     office.ingest(tmp_path / "inbox")
     assert office.get_sync_status().captures == 3
@@ -403,8 +403,8 @@ def test_named_device_is_no_longer_unknown(tmp_path: Path, laptop: Laptop, capsy
     office.ingest(tmp_path / "inbox")
     office.admit(laptop)
     assert main(["office", "status", "--data", str(office.path)]) == ExitCode.OK
-    said = capsys.readouterr().out
-    assert NOT_ADMITTED not in said and "`fieldcam office ingest`" in said
+    stdout = capsys.readouterr().out
+    assert NOT_ADMITTED not in stdout and "`fieldcam office ingest`" in stdout
 
 
 def test_file_failing_verify_at_office_is_sent_again(

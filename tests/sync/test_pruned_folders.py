@@ -92,9 +92,9 @@ def test_commands_report_where_pruned_images_are(home: SyncedLaptop, capsys: Cap
     assert home.run("sync", str(home.inbox), "--pull") == ExitCode.OK
     assert not images(home.laptop.path)
     assert home.run("sync", str(home.copy.with_name("new"))) == ExitCode.OK
-    said = capsys.readouterr().out
-    assert "4 image files missing on the remote (now stored only at the office)" in said
-    assert "missing or corrupted" not in said
+    stdout = capsys.readouterr().out
+    assert "4 image files missing on the remote (now stored only at the office)" in stdout
+    assert "missing or corrupted" not in stdout
 
 
 @pytest.mark.parametrize("harm", [Path.unlink, flip_last_bit, lambda f: f.write_bytes(b"x")])
@@ -107,10 +107,12 @@ def test_office_restores_images_that_backup_lost(
     for _ in range(2):
         capsys.readouterr()
         assert home.run("backup", str(home.copy)) == ExitCode.STORAGE
-        said = capsys.readouterr()
-        assert "the local photos: 3 files, all verified" in said.out
-        assert re.search(r"tag 1[12] on 21 May 2026: 1 image, at the office \S+$", said.out, re.M)
-        assert f"`fieldcam --data OFFICE sync {home.copy}`" in said.err
+        captured = capsys.readouterr()
+        assert "the local photos: 3 files, all verified" in captured.out
+        assert re.search(
+            r"tag 1[12] on 21 May 2026: 1 image, at the office \S+$", captured.out, re.M
+        )
+        assert f"`fieldcam --data OFFICE sync {home.copy}`" in captured.err
     assert main(["--data", str(home.office.path), "sync", str(home.copy)]) == ExitCode.OK
     assert home.run("backup", str(home.copy)) == ExitCode.OK
     assert images(home.copy) == before

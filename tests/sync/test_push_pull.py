@@ -73,9 +73,9 @@ def test_copy_on_same_disk_does_not_count_as_safe(
     assert laptop.get_sync_status().waiting == 0
     inbox.rename(tmp_path / "away")
     assert main(["--data", str(laptop.path), "sync", "--status"]) == ExitCode.OK
-    said = capsys.readouterr().out
-    assert "2 confirmed by an office, 0 only on this disk" in said
-    assert "so it is not a backup" in said
+    stdout = capsys.readouterr().out
+    assert "2 confirmed by an office, 0 only on this disk" in stdout
+    assert "so it is not a backup" in stdout
 
 
 def test_partitions_and_volumes_of_one_drive_are_one_disk(
@@ -174,7 +174,7 @@ def test_copied_folder_is_a_new_device_and_loses_no_row(tmp_path: Path, inbox: P
 def test_machines_that_share_a_key_lose_no_row(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A disk that was cloned with its operating system cannot be told from the original."""
+    """A disk that was cloned with its operating system looks exactly like the original."""
     monkeypatch.setattr("fieldcam.store.journal._identify_files", lambda *_: ["1", "2"])
     one = Laptop(tmp_path / "one")
     one.walk(11)
@@ -200,7 +200,7 @@ def test_rows_after_lost_rows_are_sent(tmp_path: Path, inbox: Path) -> None:
     find_database(laptop.path).write_bytes(older)
     with laptop.opened() as store:
         assert store.identity.device != device
-        assert any("sync --pull" in said for said in run_startup_check(store).messages)
+        assert any("sync --pull" in message for message in run_startup_check(store).messages)
     laptop.walk(21)
     assert laptop.send(inbox)[-1].done == 2, "with the one that was made again of its files"
     office.admit(laptop)
@@ -228,10 +228,10 @@ def test_original_result_wins_over_recovered_one(tmp_path: Path, inbox: Path) ->
     find_database(laptop.path).unlink()
     recover(laptop.path)
     with laptop.opened() as store:
-        for picture in list_pending_captures(store.database):
-            expected = Expectation(tag_id=picture.tag_expected)
+        for image in list_pending_captures(store.database):
+            expected = Expectation(tag_id=image.tag_expected)
             ResultRecorder(store, None).analyze(
-                ImmediateAnalyzer(FakeAnalyst()), picture.saved, expected
+                ImmediateAnalyzer(FakeAnalyst()), image.saved, expected
             )
     assert all(row["result"] for row in counting(laptop)) and counting(laptop) != before
     laptop.send(tmp_path / "late")

@@ -110,9 +110,9 @@ def test_two_drives_at_one_path_are_two_remotes(
     assert laptop.send(mount) == [(0, 0), (0, 0)]
     capsys.readouterr()
     sync(laptop, "--status")
-    said = capsys.readouterr().out
-    assert said.index("2 confirmed, 0 sent") < said.index("0 confirmed, 2 sent")
-    assert f"{mount} (another drive): last reached" in said
+    stdout = capsys.readouterr().out
+    assert stdout.index("2 confirmed, 0 sent") < stdout.index("0 confirmed, 2 sent")
+    assert f"{mount} (another drive): last reached" in stdout
     assert sync(laptop, mount, "--forget") == ExitCode.OK
     assert not load_all_states(laptop.path)
 
@@ -153,7 +153,7 @@ def test_stale_temporary_files_are_removed(tmp_path: Path, laptop: Laptop) -> No
 
 
 @pytest.mark.parametrize(
-    ("number", "said"),
+    ("number", "expected"),
     [
         (errno.ENOSPC, "{} is full, and 0.0 MB of photos remain to be synced"),
         (errno.EROFS, "Cannot write {}: Read-only file system"),
@@ -166,7 +166,7 @@ def test_unwritable_remote_is_reported_and_not_remembered(
     capsys: Capture,
     monkeypatch: pytest.MonkeyPatch,
     number: int,
-    said: str,
+    expected: str,
 ) -> None:
     def refuse(source: Path, target: Path) -> None:
         """Fail as the OS does, naming the source file in the error."""
@@ -175,9 +175,9 @@ def test_unwritable_remote_is_reported_and_not_remembered(
     monkeypatch.setattr("fieldcam.sync.transport.copy_durably", refuse)
     slip = tmp_path / "slip"
     assert sync(laptop, slip) == ExitCode.STORAGE
-    told = capsys.readouterr().err
-    assert said.format(slip) in told
-    assert str(laptop.path) not in told
+    stderr = capsys.readouterr().err
+    assert expected.format(slip) in stderr
+    assert str(laptop.path) not in stderr
     assert not load_all_states(laptop.path)
     assert sync(laptop, slip, "--forget") == ExitCode.BAD_INPUT
 

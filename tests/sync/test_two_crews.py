@@ -1,4 +1,4 @@
-"""Two crews and an office reach the same forecast, or are told of a conflict."""
+"""Two crews and an office reach the same forecast, or get a conflict warning."""
 
 import json
 from collections.abc import Callable

@@ -17,7 +17,7 @@ from fieldcam._util.systemd import (
 
 
 @pytest.fixture(params=["a path", "a name"])
-def heard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str, socket.socket]]:
+def listener(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str, socket.socket]]:
     """The socket's address in systemd's format, and the socket."""
     by_name = request.param == "a name"
     address = f"@fieldcam-{tmp_path.name}-{id(request)}" if by_name else str(tmp_path / "notify")
@@ -27,8 +27,8 @@ def heard(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str,
         yield address, bound
 
 
-def test_each_notification_is_one_datagram(heard: tuple[str, socket.socket]) -> None:
-    address, bound = heard
+def test_each_notification_is_one_datagram(listener: tuple[str, socket.socket]) -> None:
+    address, bound = listener
     manager = get_service_manager({"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "90000000"})
     assert manager.ping_interval_s == 90 / PINGS_PER_PERIOD
     for word in ServiceState:

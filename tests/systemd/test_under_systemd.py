@@ -26,8 +26,8 @@ systemctl --user show $unit --property SubState --value
 # Below the terminal are the launcher and, below that, the screens.
 terminal=$(systemctl --user show $unit --property MainPID --value)
 kill -STOP $(pgrep --parent $(pgrep --parent $terminal))
-until ls {told} >/dev/null 2>&1; do sleep 0.5; done
-cat {told}/*
+until ls {reported} >/dev/null 2>&1; do sleep 0.5; done
+cat {reported}/*
 """
 IN_A_TERMINAL = """
 [Unit]
@@ -62,8 +62,8 @@ def test_frozen_ui_is_terminated_and_reported(tmp_path: Path) -> None:
     (units / "fieldcam-console.service.d/here.conf").write_text(here)
     tells = f"[Service]\nExecStart=\nExecStart={program} systemd notify %i\nPrivateNetwork=no\n"
     (units / "fieldcam-notify@.service.d/here.conf").write_text(tells)
-    told = tmp_path / "state/fieldcam/units"
-    script = SCRIPT.format(systemd=SYSTEMD, outlived_s=WATCHDOG_S + 5, told=told)
+    reported = tmp_path / "state/fieldcam/units"
+    script = SCRIPT.format(systemd=SYSTEMD, outlived_s=WATCHDOG_S + 5, reported=reported)
     folders = {"CONFIG_HOME": "config", "RUNTIME_DIR": "run", "STATE_HOME": "state"}
     environment = {f"XDG_{name}": str(tmp_path / below) for name, below in folders.items()}
     done = subprocess.run(

@@ -22,7 +22,7 @@ AT = datetime(2026, 5, 21, 21, 4)
 
 
 @pytest.mark.parametrize(
-    ("unit", "result", "status", "said"),
+    ("unit", "result", "status", "expected"),
     [
         ("fieldcam-sync.service", "exit-code", "5", "Syncing photos to the office failed"),
         ("fieldcam-sync.service", "exit-code", "5", ExitCode.REMOTE.meaning),
@@ -34,9 +34,9 @@ AT = datetime(2026, 5, 21, 21, 4)
         (STICK, "", "", "It is safe to remove the USB drive"),
     ],
 )
-def test_each_outcome_has_message(unit: str, result: str, status: str, said: str) -> None:
+def test_each_outcome_has_message(unit: str, result: str, status: str, expected: str) -> None:
     monitor = {"MONITOR_SERVICE_RESULT": result, "MONITOR_EXIT_STATUS": status}
-    assert said in format_unit_message(unit, monitor, AT)
+    assert expected in format_unit_message(unit, monitor, AT)
 
 
 def test_latest_notification_of_each_unit_is_shown_once(
@@ -47,8 +47,8 @@ def test_latest_notification_of_each_unit_is_shown_once(
     assert pop_unit_messages() == ()
     for unit in ("fieldcam-sync.service", "fieldcam-sync.service", STICK):
         assert main(["systemd", "notify", unit]) == ExitCode.OK
-    said = capsys.readouterr().out.splitlines()
-    assert list(pop_unit_messages()) == said[1:]
+    reported = capsys.readouterr().out.splitlines()
+    assert list(pop_unit_messages()) == reported[1:]
     assert pop_unit_messages() == ()
 
 
@@ -60,7 +60,7 @@ def test_screen_shows_notification(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         driven = AppDriver()
         driven.app.manager = ServiceManager(ping_interval_s=30)
         async with driven.app.run_test(size=SMALL) as driven.pilot:
-            await driven.tell(AIM)
+            await driven.send(AIM)
             save_unit_message(STICK, format_unit_message(STICK, {}, AT))
             await driven.pilot.pause(0.1)
             return driven.text

@@ -21,7 +21,7 @@ from torture import faults, kills, power_cuts, sync_faults
 from torture.inspection import Losses
 from torture.small_disks import find_skip_reason, run_on_small_disk
 
-HEAD = "| what happened | times | announced pictures | lost | rows without image | damaged |"
+HEAD = "| what happened | times | announced captures | lost | rows without image | damaged |"
 SMALL_DISK = "24m"
 CAPTURES = 4
 """The number of captures per session in the power cut test."""
@@ -47,7 +47,7 @@ def say(line: str) -> None:
 
 def _format_row(what: str, times: object, losses: Losses) -> str:
     lost = losses.lost + losses.gaps
-    figures = (times, losses.pictures, lost, losses.without_image, losses.damaged)
+    figures = (times, losses.captures, lost, losses.without_image, losses.damaged)
     return f"| {what} | " + " | ".join(map(str, figures)) + " |"
 
 
@@ -65,7 +65,7 @@ def _run_faults(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     found = faults.run_faults(folder, options.faults)
     each = ", ".join(f"{number} {fault}" for fault, number in sorted(found.faults.items()))
     yield _format_row(f"analysis fails ({each})", found.faults.total(), found.losses)
-    yield f"| pictures left without an answer by these | {found.unanswered} | | | | |"
+    yield f"| captures left without an answer by these | {found.unanswered} | | | | |"
 
 
 def _run_full_disk(folder: Path, options: argparse.Namespace) -> Iterator[str]:
@@ -78,8 +78,10 @@ def _run_full_disk(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     found = run_on_small_disk(
         mount, SMALL_DISK, f"{sys.executable} -m torture.full_disk {arguments}"
     )
-    refused = found["said"]["StorageFailed"]
-    yield _format_row(f"disk full ({refused} times said)", options.full, Losses(**found["losses"]))
+    refused = found["reported"]["StorageFailed"]
+    yield _format_row(
+        f"disk full ({refused} times reported)", options.full, Losses(**found["losses"])
+    )
     yield f"| walks that did not go on with room again | {found['did_not_go_on']} | | | | |"
 
 

@@ -171,9 +171,9 @@ class Disk:
                 self._changes.remove(first)
 
 
-def keep_fraction(chance: Random, share: float) -> Keep:
+def keep_fraction(chance: Random, fraction: float) -> Keep:
     """Return a `Keep` function that keeps the given fraction of pending changes."""
-    return lambda: chance.random() < share
+    return lambda: chance.random() < fraction
 
 
 def _names(change: Renaming) -> set[Path]:

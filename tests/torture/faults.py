@@ -36,10 +36,10 @@ class FaultReport:
     losses: Losses = field(default_factory=Losses)
 
 
-def run_faults(folder: Path, pictures: int) -> FaultReport:
+def run_faults(folder: Path, captures: int) -> FaultReport:
     """Take captures whose analysis fails, each as soon as the previous one is answered."""
     os.environ |= IMPORTS
-    found, heard = FaultReport(), Queue[LiveEvent]()
+    found, listener = FaultReport(), Queue[LiveEvent]()
     with TemporaryDirectory(dir=folder) as data:
         store, visit = open_row(Path(data))
         with store:
@@ -51,21 +51,21 @@ def run_faults(folder: Path, pictures: int) -> FaultReport:
                 )
                 return supervisors[0]
 
-            walk = LiveWalk(store, visit, QuickCamera().open, start, heard.put)
+            walk = LiveWalk(store, visit, QuickCamera().open, start, listener.put)
             announced = Announced()
-            for _ in range(pictures):
+            for _ in range(captures):
                 walk.submit(Shoot())
-                saved = _next(heard, Saved)
+                saved = _next(listener, Saved)
                 announced.hear(announcement(store.database, saved))
                 found.faults[fault_of(saved.capture, one_in=1)] += 1
-                found.unanswered += _next(heard, AnalysisFailed).capture != saved.capture
+                found.unanswered += _next(listener, AnalysisFailed).capture != saved.capture
             found.gave_up = supervisors[0].status.state is AnalysisState.STOPPED
             walk.close()
             found.losses = inspect(store, announced)
     return found
 
 
-def _next(heard: Queue[LiveEvent], kind: type[_Event]) -> _Event:
-    while not isinstance(event := heard.get(timeout=PATIENCE_S), kind):
+def _next(listener: Queue[LiveEvent], kind: type[_Event]) -> _Event:
+    while not isinstance(event := listener.get(timeout=PATIENCE_S), kind):
         assert not isinstance(event, VerdictReady)
     return event

@@ -2,7 +2,7 @@
 
 import sys
 
-from support.scripted_worker import DEEDS
+from support.scripted_worker import ACTIONS
 from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
@@ -34,7 +34,7 @@ class Treacherous:
         pass
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
-        DEEDS[fault_of(saved, self.one_in)]()
+        ACTIONS[fault_of(saved, self.one_in)]()
         return make_walk_result(expectation.tag_id or 0)
 
     def measure_at(self, *_: object) -> None:

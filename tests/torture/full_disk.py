@@ -39,7 +39,7 @@ OUTCOMES = (Saved, Done, ConfirmationRequested, Refused, StorageFailed)
 class FullDiskReport:
     """The events that were reported, and the resulting losses."""
 
-    said: dict[str, int] = field(default_factory=dict)
+    reported: dict[str, int] = field(default_factory=dict)
     did_not_go_on: int = 0
     """Rounds in which nothing could be saved even after space was freed."""
     losses: Losses = field(default_factory=Losses)
@@ -73,42 +73,42 @@ def fill(folder: Path, rounds: int, seed: int) -> FullDiskReport:
 
 
 def _round(data: Path, ballast: Ballast, chance: Random, found: FullDiskReport) -> None:
-    announced, heard = Announced(), Queue[LiveEvent]()
+    announced, listener = Announced(), Queue[LiveEvent]()
     store, visit = open_row(data)
     with store:
         store.space.ensure_reserve()
         ballast.leave(chance.randint(*ROOM_BYTES))
         analysis = ScriptedAnalysis()
-        walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, heard.put)
+        walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, listener.put)
         for step in range(STEPS):
             analysis.outcomes = [make_walk_result(10 + step)]
             commands: list[Command] = [Shoot(), Shoot(), Accept(), SkipCluster()]
             walk.submit(chance.choice(commands))
-            said = _outcome(heard)
-            name = type(said).__name__
-            found.said[name] = found.said.get(name, 0) + 1
-            if not isinstance(said, StorageFailed):
-                announced.hear(announcement(store.database, said))
+            message = _outcome(listener)
+            name = type(message).__name__
+            found.reported[name] = found.reported.get(name, 0) + 1
+            if not isinstance(message, StorageFailed):
+                announced.hear(announcement(store.database, message))
         ballast.drop()
         walk.submit(GoTo(79))
-        _outcome(heard)
+        _outcome(listener)
         walk.submit(Shoot())
-        found.did_not_go_on += not _saved_at_last(heard)
+        found.did_not_go_on += not _saved_at_last(listener)
         walk.close()
         found.losses += inspect(store, announced)
 
 
-def _outcome(heard: Queue[LiveEvent]) -> LiveEvent:
+def _outcome(listener: Queue[LiveEvent]) -> LiveEvent:
     """Return the final event of a command, skipping the one that announces a capture."""
     while True:
-        event = heard.get(timeout=PATIENCE_S)
+        event = listener.get(timeout=PATIENCE_S)
         under_way = isinstance(event, Done) and event.message.startswith("Photographing")
         if isinstance(event, OUTCOMES) and not under_way:
             return event
 
 
-def _saved_at_last(heard: Queue[LiveEvent]) -> bool:
-    while not isinstance(event := _outcome(heard), Saved):
+def _saved_at_last(listener: Queue[LiveEvent]) -> bool:
+    while not isinstance(event := _outcome(listener), Saved):
         if isinstance(event, StorageFailed):
             return False
     return True

@@ -19,7 +19,7 @@ from fieldcam.types.events import LiveEvent, Saved
 class Announced:
     """The data that the app has acknowledged as saved."""
 
-    pictures: set[str] = field(default_factory=set)
+    captures: set[str] = field(default_factory=set)
     rows: int = 0
 
     def hear(self, line: str) -> None:
@@ -27,14 +27,14 @@ class Announced:
         count, _, key = line.partition(" ")
         self.rows = max(self.rows, int(count))
         if key:
-            self.pictures.add(key)
+            self.captures.add(key)
 
 
 @dataclass(frozen=True, slots=True)
 class Losses:
-    """Counts of losses. All except `pictures` should be zero."""
+    """Counts of losses. All except `captures` should be zero."""
 
-    pictures: int = 0
+    captures: int = 0
     """The number of captures that were acknowledged as saved."""
     lost: int = 0
     """Acknowledged captures and other rows that are gone."""
@@ -63,7 +63,7 @@ def announcement(database: Database, event: LiveEvent) -> str:
 def missing(database: Database, announced: Announced) -> int:
     """Count the acknowledged rows that are missing."""
     known = {row["id"] for row in fetch_rows(database, "SELECT id FROM capture")}
-    return len(announced.pictures - known) + max(0, announced.rows - _count(database))
+    return len(announced.captures - known) + max(0, announced.rows - _count(database))
 
 
 def inspect(store: Store, announced: Announced) -> Losses:
@@ -72,9 +72,9 @@ def inspect(store: Store, announced: Announced) -> Losses:
         run_startup_check(store)
         full_check(store.database)
     except CorruptDatabaseError:
-        return Losses(len(announced.pictures), damaged=1)
+        return Losses(len(announced.captures), damaged=1)
     return Losses(
-        pictures=len(announced.pictures),
+        captures=len(announced.captures),
         lost=missing(store.database, announced),
         without_image=len(rehash(store.database, store.objects)),
         gaps=len(fetch_rows(store.database, _DEVICES_WITH_GAPS)),

@@ -75,7 +75,7 @@ def _one_folder(data: Path, kills: int, chance: Random, tally: Tally) -> None:
 
 def _check_losses(data: Path, announced: Announced) -> None:
     """Check for losses immediately, before the next app could hide them."""
-    if announced.pictures or announced.rows:
+    if announced.captures or announced.rows:
         database = connect_read_only(data / DATABASE_NAME)
         assert missing(database, announced) == 0, f"lost in {data}"
         database.close()
@@ -165,7 +165,7 @@ def _screens(data: Path, announce: int) -> None:
 
 
 def _start(store: Store, visit: EntryId, announce: int, listener: Listener) -> LiveWalk:
-    def tell(event: LiveEvent) -> None:
+    def send(event: LiveEvent) -> None:
         os.write(announce, f"{announcement(store.database, event)}\n".encode())
         listener(event)
 
@@ -174,5 +174,5 @@ def _start(store: Store, visit: EntryId, announce: int, listener: Listener) -> L
         visit,
         QuickCamera().open,
         lambda changed: Supervisor(WorkerConfig(CAMERA), None, changed, LIMITS, TREACHEROUS),
-        tell,
+        send,
     )

@@ -49,17 +49,17 @@ class Cuts:
     losses: Losses = field(default_factory=Losses)
 
 
-def record_and_cut(folder: Path, pictures: int, every: int, seed: int, flaw: str = "") -> Cuts:
+def record_and_cut(folder: Path, captures: int, every: int, seed: int, flaw: str = "") -> Cuts:
     """Record a walk and check one disk state per call and surviving fraction."""
     scratch = folder / "states"
     scratch.mkdir(parents=True)
-    return cut(record(folder, pictures, flaw), folder / "data", scratch, seed, every)
+    return cut(record(folder, captures, flaw), folder / "data", scratch, seed, every)
 
 
-def record(folder: Path, pictures: int, flaw: str = "") -> Path:
+def record(folder: Path, captures: int, flaw: str = "") -> Path:
     """Run a walk in `folder/data` under strace and return the trace file."""
     trace = folder / "trace"
-    walk = [sys.executable, "-m", "torture.power_cuts", str(folder / "data"), str(pictures), flaw]
+    walk = [sys.executable, "-m", "torture.power_cuts", str(folder / "data"), str(captures), flaw]
     environment = os.environ | IMPORTS | {"PYTHONDONTWRITEBYTECODE": "1"}
     command = [*COMMAND, str(trace), *walk]
     subprocess.run(command, check=True, env=environment, stdout=subprocess.DEVNULL)
@@ -76,24 +76,24 @@ def cut(trace: Path, root: Path, scratch: Path, seed: int, every: int = 1) -> Cu
                 announced.hear(line)
             if number % every or not disk.changed:
                 continue
-            for share in SURVIVING_FRACTIONS:
+            for fraction in SURVIVING_FRACTIONS:
                 found.states += 1
-                found.losses += _check_state(disk, root, scratch, announced, share, chance)
+                found.losses += _check_state(disk, root, scratch, announced, fraction, chance)
     return found
 
 
 def _check_state(
-    disk: Disk, root: Path, scratch: Path, announced: Announced, share: float, chance: Random
+    disk: Disk, root: Path, scratch: Path, announced: Announced, fraction: float, chance: Random
 ) -> Losses:
     """Open one disk state and return its losses."""
     with TemporaryDirectory(dir=scratch) as state:
         data = Path(state) / "data"
-        for path, content in disk.contents(keep_fraction(chance, share)):
+        for path, content in disk.contents(keep_fraction(chance, fraction)):
             _restore(data / path.relative_to(root), content)
         try:
             store = open_folder(data)
         except StorageError:
-            return Losses(len(announced.pictures), damaged=1)
+            return Losses(len(announced.captures), damaged=1)
         with store:
             return inspect(store, announced)
 
@@ -107,29 +107,29 @@ def _restore(path: Path, content: bytes | None) -> None:
         path.write_bytes(content)
 
 
-def walk(folder: Path, pictures: int) -> None:
+def walk(folder: Path, captures: int) -> None:
     """Run two sessions, each with captures, results, decisions and a clean shutdown."""
     for _ in range(2):
         store, visit = open_row(folder)
         with store:
-            _run_session(store, visit, pictures)
+            _run_session(store, visit, captures)
 
 
-def _run_session(store: Store, visit: EntryId, pictures: int) -> None:
-    heard, analysis = Queue[LiveEvent](), ScriptedAnalysis()
-    live = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, heard.put)
-    for _ in range(pictures):
+def _run_session(store: Store, visit: EntryId, captures: int) -> None:
+    listener, analysis = Queue[LiveEvent](), ScriptedAnalysis()
+    live = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, listener.put)
+    for _ in range(captures):
         analysis.outcomes = [make_walk_result(0)]
         live.submit(Shoot())
-        _announce(store.database, _next(heard, Saved))
-        _announce(store.database, _next(heard, VerdictReady))
+        _announce(store.database, _next(listener, Saved))
+        _announce(store.database, _next(listener, VerdictReady))
         live.submit(SkipCluster())
-        _announce(store.database, _next(heard, Done))
+        _announce(store.database, _next(listener, Done))
     live.close()
 
 
-def _next(heard: Queue[LiveEvent], kind: type[LiveEvent]) -> LiveEvent:
-    while not isinstance(event := heard.get(timeout=PATIENCE_S), kind):
+def _next(listener: Queue[LiveEvent], kind: type[LiveEvent]) -> LiveEvent:
+    while not isinstance(event := listener.get(timeout=PATIENCE_S), kind):
         pass
     return event
 
@@ -165,12 +165,12 @@ FLAWS: dict[str, dict[str, Callable[..., object]]] = {
 """For each flaw, the functions that are replaced so that something is not made durable."""
 
 
-def main(folder: Path, pictures: int, flaw: str) -> None:
+def main(folder: Path, captures: int, flaw: str) -> None:
     with ExitStack() as stack:
         changes = {"fieldcam.store.store.connect": _with_short_log} | FLAWS[flaw]
         for name, instead in changes.items():
             stack.enter_context(patch(name, instead))
-        walk(folder, pictures)
+        walk(folder, captures)
 
 
 if __name__ == "__main__":

@@ -69,12 +69,12 @@ def fill(folder: Path) -> dict[str, Any]:
     saved: list[str] = []
     with open_store(folder, DataKind.FIELD, space=space) as store:
         run_startup_check(store)
-        pictures_ended = repeat_until_error(
+        captures_ended = repeat_until_error(
             lambda: saved.append(store.save(raw_pair(len(saved), (90, 120))).key)
         )
         rows_ended = repeat_until_error(lambda: store.append(Note("x" * 2000)))
         result = state(store, saved)
-    return {**result, "pictures": pictures_ended, "rows": rows_ended}
+    return {**result, "captures": captures_ended, "rows": rows_ended}
 
 
 def begin_full(folder: Path) -> dict[str, Any]:

@@ -99,12 +99,12 @@ class SyncMachine(RuleBasedStateMachine):
             list(islice(push_folder(store.folder, store.database, place, str(self._inbox)), steps))
 
     @rule(
-        which=WHICH, deed=st.sampled_from(["send", "pull", "ingest"]), after_ms=st.integers(0, 80)
+        which=WHICH, action=st.sampled_from(["send", "pull", "ingest"]), after_ms=st.integers(0, 80)
     )
-    def a_process_is_killed(self, which: int, deed: str, after_ms: int) -> None:
-        HAPPENED[f"killed {deed}"] += 1
-        whose = self._office if deed == "ingest" else self._laptops[which]
-        running = get_context("fork").Process(target=getattr(whose, deed), args=[self._inbox])
+    def a_process_is_killed(self, which: int, action: str, after_ms: int) -> None:
+        HAPPENED[f"killed {action}"] += 1
+        whose = self._office if action == "ingest" else self._laptops[which]
+        running = get_context("fork").Process(target=getattr(whose, action), args=[self._inbox])
         running.start()
         running.join(after_ms / 1000)
         running.kill()

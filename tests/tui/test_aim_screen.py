@@ -40,7 +40,7 @@ from fieldcam.types.events import (
 from fieldcam.types.state import CameraState, Cue, WalkState
 
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
-PICTURE: ImageU8 = np.full((360, 480), 90, np.uint8)
+IMAGE: ImageU8 = np.full((360, 480), 90, np.uint8)
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
 DUE = 12
 GOOD = good_cue(DUE)
@@ -48,7 +48,7 @@ FOUR_OF_FIVE = replace(GOOD, fruitlets=make_fruitlets(8.04, None, 7.5, 11.26), p
 
 
 def make_preview(cue: Cue) -> Previewed:
-    return Previewed(PICTURE, cue)
+    return Previewed(IMAGE, cue)
 
 
 @SIZES
@@ -56,9 +56,9 @@ def test_aim_screen(size: tuple[int, int]) -> None:
     shown: list[str] = []
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a")
-        await driven.tell(make_preview(FOUR_OF_FIVE))
+        await driven.send(make_preview(FOUR_OF_FIVE))
         shown.append(driven.text)
 
     drive(size, script)
@@ -155,7 +155,7 @@ def test_bar_shows_working_range_and_optimum(width: int) -> None:
 
 def test_previews_run_only_while_screen_is_on_top() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         for key, looking in {
             "a": 1, "question_mark": 0, "x": 1, "o": 0, "escape": 1, "g": 1,
         }.items():  # fmt: skip
@@ -164,20 +164,20 @@ def test_previews_run_only_while_screen_is_on_top() -> None:
         await driven.press("escape")
         assert driven.walk.previews == 0
         assert isinstance(driven.app.screen, WalkScreen)
-        await driven.tell(make_preview(GOOD))
+        await driven.send(make_preview(GOOD))
 
     drive(SMALL, script)
 
 
 def test_any_key_resumes_idle_previews() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a")
-        await driven.tell(make_preview(FOUR_OF_FIVE), PreviewStopped())
+        await driven.send(make_preview(FOUR_OF_FIVE), PreviewStopped())
         assert PAUSED.message[:20] in driven.text and "4 of 5" not in driven.text
         await driven.press("z", "z")
         assert driven.walk.previews == 2
-        await driven.tell(make_preview(FOUR_OF_FIVE))
+        await driven.send(make_preview(FOUR_OF_FIVE))
         assert "4 of 5" in driven.text
 
     drive(SMALL, script)
@@ -195,7 +195,7 @@ def test_fruitlets_are_circled_and_an_unsized_one_is_questioned() -> None:
 
 def test_remote_control_triggers_capture_on_both_screens() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("pagedown", "raise_volume", "a")
         await driven.press("space", "pageup", "pagedown", "lower_volume")
 
@@ -208,7 +208,7 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
     assert "escape" not in join_shutter_keys()
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("f5", "z")
         for learned in ("z", "escape"):
             driven.app.action_learn_key()
@@ -223,7 +223,7 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_arrow_keys_and_big_buttons_work_while_aiming() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a", "left", "right", "k")
         await driven.press("enter")
         await driven.press("u")
@@ -241,14 +241,14 @@ def test_arrow_keys_and_big_buttons_work_while_aiming() -> None:
 
 def test_auto_capture_fires_when_enabled() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a")
         assert "Automatic capture is off" in driven.text
-        await driven.tell(*[make_preview(GOOD)] * 3)
+        await driven.send(*[make_preview(GOOD)] * 3)
         assert not driven.walk.asked
         await driven.press("g")
         assert "Automatic capture is ON." in driven.text
-        await driven.tell(*[make_preview(GOOD)] * 5)
+        await driven.send(*[make_preview(GOOD)] * 5)
         assert driven.walk.asked == [Shoot()]
         assert "This tag already has a photo. Press Space." in driven.text
         await driven.press("g")
@@ -259,9 +259,9 @@ def test_auto_capture_fires_when_enabled() -> None:
 
 def test_auto_capture_does_not_fire_behind_another_screen() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a", "g", "question_mark")
-        await driven.tell(*[make_preview(GOOD)] * 5)
+        await driven.send(*[make_preview(GOOD)] * 5)
 
     assert not drive(SMALL, script).walk.asked
 
@@ -271,9 +271,9 @@ def test_auto_capture_does_not_fire_behind_another_screen() -> None:
 )
 def test_capture_outcome_is_shown_on_walk_screen(event: Saved | StorageFailed) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a")
-        await driven.tell(event)
+        await driven.send(event)
         assert isinstance(driven.app.screen, WalkScreen)
         assert driven.walk.previews == 0
 
@@ -282,14 +282,14 @@ def test_capture_outcome_is_shown_on_walk_screen(event: Saved | StorageFailed) -
 
 def test_camera_loss_and_recovery_are_shown() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a")
-        trouble = CameraFailed(CameraUnpluggedError("The camera is unplugged.", "Check its cable."))
-        await driven.tell(trouble, replace(AIM, camera=CameraState.LOST))
+        error = CameraFailed(CameraUnpluggedError("The camera is unplugged.", "Check its cable."))
+        await driven.send(error, replace(AIM, camera=CameraState.LOST))
         assert "The camera is unplugged. Check its cable." in driven.text
         assert "The camera is not responding" in driven.text
         assert "▀" not in driven.text and "440 mm" not in driven.text
-        await driven.tell(CameraReady(missed="The camera is unplugged."), AIM, make_preview(GOOD))
+        await driven.send(CameraReady(missed="The camera is unplugged."), AIM, make_preview(GOOD))
         assert "The last photo was not taken: The camera is unplugged." in driven.text
         assert "Press Space to photograph" in driven.text
 
@@ -305,10 +305,10 @@ def test_automatic_aiming_continues_after_acceptance(tmp_path: Path, automatic: 
     following = replace(AIM, tag_id=21, route=replace(ROUTE, stops=stops))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         if automatic:
             await driven.press("a", "g", "escape")
-        await driven.tell(verdict(tmp_path, Status.ACCEPT), following)
+        await driven.send(verdict(tmp_path, Status.ACCEPT), following)
         assert isinstance(driven.app.screen, AimScreen if automatic else WalkScreen)
         assert driven.walk.previews == automatic
 
@@ -319,9 +319,9 @@ def test_auto_capture_skips_cluster_with_capture(tmp_path: Path) -> None:
     state = replace(AIM, shown=shown_with(tmp_path))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("a", "g")
-        await driven.tell(*[make_preview(GOOD)] * 4)
+        await driven.send(*[make_preview(GOOD)] * 4)
         assert "already has a photo" in driven.text
 
     assert not drive(SMALL, script).walk.asked
@@ -329,12 +329,10 @@ def test_auto_capture_skips_cluster_with_capture(tmp_path: Path) -> None:
 
 def test_preview_may_be_gray_or_color() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("a")
-        for picture in (PICTURE, np.repeat(PICTURE[..., None], 3, axis=2)):
-            await driven.tell(
-                Previewed(picture, replace(GOOD, position_mm=tag(DUE).translation_mm))
-            )
+        for image in (IMAGE, np.repeat(IMAGE[..., None], 3, axis=2)):
+            await driven.send(Previewed(image, replace(GOOD, position_mm=tag(DUE).translation_mm)))
             assert driven.text.count("▀") > 30 * 12
 
     drive(SMALL, script)
@@ -342,7 +340,7 @@ def test_preview_may_be_gray_or_color() -> None:
 
 def test_simulated_camera_faults_are_in_palette() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("ctrl+p", *"trick")
         assert "Tricks it" in driven.text
         await driven.press("enter")

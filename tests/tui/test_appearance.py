@@ -93,7 +93,7 @@ def test_no_color_mode_uses_only_text(tmp_path: Path, monkeypatch: pytest.Monkey
     monkeypatch.setenv("NO_COLOR", "1")
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         check_golden("walk-colorless-80x24", driven.text)
         strips = driven.app.screen._compositor.render_strips()
         styles = [segment.style for strip in strips for segment in strip]
@@ -118,7 +118,7 @@ def test_console_uses_only_available_glyphs(console_walk: StoredWalk, tmp_path: 
     shown = shown_with(tmp_path, make_walk_result(12))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(stored, tag_id=12, shown=shown))
+        await driven.send(replace(stored, tag_id=12, shown=shown))
         texts = {"walk": driven.text}
         for key in (
             "v",
@@ -148,18 +148,18 @@ def test_wide_window_shows_days_next_to_sizes(console_walk: StoredWalk) -> None:
     days = "21 May  3: 10.00 mm"
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         assert days in driven.text
         await driven.pilot.resize_terminal(120, 40)
         await driven.settle()
         assert days not in driven.text
-        await driven.tell(replace(state, tag_id=12))
+        await driven.send(replace(state, tag_id=12))
         await driven.pilot.resize_terminal(*WIDE)
         await driven.settle()
         assert days not in driven.text
-        await driven.tell(replace(state, tag_id=11))
+        await driven.send(replace(state, tag_id=11))
         assert days in driven.text
-        await driven.tell(replace(state, tag_id=None))
+        await driven.send(replace(state, tag_id=None))
         assert days not in driven.text
 
     drive(WIDE, script)
@@ -175,15 +175,15 @@ def spoiled(state: WalkState, spoil: Callable[[Path], object]) -> WalkState:
 def test_missing_image_shows_placeholder(tmp_path: Path, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         state = verdict(tmp_path, Status.ACCEPT)
-        await driven.tell(spoiled(state, Path.unlink))
+        await driven.send(spoiled(state, Path.unlink))
         assert HALF_BLOCK not in driven.text
         assert "This photo's file is" in driven.text and "missing." in driven.text
         assert "backup" in driven.text
         assert " 9.00 mm" in driven.text
-        await driven.tell(AIM)
+        await driven.send(AIM)
         assert "missing" not in driven.text
         state = verdict(tmp_path, Status.ACCEPT)
-        await driven.tell(spoiled(state, lambda left: left.write_bytes(b"P5\n9 9\n255\n")))
+        await driven.send(spoiled(state, lambda left: left.write_bytes(b"P5\n9 9\n255\n")))
         assert "corrupted." in driven.text and HALF_BLOCK not in driven.text
 
     drive(size, script)
@@ -205,7 +205,7 @@ def test_imported_capture_is_displayed(tmp_path: Path, suffix: str) -> None:
     )
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         assert HALF_BLOCK in driven.text
         red = {
             segment.style.color.triplet[0]
@@ -216,7 +216,7 @@ def test_imported_capture_is_displayed(tmp_path: Path, suffix: str) -> None:
         cut = left.with_stem("cut")
         cut.write_bytes(left.read_bytes()[:100])
         assert state.shown is not None
-        await driven.tell(replace(state, shown=replace(state.shown, left=cut)))
+        await driven.send(replace(state, shown=replace(state.shown, left=cut)))
         assert "corrupted." in driven.text
 
     drive(SMALL, script)
@@ -231,11 +231,11 @@ def test_pixel_graphics_show_only_the_current_photo(tmp_path: Path, style: Image
                 return getattr(view.query_one(".photo"), "image", None) is not None
             return "\x1bP" in view.render_lines(view.size.region)[-1].text
 
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         assert has_image()
-        await driven.tell(AIM)
+        await driven.send(AIM)
         assert not has_image()
-        await driven.tell(spoiled(verdict(tmp_path, Status.ACCEPT), Path.unlink))
+        await driven.send(spoiled(verdict(tmp_path, Status.ACCEPT), Path.unlink))
         assert "missing." in driven.text
 
     drive(SMALL, script, Appearance(style))

@@ -29,7 +29,7 @@ class AtTag:
     made: StoredWalk
     state: WalkState
     capture: str
-    reading: str
+    result: str
 
 
 @pytest.fixture
@@ -52,7 +52,7 @@ def chosen(driven: AppDriver) -> int | None:
 
 def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(at_tag.state)
+        await driven.send(at_tag.state)
         await driven.press("v", "down", "down", "c")
         assert "Caliper size of fruitlet 3:" in driven.text
         await driven.type("9,25")
@@ -80,10 +80,10 @@ def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
 
 def test_nothing_to_measure_without_capture(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(at_tag.state, tag_id=12))
+        await driven.send(replace(at_tag.state, tag_id=12))
         await driven.press("v")
         for key in ("c", "m", "k", "left"):
-            await driven.tell(Done("Something else."))
+            await driven.send(Done("Something else."))
             await driven.press(key)
             assert driven.text.count("This cluster has no photo yet.") == 2
             assert not driven.app.screen.query(Input)
@@ -95,15 +95,15 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
     store, block = at_tag.made.store, at_tag.made.block
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(at_tag.state)
+        await driven.send(at_tag.state)
         await driven.press("v")
         assert "Caliper size of" not in driven.text
         store.append(
-            CaliperIdentity(at_tag.reading, 1, "fl3"),
-            CaliperIdentity(at_tag.reading, 2, "fl4"),
+            CaliperIdentity(at_tag.result, 1, "fl3"),
+            CaliperIdentity(at_tag.result, 2, "fl4"),
             CaliperSize(block, 11, FIRST_DAY, "fl3", 10.25),
         )
-        await driven.tell(at_tag.state)
+        await driven.send(at_tag.state)
         assert "3  10.00 mm caliper 10.25" in driven.text and "4  11.00 mm " in driven.text
         assert "Camera minus caliper, 1 fruitlet: -0.25 mm (19 more needed" in driven.text
         assert "photo 1: fruitlet 4" in driven.text
@@ -127,13 +127,13 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
         ),
     ],
 )
-def test_agreement_line_text(found: Agreement | None, words: str) -> None:
-    assert format_agreement(found) == words
-    assert len(words) <= 78
+def test_agreement_line_text(found: Agreement | None, phrase: str) -> None:
+    assert format_agreement(found) == phrase
+    assert len(phrase) <= 78
 
 
 @pytest.mark.parametrize(
-    ("size", "pictures", "screen"),
+    ("size", "images", "screen"),
     [
         (SMALL, ImageStyle.BLOCKS, "Walk"),
         (LARGE, ImageStyle.CELLS, "Walk"),
@@ -142,10 +142,10 @@ def test_agreement_line_text(found: Agreement | None, words: str) -> None:
     ],
 )
 def test_clicking_a_fruitlet_selects_it(
-    at_tag: AtTag, size: tuple[int, int], pictures: ImageStyle, screen: str
+    at_tag: AtTag, size: tuple[int, int], images: ImageStyle, screen: str
 ) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(at_tag.state)
+        await driven.send(at_tag.state)
         if screen == "Cluster":
             await driven.press("v")
         assert driven.text.startswith(f" {screen}")
@@ -167,4 +167,4 @@ def test_clicking_a_fruitlet_selects_it(
         await driven.pilot.click(CaptureView, offset=(0, 0))
         assert chosen(driven) == before
 
-    drive(size, script, Appearance(pictures))
+    drive(size, script, Appearance(images))

@@ -75,8 +75,8 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
 )
 def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str, why: str) -> None:
     found = read(tmp_path, text)
-    (told,) = found.problems
-    assert why in told and "\n" not in told
+    (reported,) = found.problems
+    assert why in reported and "\n" not in reported
     assert why.split()[0] not in found.keymap
 
 
@@ -110,7 +110,7 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
     assert found.problems == ()
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         assert "f6 Skip" in driven.text and "k Skip" not in driven.text
         assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
         await driven.press("r", "enter", "j", "f5", "f7")
@@ -124,11 +124,11 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
     found = read(tmp_path, 'two_days = "f2"\nfallen = "f3"\nundo = "f4"\n')
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
+        await driven.send(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
         assert "Press F2 to compare the days" in driven.text
-        await driven.tell(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
+        await driven.send(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
         assert "Decide first. Press F3 if they fell, H if they are hidden" in driven.text
-        await driven.tell(Refused("It was accepted.", Alternative.UNDO_DECISION))
+        await driven.send(Refused("It was accepted.", Alternative.UNDO_DECISION))
         assert "Press F4 on the Walk screen to undo that." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)

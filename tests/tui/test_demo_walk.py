@@ -95,10 +95,10 @@ class FlakyPipeline(FakePipeline):
     ) -> AnalysisResult:
         if self.off:
             raise WorkerStoppedError("The analysis has stopped.")
-        reading = super().analyze(pair, calibration, expectation, settings)
+        result = super().analyze(pair, calibration, expectation, settings)
         if len(self.asked) - 1 in self.too_slow:
             raise AnalysisTimeoutError("The analysis took longer than 10 s.")
-        return reading
+        return result
 
 
 @dataclass(frozen=True)
@@ -186,7 +186,7 @@ def test_demo_runs_headless_without_terminal(
 
 
 @pytest.mark.parametrize(
-    ("too_slow", "read", "told"),
+    ("too_slow", "read", "expected"),
     [
         ({1}, 4, 0),  # retried immediately, when the queue is empty
         ({1, 2}, 4, 1),  # retried with the next day's captures
@@ -201,13 +201,13 @@ def test_failed_analysis_is_retried(
     capsys: pytest.CaptureFixture[str],
     too_slow: set[int],
     read: int,
-    told: int,
+    expected: int,
 ) -> None:
     pipeline.too_slow = too_slow
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
     out, err = capsys.readouterr()
     assert f"captures: 4 stored, {read} analyzed, " in out
-    assert err.count("took longer than 10 s.") == told
+    assert err.count("took longer than 10 s.") == expected
     kept = fetch_rows(
         connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture"
     )

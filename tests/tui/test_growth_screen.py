@@ -50,9 +50,9 @@ def grow(made: StoredWalk, tag_id: int, day: int) -> None:
     fruitlets = [
         made_fruitlet(n, (100.0 + 30 * n, 100.0), 7 + n / 2 + day * n / 5) for n in range(6)
     ]
-    reading = make_analysis_result(fruitlets, tag=replace(TAG, id=tag_id))
+    result = make_analysis_result(fruitlets, tag=replace(TAG, id=tag_id))
     made.store.append(
-        build_result_row(capture, encoded(reading), 400.0), Decision(capture, Action.ACCEPT)
+        build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
     )
 
 
@@ -87,7 +87,7 @@ def test_prediction_and_its_inputs_are_shown(grown: Grown, size: tuple[int, int]
     set_up(grown.made, bloom=40, target=70)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g")
         check_golden(f"growth-{size[0]}x{size[1]}", driven.text)
         await driven.press("g")
@@ -98,11 +98,11 @@ def test_prediction_and_its_inputs_are_shown(grown: Grown, size: tuple[int, int]
 
 def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g")
         assert "NO RECOMMENDATION: Enter the bloom count" in driven.text
         set_up(grown.made, 40.0, 70.0)
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         assert "NO RECOMMENDATION: Too few clusters" in driven.text and "target 70" in driven.text
         assert "6 days after Fruitone" in driven.text
 
@@ -114,7 +114,7 @@ def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(growth_screen, "format_details", lambda _: map("line {}".format, range(50)))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g", "t")
         pages = [driven.text]
         assert re.search("PgDn: [0-9]+ more lines below", pages[0])
@@ -131,7 +131,7 @@ def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) 
 
 def test_missing_bloom_count_is_entered_from_the_screen(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g")
         assert "Press A to answer" in " ".join(driven.text.split())
         await driven.press("a")
@@ -145,7 +145,7 @@ def test_baseline_can_be_changed_and_is_remembered(grown: Grown) -> None:
     first, second = (f"4 clusters on {FIRST_DAY + timedelta(day)}" for day in DAYS[:2])
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g", "t")
         assert first in driven.text
         await driven.press("a", "end", "enter")
@@ -167,7 +167,7 @@ def test_without_two_visits_there_is_no_forecast(
         state = WalkView(store, made.visit()).build_state()
 
         async def script(driven: AppDriver) -> None:
-            await driven.tell(state)
+            await driven.send(state)
             await driven.press("b", "g", "pagedown", "down")
             assert "No forecast yet" in driven.text and "growth forecast needs two." in driven.text
             assert "PgDn" not in driven.text and "PgUp" not in driven.text
@@ -177,7 +177,7 @@ def test_without_two_visits_there_is_no_forecast(
             await driven.pilot.resize_terminal(*LARGE)
             await driven.settle()
             assert "PgDn" not in driven.text
-            await driven.tell(replace(state, folder=tmp_path / "gone"))
+            await driven.send(replace(state, folder=tmp_path / "gone"))
             assert "There is no database at" in driven.text
 
         drive(size, script)
@@ -200,14 +200,14 @@ def test_only_changed_clusters_are_tracked_again(
     monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", counting)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g")
         assert sorted(followed) == [11, 12, 21, 22]
         followed.clear()
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         assert followed == []
         grow(grown.made, 12, 8)
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         assert followed == [12]
         followed.clear()
         await driven.press("g", "g")
@@ -218,7 +218,7 @@ def test_only_changed_clusters_are_tracked_again(
 
 def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g", "t")
         listed = driven.app.screen.query_one(OptionList)
         tags = [str(option.prompt).split()[0] for option in listed.options]
@@ -253,7 +253,7 @@ def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", waiting)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         try:
             await driven.pilot.press("b", "g")
             await asyncio.to_thread(reached.wait, 10)
@@ -289,7 +289,7 @@ def test_crashed_query_is_reported(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g")
         assert "internal error (StopIteration)" in driven.text
 
@@ -300,7 +300,7 @@ def test_crashed_query_is_reported(
 @pytest.mark.parametrize("size", [SMALL, LARGE])
 def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g", "m")
         assert "matches are uncertain" in driven.text
         await driven.press("enter")
@@ -315,7 +315,7 @@ def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.Mo
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g", "m")
         (first, *_) = driven.app.screen.query_one(OptionList).options
         tag, fruitlet = re.findall(r"\d+", str(first.prompt).replace("tree 1", ""))[:2]
@@ -336,7 +336,7 @@ def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.Mo
 
 def test_text_is_same_without_color(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("b", "g")
         assert "Predicted fruit set" in driven.text
 
@@ -401,7 +401,7 @@ def test_every_recommendation_fits_the_smallest_screen_in_large_letters(headline
 @pytest.mark.integration
 def test_report_is_written_from_the_palette(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(grown.state)
+        await driven.send(grown.state)
         await driven.press("ctrl+p", *"report", "enter")
         await driven.app.workers.wait_for_complete()
         await driven.settle()

@@ -53,12 +53,12 @@ KEYS = {
 @pytest.mark.parametrize("title", OPENED)
 def test_help_describes_the_current_screen(title: str) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press(*KEYS[title], "question_mark")
         lines = driven.text.splitlines()
         assert any(line.strip().startswith(f"The {title} screen") for line in lines)
-        for told in OPENED[title]:
-            assert told in driven.text
+        for reported in OPENED[title]:
+            assert reported in driven.text
         assert "Press any key to close this page." in driven.text
         assert ("S      Add a second view" in driven.text) is (title == "Walk")
         assert len(lines) <= MIN_SIZE[1]
@@ -80,7 +80,7 @@ PLAIN = (
 
 def test_the_palette_has_every_command_of_the_screen() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         screen = driven.app.screen
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
         assert set(PLAIN) <= set(commands)
@@ -98,7 +98,7 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
 
 def test_a_command_is_found_by_its_name() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("ctrl+p", *"accept")
         await driven.pilot.pause(0.5)
         await driven.press("enter")
@@ -116,7 +116,7 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
 
     async def script(driven: AppDriver) -> None:
         driven.app.exit = lambda *args, **kwargs: exits.append(True)  # type: ignore[method-assign]
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press(*keys)
         assert ("Quit the walk?" in driven.text) is (keys[-1] in ("q", "x"))
 
@@ -141,7 +141,7 @@ def test_app_reports_chosen_theme() -> None:
 
     async def script(driven: AppDriver) -> None:
         driven.app.save_theme = chosen.append
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("d", "d")
 
     drive(SMALL, script)

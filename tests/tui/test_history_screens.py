@@ -50,7 +50,7 @@ class Past:
 
     made: StoredWalk
     state: WalkState
-    pictures: list[str]
+    captures: list[str]
     """The captures of tag 11, earliest first."""
 
 
@@ -60,17 +60,17 @@ def past(tmp_path: Path) -> Iterator[Past]:
         made = StoredWalk(store)
         store.sign_in("Ann")
         first, second = made.visit(), made.visit(2)
-        pictures = [made.take(first, 11).key]
-        made.read(pictures[0], 11, 3)
-        store.append(Decision(pictures[0], Action.RETAKE))
-        pictures += [made.accept(first, 11, 5), made.accept(second, 11, 4)]
+        images = [made.take(first, 11).key]
+        made.read(images[0], 11, 3)
+        store.append(Decision(images[0], Action.RETAKE))
+        images += [made.accept(first, 11, 5), made.accept(second, 11, 4)]
         store.append(FruitletMark.on_cluster(MarkKind.FALLEN, second, 11))
-        store.append(Note("A leaf before it.", pictures[2]))
+        store.append(Note("A leaf before it.", images[2]))
         made.accept(first, 12, 6)
         store.append(Skip(second, 21))
         made.take(second, 22)
         state = replace(WalkView(store, second).build_state(), tag_id=11, free_bytes=72_000_000_000)
-        yield Past(made, state, pictures)
+        yield Past(made, state, images)
 
 
 def screen_of(size: tuple[int, int], state: WalkState, *keys: str) -> str:
@@ -78,7 +78,7 @@ def screen_of(size: tuple[int, int], state: WalkState, *keys: str) -> str:
     shown: list[str] = []
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press(*keys)
         shown.append(driven.text)
 
@@ -99,7 +99,7 @@ def test_history_screens(
     )
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         for key, name in NAMES.items():
             await driven.press(key)
             check_golden(f"{name.lower()}-{size[0]}x{size[1]}", driven.text)
@@ -109,7 +109,7 @@ def test_history_screens(
 
 def test_browsing_captures_wraps_around(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("v")
         seen = []
         for _ in range(4):
@@ -131,27 +131,27 @@ def test_browsing_captures_wraps_around(past: Past) -> None:
 
 def test_marks_apply_to_displayed_capture(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("v", "left")
         await driven.press("down", "down", "k", "m", *"9.5", "enter", "u", "m", "escape")
         assert not driven.app.screen.query(Input)
 
     asked = drive(SMALL, script).walk.asked
-    capture = past.pictures[1]
+    capture = past.captures[1]
     assert asked == [MarkKing(capture, 2), AddByHand(capture, 9.5), UndoFruit(11)]
 
 
 def test_undecided_capture_is_decided_on_walk_screen(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("v", "enter")
         assert "This photo has already been accepted" in driven.text
-        await driven.tell(replace(past.state, tag_id=22))
+        await driven.send(replace(past.state, tag_id=22))
         assert "undecided (press Enter to decide)" in driven.text
         await driven.press("enter")
         assert driven.text.startswith(" Walk")
         earlier = replace(past.state.route, visit="another")
-        await driven.tell(replace(past.state, tag_id=22, route=earlier))
+        await driven.send(replace(past.state, tag_id=22, route=earlier))
         await driven.press("v", "enter")
         assert "This photo is from an earlier visit." in driven.text
         await driven.press("x", "enter", "y")
@@ -171,17 +171,17 @@ def test_key_information_fits_in_80_columns(past: Past, view: int) -> None:
 
 def test_annotations_are_shown(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("v")
         record = past.made.store.database.query(
-            "SELECT id FROM result WHERE capture = ?", [past.pictures[2]]
+            "SELECT id FROM result WHERE capture = ?", [past.captures[2]]
         )
-        reading = next(record)["id"]
+        result = next(record)["id"]
         past.made.store.append(
-            FruitletMark.on_fruitlet(MarkKind.KING, reading, 3),
-            FruitletMark(MarkKind.ADDED_BY_HAND, result=reading, diameter_mm=9.5),
+            FruitletMark.on_fruitlet(MarkKind.KING, result, 3),
+            FruitletMark(MarkKind.ADDED_BY_HAND, result=result, diameter_mm=9.5),
         )
-        await driven.tell(past.state)
+        await driven.send(past.state)
         assert "  12.00 mm king" in driven.text
         assert "+   9.50 mm  by hand" in driven.text
         assert "Ann, photo 3: added" in driven.text
@@ -191,14 +191,14 @@ def test_annotations_are_shown(past: Past) -> None:
 
 def test_empty_cluster_and_empty_block(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(past.state, tag_id=21))
+        await driven.send(replace(past.state, tag_id=21))
         await driven.press("v")
         assert "This cluster has no photo yet." in driven.text
         assert "Ann: skipped" in driven.text
-        await driven.tell(replace(past.state, tag_id=None))
+        await driven.send(replace(past.state, tag_id=None))
         assert "Tag 22" in driven.text
         nothing = replace(past.state.route, block="another", stops=())
-        await driven.tell(replace(past.state, tag_id=None, route=nothing))
+        await driven.send(replace(past.state, tag_id=None, route=nothing))
         assert "This block has no clusters yet." in driven.text
         await driven.press("n")
 
@@ -206,10 +206,10 @@ def test_empty_cluster_and_empty_block(past: Past) -> None:
 
 
 def test_annotations_can_be_scrolled(past: Past) -> None:
-    past.made.store.append(*(Note(f"Note{n}.", past.pictures[2]) for n in range(20)))
+    past.made.store.append(*(Note(f"Note{n}.", past.captures[2]) for n in range(20)))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("v")
         assert "Note19." in driven.text and "Note2." not in driven.text
         for _ in range(6):
@@ -224,7 +224,7 @@ def test_annotations_can_be_scrolled(past: Past) -> None:
 
 def test_enter_goes_to_a_missing_cluster(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("b")
         assert "3 missing" in driven.text
         await driven.press("down", "enter")
@@ -245,12 +245,12 @@ def test_analysis_can_be_restarted(past: Past) -> None:
     off = AnalysisStatus(AnalysisState.STOPPED, pending=2, restarts=5, last_error="It hung.")
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(past.state, analysis=off))
+        await driven.send(replace(past.state, analysis=off))
         await driven.press("i")
         assert "! stopped, restarts 5, pending 2; R starts it again" in driven.text
         assert "last error: It hung." in driven.text
         await driven.press("r")
-        await driven.tell(Refused("It runs."))
+        await driven.send(Refused("It runs."))
         assert "It runs." in driven.text
 
     assert drive(SMALL, script).walk.asked == [RestartAnalysis()]
@@ -263,7 +263,7 @@ def test_first_sync_asks_for_remote(past: Past, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(device_screen, "MEDIA_FOLDERS", (media,))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         await driven.press("i")
         assert "never synced (press" in driven.text
         await driven.press("s")
@@ -282,7 +282,7 @@ def test_first_sync_asks_for_remote(past: Past, monkeypatch: pytest.MonkeyPatch)
 
 def test_unreadable_store_is_reported(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(past.state, folder=past.state.folder / "gone"))
+        await driven.send(replace(past.state, folder=past.state.folder / "gone"))
         for key in NAMES:
             await driven.press(key)
             assert "There is no database at" in driven.text
@@ -292,7 +292,7 @@ def test_unreadable_store_is_reported(past: Past) -> None:
 
 def test_each_screen_can_be_opened_three_ways_and_closed_two_ways(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         for key, name in NAMES.items():
             await driven.press(key)
             assert driven.text.startswith(f" {name}   North")
@@ -314,7 +314,7 @@ def test_each_screen_can_be_opened_three_ways_and_closed_two_ways(past: Past) ->
 
 def test_history_screens_link_to_each_other(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(past.state)
+        await driven.send(past.state)
         for key, name in [*NAMES.items(), ("o", "Route"), ("l", "Log"), ("v", "Cluster")]:
             await driven.press(key)
             assert driven.text.startswith(f" {name}")

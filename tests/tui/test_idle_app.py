@@ -18,7 +18,7 @@ def count_timers() -> int:
 def test_idle_app_has_only_clock_timers(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         for state in (AIM, replace(AIM, shown=shown_with(tmp_path, make_walk_result(12)))):
-            await driven.tell(state)
+            await driven.send(state)
             assert count_timers() == 1
         driven.app.set_interval(60, driven.app.refresh)
         await driven.settle()

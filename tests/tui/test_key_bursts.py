@@ -40,7 +40,7 @@ def test_typed_text_reaches_the_correct_field(text: str) -> None:
 @pytest.mark.parametrize("key", ["n", "N"])
 def test_letters_of_note_are_not_commands(key: str) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await burst(driven, f"{key}Some rust\rk1")
 
     assert drive(SMALL, script).walk.asked == [
@@ -51,7 +51,7 @@ def test_letters_of_note_are_not_commands(key: str) -> None:
 
 def test_reopened_prompt_is_empty() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await burst(driven, "nab\rnc\rk1k1k\r")
 
     skips = map(SkipCluster, ("Tag is missing", "Tag is missing", ""))

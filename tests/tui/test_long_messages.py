@@ -52,14 +52,14 @@ STATES: list[tuple[WalkState, str]] = [
 
 def test_every_screen_shows_events_in_full() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         for key in SCREENS:
             await driven.press("escape", key)
             keys = footer(driven)
             for event in EVENTS:
-                await driven.tell(event)
-                told = to_notice(event)
-                assert told is not None and normalize_spaces(told.text) in normalize_spaces(
+                await driven.send(event)
+                notice = to_notice(event)
+                assert notice is not None and normalize_spaces(notice.text) in normalize_spaces(
                     driven.text
                 )
                 assert footer(driven) == keys
@@ -73,9 +73,9 @@ def test_state_message_is_shown_in_full(
     size: tuple[int, int], state: WalkState, sentence: str
 ) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         keys = footer(driven)
-        await driven.tell(state)
+        await driven.send(state)
         assert normalize_spaces(sentence) in normalize_spaces(driven.text)
         assert footer(driven) == keys
 
@@ -95,7 +95,7 @@ def test_long_block_name_does_not_hide_the_date() -> None:
     named = replace(AIM, block="Row 5, 3 clusters, walked without a screen", simulated=True)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(named)
+        await driven.send(named)
         for key in SCREENS:
             await driven.press("escape", key)
             bar = driven.text.splitlines()[0]

@@ -66,7 +66,7 @@ def test_confirm_opens_two_days_for_undecided_capture(
     asked: PendingConfirmation, size: tuple[int, int]
 ) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         assert "2 missing." in driven.text
         await driven.press("2")
         assert "undecided   2 left to mark" in driven.text
@@ -94,7 +94,7 @@ def test_fruitlet_without_table_row_can_be_answered(
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", without_e)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         await driven.press("2")
         assert "A fruitlet not listed here is missing. Press F if it fell or H" in driven.text
         await driven.press("h")
@@ -105,11 +105,11 @@ def test_fruitlet_without_table_row_can_be_answered(
 
 def test_walk_continues_after_the_last_answer(asked: PendingConfirmation) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         await driven.press("2")
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         assert driven.text.startswith(" Two days")
-        await driven.tell(Done("Tag 11 accepted."), replace(asked.state(), tag_id=12, shown=None))
+        await driven.send(Done("Tag 11 accepted."), replace(asked.state(), tag_id=12, shown=None))
         assert driven.text.startswith(" Walk") and "Tag 11 accepted." in driven.text
 
     drive(SMALL, script)
@@ -117,7 +117,7 @@ def test_walk_continues_after_the_last_answer(asked: PendingConfirmation) -> Non
 
 def test_button_also_opens_two_days(asked: PendingConfirmation) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         await driven.pilot.click("#do-two_days")
         await driven.settle()
         assert driven.text.startswith(" Two days")
@@ -127,18 +127,18 @@ def test_button_also_opens_two_days(asked: PendingConfirmation) -> None:
 
 def test_answer_is_shown_and_next_fruitlet_is_selected(asked: PendingConfirmation) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         await driven.press("2")
         asked.made.store.append(
             MissingFruitlet(asked.visit, 11, asked.earlier, 3, Answer.FALLEN),
             FruitletMark.on_cluster(MarkKind.FALLEN, asked.visit, 11),
         )
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         assert "undecided   1 left to mark" in driven.text
         assert "fallen, marked by hand" in driven.text
         assert "13.00" in chosen(driven) and "missing" in chosen(driven)
         await driven.press("u")
-        await driven.tell(Refused("It cannot be."))
+        await driven.send(Refused("It cannot be."))
         assert "It cannot be." in driven.text
 
     assert drive(SMALL, script).walk.asked == [UndoLast()]
@@ -167,7 +167,7 @@ def test_fruitlet_without_depth_is_shown_and_explained(
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", without_c)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(asked.state())
+        await driven.send(asked.state())
         await driven.press("2")
         assert "on 23 May has no depth data and could be any of these" in driven.text
         assert "?" in driven.text.split("mm/day")[0]

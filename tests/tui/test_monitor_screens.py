@@ -33,9 +33,9 @@ class MonitorDriver:
         self.app, self.closed = MonitorApp(self._start), False
         self.pilot: Pilot[None]
 
-    async def see(self, sight: MonitorUpdate) -> str:
+    async def see(self, view: MonitorUpdate) -> str:
         """Show an update and return the screen's text."""
-        self._tell(sight)
+        self._report(view)
         return await self.text()
 
     async def press(self, *keys: str) -> str:
@@ -46,8 +46,8 @@ class MonitorDriver:
         await settled(self.pilot)
         return text_of(self.app)
 
-    def _start(self, tell: Callable[[MonitorUpdate], None]) -> Callable[[], None]:
-        self._tell = tell
+    def _start(self, send: Callable[[MonitorUpdate], None]) -> Callable[[], None]:
+        self._report = send
         return self._close
 
     def _close(self) -> None:
@@ -69,25 +69,25 @@ def watch(
     return asyncio.run(run())
 
 
-def render_updates(size: tuple[int, int], *sights: MonitorUpdate) -> list[str]:
+def render_updates(size: tuple[int, int], *preview_tags: MonitorUpdate) -> list[str]:
     """Return the screen's text for each update in sequence."""
     texts: list[str] = []
 
     async def script(watching: MonitorDriver) -> None:
-        texts.extend([await watching.see(sight) for sight in sights])
+        texts.extend([await watching.see(view) for view in preview_tags])
 
     assert watch(size, script).closed
     return texts
 
 
 def test_phone_layout(tmp_path: Path) -> None:
-    sights: dict[str, MonitorUpdate] = {
+    preview_tags: dict[str, MonitorUpdate] = {
         "accept": verdict(tmp_path, Status.ACCEPT),
         "confirm": verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3),
         "retake": verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED),
         "unseen": NoWalk("There is no data folder at /data. Choose another folder with --data."),
     }
-    for name, text in zip(sights, render_updates(PHONE, *sights.values()), strict=True):
+    for name, text in zip(preview_tags, render_updates(PHONE, *preview_tags.values()), strict=True):
         check_golden(f"phone-{name}-{PHONE[0]}x{PHONE[1]}", text)
 
 
@@ -135,14 +135,14 @@ WORDS: dict[str, MonitorUpdate] = {
 
 @pytest.mark.parametrize("size", [PHONE, TERMINAL, (44, 30)], ids=["phone", "terminal", "least"])
 def test_messages_without_verdict(size: tuple[int, int], tmp_path: Path) -> None:
-    words = {
+    phrase = {
         **WORDS,
         "saved and is being analyzed": replace(AIM, shown=shown_with(tmp_path)),
         "Tag 12 was accepted.": replace(
             AIM, shown=shown_with(tmp_path, make_walk_result(12), action=Action.ACCEPT)
         ),
     }
-    for expected, text in zip(words, render_updates(size, *words.values()), strict=True):
+    for expected, text in zip(phrase, render_updates(size, *phrase.values()), strict=True):
         assert expected in " ".join(text.split())
 
 

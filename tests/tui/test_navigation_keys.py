@@ -22,7 +22,7 @@ from fieldcam.types.commands import Accept, GoTo, MatchFruit, Shoot, Step
 from fieldcam.types.events import Saved
 from fieldcam.types.state import WalkState
 
-NO_PICTURES = Appearance(ImageStyle.NONE)
+NO_IMAGES = Appearance(ImageStyle.NONE)
 PATHS = ("", "a", "o", "v", "2", "b", "b g", "i", "l", "e")
 """The keys that lead from the Walk screen to each screen."""
 
@@ -81,7 +81,7 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
         return driven.app.screen
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         screen = await go_to_screen(driven)
         for key in list_keys(screen):
             await driven.press(key)
@@ -91,34 +91,34 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
             if driven.app.screen is not screen:
                 screen = await go_to_screen(driven)
 
-    drive(SMALL, script, NO_PICTURES, setup)
+    drive(SMALL, script, NO_IMAGES, setup)
 
 
 def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("2", "2", "2", "n", "down", "2")
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
         await driven.press("y", "2")
         assert [type(each) for each in take_changes(driven)] == [MatchFruit, MatchFruit]
 
-    drive(SMALL, script, NO_PICTURES)
+    drive(SMALL, script, NO_IMAGES)
 
 
 def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> None:
     saved = Saved(store.save(raw_pair()), 11, 10.0)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("o", "enter", "space")
-        await driven.tell(saved)
+        await driven.send(saved)
         await driven.press("enter", "a", "space")
-        await driven.tell(saved)
+        await driven.send(saved)
         await driven.press("space")
         assert isinstance(driven.app.screen, WalkScreen)
         assert take_changes(driven) == [Shoot(), Accept(), Shoot(), Shoot()]
 
-    drive(SMALL, script, NO_PICTURES)
+    drive(SMALL, script, NO_IMAGES)
 
 
 @pytest.mark.parametrize(
@@ -138,8 +138,8 @@ def test_custom_keys_are_guarded_too(
     assert not custom.problems
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press(*keys.split())
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
 
-    drive(SMALL, script, NO_PICTURES, own_keymap=custom.keymap)
+    drive(SMALL, script, NO_IMAGES, own_keymap=custom.keymap)

@@ -43,7 +43,7 @@ def get_zoom(driven: AppDriver) -> ZoomSketch:
 
 def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("z", "right", "down", "enter", "tab", "enter")
         view = driven.app.screen.query_one(CaptureView)
         await driven.pilot.click(view, offset=(view.size.width // 2, view.size.height // 2))
@@ -59,7 +59,7 @@ def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> N
 
 def test_edges_are_marked_by_keys_or_clicks_and_can_be_canceled(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("z", "e", "enter", "escape", "e", *["left"] * 9, "enter")
         assert (
             get_zoom(driven).edge_px == (211, 100) and not get_zoom(driven).paint((78, 40)).labels
@@ -103,7 +103,7 @@ def test_spots_that_the_verdict_mentions_are_circled(state: WalkState) -> None:
 
 def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("z")
         before = get_zoom(driven)
         assert before.paint((78, 40)).labels
@@ -120,7 +120,7 @@ def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
 
 def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.pilot.click(CaptureView, offset=(1, 1))
         await driven.settle()
 
@@ -129,7 +129,7 @@ def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) ->
 
 def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         for keys in ((), ("v",), ("t",), ("escape", "escape", "m")):
             await driven.press(*keys)
             found = re.findall(r"[ >] +(\d) +(\d+)\.00", driven.text)
@@ -141,7 +141,7 @@ def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> Non
 def test_only_the_suggested_button_is_colored(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         for shown, expected in ((state.shown, "do-accept"), (None, "do-shoot")):
-            await driven.tell(replace(state, shown=shown))
+            await driven.send(replace(state, shown=shown))
             buttons = driven.app.screen.query(KeyButton)
             colored = [b.id for b in buttons if b.classes & {"-good", "-bad", "-ask", "-busy"}]
             assert colored == [expected]
@@ -151,7 +151,7 @@ def test_only_the_suggested_button_is_colored(state: WalkState) -> None:
 
 def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("m", *"14.x7", "backspace", "2")
         check_golden("calipers-80x24", driven.text)
         await driven.press("enter", *"+013,25mm", "tab", "f", "h", *"1..2", "enter")
@@ -183,7 +183,7 @@ def test_readings_of_usb_calipers(
     state: WalkState, typed: str, expected: EnterCaliper | None
 ) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("m", *typed, "enter", "tab")
         assert driven.app.screen.title == "Calipers"
 
@@ -194,7 +194,7 @@ def test_readings_of_usb_calipers(
 
 def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(state, tag_id=None, shown=None, learning=True))
+        await driven.send(replace(state, tag_id=None, shown=None, learning=True))
         await driven.press("m", *"9.5", "enter", *"17", "enter")
 
     assert drive(SMALL, script).walk.asked[-2:] == [

@@ -49,7 +49,7 @@ def test_one_key_selects_skip_reason_or_note(
     (tmp_path / "fieldcam/notes.txt").write_text("Hail\n")
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("k")
         assert "2  Bees" in driven.text and "0  Reason 10" in driven.text
         assert "1 line ignored because" in driven.text and "Enter: OK" in driven.text

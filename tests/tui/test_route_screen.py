@@ -28,24 +28,24 @@ def block(trees: int, clusters: int) -> WalkRoute:
 
 
 @pytest.mark.parametrize(
-    ("size", "clusters", "words"),
+    ("size", "clusters", "phrase"),
     [(SMALL, 7, False), (SMALL, 4, True), (LARGE, 7, True), (SMALL, 2, True)],
 )
-def test_ten_trees_fit_on_screen(size: tuple[int, int], clusters: int, words: bool) -> None:
+def test_ten_trees_fit_on_screen(size: tuple[int, int], clusters: int, phrase: bool) -> None:
     route = block(10, clusters)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(AIM, route=route, tag_id=500, progress=None))
+        await driven.send(replace(AIM, route=route, tag_id=500, progress=None))
         await driven.press("o")
         lines = driven.text.splitlines()
         for tree in range(10):
             line = next(line for line in lines if line.split()[:1] == [str(tree + 1)])
             for stop in route.stops[tree * clusters : (tree + 1) * clusters]:
                 assert str(stop.tag_id) in line
-        said = {"pending", "decide", "RETAKE", "skipped"}
-        assert all(word in driven.text for word in said)
-        assert ("500 to do" in driven.text) is words
-        assert ("ok done" in driven.text) is not words
+        reported = {"pending", "decide", "RETAKE", "skipped"}
+        assert all(word in driven.text for word in reported)
+        assert ("500 to do" in driven.text) is phrase
+        assert ("ok done" in driven.text) is not phrase
 
     drive(size, script)
 
@@ -56,7 +56,7 @@ def test_longer_cluster_status_is_not_truncated() -> None:
     async def script(driven: AppDriver) -> None:
         for state in (ClusterState.TODO, ClusterState.WAITING, ClusterState.SKIPPED):
             route = replace(AIM.route, stops=(replace(first, state=state), *others))
-            await driven.tell(replace(AIM, route=route, tag_id=500, progress=None))
+            await driven.send(replace(AIM, route=route, tag_id=500, progress=None))
             if state is ClusterState.TODO:
                 await driven.press("o")
         assert "*500 skipped" in driven.text

@@ -102,8 +102,8 @@ def contrast(color: str | None, ground: str | None) -> float:
 
 def luminance(color: Color) -> float:
     """Return the WCAG 2 relative luminance."""
-    shares = np.array(color.rgb) / 255
-    linear = np.where(shares <= 0.04045, shares / 12.92, ((shares + 0.055) / 1.055) ** 2.4)
+    fractions = np.array(color.rgb) / 255
+    linear = np.where(fractions <= 0.04045, fractions / 12.92, ((fractions + 0.055) / 1.055) ** 2.4)
     return float(linear @ [0.2126, 0.7152, 0.0722])
 
 
@@ -172,11 +172,11 @@ def test_dark_photo_is_brightened_alike_in_every_crop(tmp_path: Path) -> None:
 
 
 def test_thumbnail_shows_target_and_outlines(tmp_path: Path) -> None:
-    reading = make_walk_result(12)
-    shown = shown_with(tmp_path, reading, struck=(1,), pixel_format=PixelFormat.MONO8)
+    result = make_walk_result(12)
+    shown = shown_with(tmp_path, result, struck=(1,), pixel_format=PixelFormat.MONO8)
     shown.left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
     small = render_capture(shown, (200, 60), None, Crop(60, 70, 1))
-    for fruitlet in reading.target:
+    for fruitlet in result.target:
         row, column = round(fruitlet.center_px[1] - 70), round(fruitlet.center_px[0] - 60)
         color = EXCLUDED if fruitlet.id == 1 else OUTLINE
         assert color in map(tuple, small[row, column + 9 : column + 12])

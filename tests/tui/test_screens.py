@@ -67,19 +67,19 @@ def screens_of(size: tuple[int, int], *states: WalkState) -> list[str]:
 
     async def script(driven: AppDriver) -> None:
         for state in states:
-            await driven.tell(state)
+            await driven.send(state)
             shown.append(driven.text)
 
     drive(size, script)
     return shown
 
 
-def screen_of(size: tuple[int, int], *told: LiveEvent | WalkState, keys: str = "") -> str:
+def screen_of(size: tuple[int, int], *reported: LiveEvent | WalkState, keys: str = "") -> str:
     """Return the screen's text after the given events and keys."""
     shown: list[str] = []
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(*told)
+        await driven.send(*reported)
         await driven.press(*keys.split())
         shown.append(driven.text)
 
@@ -119,7 +119,7 @@ def test_log_screen(size: tuple[int, int]) -> None:
 @SIZES
 def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     saved = replace(AIM, shown=shown_with(tmp_path), waiting=1)
-    words = {
+    phrase = {
         "Aim at tag 12 and press Space. It had 5 fruitlets on the last visit.": AIM,
         "Hold still while tag 12 is photographed.": replace(AIM, camera=CameraState.EXPOSING),
         "The camera is not responding": replace(AIM, camera=CameraState.LOST),
@@ -143,7 +143,7 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
         "Tag 12 was accepted.": decided(tmp_path, Action.ACCEPT),
         "Press Space to retake tag 12": decided(tmp_path, Action.RETAKE),
     }
-    for expected, text in zip(words, screens_of(size, *words.values()), strict=True):
+    for expected, text in zip(phrase, screens_of(size, *phrase.values()), strict=True):
         assert expected in text
 
 
@@ -191,11 +191,11 @@ def test_removed_fruitlet_is_marked(tmp_path: Path) -> None:
 
 def test_bars_are_left_aligned(tmp_path: Path) -> None:
     shown = shown_with(tmp_path, make_walk_result(12, 7))
-    reading = shown.record.result
-    assert reading is not None
-    king, known, *others = reading.fruitlets
+    result = shown.record.result
+    assert result is not None
+    king, known, *others = result.fruitlets
     crowned = (replace(king, marks=(MarkKind.KING,)), replace(known, sd_mm=0.114), *others)
-    record = replace(shown.record, result=replace(reading, fruitlets=crowned))
+    record = replace(shown.record, result=replace(result, fruitlets=crowned))
     text = screen_of(LARGE, replace(AIM, shown=replace(shown, record=record)))
     bars = [line for line in text.splitlines() if " mm " in line and BLOCK in line]
     assert len(bars) == 7 and "king" in bars[0] and " 10.00 mm ±0.11 " in bars[1]
@@ -236,7 +236,7 @@ def test_too_small_window_shows_a_message(size: tuple[int, int]) -> None:
 
 def test_window_can_be_resized() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.pilot.resize_terminal(40, 10)
         await driven.settle()
         assert "needs a window" in driven.text
@@ -254,7 +254,7 @@ def test_keys_are_ignored_while_window_is_too_small(
     keys = ("v", "b", "g", "t", "o", "a", "V", "0", "1", "pageup", "escape", "ctrl+p")
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press(*opened)
         screens = list(driven.app.screen_stack)
         await driven.pilot.resize_terminal(60, 15)
@@ -295,7 +295,7 @@ KEYS = {
 
 def test_each_key_sends_one_command(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         for key in KEYS:
             await driven.press(*key.split())
 
@@ -304,7 +304,7 @@ def test_each_key_sends_one_command(tmp_path: Path) -> None:
 
 def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press("down", "down", "x", "up", "x", "up", "up", "x")
 
     asked = drive(SMALL, script).walk.asked
@@ -313,7 +313,7 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
 
 def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press("n", *"a", "space", *"leaf", "enter")
         await driven.press("t", *"2x1", "enter")
         await driven.press("t", "5", "escape")
@@ -328,7 +328,7 @@ def test_preset_note_takes_one_key(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     (tmp_path / "fieldcam" / "notes.txt").write_text("Hail\nBirds\n")
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         await driven.press("n")
         assert "2  Birds" in driven.text
         await driven.press("2")
@@ -340,7 +340,7 @@ def test_preset_note_takes_one_key(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 def test_tag_correction_needs_capture() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("t")
         assert "This cluster has no photo yet." in driven.text
         assert not driven.app.screen.query(Input)
@@ -353,13 +353,13 @@ def test_big_buttons_send_the_same_commands_as_their_keys(
     size: tuple[int, int], tmp_path: Path
 ) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         for action in ("shoot", "accept", "retake"):
             button = driven.app.screen.query_one(f"#do-{action}")
             assert button.size.height == 3
             await driven.pilot.click(f"#do-{action}")
         fewer = verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3)
-        await driven.tell(fewer)
+        await driven.send(fewer)
         await driven.pilot.click("#do-hidden")
         await driven.settle()
 
@@ -374,7 +374,7 @@ def test_confirmation_ignores_keys_meant_for_walk() -> None:
 
     async def script(driven: AppDriver) -> None:
         for answer in ("y", "Y", "n", "escape"):
-            await driven.tell(AIM, doubt)
+            await driven.send(AIM, doubt)
             for key in ("enter", "space", "r", "backspace"):
                 await driven.press(key)
                 assert "Keep it anyway?" in driven.text
@@ -390,7 +390,7 @@ def test_confirmation_can_be_answered_by_mouse() -> None:
 
     async def script(driven: AppDriver) -> None:
         for button in range(2):
-            await driven.tell(
+            await driven.send(
                 AIM, ConfirmationRequested("Keep it?", lambda: insisted.append("yes"))
             )
             await driven.pilot.click(driven.app.screen.query(BigButton)[button])
@@ -406,9 +406,9 @@ def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
 
     async def script(driven: AppDriver) -> None:
         saved = replace(AIM, shown=shown_with(tmp_path))
-        await driven.tell(saved, doubt, saved)
+        await driven.send(saved, doubt, saved)
         assert "Keep it anyway?" in driven.text
-        await driven.tell(verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED))
+        await driven.send(verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED))
         assert "Keep it anyway?" not in driven.text
         assert "The action was canceled because the photo's status changed." in driven.text
 
@@ -417,7 +417,7 @@ def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
 
 def test_declined_confirmation_is_reported() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM, ConfirmationRequested("Keep it?", lambda: None))
+        await driven.send(AIM, ConfirmationRequested("Keep it?", lambda: None))
         await driven.press("escape")
         assert "Canceled." in driven.text
 
@@ -439,7 +439,7 @@ def test_verdict_of_earlier_capture_is_labeled(tmp_path: Path) -> None:
 
 def test_route_screen_jumps_to_any_cluster() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("o", "down", "enter")
         assert "and press Space" in driven.text
 
@@ -448,7 +448,7 @@ def test_route_screen_jumps_to_any_cluster() -> None:
 
 def test_route_has_a_cursor_even_if_no_cluster_is_due() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(make_finished_state(*[ClusterState.ACCEPTED] * 4))
+        await driven.send(make_finished_state(*[ClusterState.ACCEPTED] * 4))
         await driven.press("o", "enter", "o", "down", "enter", "o", "left", "enter")
         assert "There is no cluster here. Select one with the arrow keys." in driven.text
         assert "cluster 1" in driven.text
@@ -459,27 +459,27 @@ def test_route_has_a_cursor_even_if_no_cluster_is_due() -> None:
 @pytest.mark.parametrize(
     "answer",
     [
-        Done("Said before."),
-        Refused("Said before."),
-        StorageFailed(StorageFullError("Said before.")),
+        Done("Shown earlier."),
+        Refused("Shown earlier."),
+        StorageFailed(StorageFullError("Shown earlier.")),
     ],
 )
 def test_last_verdict_is_shown_with_key_response(answer: LiveEvent) -> None:
     async def script(driven: AppDriver) -> None:
         verdicts = (VerdictReady(SAVED, tag, Verdict(Status.RETAKE), 400.0) for tag in (10, 11))
-        await driven.tell(AIM, answer, *verdicts, AIM)
-        assert "Said before. Tag 11: RETAKE (0.4 s)." in driven.text
+        await driven.send(AIM, answer, *verdicts, AIM)
+        assert "Shown earlier. Tag 11: RETAKE (0.4 s)." in driven.text
 
     drive(SMALL, script)
 
 
 def test_not_saved_warning_stays_until_next_save() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(StorageFailed(StorageFullError("Only 3 MB are free.")), AIM)
+        await driven.send(StorageFailed(StorageFullError("Only 3 MB are free.")), AIM)
         assert "NOT SAVED: Only 3 MB are free." in driven.text
-        await driven.tell(AIM)
+        await driven.send(AIM)
         assert "NOT SAVED" in driven.text
-        await driven.tell(Saved(SAVED, 12, 12.0), AIM)
+        await driven.send(Saved(SAVED, 12, 12.0), AIM)
         assert "NOT SAVED" not in driven.text
 
     assert drive(SMALL, script).sound.played == [Tune.BAD]
@@ -487,7 +487,7 @@ def test_not_saved_warning_stays_until_next_save() -> None:
 
 def test_camera_error_is_shown_and_sounded() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(CameraFailed(CameraUnpluggedError("No camera answers.", "Plug it in.")))
+        await driven.send(CameraFailed(CameraUnpluggedError("No camera answers.", "Plug it in.")))
         assert "No camera answers. Plug it in." in driven.text
 
     assert drive(SMALL, script).sound.played == [Tune.BAD]
@@ -495,7 +495,7 @@ def test_camera_error_is_shown_and_sounded() -> None:
 
 def test_one_key_toggles_day_and_night_themes() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("d")
         assert driven.app.theme == "fieldcam-light"
         await driven.press("d")
@@ -513,7 +513,7 @@ def test_sizes_are_shown_without_image(tmp_path: Path) -> None:
 @pytest.mark.parametrize("keys", [("question_mark", "z", "z"), ("question_mark", "z", "z", "z")])
 def test_late_keys_do_not_close_another_screen(keys: tuple[str, ...]) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.pilot.press(*keys)
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)
@@ -528,7 +528,7 @@ def test_late_keys_do_not_close_another_screen(keys: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("keys", ["", "o", "l", "a", "v", "b", "i"])
 def test_ctrl_c_shows_the_quit_key(keys: str) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press(*keys, "ctrl+c")
         assert "Press Q to quit" in driven.text
         assert not driven.app.screen.query("Toast")
@@ -539,7 +539,7 @@ def test_ctrl_c_shows_the_quit_key(keys: str) -> None:
 def test_digits_typed_into_a_question_beep(monkeypatch: pytest.MonkeyPatch) -> None:
     async def script(driven: AppDriver) -> None:
         beeps: list[None] = []
-        await driven.tell(AIM)
+        await driven.send(AIM)
         monkeypatch.setattr(driven.app, "bell", lambda: beeps.append(None))
         await driven.press("q", "1", "full_stop", "5")
         assert len(beeps) == 2
@@ -549,7 +549,7 @@ def test_digits_typed_into_a_question_beep(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_covered_screen_does_not_repaint_the_top_one(monkeypatch: pytest.MonkeyPatch) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         walk_screen = driven.app.screen
         await driven.press("l")
         repaints: list[object] = []
@@ -567,7 +567,7 @@ def test_covered_screen_does_not_repaint_the_top_one(monkeypatch: pytest.MonkeyP
 
 def test_letter_keys_work_with_caps_lock() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("F", "H", "U")
         assert driven.walk.asked == [
             AnswerQuestion(Answer.FALLEN),
@@ -580,7 +580,7 @@ def test_letter_keys_work_with_caps_lock() -> None:
 
 def test_bars_use_theme_colors_immediately(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         for _ in range(2):
             await driven.press("d")
             theme = driven.app.current_theme
@@ -610,7 +610,7 @@ def test_screen_styles_do_not_leak(tmp_path: Path) -> None:
         shown: dict[str, str] = {}
 
         async def script(driven: AppDriver) -> None:
-            await driven.tell(state)
+            await driven.send(state)
             for key in order:
                 await driven.press(key)
                 shown[key] = driven.text

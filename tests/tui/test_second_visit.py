@@ -31,10 +31,10 @@ def preview(range_mm: float = 440.0) -> Previewed:
 @SIZES
 def test_last_visit_is_shown_next_to_preview(cluster: Revisited, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(cluster.state)
+        await driven.send(cluster.state)
         check_golden(f"walk-last-visit-{size[0]}x{size[1]}", driven.text)
         await driven.press("a")
-        await driven.tell(preview())
+        await driven.send(preview())
         check_golden(f"aim-last-visit-{size[0]}x{size[1]}", driven.text)
 
     drive(size, script)
@@ -47,7 +47,7 @@ def test_growth_and_missing_fruitlets_are_shown_with_sizes(
     cluster.photograph(cluster.visit, without(later(ring())), LEAF)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(cluster.state)
+        await driven.send(cluster.state)
         check_golden(f"walk-grown-{size[0]}x{size[1]}", driven.text)
 
     drive(size, script)
@@ -55,15 +55,15 @@ def test_growth_and_missing_fruitlets_are_shown_with_sizes(
 
 def test_last_visit_sizes_are_hidden_after_capture(cluster: Revisited) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(cluster.state)
+        await driven.send(cluster.state)
         await driven.press("x")
         assert "This cluster has no photo yet" in driven.text
-        await driven.tell(replace(cluster.state, camera=CameraState.EXPOSING))
+        await driven.send(replace(cluster.state, camera=CameraState.EXPOSING))
         assert "LAST VISIT 21 MAY" in driven.text
         cluster.photograph(cluster.visit, later(ring()), TURNED)
-        await driven.tell(cluster.state)
+        await driven.send(cluster.state)
         assert "LAST VISIT" not in driven.text and "+0.23/day" in driven.text
-        await driven.tell(replace(cluster.state, tag_id=12, shown=None))
+        await driven.send(replace(cluster.state, tag_id=12, shown=None))
         assert "LAST VISIT" not in driven.text and "/day" not in driven.text
 
     assert drive(SMALL, script).walk.asked == []

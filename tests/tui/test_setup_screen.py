@@ -417,7 +417,7 @@ async def click(driven: AppDriver, label: str) -> None:
 
 def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         for keys in ("", "o", "l"):
             await driven.press(*keys, "e")
             assert "Only the block is required." in driven.text
@@ -434,8 +434,8 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
 def test_outlier_trunk_needs_confirmation(north: WalkSetup) -> None:
     north.set_trees(5)
     assert north.set_setting(Setting.TRUNK_GIRTH_MM, 126) == "Saved."
-    said = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].id)
-    assert "far from the other trees': 82 cm" in said
+    message = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].id)
+    assert "far from the other trees': 82 cm" in message
 
 
 def test_switching_blocks_starts_a_new_walk(north: WalkSetup) -> None:
@@ -522,7 +522,7 @@ def test_walk_past_its_date_needs_confirmation(
 
     async def script(driven: AppDriver) -> None:
         clock.day = FIRST_DAY + timedelta(days=4)
-        await driven.tell(AIM, DateConfirmationRequested(DateChange(FIRST_DAY, clock.day)))
+        await driven.send(AIM, DateConfirmationRequested(DateChange(FIRST_DAY, clock.day)))
         driven.app.check_calendar()
         await driven.settle()
         question = (
@@ -553,7 +553,7 @@ def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock
     north.sign_in("Ana")
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("n")
         clock.day = FIRST_DAY + timedelta(days=4)
         driven.app.check_calendar()
@@ -614,7 +614,7 @@ def test_startup_check_findings_are_shown_first(north: WalkSetup) -> None:
         assert all(sentence in driven.text for sentence in found)
         await driven.press("space")
         assert isinstance(driven.app.screen, WalkScreen)
-        await driven.tell(AIM)
+        await driven.send(AIM)
         await driven.press("l")
         assert all(sentence in driven.text for sentence in found)
 

@@ -90,17 +90,17 @@ def test_demo_shows_next_step_after_day(
                 store.save(raw_pair(seed, simulated=True), visit=visit, tag_expected=9)
                 store.append(Skip(visit, 9))
     lines: list[str] = []
-    told: list[LiveEvent] = []
+    reported: list[LiveEvent] = []
 
     cameras: list[dict[int, int]] = []
 
-    def camera(pictures: object, taken: dict[int, int]) -> VirtualCamera:
+    def camera(images: object, taken: dict[int, int]) -> VirtualCamera:
         cameras.append(taken)
         return cast(VirtualCamera, BlindCamera())
 
     def run(start: Callable[[Listener], None], found: Sequence[str], *_: object) -> None:
         lines.extend(found)
-        start(told.append)
+        start(reported.append)
 
     def start_walk(*given: object) -> None:
         cast(Listener, given[-1])(Changed(AIM))
@@ -111,7 +111,7 @@ def test_demo_shows_next_step_after_day(
     monkeypatch.setattr(simulated, "run_app", run)
     monkeypatch.setattr(simulated, "start_virtual_walk", start_walk)
     simulated.run_simulated_row(tmp_path, 1, 3, (0, 2))
-    (event,) = told
+    (event,) = reported
     assert isinstance(event, Changed)
     sentence = build_banner(replace(event.state, tag_id=None, shown=None)).message
     assert ("next day" in sentence) == (walked == 0)

@@ -73,7 +73,7 @@ def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
 @pytest.mark.parametrize("look", [Appearance(), WORDS], ids=["blocks", "words"])
 def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appearance) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("v", "t", "down")
         name = "two-days" if look.image_style is ImageStyle.BLOCKS else "two-days-no-images"
         check_golden(f"{name}-{size[0]}x{size[1]}", driven.text)
@@ -85,7 +85,7 @@ def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appe
 
 def test_one_key_matches_fruitlet(walked: Walked) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("v", "t", "2", "down", "0", "up", "up", "3", "5")
         assert "A match needs one fruitlet from each photo" in driven.text
         await driven.press("9")
@@ -125,13 +125,13 @@ def test_manual_match_is_shown_without_tracking_twice(
     word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("v", "t", "down", "down")
         assert ">  3      11.00      11.00   +0.00    ? 60% sure" in driven.text
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         assert followed == [0]
         walked.made.store.append(ManualMatch.from_annotation(word))
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         assert ">  3      11.00      11.00   +0.00    by hand" in driven.text
         assert followed == [0, 1]
         walked.made.store.append(
@@ -139,7 +139,7 @@ def test_manual_match_is_shown_without_tracking_twice(
                 MatchAnnotation(FruitletRef(walked.one, 4), None, walked.other)
             )
         )
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("down", "down")
         (line,) = (line for line in driven.text.splitlines() if ">  5 " in line)
         assert line.rstrip().endswith(", by hand")
@@ -176,10 +176,10 @@ def test_side_effects_of_manual_match_are_reported(
     word = MatchAnnotation(FruitletRef(walked.one, 0), FruitletRef(walked.other, 1))
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("v", "t")
         walked.made.store.append(ManualMatch.from_annotation(word))
-        await driven.tell(Done("Matched by hand."), walked.state)
+        await driven.send(Done("Matched by hand."), walked.state)
         assert (
             "Matched by hand. Also changed: fruitlet 2 has a new match; fruitlet 3 no longer has a"
             " match; fruitlet 5 now counts as not seen; fruitlet 6 no longer has a match."
@@ -213,14 +213,14 @@ def test_changes_on_other_days_are_reported(tmp_path: Path) -> None:
         track(1, FruitletRef("2", 0), FruitletRef("3", 1)),
         track(2, FruitletRef("2", 1), FruitletRef("3", 0)),
     ]
-    told = partial(format_side_effects, pair=(pair[0], pair[1]), edited=frozenset())
-    assert told(before, before) == ""
-    assert told(before, after) == "Also changed: fruitlets on other days were rematched."
+    reported = partial(format_side_effects, pair=(pair[0], pair[1]), edited=frozenset())
+    assert reported(before, before) == ""
+    assert reported(before, after) == "Also changed: fruitlets on other days were rematched."
 
 
 def test_clicks_select_on_the_left_and_match_on_the_right(walked: Walked) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("v", "t")
         view = driven.app.screen.query_one(CaptureView)
         sketch = view.sketch
@@ -245,7 +245,7 @@ def test_all_captures_of_all_days_can_be_compared(walked: Walked) -> None:
     walked.made.accept(walked.made.visit(4), 11, 3)
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(walked.state)
+        await driven.send(walked.state)
         await driven.press("v", "t")
         headings = []
         for key in ("s", "s", "s", "left", "left", "right"):
@@ -268,12 +268,12 @@ def test_all_captures_of_all_days_can_be_compared(walked: Walked) -> None:
 @pytest.mark.parametrize("tag_id", [12, 21])
 def test_fewer_than_two_captures_is_reported(walked: Walked, tag_id: int) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.tell(replace(walked.state, tag_id=tag_id))
+        await driven.send(replace(walked.state, tag_id=tag_id))
         await driven.press("v", "t", "left", "s", "down", "1", "0")
         assert f"Tag {tag_id}" in driven.text
         assert "This cluster does not have two accepted photos" in driven.text
         route = replace(walked.state.route, block="another", stops=())
-        await driven.tell(replace(walked.state, tag_id=None, route=route))
+        await driven.send(replace(walked.state, tag_id=None, route=route))
         assert "This block has no clusters yet." in driven.text
 
     assert drive(SMALL, script).walk.asked == []
@@ -335,8 +335,8 @@ def test_key_maps_to_match_annotation(tmp_path: Path, walked: Walked) -> None:
     assert shown is not None and shown.record.result is not None
     summary = shown.record.result
     one, other = (
-        replace(shown, record=replace(shown.record, result=replace(summary, id=reading)))
-        for reading in ("one", "other")
+        replace(shown, record=replace(shown.record, result=replace(summary, id=result)))
+        for result in ("one", "other")
     )
 
     def row(number: int, left: int | None, right: int | None) -> PairRow:
@@ -393,7 +393,7 @@ def test_clusters_with_captures_are_reachable_without_route(walked: Walked) -> N
     one, other = walked.one, walked.other
 
     async def script(driven: AppDriver) -> None:
-        await driven.tell(state)
+        await driven.send(state)
         await driven.press("v")
         assert "Tag 11   2 days, 2 photos" in driven.text
         await driven.press("n")

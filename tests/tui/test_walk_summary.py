@@ -55,5 +55,5 @@ def test_walk_screen_shows_full_summary(size: tuple[int, int], state: ClusterSta
     stops = tuple(replace(stop, state=state) for stop in AIM.route.stops)
     route = replace(AIM.route, stops=stops)
     ended = replace(AIM, tag_id=None, next_tag=None, progress=None, route=route, summary=SUMMARY)
-    said = " ".join(walk_text(size, ended).split())
-    assert build_done_banner(ended).message in said
+    text = " ".join(walk_text(size, ended).split())
+    assert build_done_banner(ended).message in text

@@ -137,16 +137,16 @@ def assert_same(found: object, expected: object) -> None:
 
 
 @settings(max_examples=30)
-@given(reading=READINGS)
-def test_result_round_trips(reading: AnalysisResult) -> None:
-    text = dump_result(reading)
-    assert_same(load_result(text), reading)
+@given(result=READINGS)
+def test_result_round_trips(result: AnalysisResult) -> None:
+    text = dump_result(result)
+    assert_same(load_result(text), result)
     assert dump_result(load_result(text)) == text
-    json.dumps(result_document(reading), allow_nan=False)
+    json.dumps(result_document(result), allow_nan=False)
 
 
-def document_of(reading: AnalysisResult) -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(dump_result(reading))
+def document_of(result: AnalysisResult) -> dict[str, Any]:
+    document: dict[str, Any] = json.loads(dump_result(result))
     return document
 
 
@@ -270,11 +270,11 @@ def test_fuzz_a_changed_document_is_read_or_rejected(
     place: tuple[str | int, ...], value: object
 ) -> None:
     try:
-        reading = read_document(with_change(place, value))
+        result = read_document(with_change(place, value))
     except InvalidResultError as error:
         assert error.message.endswith(".")
     else:
-        dump_result(reading)
+        dump_result(result)
 
 
 @given(place=st.integers(0, 10**6), length=st.integers(0, 40), insert=st.text(max_size=3))

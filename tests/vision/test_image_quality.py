@@ -149,8 +149,8 @@ def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
     assert judged(found).reasons[0].code is expected
 
 
-@pytest.mark.parametrize("share", [0.2, 1.0])
-def test_simulated_leaf_occludes_the_tag_in_both_images(share: float) -> None:
+@pytest.mark.parametrize("fraction", [0.2, 1.0])
+def test_simulated_leaf_occludes_the_tag_in_both_images(fraction: float) -> None:
     pytest.importorskip("embreex")
     from fieldcam.simulator import BlockPlan, Faults
     from fieldcam.simulator.capture import draw_shot, get_calibration
@@ -159,11 +159,11 @@ def test_simulated_leaf_occludes_the_tag_in_both_images(share: float) -> None:
 
     block = BlockPlan.plan(6_000_090, 1)
     plan, camera = block.clusters[0], get_calibration(block)
-    covered = occlude_tag(build_scene(plan, 0.0), share)
+    covered = occlude_tag(build_scene(plan, 0.0), fraction)
     shot = draw_shot(plan, covered, 0.0, 0, camera, Faults())
     leaf = len(covered.meshes) - 1
-    for eye_x_mm in (0.0, camera.baseline_mm):
-        hiding = find_tag_occluders(covered, shot.pose, (eye_x_mm,))
+    for camera_x_mm in (0.0, camera.baseline_mm):
+        hiding = find_tag_occluders(covered, shot.pose, (camera_x_mm,))
         assert leaf in hiding
 
 

@@ -91,19 +91,19 @@ def test_width_of_unoccluded_masks(estimate: str, bias: float, spread: float) ->
     assert np.std(errors) < spread
 
 
-def half_plane(inside: Floats, share: float, angle_rad: float) -> Floats:
+def half_plane(inside: Floats, fraction: float, angle_rad: float) -> Floats:
     """Return the distance inside a half plane that occludes this fraction of a silhouette."""
     along = COLUMNS * np.cos(angle_rad) + ROWS * np.sin(angle_rad)
-    edge = np.quantile(along[inside > 0], 1 - share)
+    edge = np.quantile(along[inside > 0], 1 - fraction)
     return np.asarray(along - edge, dtype=np.float64)
 
 
-@pytest.mark.parametrize(("share", "limit_px"), [(0.1, 0.8), (0.2, 0.8), (0.4, 1.6)])
-def test_occlusion_barely_changes_the_width(share: float, limit_px: float) -> None:
+@pytest.mark.parametrize(("fraction", "limit_px"), [(0.1, 0.8), (0.2, 0.8), (0.4, 1.6)])
+def test_occlusion_barely_changes_the_width(fraction: float, limit_px: float) -> None:
     rng = np.random.default_rng(5)
     errors = []
     for minor, inside in random_ellipses(30, seed=1):
-        covered = half_plane(inside, share, rng.uniform(0, 2 * np.pi))
+        covered = half_plane(inside, fraction, rng.uniform(0, 2 * np.pi))
         errors.append(fitted(seen(inside, covered)).ellipse.minor_px - minor)
     assert abs(np.mean(errors)) < 0.2
     assert np.quantile(np.abs(errors), 0.9) < limit_px
@@ -111,9 +111,9 @@ def test_occlusion_barely_changes_the_width(share: float, limit_px: float) -> No
 
 def test_uncertainty_grows_with_occlusion_and_bounds_the_error() -> None:
     stated, errors = [], []
-    for share in (0.02, 0.3, 0.6):
+    for fraction in (0.02, 0.3, 0.6):
         fits = [
-            (minor, fitted(seen(inside, half_plane(inside, share, 0.7))))
+            (minor, fitted(seen(inside, half_plane(inside, fraction, 0.7))))
             for minor, inside in random_ellipses(15, seed=2)
         ]
         stated.append(np.mean([fit.minor_sd_px for _, fit in fits]))

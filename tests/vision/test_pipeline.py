@@ -149,25 +149,25 @@ def opened(
 
 
 def test_cluster_next_to_the_tag_is_found_and_sized() -> None:
-    reading = analyze_scene(NEAR + FAR, expectation=Expectation(17, 4))
-    assert reading.tag is not None
-    assert [f.in_target for f in reading.fruitlets] == [True] * 4 + [False] * 2
-    for fruitlet, truth in zip(reading.fruitlets, NEAR + FAR, strict=True):
+    result = analyze_scene(NEAR + FAR, expectation=Expectation(17, 4))
+    assert result.tag is not None
+    assert [f.in_target for f in result.fruitlets] == [True] * 4 + [False] * 2
+    for fruitlet, truth in zip(result.fruitlets, NEAR + FAR, strict=True):
         assert fruitlet.diameter_mm == pytest.approx(truth.diameter_mm, abs=0.15)
         assert fruitlet.flags == ()
         assert fruitlet.centroid_mm is not None
         assert np.linalg.norm(np.array(fruitlet.centroid_mm) - truth.center_mm) < 6
         assert len(fruitlet.cloud_mm) > 20
-    assert {f.cluster for f in reading.target} != {f.cluster for f in reading.fruitlets[4:]}
+    assert {f.cluster for f in result.target} != {f.cluster for f in result.fruitlets[4:]}
 
 
 def test_result_records_its_provenance() -> None:
-    reading = analyze_scene(NEAR)
-    assert set(reading.timing_ms) == STAGES
-    parts = sum(v for k, v in reading.timing_ms.items() if k != "total")
-    assert parts <= reading.timing_ms["total"]
-    assert reading.models == {"stereo": "ab"}
-    assert reading.software_version
+    result = analyze_scene(NEAR)
+    assert set(result.timing_ms) == STAGES
+    parts = sum(v for k, v in result.timing_ms.items() if k != "total")
+    assert parts <= result.timing_ms["total"]
+    assert result.models == {"stereo": "ab"}
+    assert result.software_version
 
 
 @pytest.mark.parametrize("offset_mm", [(0, -100), (0, 80), (80, 0), (-80, 0)])
@@ -216,21 +216,21 @@ def test_the_tags_range_gives_the_offset() -> None:
 
 
 def test_missing_tag_reports_fruitlets_and_requests_a_retake() -> None:
-    reading = analyze_scene(NEAR, tags=())
-    assert len(reading.fruitlets) == 4
-    assert reading.target == ()
-    assert reading.verdict.status is Status.RETAKE
-    assert ReasonCode.NO_TAG in {r.code for r in reading.verdict.reasons}
-    assert all(f.diameter_mm is not None for f in reading.fruitlets)
+    result = analyze_scene(NEAR, tags=())
+    assert len(result.fruitlets) == 4
+    assert result.target == ()
+    assert result.verdict.status is Status.RETAKE
+    assert ReasonCode.NO_TAG in {r.code for r in result.verdict.reasons}
+    assert all(f.diameter_mm is not None for f in result.fruitlets)
 
 
 def test_untagged_mode_targets_the_central_cluster() -> None:
     """The cluster's range is used in place of the tag's."""
     pipeline, matcher = opened(draw(NEAR + FAR))
-    reading = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(FIRST_UNTAGGED_ID))
-    assert reading.tag is None and reading.tags_seen == ()
-    assert reading.verdict.status is Status.ACCEPT
-    sizes = [f.diameter_mm for f in reading.target]
+    result = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(FIRST_UNTAGGED_ID))
+    assert result.tag is None and result.tags_seen == ()
+    assert result.verdict.status is Status.ACCEPT
+    sizes = [f.diameter_mm for f in result.target]
     assert sizes == [pytest.approx(truth.diameter_mm, abs=0.15) for truth in NEAR]
     _, closer = matcher.offsets
     assert closer == pytest.approx(CAMERA.disparity_px(440.0), abs=8)
@@ -253,17 +253,17 @@ def test_untagged_cluster_must_be_present_and_in_range(
 
 @pytest.mark.parametrize("settings", [Settings(whole_image=True), Settings(method=Method.PAPER)])
 def test_whole_image_modes_search_the_whole_image(settings: Settings) -> None:
-    reading = analyze_scene(NEAR + FAR, settings=settings)
-    assert reading.window is not None
-    assert reading.window.region == Region(0, 0, 1440, 1080)
-    assert len(reading.target) == 4
+    result = analyze_scene(NEAR + FAR, settings=settings)
+    assert result.window is not None
+    assert result.window.region == Region(0, 0, 1440, 1080)
+    assert len(result.target) == 4
 
 
 def test_paper_method_reproduces_the_published_bias() -> None:
-    reading = analyze_scene(NEAR, settings=Settings(method=Method.PAPER))
+    result = analyze_scene(NEAR, settings=Settings(method=Method.PAPER))
     errors = [
         f.diameter_mm - t.diameter_mm
-        for f, t in zip(reading.fruitlets, NEAR, strict=True)
+        for f, t in zip(result.fruitlets, NEAR, strict=True)
         if f.diameter_mm is not None
     ]
     assert len(errors) == 4
@@ -295,25 +295,25 @@ def test_search_expands_if_the_region_cuts_the_cluster(
 
 
 def test_fewer_fruitlets_than_before_require_confirmation() -> None:
-    reading = analyze_scene(NEAR, expectation=Expectation(17, 6))
-    assert ReasonCode.FEWER_THAN_BEFORE in {r.code for r in reading.verdict.reasons}
+    result = analyze_scene(NEAR, expectation=Expectation(17, 6))
+    assert ReasonCode.FEWER_THAN_BEFORE in {r.code for r in result.verdict.reasons}
 
 
 def test_expected_tag_is_chosen_among_several() -> None:
     other = tag_pose(-70.0, -55.0, 470.0, tag_id=23)
-    reading = analyze_scene(NEAR + FAR, tags=(tag_pose(), other), expectation=Expectation(23))
-    assert reading.tag is not None
-    assert reading.tag.id == 23
-    assert reading.tags_seen == (17, 23)
-    assert reading.faint_px == ((12.0, 34.5),)
-    assert [f.in_target for f in reading.fruitlets][-2:] == [True, True]
+    result = analyze_scene(NEAR + FAR, tags=(tag_pose(), other), expectation=Expectation(23))
+    assert result.tag is not None
+    assert result.tag.id == 23
+    assert result.tags_seen == (17, 23)
+    assert result.faint_px == ((12.0, 34.5),)
+    assert [f.in_target for f in result.fruitlets][-2:] == [True, True]
 
 
 def test_empty_capture_has_a_verdict() -> None:
-    reading = analyze_scene([])
-    assert reading.fruitlets == ()
-    assert reading.verdict.status is Status.RETAKE
-    assert isinstance(reading.window, DisparityWindow)
+    result = analyze_scene([])
+    assert result.fruitlets == ()
+    assert result.verdict.status is Status.RETAKE
+    assert isinstance(result.window, DisparityWindow)
 
 
 @pytest.mark.parametrize(("width_sd", "in_target"), [(None, 4), (0.05, 4), (0.15, 3)])
@@ -324,9 +324,9 @@ def test_detection_without_a_reliable_outline_joins_no_cluster(
     first, *others = drawn.instances
     pipeline, _ = opened(replace(drawn, instances=(replace(first, width_sd=width_sd), *others)))
     pipeline.parameters = replace(pipeline.parameters, max_width_sd=0.1)
-    reading = pipeline.analyze(coordinate_pair(), CAMERA)
-    assert sum(each.in_target for each in reading.fruitlets) == in_target
-    assert len(reading.unsure_px) == len(NEAR) - in_target
+    result = pipeline.analyze(coordinate_pair(), CAMERA)
+    assert sum(each.in_target for each in result.fruitlets) == in_target
+    assert len(result.unsure_px) == len(NEAR) - in_target
 
 
 def test_faint_detection_is_sized_but_joins_the_cluster_only_when_pointed_at() -> None:
@@ -372,8 +372,8 @@ def test_impossible_calibration_is_rejected(calibration: Calibration) -> None:
 
 def test_pair_from_another_camera_is_not_accepted() -> None:
     pipeline, _ = opened(draw(NEAR))
-    reading = pipeline.analyze(replace(coordinate_pair(), other_camera=True), CAMERA)
-    assert [reason.code for reason in reading.verdict.reasons] == [ReasonCode.OTHER_CAMERA]
+    result = pipeline.analyze(replace(coordinate_pair(), other_camera=True), CAMERA)
+    assert [reason.code for reason in result.verdict.reasons] == [ReasonCode.OTHER_CAMERA]
 
 
 def get_edges(fruit: Fruit) -> SpanPx:

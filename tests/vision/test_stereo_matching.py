@@ -117,7 +117,7 @@ class FromZeroUp:
     """A network that finds the right image's first bright column, with no negative disparity."""
 
     def run(self, inputs: Mapping[str, Array]) -> dict[str, Array]:
-        at = [int(np.argmax(inputs[eye][0, 0, 0] > 100)) for eye in ("left", "right")]
+        at = [int(np.argmax(inputs[side][0, 0, 0] > 100)) for side in ("left", "right")]
         shape = (1, 1, *inputs["left"].shape[2:])
         found = np.full(shape, max(at[0] - at[1], 0), np.float32)
         return {"disparity": found, "confidence": np.ones(shape, np.float32)}

@@ -52,8 +52,8 @@ class Accuracy:
     """The end-point error of known pixels in px, and the fraction over 3 px or unknown."""
 
     error_px: float
-    over_share: float
-    unknown_share: float
+    over_fraction: float
+    unknown_fraction: float
 
     @classmethod
     def of(cls, found: FloatMap, truth: Truth, pixels: BoolMask) -> Accuracy:
@@ -64,13 +64,15 @@ class Accuracy:
 
     def __str__(self) -> str:
         return (
-            f"error {self.error_px:.2f} px, {self.over_share:.1%} over 3 px, "
-            f"{self.unknown_share:.1%} unknown"
+            f"error {self.error_px:.2f} px, {self.over_fraction:.1%} over 3 px, "
+            f"{self.unknown_fraction:.1%} unknown"
         )
 
-    def within(self, error_px: float, bad_share: float) -> bool:
+    def within(self, error_px: float, bad_fraction: float) -> bool:
         """Check both limits; unknown pixels count as bad, so abstaining cannot improve both."""
-        return self.error_px < error_px and self.over_share + self.unknown_share < bad_share
+        return (
+            self.error_px < error_px and self.over_fraction + self.unknown_fraction < bad_fraction
+        )
 
 
 def matcher(name: Matcher, no_data: Path) -> StereoMatcher:
@@ -104,7 +106,7 @@ def test_network_beats_sgbm_on_a_real_scene(real: Path, scene: str, tmp_path: Pa
     for name in Matcher:
         found = match_whole(truth.pair, matcher(name, tmp_path), BOUND).disparity_px
         accuracy = Accuracy.of(found, truth, given)
-        wrong[name] = accuracy.over_share + accuracy.unknown_share
+        wrong[name] = accuracy.over_fraction + accuracy.unknown_fraction
     assert wrong[Matcher.RAFT] < wrong[Matcher.SGBM]
 
 

@@ -46,8 +46,8 @@ def test_color_and_gray_images_give_the_same_tags() -> None:
 
 @pytest.mark.parametrize("light", [15, 30, 60])
 def test_dark_tag_is_still_decoded(light: int) -> None:
-    picture = draw_tag(square(100, (80, 80)), (160, 160), dark=3, light=light, noise=1)
-    assert [tag.id for tag in detect_tags(picture)] == [17]
+    image = draw_tag(square(100, (80, 80)), (160, 160), dark=3, light=light, noise=1)
+    assert [tag.id for tag in detect_tags(image)] == [17]
 
 
 @pytest.mark.parametrize("shade", [0.45, 0.35, 0.25])
@@ -78,10 +78,10 @@ def test_pose_of_a_tag_of_known_size(tilt_deg: tuple[float, float, float]) -> No
     square_mm = np.column_stack((IMAGE_CORNERS * 27.95 / 2, np.zeros(4)))
     corners_px = project(square_mm @ rotation.T + center_mm)
     shift = np.floor(corners_px.mean(axis=0)) - 100
-    picture = np.full((1080, 1440), 128, np.uint8)
+    image = np.full((1080, 1440), 128, np.uint8)
     x, y = (int(value) for value in shift)
-    picture[y : y + 200, x : x + 200] = draw_tag(corners_px - shift, (200, 200))
-    (tag,) = detect_tags(picture, CAMERA)
+    image[y : y + 200, x : x + 200] = draw_tag(corners_px - shift, (200, 200))
+    (tag,) = detect_tags(image, CAMERA)
     assert tag.translation_mm == pytest.approx(tuple(center_mm), abs=0.3)
     turn_between = np.array(tag.rotation) @ rotation.T
     assert np.degrees(np.arccos(min(1.0, (np.trace(turn_between) - 1) / 2))) < 2.0
@@ -134,9 +134,9 @@ def test_expected_tag_is_chosen_else_the_most_central(
 
 
 def test_detector_is_thread_safe() -> None:
-    pictures = [draw_tag(square(60, (80, 80)), (160, 160), tag_id) for tag_id in range(8)]
+    images = [draw_tag(square(60, (80, 80)), (160, 160), tag_id) for tag_id in range(8)]
     with ThreadPoolExecutor(4) as pool:
-        found = list(pool.map(detect_tags, pictures * 4))
+        found = list(pool.map(detect_tags, images * 4))
     assert [[tag.id for tag in tags] for tags in found] == [[i] for i in range(8)] * 4
 
 

@@ -20,10 +20,10 @@ def shown(dictionary: int, side_px: int = 90) -> ImageU8:
     marker = cv2.aruco.generateImageMarker(
         cv2.aruco.getPredefinedDictionary(dictionary), 7, side_px
     )
-    picture = GRAY.copy()
-    picture[100 : 140 + side_px, 100 : 140 + side_px] = 235
-    picture[120 : 120 + side_px, 120 : 120 + side_px] = marker
-    return picture
+    image = GRAY.copy()
+    image[100 : 140 + side_px, 100 : 140 + side_px] = 235
+    image[120 : 120 + side_px, 120 : 120 + side_px] = marker
+    return image
 
 
 @pytest.mark.parametrize("name", sorted(set(MARKER_FAMILIES) - set(IGNORED_FAMILIES)))
@@ -32,14 +32,14 @@ def test_aruco_marker_is_named(name: str) -> None:
 
 
 def test_an_apriltag_of_another_family_is_named() -> None:
-    picture = shown(cv2.aruco.DICT_APRILTAG_25h9)
-    assert detect_other_family(np.repeat(picture[..., None], 3, axis=2)) == "tag25h9"
+    image = shown(cv2.aruco.DICT_APRILTAG_25h9)
+    assert detect_other_family(np.repeat(image[..., None], 3, axis=2)) == "tag25h9"
 
 
 def test_supported_tag_and_empty_image_give_no_family() -> None:
     square = np.array([(150, 150), (250, 150), (250, 250), (150, 250)], float)
-    for picture in (draw_tag(square, (400, 400)), GRAY, GRAY[:2, :2], shown(0, 24)):
-        assert detect_other_family(picture) == ""
+    for image in (draw_tag(square, (400, 400)), GRAY, GRAY[:2, :2], shown(0, 24)):
+        assert detect_other_family(image) == ""
 
 
 def test_leaves_and_apples_are_not_tags(real: Path) -> None:

@@ -34,7 +34,7 @@ def test_a_good_pair_is_accepted() -> None:
 CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
     ("dark fruit", {"fruit_brightness": 23.0}, Status.RETAKE, {"too_dark"}),
     ("dim fruit", {"fruit_brightness": 65.0}, Status.ACCEPT, set()),
-    ("one eye dark", {"right_white_ratio": 0.2}, Status.RETAKE, {"too_dark"}),
+    ("one camera dark", {"right_white_ratio": 0.2}, Status.RETAKE, {"too_dark"}),
     (
         "all dark", UNREAD | {"fruit_brightness": None, "white_level": 20.0, "fruitlets": ()},
         Status.RETAKE, {"too_dark", "no_tag"},
@@ -113,7 +113,7 @@ def test_low_resolution_shortens_the_working_range() -> None:
 
 
 @pytest.mark.parametrize(
-    ("changes", "words"),
+    ("changes", "phrase"),
     [
         ({}, "Aim at the tag, turn it toward you, and move leaves"),
         ({"edge_blur_px": 9.0}, "No tag was detected in the photo."),
@@ -121,9 +121,9 @@ def test_low_resolution_shortens_the_working_range() -> None:
         ({"other_family": "tag25h9", "edge_blur_px": 9.0}, "No tag was detected in the photo."),
     ],
 )
-def test_undetected_tag_is_reported_with_its_cause(changes: dict[str, Any], words: str) -> None:
+def test_undetected_tag_is_reported_with_its_cause(changes: dict[str, Any], phrase: str) -> None:
     (text,) = [r.text for r in judged(evidence(**UNREAD | changes)).reasons if r.code == "no_tag"]
-    assert words in text
+    assert phrase in text
 
 
 @pytest.mark.parametrize(
@@ -169,7 +169,7 @@ def test_row_offset_that_grows_with_disparity_means_mispairing() -> None:
 
 
 @pytest.mark.parametrize(
-    ("eyes", "wanted"),
+    ("sides", "wanted"),
     [
         (spots(), set()),
         (spots(disparity_px=-234.0), {"swapped_eyes"}),
@@ -182,10 +182,10 @@ def test_row_offset_that_grows_with_disparity_means_mispairing() -> None:
     ],
 )
 def test_feature_matches_are_used_if_one_image_lacks_the_tag(
-    eyes: PatchMatches, wanted: set[str]
+    sides: PatchMatches, wanted: set[str]
 ) -> None:
-    assert codes(evidence(right_tag=None, matches=eyes)) == wanted
-    assert codes(evidence(**UNREAD, matches=eyes)) == wanted | {"no_tag"}
+    assert codes(evidence(right_tag=None, matches=sides)) == wanted
+    assert codes(evidence(**UNREAD, matches=sides)) == wanted | {"no_tag"}
 
 
 @pytest.mark.parametrize(

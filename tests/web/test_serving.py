@@ -73,8 +73,8 @@ def origin(client: Client) -> dict[str, str]:
 
 
 async def pid_of(socket: ClientWebSocketResponse) -> int:
-    said = (await socket.receive_bytes()).decode()
-    return int(said.split()[1])
+    text = (await socket.receive_bytes()).decode()
+    return int(text.split()[1])
 
 
 async def status_of_socket(client: Client, headers: dict[str, str]) -> int:
@@ -409,8 +409,8 @@ def test_missing_folder_is_reported_and_awaited(
     small_store(there).close()
     for folder, waits in ((absent, True), (there, False)):
         assert main(["--data", str(folder), "serve", "--port", "0"]) == ExitCode.OK
-        said = capsys.readouterr().err
-        assert ("the page will wait for one. There is no data folder" in said) == waits
+        stderr = capsys.readouterr().err
+        assert ("the page will wait for one. There is no data folder" in stderr) == waits
     assert not absent.exists()
 
 

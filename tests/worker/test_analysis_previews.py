@@ -69,7 +69,7 @@ def test_previews_do_not_change_the_status(watch: Watch) -> None:
     watched.wait_for(AnalysisState.READY)
     for _ in range(5):
         assert watched.supervisor.analyze_preview(make_preview(), ANY_TAG).result(LONG_S)
-    assert watched.heard == [AnalysisStatus(AnalysisState.READY)]
+    assert watched.listener == [AnalysisStatus(AnalysisState.READY)]
 
 
 def test_preview_crash_loses_no_capture(watch: Watch) -> None:

@@ -103,10 +103,10 @@ def test_invalid_reply_is_rejected(document: bytes) -> None:
         decode_reply(document)
 
 
-@pytest.mark.parametrize("reading", [None, 1, [], {}, {"schema": 1}, {"schema": 99}])
-def test_invalid_result_is_rejected(reading: object) -> None:
+@pytest.mark.parametrize("result", [None, 1, [], {}, {"schema": 1}, {"schema": 99}])
+def test_invalid_result_is_rejected(result: object) -> None:
     with pytest.raises(ProtocolError):
-        decode_reply(json.dumps({"is": "reading", "reading": reading}).encode())
+        decode_reply(json.dumps({"is": "reading", "reading": result}).encode())
 
 
 @pytest.mark.parametrize("length", [0, MAX_REPLY_BYTES + 1, 2**32 - 1])
@@ -126,13 +126,13 @@ def test_nan_is_rejected() -> None:
 
 
 def test_result_arrives_in_its_stored_encoding() -> None:
-    reading = make_analysis_result(
+    result = make_analysis_result(
         [made_fruitlet(0, (100.0, 100.0))], expectation=Expectation(17, 5)
     )
-    document = encode_reply(reading)
+    document = encode_reply(result)
     reply = decode_reply(document)
     assert isinstance(reply, EncodedResult)
-    assert reply.text == dump_result(reading) == dump_result(reply.decode())
+    assert reply.text == dump_result(result) == dump_result(reply.decode())
 
 
 def leaves(kind: type[FieldcamError]) -> list[type[FieldcamError]]:

@@ -146,8 +146,8 @@ def test_library_output_goes_to_the_log(
     assert watched.reads("chatter")
     watched.error("stumble")
     log = (tmp_path / "a.log").read_text()
-    for words in ("printed by", "a warning", "native code", "a grandchild", "Traceback"):
-        assert words in log
+    for phrase in ("printed by", "a warning", "native code", "a grandchild", "Traceback"):
+        assert phrase in log
     assert capfd.readouterr() == ("", "")
 
 
@@ -210,7 +210,7 @@ def test_idle_worker_is_pinged_silently(watch: Watch, monkeypatch: pytest.Monkey
     watched = watch(limits=WorkerLimits(ping_every_s=0.02))
     kinds = [type(asked.get(timeout=LONG_S)) for _ in range(4)]
     assert kinds == [WarmUp, Ping, Ping, Ping]
-    assert watched.heard == [AnalysisStatus(AnalysisState.READY)]
+    assert watched.listener == [AnalysisStatus(AnalysisState.READY)]
 
 
 @pytest.mark.parametrize(
@@ -279,7 +279,7 @@ def test_interpreter_start_failure_is_reported(
     watched = watch()
     status = watched.wait_for(AnalysisState.STOPPED)
     assert status.restarts == 5
-    assert "Cannot start the analysis: No such file" in watched.heard[0].last_error
+    assert "Cannot start the analysis: No such file" in watched.listener[0].last_error
 
 
 def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:

@@ -22,8 +22,8 @@ def night(channels: int = 3) -> ImageU8:
     rng = np.random.default_rng(3)
     y, x = np.mgrid[0:HEIGHT, 0:WIDTH]
     light = 200 * np.exp(-((x - 360) ** 2 + (y - 300) ** 2) / 180**2) - 8
-    picture = light[..., None] + rng.normal(0, 3, (HEIGHT, WIDTH, channels))
-    image: ImageU8 = np.clip(picture, 0, 255).astype(np.uint8)
+    photo = light[..., None] + rng.normal(0, 3, (HEIGHT, WIDTH, channels))
+    image: ImageU8 = np.clip(photo, 0, 255).astype(np.uint8)
     return image if channels == 3 else image[..., 0]
 
 
@@ -33,8 +33,8 @@ def dark(channels: int, by: int, read_as_color: bool = False) -> ImageU8:
     y, x = np.mgrid[0:HEIGHT, 0:WIDTH]
     light = 60 * np.exp(-((x - 360) ** 2 + (y - 270) ** 2) / 200**2)
     leaves = 15 * np.sin(x / 23 + 3 * np.sin(y / 31)) * np.sin(y / 17)
-    picture = (light + leaves)[..., None] + rng.normal(0, 4, (HEIGHT, WIDTH, channels))
-    image: ImageU8 = np.clip(picture + 20 - by, 0, 255).astype(np.uint8)
+    photo = (light + leaves)[..., None] + rng.normal(0, 4, (HEIGHT, WIDTH, channels))
+    image: ImageU8 = np.clip(photo + 20 - by, 0, 255).astype(np.uint8)
     if channels == 1:
         return np.repeat(image, 3, axis=2) if read_as_color else image[..., 0]
     return image
@@ -78,12 +78,12 @@ def test_repeated_rows_are_detected_at_night(image: ImageU8, first: int) -> None
 
 
 @pytest.mark.parametrize("from_end", [False, True])
-@pytest.mark.parametrize("share", [0.3, 0.45, 0.6, 0.7])
+@pytest.mark.parametrize("fraction", [0.3, 0.45, 0.6, 0.7])
 @pytest.mark.parametrize("image", NIGHTS.values(), ids=NIGHTS)
-def test_truncation_is_detected_at_night(image: ImageU8, share: float, from_end: bool) -> None:
+def test_truncation_is_detected_at_night(image: ImageU8, fraction: float, from_end: bool) -> None:
     torn = stored(image)
     flat = torn.reshape(-1)
-    at = int(flat.size * share) // 512 * 512 + 15
+    at = int(flat.size * fraction) // 512 * 512 + 15
     flat[slice(at, None) if from_end else slice(None, at)] = 0
     assert is_truncated(read_again(torn, image))
 
@@ -96,8 +96,8 @@ def test_truncation_is_detected_at_night(image: ImageU8, share: float, from_end:
 def test_repeating_fill_pattern_is_a_hole(image: ImageU8, fill: bytes, kib: int) -> None:
     torn = stored(image)
     flat = torn.reshape(-1)
-    for share in (0.35, 0.5):
-        at = int(flat.size * share) // 512 * 512 - 15
+    for fraction in (0.35, 0.5):
+        at = int(flat.size * fraction) // 512 * 512 - 15
         kept = flat.copy()
         length = kib * 1024
         flat[at : at + length] = np.frombuffer(fill * (length // len(fill)), np.uint8)
@@ -125,16 +125,16 @@ def test_sensor_margin_at_night_is_not_a_hole(image: ImageU8) -> None:
     for rows in (slice(None, 30), slice(-30, None)):
         margin = image[100:440].copy()
         margin[rows] = 0
-        eyes = {"left": (Path("a.ppm"), margin)}
-        assert find_damaged_sides(eyes) == ()
+        sides = {"left": (Path("a.ppm"), margin)}
+        assert find_damaged_sides(sides) == ()
 
 
 @pytest.mark.parametrize(("channels", "kib"), [(1, 4), (1, 64), (3, 4), (3, 64), (3, 256)])
 @pytest.mark.parametrize("value", [0, 255, 90])
 def test_constant_run_is_a_hole(channels: int, value: int, kib: int) -> None:
     torn = night(channels)
-    middle = torn.nbytes // 2 // 512 * 512
-    torn.reshape(-1)[middle : middle + kib * 1024] = value
+    center = torn.nbytes // 2 // 512 * 512
+    torn.reshape(-1)[center : center + kib * 1024] = value
     assert has_hole(torn)
 
 
@@ -143,8 +143,8 @@ def test_constant_run_is_a_hole(channels: int, value: int, kib: int) -> None:
 def test_raw_image_missing_its_start_or_end_is_truncated(channels: int, from_end: bool) -> None:
     torn = night(channels)
     flat = torn.reshape(-1)
-    middle = flat.size // 2 // 512 * 512 + 15
-    flat[slice(middle, None) if from_end else slice(None, middle)] = 0
+    center = flat.size // 2 // 512 * 512 + 15
+    flat[slice(center, None) if from_end else slice(None, center)] = 0
     assert is_truncated(torn)
 
 
@@ -185,13 +185,14 @@ def test_complete_image_has_no_hole(whole: ImageU8) -> None:
 def test_black_rectification_margin_is_not_a_hole() -> None:
     margin = night()
     margin[:30] = 0
-    eyes = {"left": (Path("a.png"), margin), "right": (Path("a.JPG"), margin)}
-    assert find_damaged_sides(eyes) == ()
+    sides = {"left": (Path("a.png"), margin), "right": (Path("a.JPG"), margin)}
+    assert find_damaged_sides(sides) == ()
     assert (
-        find_damaged_sides({eye: (Path("a.ppm"), image) for eye, (_, image) in eyes.items()}) == ()
+        find_damaged_sides({side: (Path("a.ppm"), image) for side, (_, image) in sides.items()})
+        == ()
     )
     margin.reshape(-1)[700_000:] = 0
-    assert find_damaged_sides(eyes) == ()
+    assert find_damaged_sides(sides) == ()
     assert find_damaged_sides(
         {"left": (Path("a.ppm"), night()), "right": (Path("b.PPM"), margin)}
     ) == ("right",)

@@ -90,12 +90,12 @@ def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCaptur
 
 
 def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
-    deeds = ("nothing 1", "segfault", "refuse", "stumble", "nothing 2")
+    actions = ("nothing 1", "segfault", "refuse", "stumble", "nothing 2")
     with local_pool(WorkerConfig(None), 2, tmp_path / "logs/pool.log") as pool:
         scripts = replace(pool, task=read_scripted)
-        promised = {deed: scripts.submit(scripted(deed), EXPECTED) for deed in deeds}
-        for deed in ("nothing 1", "nothing 2"):
-            assert scripts.outcome(promised[deed]).parsed.expectation.fruitlets == 4
+        promised = {action: scripts.submit(scripted(action), EXPECTED) for action in actions}
+        for action in ("nothing 1", "nothing 2"):
+            assert scripts.outcome(promised[action]).parsed.expectation.fruitlets == 4
         with pytest.raises(AnalysisError, match="segmentation fault"):
             scripts.outcome(promised["segfault"])
         with pytest.raises(ImageReadError, match="The left image is empty"):
@@ -161,8 +161,8 @@ def test_all_pools_give_the_same_result(tmp_path: Path) -> None:
 
     expected = Expectation(self_test.TAG_ID, 3)
 
-    def untimed(reading: EncodedResult) -> str:
-        return dump_result(replace(reading.decode(), timing_ms={}))
+    def untimed(result: EncodedResult) -> str:
+        return dump_result(replace(result.decode(), timing_ms={}))
 
     def read(pool: Pool) -> str:
         return untimed(pool.outcome(pool.submit(saved, expected)))

@@ -34,15 +34,15 @@ def test_calibration_folder_enables_rectification(tmp_path: Path, pipeline: Fake
     camera = {"image_width": 64, "image_height": 48, "distortion_model": "plumb_bob"}
     matrix = [80.0, 0, 32, 0, 80, 24, 0, 0, 1]
     for name, shift in (("left", 0.0), ("right", -4.8)):
-        eye: dict[str, Any] = {
+        side: dict[str, Any] = {
             **camera, "K": matrix, "D": [0.0] * 5, "R": [1, 0, 0, 0, 1, 0, 0, 0, 1],
             "P": [80.0, 0, 32, shift, 0, 80, 24, 0, 0, 0, 1, 0],
         }  # fmt: skip
-        (tmp_path / f"{name}.yml").write_text(json.dumps(eye))
+        (tmp_path / f"{name}.yml").write_text(json.dumps(side))
     image = np.full((48, 64, 3), 90, np.uint8)
     saved = save(tmp_path / "data", StereoPair(image, image))
-    reading = VisionBackend(WorkerConfig(tmp_path)).analyze(saved, Expectation(17))
-    assert reading.expectation == Expectation(17)
+    result = VisionBackend(WorkerConfig(tmp_path)).analyze(saved, Expectation(17))
+    assert result.expectation == Expectation(17)
     ((pair, rectified, *_),) = pipeline.asked
     assert rectified.baseline_mm == pytest.approx(60)
     np.testing.assert_array_equal(pair.left, image)

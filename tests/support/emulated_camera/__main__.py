@@ -42,10 +42,10 @@ def main() -> int:
         return MISUSED
     with _scenery(options) as scenery, PluggedBus(UsbBus()) as served:
         source = scenery or gradients(1440, 1080)
-        head = make_emulated_rig(served.bus, options.shape, source, Sensor())
-        head.plug(Speed.HIGH if options.usb2 else Speed.SUPER)
+        rig = make_emulated_rig(served.bus, options.shape, source, Sensor())
+        rig.plug(Speed.HIGH if options.usb2 else Speed.SUPER)
         go_on = scenery.advance if scenery else lambda: None
-        with closing(Orders(served.root / "orders", head, go_on)) as orders:
+        with closing(Orders(served.root / "orders", rig, go_on)) as orders:
             sys.stderr.write(f"emulated camera: orders go to {orders.path}\n")
             environment = {**served.environment, "EMULATED_CAMERA": str(orders.path)}
             return _run(options.command, environment)
@@ -78,7 +78,7 @@ def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.support.emulated_camera")
     parser.add_argument("--shape", type=Shape, choices=list(Shape), default=Shape.TWO_DEVICES)
     parser.add_argument("--usb2", action="store_true", help="plug it into a USB 2 port")
-    parser.add_argument("--gradients", action="store_true", help="no orchard, a test picture")
+    parser.add_argument("--gradients", action="store_true", help="no orchard, a test image")
     parser.add_argument("--seed", type=int, default=5, help="of the simulated block")
     parser.add_argument("--clusters", type=int, default=3, help="of the simulated block")
     parser.add_argument("--day", type=int, default=0, help="of the simulated block")

@@ -47,7 +47,7 @@ class Camera:
         self._head = head
         head.wire(self)
         space = AddressSpace()
-        sources = SOURCES.get(sensor.eyes, ("Source0",))
+        sources = SOURCES.get(sensor.sides, ("Source0",))
         self._blocks_per_exposure = len(sources)
         self.settings = Settings(table(sensor.size_px, sources), space)
         self.xml = description(identity.model, self.settings.features, self.settings.slots)
@@ -171,14 +171,14 @@ class Camera:
                 return start_ns, start_ns + round(self.settings.real("TimerDuration") * 1000)
         return None
 
-    def _read_out(self, exposure: Exposure, lit_us: float, pictures: tuple[Image, Image]) -> None:
+    def _read_out(self, exposure: Exposure, lit_us: float, captures: tuple[Image, Image]) -> None:
         if self.settings.integer("EventNotification", EVENTS["ExposureEnd"]):
             self._event(EXPOSURE_END_EVENT, exposure.end_ns, self._block_id)
         if not self._has_room():
             self._block_id += self._blocks_per_exposure
             return
-        swapped = self.faults.strikes(Fault.SWAPPED_EYES)
-        left, right = pictures[::-1] if swapped else pictures
+        swapped = self.faults.strikes(Fault.SWAPPED_CAMERAS)
+        left, right = captures[::-1] if swapped else captures
         for source, image in enumerate(self._imager.images(left, right, exposure, lit_us)):
             facts = ExposureMetadata(
                 block_id=self._block_id,

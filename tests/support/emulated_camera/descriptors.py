@@ -45,8 +45,8 @@ class Identity:
 
     serial: str
     vendor: str = "Emulated Optics"
-    model: str = "Flash Eye 1440"
-    family: str = "Flash Eye"
+    model: str = "Flash Cam 1440"
+    family: str = "Flash Cam"
     version: str = "1.0"
     info: str = "made of software"
     user_name: str = ""

@@ -42,7 +42,7 @@ class Fault(StrEnum):
     """The flash does not fire."""
     SILENT = "silent"
     """A trigger is missed."""
-    SWAPPED_EYES = "swapped-eyes"
+    SWAPPED_CAMERAS = "swapped-cameras"
     """The left camera delivers the right image."""
     BROWN_OUT = "brown-out"
     """The device drops off the bus within milliseconds of a trigger."""

@@ -107,18 +107,18 @@ def _status(faults: Faults) -> Status:
 
 
 def _corrupt_payload(pieces: list[Outgoing], frame: Frame, faults: Faults) -> None:
-    last, middle = pieces[-1], pieces[len(pieces) // 2]
+    last, center = pieces[-1], pieces[len(pieces) // 2]
     if faults.strikes(Fault.SHORT_FRAME):
         last.data = last.data[: max(1, len(last.data) - _MISSING)]
     if faults.strikes(Fault.LONG_FRAME):
         pieces.append(Outgoing(memoryview(bytes(OVERSHOOT)), 0))
     if faults.strikes(Fault.MAGIC_IN_PAYLOAD):
-        middle.data = memoryview(frame.leader + bytes(middle.data[LEADER.size :]))
+        center.data = memoryview(frame.leader + bytes(center.data[LEADER.size :]))
     if faults.strikes(Fault.BABBLE):
-        middle.error = errno.EOVERFLOW
+        center.error = errno.EOVERFLOW
     if faults.strikes(Fault.LINK_ERROR):
-        middle.error = errno.EPROTO
+        center.error = errno.EPROTO
     if faults.strikes(Fault.STALL):
-        middle.data, middle.error = memoryview(b""), errno.EPIPE
+        center.data, center.error = memoryview(b""), errno.EPIPE
     if faults.strikes(Fault.UNPLUG_MID_FRAME):
-        middle.data, middle.error = memoryview(b""), errno.ENODEV
+        center.data, center.error = memoryview(b""), errno.ENODEV

@@ -41,26 +41,26 @@ class Darkroom:
     def __init__(self) -> None:
         self._kept: OrderedDict[tuple[int, Development], tuple[Image, Image]] = OrderedDict()
 
-    def develop(self, picture: Image, development: Development) -> Image:
-        key = (id(picture), development)
+    def develop(self, image: Image, development: Development) -> Image:
+        key = (id(image), development)
         if key not in self._kept:
             # Keep a reference to the source too, so that its id is not reused.
-            self._kept[key] = (picture, _developed(picture, development))
+            self._kept[key] = (image, _developed(image, development))
             if len(self._kept) > _KEPT:
                 self._kept.popitem(last=False)
         self._kept.move_to_end(key)
         return self._kept[key][1]
 
 
-def _developed(picture: Image, development: Development) -> Image:
+def _developed(image: Image, development: Development) -> Image:
     red, green, blue = (
         _curve(development.brightness * gain, development.black_level)
         for gain in (development.red, 1.0, development.blue)
     )
-    found = np.asarray(cv2.LUT(picture, green), np.uint8)
+    found = np.asarray(cv2.LUT(image, green), np.uint8)
     for place, curve in (((0, 0), red), ((1, 1), blue)):
         if not np.array_equal(curve, green):
-            pixels = np.ascontiguousarray(picture[place[0] :: 2, place[1] :: 2])
+            pixels = np.ascontiguousarray(image[place[0] :: 2, place[1] :: 2])
             found[place[0] :: 2, place[1] :: 2] = cv2.LUT(pixels, curve)
     found.flags.writeable = False
     return found

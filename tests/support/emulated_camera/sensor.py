@@ -26,7 +26,7 @@ class Views(Enum):
 class Sensor:
     """The properties that differ between cameras."""
 
-    eyes: Views = Views.LEFT
+    sides: Views = Views.LEFT
     width_px: int = 1440
     """The width of one view."""
     height_px: int = 1080
@@ -41,7 +41,7 @@ class Sensor:
 
     @property
     def size_px(self) -> tuple[int, int]:
-        return self.width_px * (2 if self.eyes is Views.SIDE_BY_SIDE else 1), self.height_px
+        return self.width_px * (2 if self.sides is Views.SIDE_BY_SIDE else 1), self.height_px
 
 
 class Imager:
@@ -59,10 +59,10 @@ class Imager:
             Views.RIGHT: [right],
             Views.SIDE_BY_SIDE: [left, right],
             Views.ALTERNATING: [left, right],
-        }[self._sensor.eyes]
+        }[self._sensor.sides]
         development = self._development(exposure, lit_us)
-        found = [self._darkroom.develop(picture, development) for picture in wanted]
-        if self._sensor.eyes is Views.SIDE_BY_SIDE:
+        found = [self._darkroom.develop(photo, development) for photo in wanted]
+        if self._sensor.sides is Views.SIDE_BY_SIDE:
             found = [np.hstack(found)]
         return [self._cropped(image) for image in found]
 

@@ -40,15 +40,15 @@ class EmulatedRig:
             self.head.bus.unplug(camera)
 
 
-def make_emulated_rig(bus: UsbBus, shape: Shape, source: SceneSource, eye: Sensor) -> EmulatedRig:
+def make_emulated_rig(bus: UsbBus, shape: Shape, source: SceneSource, side: Sensor) -> EmulatedRig:
     """Create an unplugged rig with this layout and the given sensor for each view."""
-    head = Head(bus, source)
+    rig = Head(bus, source)
     parts = {
         Shape.TWO_DEVICES: ((Views.LEFT, LEFT_SERIAL), (Views.RIGHT, RIGHT_SERIAL)),
         Shape.SIDE_BY_SIDE: ((Views.SIDE_BY_SIDE, HEAD_SERIAL),),
         Shape.ALTERNATING: ((Views.ALTERNATING, HEAD_SERIAL),),
     }[shape]
     cameras = tuple(
-        Camera(Identity(serial), replace(eye, eyes=eyes), head) for eyes, serial in parts
+        Camera(Identity(serial), replace(side, sides=sides), rig) for sides, serial in parts
     )
-    return EmulatedRig(head, cameras)
+    return EmulatedRig(rig, cameras)

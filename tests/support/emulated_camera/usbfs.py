@@ -71,7 +71,7 @@ class UsbfsFile(threading.Thread):
             21: self._clear_halt,
             22: self._detach,
             23: self._nothing,
-            26: self._tell_capabilities,
+            26: self._report_capabilities,
             27: self._claim_from_driver,
             31: self._speed,
         }
@@ -200,7 +200,7 @@ class UsbfsFile(threading.Thread):
             clear_halt(self._plugged.function, endpoint)
         return 0
 
-    def _tell_capabilities(self, argument: int) -> int:
+    def _report_capabilities(self, argument: int) -> int:
         self._write(argument, struct.pack("<I", self._capabilities))
         return 0
 

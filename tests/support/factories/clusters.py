@@ -55,8 +55,8 @@ class Pose:
     """The pose of a cluster and its tag relative to the camera."""
 
     turn_rad: tuple[float, float, float] = (0.0, 0.0, 0.0)
-    middle_mm: tuple[float, float, float] = (0.0, 0.0, 440.0)
-    tag_from_middle_mm: tuple[float, float, float] = (45.0, 20.0, -5.0)
+    center_mm: tuple[float, float, float] = (0.0, 0.0, 440.0)
+    tag_from_center_mm: tuple[float, float, float] = (45.0, 20.0, -5.0)
     tagged: bool = True
     leaf_mm: Mapping[str, float] = field(default_factory=dict)
     """A leaf that occludes x from `from` to `to`, in mm at the cluster's center."""
@@ -79,8 +79,8 @@ def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) ->
     """Build a view of a cluster whose fruitlet IDs are those of the spheres."""
     pose = pose or Pose()
     turn = Rotation.from_rotvec(pose.turn_rad).as_matrix()
-    placed = [(s, turn @ s.center_mm + pose.middle_mm) for s in spheres]
-    reading = AnalysisResult(
+    placed = [(s, turn @ s.center_mm + pose.center_mm) for s in spheres]
+    result = AnalysisResult(
         tag=_tag(pose) if pose.tagged else None,
         tags_seen=(17,),
         fruitlets=tuple(_fruitlet(s, center) for s, center in placed),
@@ -91,7 +91,7 @@ def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) ->
         expectation=Expectation(),
         models={"segmentation": "a" * 64, "stereo": "b" * 64},
     )
-    return View(name, reading)
+    return View(name, result)
 
 
 def made_visit(day: int, *views: View) -> ClusterVisit:
@@ -99,7 +99,7 @@ def made_visit(day: int, *views: View) -> ClusterVisit:
 
 
 def _tag(pose: Pose) -> TagPose:
-    x, y, z = np.add(pose.middle_mm, pose.tag_from_middle_mm)
+    x, y, z = np.add(pose.center_mm, pose.tag_from_center_mm)
     turn = ((1.0, 0.0, 0.0), (0.0, 1.0, 0.0), (0.0, 0.0, 1.0))
     return TagPose(17, _project(x, y, z), ((0.0, 0.0),) * 4, (x, y, z), turn, 60.0)
 
@@ -155,7 +155,7 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
         inside = np.hypot(columns - x, rows - y) <= radius / center[2] * CAMERA.focal_px
         disparity[inside] = CAMERA.disparity_px(center[2] - 0.7 * radius)
     if pose.leaf_mm:
-        x, _, z = pose.middle_mm
+        x, _, z = pose.center_mm
         edges = [_project(x + pose.leaf_mm[k], 0, z)[0] for k in ("from", "to")]
         disparity[(columns >= edges[0]) & (columns <= edges[1])] = CAMERA.disparity_px(z - 40)
     return DisparityWindow(region, disparity)

@@ -45,12 +45,12 @@ def named_cluster(
     """
     called: dict[FruitletRef, str] = {}
     made: list[ClusterVisit] = []
-    for number, pictures in visits.items():
+    for number, images in visits.items():
         views = []
-        for k, sizes in enumerate(pictures):
-            reading = f"{tag_id}/{number}/{k}"
+        for k, sizes in enumerate(images):
+            result = f"{tag_id}/{number}/{k}"
             shown = [s for s in ring(sizes) if s.diameter_mm is None or s.diameter_mm > 0]
-            views.append(made_view(reading, shown))
-            called |= {FruitletRef(reading, s.id): names[s.id] for s in shown if names[s.id] != "?"}
+            views.append(made_view(result, shown))
+            called |= {FruitletRef(result, s.id): names[s.id] for s in shown if names[s.id] != "?"}
         made.append(made_visit(number, *views))
     return NamedCluster(tag_id, tuple(made), called)

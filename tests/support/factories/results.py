@@ -93,9 +93,9 @@ def make_analysis_result(
     )
 
 
-def encoded(reading: AnalysisResult) -> EncodedResult:
+def encoded(result: AnalysisResult) -> EncodedResult:
     """Encode a result as the worker process does."""
-    return parse_result(dump_result(reading))
+    return parse_result(dump_result(result))
 
 
 def gray_image(level: int = 90) -> ImageU8:

@@ -62,7 +62,7 @@ AIM = WalkState(
 
 def shown_with(
     folder: Path,
-    reading: AnalysisResult | None = None,
+    result: AnalysisResult | None = None,
     failure: str = "",
     action: Action | None = None,
     struck: tuple[int, ...] = (),
@@ -85,12 +85,12 @@ def shown_with(
         left_file=left.name,
         right_file=left.name,
         pixel_format=pixel_format,
-        result=None if reading is None else _summary(reading, struck),
+        result=None if result is None else _summary(result, struck),
         failure=failure,
         corrected=False,
         notes=(),
     )
-    return DisplayedCapture(record, left, left, reading)
+    return DisplayedCapture(record, left, left, result)
 
 
 def verdict(
@@ -100,15 +100,15 @@ def verdict(
     return replace(AIM, shown=shown_with(folder, make_walk_result(12, fruitlets, status, code)))
 
 
-def _summary(reading: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
+def _summary(result: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
     fruitlets = tuple(
         FruitletSummary(f.id, f.in_target, f.id not in struck, f.diameter_mm, (), f.sd_mm)
-        for f in reading.fruitlets
+        for f in result.fruitlets
     )
     living = sum(seen.in_target and seen.living for seen in fruitlets)
-    codes = tuple(reason.code for reason in reading.verdict.reasons)
-    tag = None if reading.tag is None else reading.tag.id
-    return ResultSummary("reading", reading.verdict.status, codes, tag, living, fruitlets, "0.0")
+    codes = tuple(reason.code for reason in result.verdict.reasons)
+    tag = None if result.tag is None else result.tag.id
+    return ResultSummary("reading", result.verdict.status, codes, tag, living, fruitlets, "0.0")
 
 
 class StubWalk:

@@ -19,7 +19,9 @@ def tracked_by_id(
 ) -> tuple[Track, ...]:
     """Match fruitlets with equal IDs across days, and treat missing ones as fallen."""
     numbers = {f.id for visit in cluster for view in visit.views for f in view.result.target}
-    said = {place for word in rows.matches for place in (word.one, word.other)}
+    reported = {
+        place for annotation in rows.matches for place in (annotation.one, annotation.other)
+    }
     tracks = []
     for number in sorted(numbers):
         visits: dict[date, TrackedVisit] = {}
@@ -35,7 +37,7 @@ def tracked_by_id(
             if sighting.presence is Presence.SIZED:
                 confidence = SURE_OF.get(number, 1.0) if visits else 1.0
                 sighting = replace(sighting, confidence=confidence)
-                visits[visit.day] = TrackedVisit(sighting, places, bool(said & set(places)))
+                visits[visit.day] = TrackedVisit(sighting, places, bool(reported & set(places)))
             elif visits:
                 visits[visit.day] = TrackedVisit(Sighting(Presence.FALLEN), ())
         tracks.append(Track(number + 1, visits))

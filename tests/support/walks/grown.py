@@ -40,9 +40,9 @@ def photograph(
     sd_mm: float | None = None,
 ) -> None:
     capture = walk.take(visit, tag_id).key
-    reading = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).result
-    assert isinstance(reading.tag, TagPose)
-    read = replace(reading, tag=replace(reading.tag, id=tag_id))
+    result = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).result
+    assert isinstance(result.tag, TagPose)
+    read = replace(result, tag=replace(result.tag, id=tag_id))
     (key,) = walk.store.append(build_result_row(capture, encoded(read), 400.0))
     walk.store.append(Decision(capture, Action.ACCEPT))
     walk.store.append(*(CaliperIdentity(key, n, str(n + 1)) for n in range(len(sizes))))

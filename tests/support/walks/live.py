@@ -51,8 +51,8 @@ class ScriptedCamera:
     def __init__(self) -> None:
         self._taking = Lock()
         self.plugged = True
-        self.opened = self.closed = self.taken = self.looks = 0
-        self.sight: Preview | None = make_preview()
+        self.opened = self.closed = self.taken = self.preview_count = 0
+        self.next_preview: Preview | None = make_preview()
 
     def open(self) -> StereoCamera:
         if not self.plugged:
@@ -76,8 +76,8 @@ class ScriptedCamera:
     def preview(self, deadline_s: float) -> Preview | None:
         if not self.plugged:
             raise CameraUnpluggedError("No camera answers.", "Plug it in.")
-        self.looks += 1
-        return self.sight
+        self.preview_count += 1
+        return self.next_preview
 
     def check_connected(self) -> None:
         if not self.plugged:
@@ -107,12 +107,12 @@ class ScriptedAnalysis:
         self.outcomes: list[AnalysisResult | Exception] = []
         self.asked: list[tuple[SavedCapture, Expectation]] = []
         self.waiting: list[Future[EncodedResult]] = []
-        self.sights: list[tuple[TagPose, ...] | Exception] = []
+        self.preview_tags: list[tuple[TagPose, ...] | Exception] = []
         """Scripted preview results. The last one repeats; with none, a preview waits."""
-        self.looked: list[Expectation] = []
-        self.looked_with: list[Path | None] = []
+        self.expectations: list[Expectation] = []
+        self.preview_calibrations: list[Path | None] = []
         """The calibration used for each preview."""
-        self.glances: list[Future[PreviewResult]] = []
+        self.pending_previews: list[Future[PreviewResult]] = []
         self.closed = False
 
     def submit(
@@ -142,19 +142,19 @@ class ScriptedAnalysis:
         self, preview: Preview, expectation: Expectation, calibration: Path | None
     ) -> Future[PreviewResult]:
         future: Future[PreviewResult] = Future()
-        self.looked.append(expectation)
-        self.looked_with.append(calibration)
-        self.glances.append(future)
-        if self.sights:
-            sight = self.sights[0] if len(self.sights) == 1 else self.sights.pop(0)
-            if isinstance(sight, Exception):
-                future.set_exception(sight)
+        self.expectations.append(expectation)
+        self.preview_calibrations.append(calibration)
+        self.pending_previews.append(future)
+        if self.preview_tags:
+            view = self.preview_tags[0] if len(self.preview_tags) == 1 else self.preview_tags.pop(0)
+            if isinstance(view, Exception):
+                future.set_exception(view)
             else:
-                future.set_result(seen(*sight))
+                future.set_result(seen(*view))
         return future
 
     def cancel_previews(self) -> None:
-        for pending in list(self.glances):
+        for pending in list(self.pending_previews):
             pending.cancel()
 
     is_responsive = True
@@ -196,7 +196,7 @@ class WalkHarness:
 
     def __init__(self, made: StoredWalk, visit: EntryId) -> None:
         self.made, self.store, self.visit = made, made.store, visit
-        self.camera, self.analysis, self.heard = (
+        self.camera, self.analysis, self.listener = (
             ScriptedCamera(),
             ScriptedAnalysis(),
             EventRecorder(),
@@ -213,12 +213,12 @@ class WalkHarness:
             self.visit,
             self.camera.open,
             lambda changed: self.analysis,
-            self.heard,
+            self.listener,
             calibration=calibration,
             another_day=another_day,
             find_gps=find_gps,
         )
-        return self.heard.next(Changed).state
+        return self.listener.next(Changed).state
 
     def after(
         self, command: Command | Callable[[], None], kind: type[_Event]
@@ -228,8 +228,8 @@ class WalkHarness:
             command()
         else:
             self.live.submit(command)
-        event = self.heard.next(kind)
-        return event, self.heard.next(Changed).state
+        event = self.listener.next(kind)
+        return event, self.listener.next(Changed).state
 
     def shoot(self, outcome: AnalysisResult | Exception | None = None) -> WalkState:
         """Take a capture and return the state once its outcome has arrived."""

@@ -40,8 +40,8 @@ def two_clusters(tag_id: int) -> AnalysisResult:
     other = [made_fruitlet(3, OTHER[0], 8.0, in_target=False, cluster=1)]
     disparity_px = np.full((WINDOW.height, WINDOW.width), 103.6, np.float32)
     disparity_px[:10] = np.nan
-    reading = make_analysis_result([*target, *other], tag=replace(TAG, id=tag_id))
-    return replace(reading, window=DisparityWindow(WINDOW, disparity_px))
+    result = make_analysis_result([*target, *other], tag=replace(TAG, id=tag_id))
+    return replace(result, window=DisparityWindow(WINDOW, disparity_px))
 
 
 class Photographed:
@@ -64,22 +64,22 @@ class Photographed:
         calibration = self._calibration if calibrated else None
         saved = self.store.save(raw, visit=self.visit, tag_expected=tag_id, calibration=calibration)
         row = build_result_row(saved.key, encoded(two_clusters(tag_id)), 400.0)
-        (reading,) = self.store.append(row)
+        (result,) = self.store.append(row)
         self.store.append(self.walk.accepted(saved.key))
-        return saved.key, reading
+        return saved.key, result
 
 
 def corrected_field(folder: Path) -> Path:
     """Store tag 11 with a removed fruitlet, names and a note, and tag 12 with a switched target."""
     field = Photographed(folder)
     with field.store as store:
-        (capture, reading), (_, other) = field.take(11), field.take(12)
+        (capture, result), (_, other) = field.take(11), field.take(12)
         store.append(
-            FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, reading, 1),
-            FruitletMark.on_fruitlet(MarkKind.KING, reading, 0),
-            FruitletMark(MarkKind.ADDED_BY_HAND, reading, diameter_mm=7.5),
+            FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, 1),
+            FruitletMark.on_fruitlet(MarkKind.KING, result, 0),
+            FruitletMark(MarkKind.ADDED_BY_HAND, result, diameter_mm=7.5),
             FruitletMark.on_cluster(MarkKind.HIDDEN, field.visit, 11, count=2),
-            CaliperIdentity(reading, 0, "fl3"),
+            CaliperIdentity(result, 0, "fl3"),
             CaliperSize(field.walk.block, 11, START.date(), "fl3", 9.2),
             Note("=windy", capture),
             TargetCorrection(other, 1),

@@ -34,11 +34,11 @@ class Revisited:
         self, visit: EntryId, spheres: Sequence[Sphere], pose: Pose, view: int = 1
     ) -> EntryId:
         capture = self.made.take(visit, TAG, view).key
-        reading = made_view("", spheres, pose).result
-        assert reading.tag is not None
+        result = made_view("", spheres, pose).result
+        assert result.tag is not None
         before = VisitView(self.made.store, visit).get_expectation(TAG).fruitlets
-        verdict = combine_findings(judge_count(len(reading.target), before))
-        read = replace(reading, tag=replace(reading.tag, id=TAG), verdict=verdict)
+        verdict = combine_findings(judge_count(len(result.target), before))
+        read = replace(result, tag=replace(result.tag, id=TAG), verdict=verdict)
         (key,) = self.made.store.append(build_result_row(capture, encoded(read), 400.0))
         if visit != self.visit:
             self.made.store.append(Decision(capture, Action.ACCEPT))

@@ -97,8 +97,8 @@ class StoredWalk:
             made_fruitlet(fruitlets + n, (300.0, 100.0), other_mm, in_target=False, cluster=1)
             for n in range(3)
         ]
-        reading = make_analysis_result([*target, *others], tag=replace(TAG, id=tag_read))
-        return self.store.append(build_result_row(capture, encoded(reading), 400.0))[0]
+        result = make_analysis_result([*target, *others], tag=replace(TAG, id=tag_read))
+        return self.store.append(build_result_row(capture, encoded(result), 400.0))[0]
 
     def accepted(self, capture: EntryId) -> Decision:
         return Decision(capture, Action.ACCEPT)

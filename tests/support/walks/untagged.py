@@ -45,7 +45,7 @@ def _keep(made: StoredWalk, block: EntryId, sample: SizeSample, first: int, day:
             made_fruitlet(n, (100.0 + 30 * n, 100.0), float(np.round(mm, 2)))
             for n, mm in enumerate(cluster.diameters_mm)
         ]
-        reading = make_analysis_result(fruitlets, tag=None, expectation=Expectation(number))
+        result = make_analysis_result(fruitlets, tag=None, expectation=Expectation(number))
         capture = made.take(visit, number).key
-        row = build_result_row(capture, encoded(reading), 400.0)
+        row = build_result_row(capture, encoded(result), 400.0)
         made.store.append(row, Decision(capture, Action.ACCEPT))
