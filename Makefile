@@ -32,7 +32,7 @@ lint: $(VENV)/.test-ready
 	$(BIN)/lint-imports
 
 test-integration: $(VENV)/.test-ready
-	$(PYTEST) -m 'integration and not slow' $(PYTEST_ARGS)
+	$(PYTEST) -m 'integration and not workflow and not slow' $(PYTEST_ARGS)
 
 test-export: $(VENV)/.export-ready
 	$(BIN)/mypy export $(wildcard tests/export/*.py)

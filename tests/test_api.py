@@ -109,6 +109,7 @@ def test_paths_arrays_and_the_command_give_the_same_sizes(
     assert "<img" in from_paths._repr_html_()
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("samples")
 def test_points_match_the_command(capsys: Capture) -> None:
     plain = fieldcam.size(*PAIR)
@@ -123,6 +124,7 @@ def test_points_match_the_command(capsys: Capture) -> None:
     assert [each["fruitlet"] for each in json.loads(printed)["points"]] == [on_fruit.id, None]
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("samples")
 def test_spans_match_the_command_and_the_outline(capsys: Capture) -> None:
     fruit = max(fieldcam.size(*PAIR).analysis.target, key=lambda f: f.visible_fraction)

@@ -180,6 +180,7 @@ def test_a_calibration_that_may_not_fit_is_installed_with_a_warning(
     assert installed is not None and isinstance(load_camera(installed), StereoRig) == is_rig
 
 
+@pytest.mark.integration
 def test_only_raw_frames_are_rectified() -> None:
     camera = load_calibrated_camera(ZED.with_name("zed_barrel.conf"))
     shot = render_capture(replace(BlockPlan.plan(1, 70), camera=CameraPreset.ZED_MINI), 0, 4).pair

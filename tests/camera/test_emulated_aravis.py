@@ -131,6 +131,7 @@ def test_aravis_reads_back_written_values(plugged: PluggedBus) -> None:
         assert line in found, line
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("mode", ["SYNC", "ASYNC"])
 def test_aravis_streams_without_failures(plugged: PluggedBus, mode: str) -> None:
     found = streamed(plugged, mode)

@@ -323,6 +323,7 @@ COSTLY = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", COSTLY)
 def test_expensive_file_has_bounded_cost(name: str) -> None:
     began_s = time.process_time()

@@ -57,6 +57,7 @@ def place(point: GeoPoint) -> tuple[float, float]:
     return round(point.latitude_deg, 7), round(point.longitude_deg, 7)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("begins", "goes_on", "error"),
     [

@@ -111,6 +111,7 @@ OUTCOMES: list[tuple[Fault, type[DeviceError]]] = [
 ]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("fault", "leaf"), OUTCOMES, ids=lambda value: str(value))
 def test_corrupt_pair_is_reported_and_the_next_is_intact(
     bench: Bench, fault: Fault, leaf: type[DeviceError]
@@ -140,6 +141,7 @@ HARMLESS = (
 )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fault", HARMLESS)
 def test_recovered_fault_needs_no_retake_or_second_flash(bench: Bench, fault: Fault) -> None:
     with bench.opened() as rig:

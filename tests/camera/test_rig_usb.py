@@ -90,6 +90,7 @@ def test_pairs_arrive_and_errors_are_named(
         assert shoot() == "pair True True"
 
 
+@pytest.mark.integration
 def test_rig_is_found_again_without_a_hotplug_event(
     served_bus: PluggedBus, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -21,6 +21,8 @@ pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
 from fieldcam.simulator import BlockPlan, SimulatedCapture, render_capture
 
+pytestmark = pytest.mark.integration
+
 SMALL = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 CAMERA_INFO = """\
 height: {c.height_px}

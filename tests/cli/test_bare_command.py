@@ -162,6 +162,7 @@ def test_having_no_camera_is_remembered_until_one_is_attached(
     assert (len(asked), len(starts), len(opened)) == (1, 2, 1)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("key", "choice"),
     [

@@ -316,6 +316,7 @@ def import_in_subprocess(data: Path, folder: Path) -> int:
     return child
 
 
+@pytest.mark.integration
 def test_killed_import_is_resumed(tmp_path: Path) -> None:
     stems = [f"2026-05-{day}/{tag}_1" for day in (21, 25) for tag in range(12)]
     folder, data = write_pairs(tmp_path / "season", stems, ".ppm"), tmp_path / "data"

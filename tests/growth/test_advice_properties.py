@@ -28,6 +28,7 @@ ANSWERS = st.fixed_dictionaries(
 )
 
 
+@pytest.mark.integration
 @settings(max_examples=150)
 @given(
     gaps=st.lists(st.integers(1, 9), min_size=1, max_size=3),

@@ -56,7 +56,7 @@ def test_the_last_few_growing_fruitlets_are_not_typos() -> None:
     assert find_season_typos(block_with(growing=4)) == []
 
 
-@pytest.mark.parametrize("persist_share", [0.06, 0.3, 0.6])
+@pytest.mark.parametrize("persist_fraction", [0.06, 0.3, 0.6])
 def test_a_clean_simulated_block_has_no_certain_typos(persist_fraction: float) -> None:
     plan = BlockPlan.plan(7, 70, Variety(7.5, persist_fraction, 1.05))
     typos = find_season_typos(measured_block(plan, Measuring(SizeSource.CALIPERS, (0, 4, 8)), 7))

@@ -26,6 +26,7 @@ def tear(image: ImageU8, row: int, moved_px: tuple[int, int]) -> ImageU8:
     return np.vstack([np.roll(image, moved_px, axis=(0, 1))[:row], image[row:]])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("row", [403, 560])
 @pytest.mark.parametrize("moved_px", [(8, 0), (-12, 0), (0, 8), (500, 0)])
 def test_tear_is_found(photo: ImageU8, row: int, moved_px: tuple[int, int]) -> None:

@@ -16,6 +16,8 @@ from fieldcam.growth.evaluation import Evaluation, FateScore, score_results
 from fieldcam.report.documents.evaluation import CSV_COLUMNS, evaluation_csv, evaluation_report
 from fieldcam.report.evaluation_page import render_evaluation_page
 
+pytestmark = pytest.mark.integration
+
 NOTHING = Evaluation("North", None, ())
 NOBODY_NAMED = replace(
     FOUND,

@@ -87,16 +87,13 @@ NAMES = st.lists(st.tuples(st.integers(0, 2), st.sampled_from("abc"), st.boolean
 
 
 @settings(max_examples=25)
-@given(expected_text=NAMES)
+@given(names=NAMES)
 def test_fruitlets_and_names_are_one_to_one(
-    crowded: StoredWalk, expected_text: list[tuple[int, str, bool]]
+    crowded: StoredWalk, names: list[tuple[int, str, bool]]
 ) -> None:
     """The store is compared with a simple model of the annotations that were not undone."""
     result = get_result_id(crowded, crowded.accept(crowded.visit(), 11))
-    made = [
-        (*each, crowded.store.append(CaliperIdentity(result, *each[:2]))[0])
-        for each in expected_text
-    ]
+    made = [(*each, crowded.store.append(CaliperIdentity(result, *each[:2]))[0]) for each in names]
     standing: list[tuple[int, str]] = []
     for fruitlet, fruit, kept, entry in made:
         if not kept:
@@ -166,7 +163,7 @@ MATCHES = {
 }
 
 
-@pytest.mark.parametrize("words, kept", MATCHES.values(), ids=MATCHES)
+@pytest.mark.parametrize("annotations, kept", MATCHES.values(), ids=MATCHES)
 def test_matches_between_two_captures_are_one_to_one(
     walk: StoredWalk,
     annotations: list[tuple[str, int, str, int | None]],

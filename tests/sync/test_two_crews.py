@@ -112,6 +112,7 @@ def test_same_correction_by_two_crews_counts_once(tmp_path: Path, name: str) -> 
     assert count_conflicts(farm.office) == 0
 
 
+@pytest.mark.workflow
 def test_correction_that_knew_the_first_counts_too(tmp_path: Path) -> None:
     farm = Farm(tmp_path)
     correct(farm.one, "added")

@@ -17,6 +17,8 @@ from fieldcam.store.ingest import RowOutcome
 from fieldcam.store.signing import sign_row
 from fieldcam.sync.state import retire
 
+pytestmark = pytest.mark.integration
+
 Lines = list[dict[str, Any]]
 
 
@@ -117,7 +119,6 @@ def test_invalid_file_is_skipped(
 
 
 @pytest.mark.parametrize("harm", ROW.values(), ids=list(ROW))
-@pytest.mark.integration
 def test_invalid_row_blocks_only_dependent_rows(
     inbox: Path, tmp_path: Path, harm: Callable[[Lines], object]
 ) -> None:

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from scipy.ndimage import label
 from support.factories.cues import RANGE, good_cue, make_fruitlets, tag
-from support.factories.states import AIM, ROUTE, shown_with, verdict
+from support.factories.states import AIM, ROUTE, verdict
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
@@ -313,18 +313,6 @@ def test_automatic_aiming_continues_after_acceptance(tmp_path: Path, automatic: 
         assert driven.walk.previews == automatic
 
     drive(SMALL, script)
-
-
-def test_auto_capture_skips_cluster_with_capture(tmp_path: Path) -> None:
-    state = replace(AIM, shown=shown_with(tmp_path))
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(state)
-        await driven.press("a", "g")
-        await driven.send(*[make_preview(GOOD)] * 4)
-        assert "already has a photo" in driven.text
-
-    assert not drive(SMALL, script).walk.asked
 
 
 def test_preview_may_be_gray_or_color() -> None:

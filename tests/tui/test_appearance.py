@@ -25,6 +25,8 @@ from fieldcam.tui.widgets.capture_view import HALF_BLOCK, CaptureView
 from fieldcam.types import PixelFormat, Status
 from fieldcam.types.state import WalkState
 
+pytestmark = pytest.mark.integration
+
 WIDE = (160, 45)
 COLORLESS = Appearance(ImageStyle.NONE, color=False)
 ON_CONSOLE = Appearance(ImageStyle.CELLS, CONSOLE.name)

@@ -114,7 +114,7 @@ def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
 
 
 @pytest.mark.parametrize(
-    "found, words",
+    "found, phrase",
     [
         (None, ""),
         (

@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Callable
-from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from hashlib import sha256
@@ -37,7 +36,6 @@ from fieldcam.types import (
     RawPair,
     Settings,
     StereoPair,
-    TagPose,
 )
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
@@ -113,10 +111,8 @@ class InlineAnalysis(ImmediateAnalyzer):
             return AnalysisStatus(AnalysisState.STOPPED, last_error="The analysis has stopped.")
         return AnalysisStatus(AnalysisState.READY)
 
-    def look(
-        self, image: Path, shrunk: int, calibration: Path | None
-    ) -> Future[tuple[TagPose, ...]]:
-        raise AssertionError("nobody aims")
+    def cancel_previews(self) -> None:
+        """Do nothing, because nobody aims."""
 
     def restart(self) -> None:
         """Do nothing, because this analysis never stops permanently."""
@@ -155,6 +151,7 @@ def pipeline(
 WALK = ["demo", "--headless", "--clusters", "2", "--days", "0,2"]
 
 
+@pytest.mark.workflow
 def test_json_has_each_stop_with_ground_truth(
     tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:

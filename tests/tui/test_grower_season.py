@@ -94,7 +94,7 @@ def measure(path: Path, visit: int, heading: date | None) -> None:
     book.save(path)
 
 
-@pytest.mark.parametrize("has_dates", [True, False])
+@pytest.mark.parametrize("has_dates", [True, pytest.param(False, marks=pytest.mark.integration)])
 def test_blank_spreadsheet_leads_to_advice_and_a_report(
     data: Path, tmp_path: Path, has_dates: bool
 ) -> None:

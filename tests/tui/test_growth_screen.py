@@ -140,6 +140,7 @@ def test_missing_bloom_count_is_entered_from_the_screen(grown: Grown) -> None:
     drive(SMALL, script)
 
 
+@pytest.mark.integration
 def test_baseline_can_be_changed_and_is_remembered(grown: Grown) -> None:
     set_up(grown.made, bloom=40, target=70)
     first, second = (f"4 clusters on {FIRST_DAY + timedelta(day)}" for day in DAYS[:2])
@@ -216,6 +217,7 @@ def test_only_changed_clusters_are_tracked_again(
     drive(SMALL, script)
 
 
+@pytest.mark.integration
 def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -297,6 +299,7 @@ def test_crashed_query_is_reported(
     assert "Traceback" in (tmp_path / "fieldcam/fieldcam.log").read_text()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("size", [SMALL, LARGE])
 def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
@@ -311,6 +314,7 @@ def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, in
     drive(size, script)
 
 
+@pytest.mark.integration
 def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
 

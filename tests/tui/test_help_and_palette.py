@@ -50,6 +50,7 @@ KEYS = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("title", OPENED)
 def test_help_describes_the_current_screen(title: str) -> None:
     async def script(driven: AppDriver) -> None:

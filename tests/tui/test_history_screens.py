@@ -41,6 +41,8 @@ from fieldcam.types.commands import (
 from fieldcam.types.events import Refused
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
+pytestmark = pytest.mark.integration
+
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 

@@ -16,6 +16,8 @@ from fieldcam.types import ClusterState
 from fieldcam.types.events import CameraFailed, CameraReady, LiveEvent
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
+pytestmark = pytest.mark.integration
+
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
 """The longest camera message, which includes the udev rule that the operator must copy."""

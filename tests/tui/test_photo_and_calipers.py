@@ -168,6 +168,7 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
     ]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("typed", "expected"),
     [

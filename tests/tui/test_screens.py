@@ -247,6 +247,7 @@ def test_window_can_be_resized() -> None:
     drive(SMALL, script)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("opened", [(), ("v", "t"), ("a",), ("o",), ("b", "g")])
 def test_keys_are_ignored_while_window_is_too_small(
     tmp_path: Path, opened: tuple[str, ...]
@@ -525,6 +526,7 @@ def test_late_keys_do_not_close_another_screen(keys: tuple[str, ...]) -> None:
     drive(SMALL, script)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("keys", ["", "o", "l", "a", "v", "b", "i"])
 def test_ctrl_c_shows_the_quit_key(keys: str) -> None:
     async def script(driven: AppDriver) -> None:
@@ -601,6 +603,7 @@ def get_bar_colors(sizes: SizesView) -> set[str]:
     }
 
 
+@pytest.mark.integration
 def test_screen_styles_do_not_leak(tmp_path: Path) -> None:
     """Textual keeps each opened screen's styles and applies them to all later screens."""
     state = verdict(tmp_path, Status.ACCEPT)

@@ -29,6 +29,8 @@ from fieldcam.types import Setting, VisitSummary
 from fieldcam.types.commands import Shoot, WriteNote
 from fieldcam.types.events import DateChange, DateConfirmationRequested
 
+pytestmark = pytest.mark.integration
+
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
@@ -109,6 +111,7 @@ def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
     assert setup.visit is not None
 
 
+@pytest.mark.workflow
 def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,6\n2,8\n")

@@ -122,6 +122,7 @@ def hoard(path: Path) -> None:
     time.sleep(len(kept))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("read", [spin, hoard])
 def test_runaway_parser_is_stopped(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, read: Callable[[Path], None]

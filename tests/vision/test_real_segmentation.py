@@ -4,10 +4,13 @@ from collections.abc import Callable
 from pathlib import Path
 
 import cv2
+import pytest
 
 from export.evaluate.boxes import score_boxes, total, yolo_boxes
 from fieldcam.cli.common import load_verified_models, open_segmenter
 from fieldcam.io.images import read_image
+
+pytestmark = pytest.mark.integration
 
 # Measured: precision 0.92, recall 0.69. Many false positives are apples too distant to be labeled.
 MIN_PRECISION, MIN_RECALL = 0.85, 0.65
