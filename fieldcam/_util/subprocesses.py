@@ -33,12 +33,12 @@ PYTHON = (sys.executable, "-P")
 """The prefix of every command that runs Python. `-P` keeps the working directory off its path."""
 MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
-_LENGTH = struct.Struct(">I")
-_MAX_LOG_BYTES = 1 << 20
-_EXIT_TIMEOUT_S = 0.9
 _INTERRUPTION = ...
 interrupted = threading.Event()
 """In a subprocess, whether the parent has lost interest in the current request."""
+_LENGTH = struct.Struct(">I")
+_MAX_LOG_BYTES = 1 << 20
+_EXIT_TIMEOUT_S = 0.9
 """A process that has not exited this long after being killed is abandoned."""
 
 

@@ -23,6 +23,7 @@ from time import monotonic
 from typing import Any, Protocol
 
 import msgspec
+import numpy as np
 
 from fieldcam._util import system
 from fieldcam.errors import FieldcamError, ImageReadError
@@ -46,10 +47,10 @@ REQUIRED_PREVIEWS = 2
 """The number of consecutive good previews required, which take about a second."""
 MAX_EXTRA_PREVIEWS = 5
 """Automatic capture waits this many more (2 s) for a missing fruitlet, which may have dropped."""
-MAX_SILENCE_S = 1.0
-"""After this long without an analyzed preview, previews are shown without cues."""
 IDLE_AFTER_S = 120.0
-"""Nobody aims at one cluster for this long, so the camera has been put down."""
+"""If the view has not changed for this long, the camera has been put down."""
+MIN_CHANGE = 6.0
+"""The mean difference between two previews, in gray levels, that is more than noise."""
 
 
 def get_preview_folder(data: Path) -> Path:
@@ -167,43 +168,51 @@ class Aiming:
         self._file, self._analyzer, self._notify = file, analyzer, notify
         self._calibration = calibration
         self._lock = threading.Lock()
-        self._expected = Expectation()
+        self.expected = Expectation()
+        """The current cluster, which the walk sets."""
         self._last: Cue | None = None
-        self._started_s = self._analyzed_s = monotonic()
+        self._unfinished: list[Future[PreviewResult]] = []
+        self._view: ImageU8 | None = None
+        self._moved_s = monotonic()
         self.is_live = False
         """Whether previews are wanted."""
 
-    def expect(self, expected: Expectation) -> None:
-        """Set the current cluster. Any thread may call this."""
-        if expected != self._expected:
-            self._expected, self._started_s = expected, monotonic()
-
     def start(self) -> None:
         """Begin to want previews."""
-        self.is_live = True
-        self._started_s = self._analyzed_s = monotonic()
+        self.is_live, self._moved_s = True, monotonic()
 
     def show(self, preview: Preview) -> None:
         """Start analyzing a preview, and publish it when its cues are known."""
+        before, self._view = self._view, preview.left[::8, ::8]
+        if (
+            before is None
+            or before.shape != self._view.shape
+            or np.abs(self._view.astype(int) - before).mean() > MIN_CHANGE
+        ):
+            self._moved_s = monotonic()
+        expected = self.expected
         calibration = None if self._calibration is None else self._calibration.file
-        pending = self._analyzer.analyze_preview(preview, self._expected, calibration)
-        pending.add_done_callback(partial(self._publish, preview, self._expected))
+        pending = self._analyzer.analyze_preview(preview, expected, calibration)
+        with self._lock:
+            self._unfinished.append(pending)
+        pending.add_done_callback(partial(self._publish, preview, expected))
 
     def give_way(self) -> None:
-        """Stop analyzing previews, because a capture needs the CPU. Any thread may call this."""
-        self._analyzed_s = monotonic()
+        """Drop the unfinished previews, because a capture needs the CPU. Any thread may call it."""
+        with self._lock:
+            self._unfinished.clear()
         self._analyzer.cancel_previews()
 
     def stop(self) -> None:
         """Stop analyzing and publishing previews, and remove their files."""
+        self.give_way()
         with self._lock, suppress(OSError):
             self.is_live, self._last = False, None
             self._file.remove()
-        self._analyzer.cancel_previews()
 
     def stop_if_idle(self) -> None:
         """Stop and report it if the camera seems to have been put down, to save the battery."""
-        if monotonic() - self._started_s > IDLE_AFTER_S:
+        if monotonic() - self._moved_s > IDLE_AFTER_S:
             self.stop()
             self._notify(PreviewStopped())
 
@@ -213,16 +222,16 @@ class Aiming:
         """Send a preview and its cues to the listener and to the files for other processes."""
         cue = Cue(expected.tag_id, flash_ready=preview.flash_ready, problem=BUSY_MESSAGE)
         try:
-            cue = compute_cue(expected, done.result(), self._last, preview.flash_ready)
-            self._analyzed_s = monotonic()
-        except CancelledError:
-            # A slow CPU skips some previews. Showing those would make the cues flicker.
-            if monotonic() - self._analyzed_s < MAX_SILENCE_S:
-                return
+            with suppress(CancelledError):
+                cue = compute_cue(expected, done.result(), self._last, preview.flash_ready)
         except FieldcamError as error:
             cue = replace(cue, problem=str(error))
         with self._lock, suppress(OSError):  # A write error affects only other processes.
-            if not self.is_live:
+            if done not in self._unfinished:
+                return
+            self._unfinished.remove(done)
+            # A slow CPU skips previews while it analyzes an older one, whose cues will follow.
+            if done.cancelled() and self._unfinished:
                 return
             self._last = cue
             self._file.write_image(preview.left)

@@ -257,7 +257,7 @@ class LiveWalk:
         state = self._view.build_state()
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        self._aiming.expect(Expectation(state.tag_id, state.previous_count))
+        self._aiming.expected = Expectation(state.tag_id, state.previous_count)
         camera = CameraState.EXPOSING if self._in_flight else self._camera
         status = self._analysis.status
         published = replace(

@@ -255,7 +255,7 @@ class AimingSession:
     def __init__(self, folder: Path) -> None:
         self.analysis, self.reported = ScriptedAnalysis(), list[Previewed]()
         self.aiming = Aiming(PreviewFile(folder), self.analysis, self._hear)
-        self.aiming.expect(Expectation(11, 5))
+        self.aiming.expected = Expectation(11, 5)
         self.aiming.start()
 
     def _hear(self, event: LiveEvent) -> None:
@@ -278,14 +278,36 @@ def test_fruitlets_are_counted_against_the_last_visit(aimed: AimingSession, tmp_
     assert monitored is not None and monitored.cue == cue
 
 
-@pytest.mark.parametrize(("max_silence_s", "shown"), [(1e9, 0), (0.0, 1)])
-def test_skipped_preview_is_shown_only_if_the_worker_stays_busy(
-    aimed: AimingSession, monkeypatch: pytest.MonkeyPatch, max_silence_s: float, shown: int
-) -> None:
-    monkeypatch.setattr(aiming, "MAX_SILENCE_S", max_silence_s)
+def test_preview_is_shown_without_cues_while_captures_are_analyzed(aimed: AimingSession) -> None:
     aimed.aiming.show(PREVIEW)
     aimed.analysis.pending_previews[0].cancel()
-    assert [each.cue.problem for each in aimed.reported] == [aiming.BUSY_MESSAGE] * shown
+    assert [each.cue.problem for each in aimed.reported] == [aiming.BUSY_MESSAGE]
+
+
+def test_slow_cpu_skips_previews_but_gets_ready(aimed: AimingSession) -> None:
+    previews = aimed.analysis.pending_previews
+    for _ in range(2):
+        aimed.aiming.show(PREVIEW)
+        running = previews[-1]
+        for _ in range(5):
+            aimed.aiming.show(PREVIEW)
+            previews[-1].cancel()
+        running.set_result(seen(tag(11)))
+    assert [each.cue.ready for each in aimed.reported] == [False, True]
+
+
+@pytest.mark.parametrize(("change", "is_idle"), [(3, True), (20, False)])
+def test_camera_that_is_carried_around_is_not_idle(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, change: int, is_idle: bool
+) -> None:
+    source = Aiming(PreviewFile(tmp_path), ScriptedAnalysis(), lambda event: None)
+    for minute in range(4):
+        monkeypatch.setattr(aiming, "monotonic", lambda minute=minute: 60.0 * minute)
+        if minute == 0:
+            source.start()
+        source.show(make_preview(np.full((18, 24), 100 + change * (minute % 2), np.uint8)))
+        source.stop_if_idle()
+    assert source.is_live != is_idle
 
 
 def test_failed_analysis_keeps_preview(aimed: AimingSession) -> None:

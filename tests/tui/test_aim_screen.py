@@ -169,18 +169,22 @@ def test_previews_run_only_while_screen_is_on_top() -> None:
     drive(SMALL, script)
 
 
-def test_any_key_resumes_idle_previews() -> None:
+def test_enter_or_a_tap_resumes_idle_previews() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         await driven.press("a")
         await driven.send(make_preview(FOUR_OF_FIVE), PreviewStopped())
         assert PAUSED.message[:20] in driven.text and "4 of 5" not in driven.text
-        await driven.press("z", "z")
+        await driven.press("enter", "enter")
         assert driven.walk.previews == 2
         await driven.send(make_preview(FOUR_OF_FIVE))
         assert "4 of 5" in driven.text
+        await driven.send(PreviewStopped(), replace(AIM, camera=CameraState.LOST))
+        assert "is not responding" in driven.text
+        await driven.pilot.click("#cues")
+        assert driven.walk.previews == 3
 
-    drive(SMALL, script)
+    assert not drive(SMALL, script).walk.asked
 
 
 def test_fruitlets_are_circled_and_an_unsized_one_is_questioned() -> None:

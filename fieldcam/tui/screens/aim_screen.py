@@ -2,10 +2,11 @@
 
 from typing import ClassVar
 
+from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
-from textual.events import Key, ScreenResume, ScreenSuspend
+from textual.events import Click, Key, ScreenResume, ScreenSuspend
 
 from fieldcam.session.aiming import AutoCapture
 from fieldcam.tui.appearance import ImageStyle
@@ -71,7 +72,9 @@ class AimScreen(CapturePage):
         self._is_paused = False
         self.walk.submit(StartPreview())
 
-    def on_key(self, event: Key) -> None:
+    @on(Key)
+    @on(Click)
+    def _resume(self) -> None:
         """Resume previews that stopped because the camera was idle."""
         if self._is_paused:
             self.on_screen_resume(ScreenResume())
@@ -145,7 +148,8 @@ class AimScreen(CapturePage):
         cue = (
             self._cue if self._cue is not None and self._cue.expected_tag == state.tag_id else None
         )
-        banner = PAUSED if self._is_paused else build_aim_banner(state, cue, self._automatic)
+        is_idle = self._is_paused and state.camera is CameraState.READY
+        banner = PAUSED if is_idle else build_aim_banner(state, cue, self._automatic)
         self.query_one(BannerView).show(banner, "")
         self.query_one(RangeView).show(cue)
         self.query_one(CuesView).show(cue)

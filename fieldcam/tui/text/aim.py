@@ -12,7 +12,7 @@ BAR_MARGIN = 0.3
 OUTSIDE, WORKING, BEST = ".", "=", "█"
 ENDS = ("near ", " far")
 PAUSED = Banner(
-    "IDLE", "none", Tone.PLAIN, "The live view has stopped. Press any key to resume it."
+    "IDLE", "none", Tone.PLAIN, "The camera has not moved. Press Enter for the live view."
 )
 
 
