@@ -34,7 +34,7 @@ from fieldcam.vision.segmentation import Segmenter
 
 GROSS_ERROR = 0.15
 SIZE_CLASSES_MM = ((5, 12), (4, 7), (7, 9), (9, 12), (12, 22))
-OUT_OF_DISTRIBUTION_CLUSTERS = 19
+OUT_OF_DISTRIBUTION_CLUSTERS = 4
 INTRODUCTION = """\
 # Accuracy
 
