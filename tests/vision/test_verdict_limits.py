@@ -188,3 +188,12 @@ def test_lenses_are_not_blamed_if_the_setup_is_wrong(fault: Changes) -> None:
     blind: Changes = {"fruitlets": (make_fruitlet(flags=(Flag.NO_DEPTH,)),)}
     assert "no_depth" not in codes(evidence(**blind, **fault))
     assert "no_depth" in codes(evidence(**blind, **shifted(12.0)))
+
+
+def test_printed_tag_is_not_blamed_for_a_row_offset() -> None:
+    assert "The tag measures" not in judged(evidence(**shifted(1.5))).reasons[0].text
+
+
+def test_tag_gives_the_scale_if_no_target_fruitlet_has_a_range() -> None:
+    blind = [replace(each, range_mm=None) for each in TARGET]
+    assert find_uncertain_spots(evidence(fruitlets=(*blind, neighbor(1300)))) == ()
