@@ -90,7 +90,6 @@ def test_pairs_arrive_and_errors_are_named(
         assert shoot() == "pair True True"
 
 
-@pytest.mark.integration
 def test_rig_is_found_again_without_a_hotplug_event(
     served_bus: PluggedBus, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -108,6 +107,8 @@ def test_rig_is_found_again_without_a_hotplug_event(
 LOOKS = """
 import gc, os
 from fieldcam.camera.usb3vision.devices import list_cameras, open_attached
+
+pytestmark = pytest.mark.integration
 
 def look():
     (camera, *_) = list_cameras()

@@ -23,6 +23,8 @@ from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block
 from fieldcam.types import Action, SizeSource
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def field(tmp_path: Path) -> Path:

@@ -18,6 +18,8 @@ from fieldcam.simulator.truth import compute_covisibility, compute_disparity, tr
 from fieldcam.types import Region
 from fieldcam.vision.tags import detect_tags
 
+pytestmark = pytest.mark.integration
+
 CALIBRATION = CALIBRATIONS[0]
 WINDOW = Region(560, 380, 880, 700)
 

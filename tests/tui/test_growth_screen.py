@@ -32,6 +32,8 @@ from fieldcam.tui.text.growth import format_scroll_hint
 from fieldcam.types import Action, Setting
 from fieldcam.types.state import WalkState
 
+pytestmark = pytest.mark.integration
+
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 DAYS = (0, 4, 8)
 
@@ -96,6 +98,7 @@ def test_prediction_and_its_inputs_are_shown(grown: Grown, size: tuple[int, int]
     drive(size, script)
 
 
+@pytest.mark.workflow
 def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -140,7 +143,6 @@ def test_missing_bloom_count_is_entered_from_the_screen(grown: Grown) -> None:
     drive(SMALL, script)
 
 
-@pytest.mark.integration
 def test_baseline_can_be_changed_and_is_remembered(grown: Grown) -> None:
     set_up(grown.made, bloom=40, target=70)
     first, second = (f"4 clusters on {FIRST_DAY + timedelta(day)}" for day in DAYS[:2])
@@ -217,7 +219,6 @@ def test_only_changed_clusters_are_tracked_again(
     drive(SMALL, script)
 
 
-@pytest.mark.integration
 def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -299,7 +300,6 @@ def test_crashed_query_is_reported(
     assert "Traceback" in (tmp_path / "fieldcam/fieldcam.log").read_text()
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("size", [SMALL, LARGE])
 def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
@@ -314,7 +314,6 @@ def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, in
     drive(size, script)
 
 
-@pytest.mark.integration
 def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
 
@@ -402,7 +401,6 @@ def test_every_recommendation_fits_the_smallest_screen_in_large_letters(headline
     assert len(lines) == 5 and 40 < len(lines[0]) <= SMALL[0] - 2
 
 
-@pytest.mark.integration
 def test_report_is_written_from_the_palette(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)

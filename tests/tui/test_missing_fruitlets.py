@@ -19,6 +19,8 @@ from fieldcam.types.commands import ExplainMissing, UndoLast
 from fieldcam.types.events import Done, Refused
 from fieldcam.types.state import WalkState
 
+pytestmark = pytest.mark.integration
+
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 

@@ -22,6 +22,8 @@ from fieldcam.types import Action, ReasonCode, Status
 from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import Cue
 
+pytestmark = pytest.mark.integration
+
 PHONE, TERMINAL = (48, 46), (80, 24)
 """The size in cells of a 390x844-point phone in portrait, and of a terminal."""
 

@@ -23,6 +23,8 @@ from fieldcam.types.commands import (
 )
 from fieldcam.types.state import WalkState
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def state(tmp_path: Path) -> Iterator[WalkState]:
@@ -168,7 +170,6 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
     ]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("typed", "expected"),
     [

@@ -35,6 +35,8 @@ from fieldcam.types.commands import MatchFruit, NameFruit, UndoMatch
 from fieldcam.types.events import Done
 from fieldcam.types.state import DisplayedCapture, WalkState
 
+pytestmark = pytest.mark.integration
+
 SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 WORDS = Appearance(ImageStyle.NONE)
 
