@@ -15,6 +15,8 @@ from support.emulated_camera.shapes import Shape, make_emulated_rig
 from support.emulated_camera.uevents import Listeners
 from support.emulated_rig import DISPARITY, QUICK, SCENE, SMALL
 
+pytestmark = pytest.mark.integration
+
 if TYPE_CHECKING:
     from support.emulated_camera.plugged_bus import PluggedBus
 
@@ -107,8 +109,6 @@ def test_rig_is_found_again_without_a_hotplug_event(
 LOOKS = """
 import gc, os
 from fieldcam.camera.usb3vision.devices import list_cameras, open_attached
-
-pytestmark = pytest.mark.integration
 
 def look():
     (camera, *_) = list_cameras()
