@@ -17,14 +17,21 @@ from fieldcam._util.subprocesses import (
     Wakeup,
     interrupted,
 )
-from fieldcam.calibration.rectification import Rectifier
+from fieldcam.calibration.rectification import CalibratedCamera, Rectifier
 from fieldcam.calibration.rig import RigLens, StereoRig, make_camera_matrix
 from fieldcam.errors import AnalysisError, ImageReadError, WorkerStoppedError
 from fieldcam.simulator import BlockPlan, SimulatedCapture, render_capture
-from fieldcam.types import FIRST_UNTAGGED_ID, Calibration, Expectation, Preview, StereoPair
+from fieldcam.types import (
+    FIRST_UNTAGGED_ID,
+    Calibration,
+    Expectation,
+    Preview,
+    Settings,
+    StereoPair,
+)
 from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewResult, WorkerConfig
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.pipeline import AnalysisTask, Pipeline
 from fieldcam.vision.tags import detect_tags
 from fieldcam.worker.analyzer import VisionBackend
 from fieldcam.worker.protocol import AnalyzePreview, decode_reply, encode_reply
@@ -180,6 +187,35 @@ def test_preview_has_the_fruitlets_of_a_capture(
     assert [each.diameter_mm for each in found] == [each.diameter_mm for each in target]
     centers_px = np.array([each.center_px for each in found])
     np.testing.assert_allclose(3 * centers_px, [each.center_px for each in target])
+
+
+def test_raw_preview_is_rectified_and_marked_in_raw_pixels(
+    cluster: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The lenses have no distortion, but their centers are 30 px right of the rectified one."""
+    ideal, raw = cluster.calibration, cluster.raw
+    backend = VisionBackend(WorkerConfig(ideal))
+    expected = backend.analyze_preview(make_preview(raw.left, raw.right), ANY_TAG).fruitlets
+    matrix = make_camera_matrix(ideal.focal_px, ideal.cx_px + 30, ideal.cy_px)
+    lens = RigLens(matrix, np.zeros(5), np.eye(3))
+    camera = CalibratedCamera(ideal, Rectifier(StereoRig(lens, lens, ideal)))
+    monkeypatch.setattr("fieldcam.worker.analyzer.load_cached_camera", lambda *_: camera)
+    left, right = (np.roll(image, 30, axis=1) for image in (raw.left, raw.right))
+    found = backend.analyze_preview(make_preview(left, right), ANY_TAG).fruitlets
+    assert found and expected and len(found) == len(expected)
+    for each, plain in zip(found, expected, strict=True):
+        assert np.subtract(each.center_px, plain.center_px) == pytest.approx((10, 0), abs=0.5)
+
+
+@pytest.mark.parametrize(("expected", "checks"), [(OTHER_TAG, 0), (ANY_TAG, 2), (ANY_TAG, 3)])
+def test_preview_stops_at_the_first_stage_that_is_not_needed(
+    cluster: SimulatedCapture, expected: Expectation, checks: int
+) -> None:
+    answers = [True, False, False][:checks]
+    images = StereoPair(cluster.raw.left, cluster.raw.right)
+    task = AnalysisTask(images, cluster.calibration, expected, Settings())
+    assert Pipeline.from_models(find_models()).find_target(task, answers.pop) is None
+    assert not answers
 
 
 def test_fruitlets_are_not_counted_at_another_tag_or_after_an_interruption(
