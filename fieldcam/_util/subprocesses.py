@@ -35,7 +35,7 @@ MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
 _INTERRUPTION = ...
 interrupted = threading.Event()
-"""In a subprocess, whether the parent has lost interest in the current request."""
+"""In a subprocess, whether the parent has canceled the current request."""
 _LENGTH = struct.Struct(">I")
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9

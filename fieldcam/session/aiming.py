@@ -175,10 +175,10 @@ class Aiming:
         self._view: ImageU8 | None = None
         self._moved_s = monotonic()
         self.is_live = False
-        """Whether previews are wanted."""
+        """Whether previews are on."""
 
     def start(self) -> None:
-        """Begin to want previews."""
+        """Turn previews on and reset the idle timer."""
         self.is_live, self._moved_s = True, monotonic()
 
     def show(self, preview: Preview) -> None:

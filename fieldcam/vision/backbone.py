@@ -41,7 +41,7 @@ class Backbone:
     @classmethod
     def from_file(cls, path: Path, threads: int = THREADS) -> Self:
         """Create a backbone from its ONNX file, which is loaded on first use."""
-        # A tile per thread is a third faster than all threads on each tile in turn.
+        # One thread per tile is faster than all threads on one tile at a time.
         return cls(OnnxModel(path, SIGNATURE, threads=1), threads)
 
     def encode(self, image: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> FloatMap:

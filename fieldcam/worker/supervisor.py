@@ -142,7 +142,7 @@ class WorkQueue:
 
     def is_preview_in_the_way(self) -> bool:
         """Return whether a running preview was canceled or would delay a pair."""
-        # The caller holds the wakeup's lock, which must never be held while waiting for this one.
+        # Taking the queue's lock here could deadlock, because the caller may hold the wakeup's.
         return bool(self._waiting) or not self._wants_previews
 
     def take(self) -> PairJob | None:
