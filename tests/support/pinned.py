@@ -7,13 +7,15 @@ from pathlib import Path
 
 import pytest
 
+GOLDEN = Path(__file__).parents[1] / "golden"
+WRITE = "FIELDCAM_WRITE_GOLDEN"
 Row = Sequence[float | str | None]
 
 
 def check_pinned(name: str, rows: Mapping[str, Row], relative: float) -> None:
     """Compare rows with those in a golden file; FIELDCAM_WRITE_GOLDEN=1 rewrites the file."""
-    path = Path(__file__).parents[1] / "golden" / f"{name}.json"
-    if os.environ.get("FIELDCAM_WRITE_GOLDEN"):
+    path = GOLDEN / f"{name}.json"
+    if os.environ.get(WRITE):
         lines = []
         for key, row in rows.items():
             short = [float(f"{each:.8g}") if isinstance(each, float) else each for each in row]

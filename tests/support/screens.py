@@ -6,7 +6,6 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
-from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 from weakref import WeakKeyDictionary
@@ -30,10 +29,9 @@ from fieldcam.tui.widgets import basic
 from fieldcam.types.events import Changed, Listener, LiveEvent
 from fieldcam.types.state import WalkState
 from support.factories.states import StubWalk
+from support.pinned import GOLDEN, WRITE
 
 SMALL, LARGE = (80, 24), (120, 40)
-GOLDEN = Path(__file__).parents[1] / "golden"
-WRITE = "FIELDCAM_WRITE_GOLDEN"
 ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
