@@ -229,6 +229,7 @@ class Subprocess:
             raise self._make_exit_error() from error
         finally:
             watchdog.cancel()
+            watchdog.join()
 
     def _read(self, pipe: IO[bytes]) -> None:
         """Move replies from the pipe to the output queue until it closes or is misused."""

@@ -57,3 +57,19 @@ def test_script_without_a_main_guard_runs_once(tmp_path: Path) -> None:
     )
     done = subprocess.run([sys.executable, script], capture_output=True, text=True, check=True)
     assert done.stdout == "started\n"
+
+
+def test_no_thread_outlives_the_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A busy machine can take a while to let a finished thread exit."""
+    run = threading.Timer.run
+
+    def run_and_linger(timer: threading.Timer) -> None:
+        run(timer)
+        time.sleep(0.5)
+
+    monkeypatch.setattr(threading.Timer, "run", run_and_linger)
+    before = set(threading.enumerate())
+    with FunctionProcess() as process:
+        process.call(os.getpid)
+        process.call(os.getpid)
+    assert set(threading.enumerate()) <= before
