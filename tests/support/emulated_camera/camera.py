@@ -144,6 +144,7 @@ class Camera:
             return
         self._expose(exposure)
         if self.faults.strikes(Fault.BROWN_OUT):
+            self._exposing.clear()  # A camera that loses power never sends its frame.
             self._head.later(BROWN_OUT_NS, lambda: self._head.bus.unplug(self))
 
     def _expose(self, exposure: Exposure) -> None:
