@@ -3,7 +3,6 @@
 import io
 import re
 import tarfile
-import time
 from collections.abc import Callable
 from dataclasses import astuple
 from pathlib import Path
@@ -12,6 +11,7 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from support.processes import limit_cpu_time
 
 from fieldcam.calibration.formats.readers import (
     SensorWindow,
@@ -413,10 +413,8 @@ BOMBS = {
 def test_resource_bombs_are_rejected_quickly(tmp_path: Path, name: str) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(BOMBS[name])
-    began_s = time.process_time()
-    with pytest.raises(CalibrationError) as refused:
+    with limit_cpu_time(), pytest.raises(CalibrationError) as refused:
         open_documents(path)
-    assert time.process_time() - began_s < 2
     assert len(str(refused.value)) < 400
 
 

@@ -26,7 +26,7 @@ from support.emulated_camera.shapes import (
 )
 from support.emulated_camera.uevents import murmur_hash
 from support.emulated_camera.usbfs import IN_PIECES, WHOLE
-from support.processes import count_threads_and_open_files, take_leak_baseline
+from support.processes import LeakBaseline
 
 pytestmark = pytest.mark.integration
 
@@ -313,7 +313,7 @@ def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
     rig.plug()
     # The server opens a directory every few milliseconds, but only while it holds this lock.
     with served_bus.bus.changed:
-        before = take_leak_baseline()
+        baseline = LeakBaseline()
     rng = random.Random(7)
     with client(served_bus, AGAIN_AND_AGAIN) as running:
         for _ in range(CYCLES):
@@ -328,7 +328,7 @@ def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
         assert running.ended() == 0
         served_bus.wait_for_clients()
     with served_bus.bus.changed:
-        assert count_threads_and_open_files() == before
+        assert baseline.find_leaks() == []
 
 
 @pytest.mark.parametrize(

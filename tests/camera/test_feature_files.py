@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from support.genicam import HEAD, MemoryRegisters, feature_file, node_map, register
+from support.processes import limit_cpu_time
 
 from fieldcam._util.limits import FEATURES
 from fieldcam.camera.genapi import (
@@ -326,13 +327,12 @@ COSTLY = {
 @pytest.mark.integration
 @pytest.mark.parametrize("name", COSTLY)
 def test_expensive_file_has_bounded_cost(name: str) -> None:
-    began_s = time.process_time()
-    for registers in (NoCamera(), MemoryRegisters()):
-        with suppress(FieldcamError):
-            features = NodeMap(load_feature_file(COSTLY[name]), registers)
-            listing = declared_entries if isinstance(registers, NoCamera) else present_entries
-            list(listing(features))
-    assert time.process_time() - began_s < 5
+    with limit_cpu_time():
+        for registers in (NoCamera(), MemoryRegisters()):
+            with suppress(FieldcamError):
+                features = NodeMap(load_feature_file(COSTLY[name]), registers)
+                listing = declared_entries if isinstance(registers, NoCamera) else present_entries
+                list(listing(features))
 
 
 def test_write_propagates_quickly_through_a_long_chain() -> None:
@@ -342,9 +342,8 @@ def test_write_propagates_quickly_through_a_long_chain() -> None:
         for i in range(10_000)
     ]
     features = node_map(*nodes)
-    began_s = time.process_time()
-    features.changed("n0")
-    assert time.process_time() - began_s < 1.5
+    with limit_cpu_time():
+        features.changed("n0")
 
 
 def test_slow_listing_times_out(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,7 +19,7 @@ from support.emulated_camera.scenes import gradients
 from support.emulated_camera.sensor import Sensor
 from support.emulated_camera.shapes import Shape, make_emulated_rig
 from support.emulated_rig import QUICK, Bench
-from support.processes import count_threads_and_open_files, take_leak_baseline
+from support.processes import LeakBaseline
 
 from fieldcam.errors import DeviceError
 
@@ -71,12 +71,12 @@ def test_random_unplugging_leaks_nothing(
     bench, rng = Bench(tmp_path, shape), random.Random(11)
     bench.write(QUICK + 'shutter_line = "Line0"\n')
     pairs = sum(one_cycle(bench, rng) for _ in range(WARM_CYCLES))
-    before = take_leak_baseline()
+    baseline = LeakBaseline()
     memory = pages()
     pairs += sum(one_cycle(bench, rng) for _ in range(CYCLES - WARM_CYCLES))
     grown = pages() - memory
     note(f"{CYCLES} plugs pulled ({shape}): {pairs} pairs, memory grew by {grown >> 10} KiB")
-    assert count_threads_and_open_files() == before
+    assert baseline.find_leaks() == []
     assert bench.backend.open_handles == 0
     assert grown < GROWTH_BYTES
     assert pairs > CYCLES / 4

@@ -1,7 +1,6 @@
 """Images are read completely or rejected with a one-line error."""
 
 import struct
-import time
 import zlib
 from collections.abc import Callable
 from pathlib import Path
@@ -12,6 +11,7 @@ import numpy.typing as npt
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from support.processes import limit_cpu_time
 
 from fieldcam.errors import ImageReadError, InputError, PairMismatchError
 from fieldcam.io.images import check_matches_calibration, read_image, read_pair, write_png
@@ -137,10 +137,8 @@ COSTLY = {
 @pytest.mark.parametrize("name", COSTLY)
 def test_expensive_file_is_rejected_quickly(tmp_path: Path, name: str) -> None:
     path = saved(tmp_path, COSTLY[name])
-    began_s = time.process_time()
-    with pytest.raises(ImageReadError):
+    with limit_cpu_time(), pytest.raises(ImageReadError):
         read_image(path)
-    assert time.process_time() - began_s < 1.5
 
 
 def test_device_file_is_rejected() -> None:

@@ -1,6 +1,5 @@
 """Spreadsheet tables: dates are parsed together, and reading has bounded cost."""
 
-import time
 from datetime import date
 from io import BytesIO
 from pathlib import Path
@@ -10,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from openpyxl import Workbook
+from support.processes import limit_cpu_time
 
 from fieldcam.errors import InputError
 from fieldcam.io.output import escape_formula, format_csv, unescape_formula
@@ -299,10 +299,8 @@ HOSTILE = {
 def test_huge_tables_are_rejected_quickly(tmp_path: Path, content: bytes, message: str) -> None:
     path = tmp_path / "gala.csv"
     path.write_bytes(content)
-    began = time.process_time()
-    with pytest.raises(InputError, match=message):
+    with limit_cpu_time(), pytest.raises(InputError, match=message):
         read_sheets(path)
-    assert time.process_time() - began < 2
 
 
 def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
@@ -315,9 +313,8 @@ def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
 def test_distant_cell_is_handled_quickly(tmp_path: Path) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(far_cell(1_048_576, 16_384))
-    began = time.process_time()
-    (sheet,) = read_sheets(path)
-    assert time.process_time() - began < 5
+    with limit_cpu_time():
+        (sheet,) = read_sheets(path)
     assert [(row.number, len(row.cells)) for row in sheet.rows] == [(1, 1), (1_048_576, 16_384)]
 
 

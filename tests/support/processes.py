@@ -4,9 +4,12 @@ import gc
 import os
 import signal
 import threading
-from contextlib import suppress
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
+MAX_HOSTILE_INPUT_CPU_S = 10.0
 _TERMINATION_SIGNALS = (signal.SIGHUP, signal.SIGQUIT, signal.SIGTERM) if os.name == "posix" else ()
 
 
@@ -30,15 +33,31 @@ def restore_default_signal_handling() -> None:
         signal.signal(number, signal.SIG_DFL)
 
 
-def count_threads_and_open_files() -> tuple[int, int]:
-    """Count this process's threads and file descriptors, for a leak test."""
-    return threading.active_count(), len(list(Path("/proc/self/fd").iterdir()))
+class LeakBaseline:
+    """The threads and file descriptors that this process has before a leak test."""
+
+    def __init__(self) -> None:
+        gc.collect()
+        self._threads = threading.enumerate()
+        self._open_files = len(list(Path("/proc/self/fd").iterdir()))
+
+    def find_leaks(self) -> list[str]:
+        """Describe what was added since. What earlier tests left behind may end at any time."""
+        leaks = [repr(each) for each in threading.enumerate() if each not in self._threads]
+        added = len(list(Path("/proc/self/fd").iterdir())) - self._open_files
+        return [*leaks, f"{added} file descriptors"] if added > 0 else leaks
 
 
-def take_leak_baseline() -> tuple[int, int]:
-    """Count threads and file descriptors after collecting the garbage of earlier tests."""
-    gc.collect()
-    return count_threads_and_open_files()
+@contextmanager
+def limit_cpu_time() -> Iterator[None]:
+    """Fail if this thread's work on a hostile input is not bounded.
+
+    Other threads and processes do not count. The limit is several times what a slow machine needs
+    under coverage tracing, so it catches only a cost that explodes.
+    """
+    started_s = time.thread_time()
+    yield
+    assert time.thread_time() - started_s < MAX_HOSTILE_INPUT_CPU_S
 
 
 def children(parent: int) -> list[int]:

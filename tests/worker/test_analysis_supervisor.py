@@ -18,7 +18,7 @@ from time import perf_counter
 import pytest
 import support.supervisor
 from support.factories.results import CAMERA
-from support.processes import count_threads_and_open_files, take_leak_baseline
+from support.processes import LeakBaseline
 from support.recorded_pairs import write_pairs
 from support.supervisor import HASTY, LONG_S, PATIENT, TESTS, Watch, pair, scripted
 from support.walks.stored import small_store
@@ -243,11 +243,11 @@ def test_close_does_not_wait_for_a_hung_worker(watch: Watch, gate: Path, key: st
 
 
 def test_close_leaks_no_descriptors_or_threads(watch: Watch) -> None:
-    before = take_leak_baseline()
+    baseline = LeakBaseline()
     watched = watch(limits=replace(PATIENT, close_s=LONG_S))
     watched.error("segfault")
     watched.supervisor.close()
-    assert count_threads_and_open_files() == before
+    assert baseline.find_leaks() == []
 
 
 def test_supervisor_can_be_closed_from_its_own_thread(watch: Watch) -> None:
