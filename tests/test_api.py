@@ -34,12 +34,18 @@ def fresh_networks() -> None:
 
 
 @pytest.fixture(scope="module")
-def sample_folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:
+def sample_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("samples")
-    copytree(demo_season, folder / "season")
+    (folder / "season").mkdir()  # This keeps the script from rendering it, which takes seconds.
     with chdir(folder):
         runpy.run_path(str(ROOT / "examples" / "make_sample_data.py"))
     return folder
+
+
+@pytest.fixture(scope="module")
+def sample_season(sample_folder: Path, demo_season: Path) -> None:
+    """Fill the sample folder's season."""
+    copytree(demo_season, sample_folder / "season", dirs_exist_ok=True)
 
 
 @pytest.fixture
@@ -63,7 +69,7 @@ def test_every_public_name_resolves() -> None:
     assert not hasattr(fieldcam, "no_such_name")
 
 
-@pytest.mark.usefixtures("samples")
+@pytest.mark.usefixtures("samples", "sample_season")
 @pytest.mark.integration
 def test_doctests() -> None:
     failed, attempted = doctest.testmod(api)
@@ -78,7 +84,7 @@ def test_doctests() -> None:
         ("season_data_frame", "2026-05-29"),
     ],
 )
-@pytest.mark.usefixtures("samples")
+@pytest.mark.usefixtures("samples", "sample_season")
 @pytest.mark.integration
 def test_example_script(capsys: Capture, script: str, printed: str) -> None:
     runpy.run_path(str(ROOT / "examples" / f"{script}.py"))
@@ -86,6 +92,7 @@ def test_example_script(capsys: Capture, script: str, printed: str) -> None:
 
 
 @pytest.mark.integration
+@pytest.mark.usefixtures("sample_season")
 def test_readme_example(samples: Path) -> None:
     (samples / "growth.png").unlink(missing_ok=True)
     (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
@@ -151,7 +158,8 @@ def test_invalid_points_are_input_errors(points: Any) -> None:  # noqa: ANN401
         fieldcam.size(*PAIR, points=points)
 
 
-@pytest.mark.usefixtures("samples")
+@pytest.mark.usefixtures("samples", "sample_season")
+@pytest.mark.integration
 def test_flags_and_callbacks_of_the_wrong_type_are_input_errors() -> None:
     text: Any = "False"
     with pytest.raises(fieldcam.InputError):
