@@ -10,6 +10,7 @@ from typing import Any
 from unittest.mock import patch
 from weakref import WeakKeyDictionary
 
+import pytest
 import textual.app
 import textual.pilot
 from textual._compositor import Compositor
@@ -32,6 +33,10 @@ from support.factories.states import StubWalk
 from support.pinned import GOLDEN, WRITE
 
 SMALL, LARGE = (80, 24), (120, 40)
+at_both_sizes = pytest.mark.parametrize(
+    "size", [SMALL, pytest.param(LARGE, marks=pytest.mark.integration)], ids=["80x24", "120x40"]
+)
+"""`make test` runs only the small terminal, in which layouts break first."""
 ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30

@@ -8,7 +8,7 @@ import pytest
 from scipy.ndimage import label
 from support.factories.cues import RANGE, good_cue, make_fruitlets, tag
 from support.factories.states import AIM, ROUTE, verdict
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.session.aiming import AutoCapture
@@ -39,7 +39,6 @@ from fieldcam.types.events import (
 )
 from fieldcam.types.state import CameraState, Cue, WalkState
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 IMAGE: ImageU8 = np.full((360, 480), 90, np.uint8)
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
 DUE = 12
@@ -51,7 +50,7 @@ def make_preview(cue: Cue) -> Previewed:
     return Previewed(IMAGE, cue)
 
 
-@SIZES
+@at_both_sizes
 def test_aim_screen(size: tuple[int, int]) -> None:
     shown: list[str] = []
 

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 import pytest
 from support.factories.states import AIM, shown_with, verdict
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.live import make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
@@ -173,7 +173,7 @@ def spoiled(state: WalkState, spoil: Callable[[Path], object]) -> WalkState:
     return state
 
 
-@pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
+@at_both_sizes
 def test_missing_image_shows_placeholder(tmp_path: Path, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         state = verdict(tmp_path, Status.ACCEPT)

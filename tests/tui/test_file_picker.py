@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from support.screens import LARGE, SMALL, AppDriver, drive, until
+from support.screens import AppDriver, at_both_sizes, drive, until
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.session.setup import WalkSetup
@@ -12,7 +12,7 @@ from fieldcam.tui.dialogs.file_picker import FileDialog, FolderTree
 from fieldcam.tui.dialogs.setup import SetupDialogs
 
 
-@pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
+@at_both_sizes
 def test_table_can_be_selected_by_keyboard(
     size: tuple[int, int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

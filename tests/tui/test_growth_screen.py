@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from support.factories.tracks import tracked_by_id
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import OptionList
 
@@ -34,7 +34,6 @@ from fieldcam.types.state import WalkState
 
 pytestmark = pytest.mark.integration
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 DAYS = (0, 4, 8)
 
 
@@ -84,7 +83,7 @@ def set_up(made: StoredWalk, bloom: float, target: float) -> None:
     )
 
 
-@SIZES
+@at_both_sizes
 def test_prediction_and_its_inputs_are_shown(grown: Grown, size: tuple[int, int]) -> None:
     set_up(grown.made, bloom=40, target=70)
 
@@ -300,7 +299,7 @@ def test_crashed_query_is_reported(
     assert "Traceback" in (tmp_path / "fieldcam/fieldcam.log").read_text()
 
 
-@pytest.mark.parametrize("size", [SMALL, LARGE])
+@at_both_sizes
 def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)

@@ -7,7 +7,7 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive, until
+from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive, until
 from support.walks.stored import StoredWalk, small_store
 from textual.widgets import Input
 
@@ -42,8 +42,6 @@ from fieldcam.types.events import Refused
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
 pytestmark = pytest.mark.integration
-
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 
 @dataclass
@@ -91,7 +89,7 @@ def screen_of(size: tuple[int, int], state: WalkState, *keys: str) -> str:
 NAMES = {"v": "Cluster", "b": "Block", "i": "Device"}
 
 
-@SIZES
+@at_both_sizes
 def test_history_screens(
     size: tuple[int, int], past: Past, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 import usb.core
 from support.factories.states import AIM, ROUTE
-from support.screens import LARGE, SMALL, AppDriver, drive
+from support.screens import SMALL, AppDriver, at_both_sizes, drive
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
@@ -18,7 +18,6 @@ from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, Wal
 
 pytestmark = pytest.mark.integration
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
 """The longest camera message, which includes the udev rule that the operator must copy."""
 EVENTS: list[LiveEvent] = [
@@ -69,7 +68,7 @@ def test_every_screen_shows_events_in_full() -> None:
     drive(SMALL, script)
 
 
-@SIZES
+@at_both_sizes
 @pytest.mark.parametrize(("state", "sentence"), STATES, ids=["lost", "progress"])
 def test_state_message_is_shown_in_full(
     size: tuple[int, int], state: WalkState, sentence: str

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.tracks import tracked_by_id
-from support.screens import LARGE, SMALL, AppDriver, drive
+from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, drive
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.growth.tracks import ClusterVisit, Track
@@ -20,8 +20,6 @@ from fieldcam.types.events import Done, Refused
 from fieldcam.types.state import WalkState
 
 pytestmark = pytest.mark.integration
-
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 
 @dataclass
@@ -63,7 +61,7 @@ def chosen(driven: AppDriver) -> str:
     return next(line for line in driven.text.splitlines() if line.startswith(" >"))
 
 
-@SIZES
+@at_both_sizes
 def test_confirm_opens_two_days_for_undecided_capture(
     asked: PendingConfirmation, size: tuple[int, int]
 ) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM, ROUTE, shown_with, verdict
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.widgets import Input
@@ -57,7 +57,6 @@ from fieldcam.types.events import (
 )
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
 
 
@@ -87,7 +86,7 @@ def screen_of(size: tuple[int, int], *reported: LiveEvent | WalkState, keys: str
     return shown[0]
 
 
-@SIZES
+@at_both_sizes
 def test_walk_screen(size: tuple[int, int], tmp_path: Path) -> None:
     states = {
         "accept": verdict(tmp_path, Status.ACCEPT),
@@ -98,25 +97,25 @@ def test_walk_screen(size: tuple[int, int], tmp_path: Path) -> None:
         check_golden(f"walk-{name}-{size[0]}x{size[1]}", text)
 
 
-@SIZES
+@at_both_sizes
 def test_route_screen(size: tuple[int, int]) -> None:
     check_golden(f"route-{size[0]}x{size[1]}", screen_of(size, AIM, keys="o"))
 
 
-@SIZES
+@at_both_sizes
 def test_help_screen(size: tuple[int, int]) -> None:
     text = screen_of(size, AIM, keys="question_mark")
     assert "Press any key to close this page." in text and "SIMULATED" in text
 
 
-@SIZES
+@at_both_sizes
 def test_log_screen(size: tuple[int, int]) -> None:
     text = screen_of(size, Done("Tag 11 accepted."), Refused("Not now."), AIM, keys="l")
     assert re.search(r"\d\d:\d\d:\d\d  Tag 11 accepted\.\n \d\d:\d\d:\d\d  Not now\.", text)
     assert "SIMULATED" in text and "analysis starting" in text
 
 
-@SIZES
+@at_both_sizes
 def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None:
     saved = replace(AIM, shown=shown_with(tmp_path), waiting=1)
     phrase = {
@@ -155,7 +154,7 @@ def make_finished_state(*states: ClusterState) -> WalkState:
     return replace(AIM, tag_id=None, next_tag=None, progress=None, route=route)
 
 
-@SIZES
+@at_both_sizes
 def test_all_done_only_if_nothing_was_skipped(size: tuple[int, int]) -> None:
     done, skipped = ClusterState.ACCEPTED, ClusterState.SKIPPED
     undecided = ClusterState.UNDECIDED
@@ -349,7 +348,7 @@ def test_tag_correction_needs_capture() -> None:
     drive(SMALL, script)
 
 
-@SIZES
+@at_both_sizes
 def test_big_buttons_send_the_same_commands_as_their_keys(
     size: tuple[int, int], tmp_path: Path
 ) -> None:

@@ -8,14 +8,12 @@ import numpy as np
 import pytest
 from support.factories.clusters import CAMERA, Pose, later, made_view, ring
 from support.factories.cues import good_cue
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
 from fieldcam.tui.widgets.capture_view import project_last_crop
 from fieldcam.types.events import Previewed
 from fieldcam.types.state import CameraState
-
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 
 
 @pytest.fixture
@@ -28,7 +26,7 @@ def preview(range_mm: float = 440.0) -> Previewed:
     return Previewed(np.full((360, 480), 90, np.uint8), good_cue(TAG, range_mm))
 
 
-@SIZES
+@at_both_sizes
 def test_last_visit_is_shown_next_to_preview(cluster: Revisited, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(cluster.state)
@@ -40,7 +38,7 @@ def test_last_visit_is_shown_next_to_preview(cluster: Revisited, size: tuple[int
     drive(size, script)
 
 
-@SIZES
+@at_both_sizes
 def test_growth_and_missing_fruitlets_are_shown_with_sizes(
     cluster: Revisited, size: tuple[int, int]
 ) -> None:

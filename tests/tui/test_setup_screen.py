@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.stored import FIRST_DAY, small_store
 from textual.geometry import Offset
 from textual.widgets import Input, OptionList
@@ -31,7 +31,6 @@ from fieldcam.types.events import DateChange, DateConfirmationRequested
 
 pytestmark = pytest.mark.integration
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
@@ -78,7 +77,7 @@ async def choose(driven: AppDriver, subject: Subject) -> None:
     await driven.press("enter")
 
 
-@SIZES
+@at_both_sizes
 def test_settings_are_shown(north: WalkSetup, size: tuple[int, int]) -> None:
     north.set_trees(10)
     north.set_setting(BLOOM, 120)

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 from support.factories.states import shown_with
 from support.factories.tracks import tracked_by_id
-from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
@@ -37,7 +37,6 @@ from fieldcam.types.state import DisplayedCapture, WalkState
 
 pytestmark = pytest.mark.integration
 
-SIZES = pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
 WORDS = Appearance(ImageStyle.NONE)
 
 
@@ -71,7 +70,7 @@ def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
         yield Walked(made, state, one, other)
 
 
-@SIZES
+@at_both_sizes
 @pytest.mark.parametrize("look", [Appearance(), WORDS], ids=["blocks", "words"])
 def test_two_days_side_by_side(walked: Walked, size: tuple[int, int], look: Appearance) -> None:
     async def script(driven: AppDriver) -> None:

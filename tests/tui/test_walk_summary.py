@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM
-from support.screens import LARGE, SMALL, walk_text
+from support.screens import at_both_sizes, walk_text
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session.view import WalkView
@@ -49,7 +49,7 @@ def test_summary_lists_all_counts() -> None:
     assert "again in three or more days" in format_next_step(replace(SUMMARY, visited_before=False))
 
 
-@pytest.mark.parametrize("size", [SMALL, LARGE], ids=["80x24", "120x40"])
+@at_both_sizes
 @pytest.mark.parametrize("state", [ClusterState.ACCEPTED, ClusterState.SKIPPED])
 def test_walk_screen_shows_full_summary(size: tuple[int, int], state: ClusterState) -> None:
     stops = tuple(replace(stop, state=state) for stop in AIM.route.stops)
