@@ -98,6 +98,7 @@ def test_legacy_charuco_layout_is_detected(head: Rig, board_images: Images) -> N
     assert np.abs(view.left_px - now.left_px).max() < 0.3
 
 
+@pytest.mark.integration
 def test_wrong_marker_family_is_named(head: Rig) -> None:
     other = printed_charuco(4, 4, 30.0, cv2.aruco.DICT_ARUCO_ORIGINAL)
     pair = BoardPair("1", *photograph(head, other, held(), np.random.default_rng(1)))

@@ -94,6 +94,7 @@ def test_missing_preload_gives_installation_instructions(monkeypatch: pytest.Mon
     assert "apt install umockdev" in reason
 
 
+@pytest.mark.integration
 def test_command_runs_with_the_rig_plugged_in() -> None:
     if reason := plugged_bus.find_unsupported_reason():
         pytest.skip(reason)

@@ -273,6 +273,7 @@ def test_missing_camera_is_named(bench: Bench) -> None:
         bench.finder.open_rig()
 
 
+@pytest.mark.integration
 def test_unresponsive_camera_is_released_quickly_and_recovers(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -397,6 +398,7 @@ def test_timer_controls_the_flash_duration(bench: Bench) -> None:
         assert 0.4 < half / rig.capture(DEADLINE_S).left.mean() < 0.65
 
 
+@pytest.mark.integration
 def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
     with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as rig:
         taken: list[RawPair] = []
@@ -434,6 +436,7 @@ def wait_until(true: Callable[[], bool]) -> None:
         time.sleep(0.01)
 
 
+@pytest.mark.integration
 def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
     with bench.opened(QUICK + "rest_after_s = 1\n") as rig:
         rig.capture(DEADLINE_S)
@@ -443,6 +446,7 @@ def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
         assert bench.backend.open_handles == 2
 
 
+@pytest.mark.integration
 def test_camera_added_while_idle_is_not_adopted(bench: Bench) -> None:
     with bench.opened(QUICK + "rest_after_s = 1\n") as rig:
         rig.capture(DEADLINE_S)

@@ -221,6 +221,7 @@ def test_closed_camera_cannot_capture(camera: VirtualCamera) -> None:
         camera.capture(1)
 
 
+@pytest.mark.integration
 def test_orchard_process_plans_the_same_block_and_can_be_stopped() -> None:
     orchard = OrchardProcess(partial(plan_block, 1, 2))
     tags = tuple(cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters)

@@ -151,6 +151,7 @@ def test_disparity_writes_requested_output(capsys: Capture, tmp_path: Path) -> N
     assert np.isfinite(disparity[:, 60:180]).mean() > 0.9
 
 
+@pytest.mark.integration
 def test_models_list_verify_and_add(capsys: Capture, tmp_path: Path, data: Path) -> None:
     _, out, _ = run(capsys, "models", "list", "--json", "--data", data)
     assert [m["role"] for m in json.loads(out)["models"]] == ["segmentation", "stereo"]

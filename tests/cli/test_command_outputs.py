@@ -41,6 +41,7 @@ def test_unwritable_stdout_is_not_internal_error(tmp_path: Path, redirection: st
     assert (b"Cannot write the result" in done.stderr) == full
 
 
+@pytest.mark.integration
 def test_commands_write_nothing_to_user_directory(tmp_path: Path) -> None:
     home = tmp_path / "home"
     home.mkdir()

@@ -34,6 +34,7 @@ def smallest_mm(capsys: Capture, field: Path) -> float:
     return min(sizes)
 
 
+@pytest.mark.integration
 def test_forecast_changes_only_after_activation(capsys: Capture, field: Path) -> None:
     before = smallest_mm(capsys, field)
     code, out, _ = run(capsys, "reprocess", "--data", field, "--workers", 2)

@@ -34,12 +34,14 @@ def test_tear_is_found(photo: ImageU8, row: int, moved_px: tuple[int, int]) -> N
     assert has_seam(torn) and has_seam(compress(torn, 95))
 
 
+@pytest.mark.integration
 def test_only_the_wrapped_side_is_damaged(photo: ImageU8) -> None:
     sides = {"left": (Path("l.png"), photo), "right": (Path("r.png"), np.roll(photo, 500, axis=0))}
     assert find_damaged_sides(sides) == find_damaged_sides(sides, has_all_bytes=True) == ("right",)
 
 
 @pytest.mark.parametrize("quality", [50, 95])
+@pytest.mark.integration
 def test_jpeg_blocks_and_uniform_borders_are_no_seams(photo: ImageU8, quality: int) -> None:
     boxed = np.pad(photo, ((101, 60), (0, 0), (0, 0)))
     assert not any(

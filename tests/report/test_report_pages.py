@@ -58,6 +58,7 @@ def test_wide_tables_label_each_cell_on_a_phone() -> None:
     assert "folding" not in table(["", ""], [["1", "2"]], "<>")
 
 
+@pytest.mark.integration
 def test_fruit_fates_use_consistent_terms() -> None:
     for page in (growth(), render_evaluation_page([FOUND])):
         phrase = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)

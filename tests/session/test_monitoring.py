@@ -137,6 +137,7 @@ def test_monitor_recovers_when_database_returns(tmp_path: Path) -> None:
         seen.walk(lambda state: True)
 
 
+@pytest.mark.integration
 def test_monitor_waits_for_a_locked_database(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         StoredWalk(store).visit()

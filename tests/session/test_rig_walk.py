@@ -114,6 +114,7 @@ def test_unplugging_loses_one_capture_and_walk_continues(walk: RigWalk) -> None:
     assert walk.shoot().capture.calibration is not None
 
 
+@pytest.mark.integration
 def test_idle_rig_is_detected_as_lost_and_reconnected(
     walk: RigWalk, monkeypatch: pytest.MonkeyPatch
 ) -> None:

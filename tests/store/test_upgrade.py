@@ -49,6 +49,7 @@ def assert_same_forecast(old: Path, folder: Path) -> None:
 
 
 @pytest.mark.parametrize("folder", ["laptop", "office"])
+@pytest.mark.integration
 def test_an_old_folder_is_read_without_being_changed(
     old: Path, folder: str, capsys: Capture
 ) -> None:

@@ -224,6 +224,7 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
     assert drive(SMALL, script).walk.asked == [Shoot()] * 4
 
 
+@pytest.mark.integration
 def test_arrow_keys_and_big_buttons_work_while_aiming() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
@@ -329,6 +330,7 @@ def test_preview_may_be_gray_or_color() -> None:
     drive(SMALL, script)
 
 
+@pytest.mark.integration
 def test_simulated_camera_faults_are_in_palette() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)

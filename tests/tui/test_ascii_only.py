@@ -61,6 +61,7 @@ def test_fuzz_ascii_transliteration_preserves_width(text: str) -> None:
         assert cell_len(found) == sum(map(cell_len, text))
 
 
+@pytest.mark.integration
 def test_app_runs_in_a_non_utf8_locale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LC_ALL", "C")
     with Terminal(lambda: walk_in(tmp_path)) as terminal:

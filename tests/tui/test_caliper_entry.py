@@ -78,6 +78,7 @@ def test_fruitlet_is_selected_by_key_and_measured(at_tag: AtTag) -> None:
     ]
 
 
+@pytest.mark.integration
 def test_nothing_to_measure_without_capture(at_tag: AtTag) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(replace(at_tag.state, tag_id=12))
@@ -91,6 +92,7 @@ def test_nothing_to_measure_without_capture(at_tag: AtTag) -> None:
     assert drive(SMALL, script).walk.asked == []
 
 
+@pytest.mark.integration
 def test_names_sizes_and_agreement_are_shown(at_tag: AtTag) -> None:
     store, block = at_tag.made.store, at_tag.made.block
 
@@ -141,6 +143,7 @@ def test_agreement_line_text(found: Agreement | None, phrase: str) -> None:
         (SMALL, ImageStyle.CELLS, "Cluster"),
     ],
 )
+@pytest.mark.integration
 def test_clicking_a_fruitlet_selects_it(
     at_tag: AtTag, size: tuple[int, int], images: ImageStyle, screen: str
 ) -> None:

@@ -105,6 +105,7 @@ def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
     assert len(found.problems) == 2 and not found.keymap
 
 
+@pytest.mark.integration
 def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
     found = read(tmp_path, 'accept = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
     assert found.problems == ()

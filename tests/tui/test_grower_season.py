@@ -134,6 +134,7 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     assert path.read_bytes() == before
 
 
+@pytest.mark.integration
 def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     data: Path, tmp_path: Path
 ) -> None:
@@ -155,6 +156,7 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     assert [each.group for each in load_spreadsheets(data)] == ["Fuji"]
 
 
+@pytest.mark.integration
 def test_question_about_the_data_is_asked_once_until_the_file_changes(
     data: Path, tmp_path: Path
 ) -> None:
@@ -188,6 +190,7 @@ def test_dragged_file_name_is_understood(tmp_path: Path) -> None:
     assert {parse_path(text) for text in (escaped, f"'{path}' ", f'"{path}"')} == {path}
 
 
+@pytest.mark.integration
 def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
     def fail_to_open() -> NoReturn:
         raise CameraUnpluggedError("No camera.")

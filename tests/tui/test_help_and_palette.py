@@ -97,6 +97,7 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
     assert drive(SMALL, script).walk.asked == [Accept(), UndoLast(), SkipCluster()]
 
 
+@pytest.mark.integration
 def test_a_command_is_found_by_its_name() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)

@@ -130,6 +130,7 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         ('capture = "b"\nblock = "f3"', "f3 b b"),
     ],
 )
+@pytest.mark.integration
 def test_custom_keys_are_guarded_too(
     state: WalkState, tmp_path: Path, text: str, keys: str
 ) -> None:

@@ -311,6 +311,7 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     assert asked == [Strike(2), Strike(1), Strike(4)]
 
 
+@pytest.mark.integration
 def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
@@ -322,6 +323,7 @@ def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
     assert drive(SMALL, script).walk.asked == [WriteNote("a leaf"), CorrectTag(21)]
 
 
+@pytest.mark.integration
 def test_preset_note_takes_one_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     (tmp_path / "fieldcam").mkdir()
@@ -367,6 +369,7 @@ def test_big_buttons_send_the_same_commands_as_their_keys(
     assert asked == [Shoot(), Accept(), Retake(), AnswerQuestion(Answer.HIDDEN)]
 
 
+@pytest.mark.integration
 def test_confirmation_ignores_keys_meant_for_walk() -> None:
     """Pressing Enter twice or Space once too often never accepts an unseen capture."""
     insisted: list[str] = []
@@ -385,6 +388,7 @@ def test_confirmation_ignores_keys_meant_for_walk() -> None:
     assert insisted == ["yes", "yes"]
 
 
+@pytest.mark.integration
 def test_confirmation_can_be_answered_by_mouse() -> None:
     insisted: list[str] = []
 
@@ -446,6 +450,7 @@ def test_route_screen_jumps_to_any_cluster() -> None:
     assert drive(SMALL, script).walk.asked == [GoTo(22)]
 
 
+@pytest.mark.integration
 def test_route_has_a_cursor_even_if_no_cluster_is_due() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(make_finished_state(*[ClusterState.ACCEPTED] * 4))
@@ -493,6 +498,7 @@ def test_camera_error_is_shown_and_sounded() -> None:
     assert drive(SMALL, script).sound.played == [Tune.BAD]
 
 
+@pytest.mark.integration
 def test_one_key_toggles_day_and_night_themes() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)

@@ -189,6 +189,7 @@ def test_preview_has_the_fruitlets_of_a_capture(
     np.testing.assert_allclose(3 * centers_px, [each.center_px for each in target])
 
 
+@pytest.mark.integration
 def test_raw_preview_is_rectified_and_marked_in_raw_pixels(
     cluster: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -208,6 +209,7 @@ def test_raw_preview_is_rectified_and_marked_in_raw_pixels(
 
 
 @pytest.mark.parametrize(("expected", "checks"), [(OTHER_TAG, 0), (ANY_TAG, 2), (ANY_TAG, 3)])
+@pytest.mark.integration
 def test_preview_stops_at_the_first_stage_that_is_not_needed(
     cluster: SimulatedCapture, expected: Expectation, checks: int
 ) -> None:

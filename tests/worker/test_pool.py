@@ -89,6 +89,7 @@ def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCaptur
         return store.save(raw, visit=visit, calibration=calibration)
 
 
+@pytest.mark.integration
 def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
     actions = ("nothing 1", "segfault", "refuse", "stumble", "nothing 2")
     with local_pool(WorkerConfig(None), 2, tmp_path / "logs/pool.log") as pool:
@@ -104,6 +105,7 @@ def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
             scripts.outcome(promised["stumble"])
 
 
+@pytest.mark.integration
 def test_hung_analysis_is_terminated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pools, "PAIR_TIMEOUT_S", 0.5)
     with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
