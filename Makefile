@@ -45,10 +45,9 @@ test-marked: $(VENV)/.test-ready
 fuzz: $(VENV)/.test-ready
 	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
 
-# Tracing slows the code down, which fails a few tests that have time limits.
 coverage: $(VENV)/.audit-ready
 	$(BIN)/coverage erase
-	-$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or windows)' $(PYTEST_ARGS)
+	$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or windows)' $(PYTEST_ARGS)
 	$(BIN)/coverage combine --quiet
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.branches
 
