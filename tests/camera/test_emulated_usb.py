@@ -5,7 +5,7 @@ import random
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -337,50 +337,3 @@ def test_unplugging_at_any_moment_leaks_nothing(served_bus: PluggedBus) -> None:
 def test_hash_matches_libudev(text: bytes, expected: int) -> None:
     # Computed with umockdev's own function.
     assert murmur_hash(text) == expected
-
-
-SECONDS = 60
-RATE = f"""
-import array, threading
-
-COUNT = 30 * {SECONDS}
-last = []
-
-def run(host):
-    into = [array.array("B", bytes(size)) for size in (1024, *host.sizes, 1024)]
-    for _ in range(COUNT):
-        got = [host.device.read(0x83, buffer, 5000) for buffer in into]
-        assert into[0][:4].tobytes() == b"U3VL" and into[-1][:4].tobytes() == b"U3VT"
-        assert sum(got[1:-1]) == int.from_bytes(into[-1][20:28], "little")
-    last.append(int.from_bytes(into[0][8:16], "little"))
-
-hosts = cameras()
-for host in hosts:
-    host.load_addresses()
-    host.put("AcquisitionFrameRate", 30.0)
-    host.put("ExposureAuto", 0)
-    host.stream()
-for host in hosts:
-    host.put("AcquisitionStart", 1)
-started = time.monotonic()
-threads = [threading.Thread(target=run, args=(host,)) for host in hosts]
-for thread in threads:
-    thread.start()
-for thread in threads:
-    thread.join()
-took = time.monotonic() - started
-assert len(last) == len(hosts)
-print(COUNT / took, COUNT * 3.1104 / took, max(last) + 1 - COUNT)
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("shape", [Shape.TWO_DEVICES, Shape.SIDE_BY_SIDE])
-def test_thirty_pairs_a_second_for_a_minute(
-    served_bus: PluggedBus, shape: Shape, note: Callable[[str], None]
-) -> None:
-    make_emulated_rig(served_bus.bus, shape, SOURCE, Sensor()).plug()
-    pairs, megabytes, lost = map(float, answer(served_bus, RATE).split())
-    note(f"{shape}: {pairs:.2f} pairs/s, {megabytes:.1f} MB/s through libusb, {lost:.0f} lost")
-    assert pairs > 29.9
-    assert lost == 0

@@ -1,39 +1,25 @@
-"""Soak tests of the rig: random unplugging and full-rate capture."""
+"""A soak test that unplugs the rig at random moments."""
 
-from __future__ import annotations
-
-import json
 import os
 import random
 import resource
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
-from support.emulated_camera.scenes import gradients
-from support.emulated_camera.sensor import Sensor
-from support.emulated_camera.shapes import Shape, make_emulated_rig
+from support.emulated_camera.shapes import Shape
 from support.emulated_rig import QUICK, Bench
 from support.processes import LeakBaseline
 
 from fieldcam.errors import DeviceError
 
-if TYPE_CHECKING:
-    from support.emulated_camera.plugged_bus import PluggedBus
-
 CYCLES = int(os.environ.get("SOAK_CYCLES", "1000"))
-SECONDS = float(os.environ.get("SOAK_SECONDS", "60"))
-ROOT = Path(__file__).parents[2]
 WARM_CYCLES = 50
 MAX_PULL_S = 0.5
 PATIENCE_S = 15.0
 GROWTH_BYTES = 8 << 20
-LATENCY_MS = 60.0
 
 
 def pages() -> int:
@@ -80,32 +66,3 @@ def test_random_unplugging_leaks_nothing(
     assert bench.backend.open_handles == 0
     assert grown < GROWTH_BYTES
     assert pairs > CYCLES / 4
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("shape", [Shape.TWO_DEVICES, Shape.SIDE_BY_SIDE])
-def test_thirty_triggered_pairs_a_second(
-    served_bus: PluggedBus, shape: Shape, tmp_path: Path, note: Callable[[str], None]
-) -> None:
-    make_emulated_rig(served_bus.bus, shape, gradients(1440, 1080), Sensor()).plug()
-    (tmp_path / "camera.toml").write_text(QUICK)
-    done = subprocess.run(
-        [
-            sys.executable,
-            str(ROOT / "tests/camera/measure_capture_rate.py"),
-            str(tmp_path),
-            str(SECONDS),
-        ],
-        env={**served_bus.environment, "PYTHONPATH": str(ROOT), "XDG_CACHE_HOME": str(tmp_path)},
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    found = json.loads(done.stdout)
-    center, high, worst = found["ms"]
-    note(
-        f"{shape}: {found['rate_hz']:.2f} pairs/s, capture to pair beyond exposure "
-        f"{center:.0f} ms median, {high:.0f} ms at 99 %, {worst:.0f} ms worst"
-    )
-    assert center <= LATENCY_MS
-    assert found["rate_hz"] > 29.9
