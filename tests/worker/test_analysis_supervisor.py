@@ -397,9 +397,9 @@ def test_no_worker_outlives_a_killed_app(
     random = Random(2)
     for _ in range(40):
         with parent("hang", tmp_path / "none") as app:
-            assert app.stdout is not None and app.stdout.readline()
+            while not (children := _children(app.pid)):
+                assert app.poll() is None
             threading.Event().wait(random.uniform(0, 0.6))
-            children = _children(app.pid)
             app.kill()
         for pid in children | _children(app.pid):
             # A worker that is still starting up must first reach the point where it checks its
