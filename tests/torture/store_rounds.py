@@ -26,6 +26,7 @@ from fieldcam.store.folder import DiskSpace
 from fieldcam.store.recovery.integrity import full_check, rehash
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.annotations import Note
+from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store, open_store
 from fieldcam.types import DataKind
 
@@ -55,8 +56,7 @@ def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
 
 def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
     store = small_store(folder)
-    walk = StoredWalk(store)
-    visit = walk.visit()
+    visit = store.ensure_visit(store.ensure_block(Block("North")), FIRST_DAY)
     os.write(acknowledge, b"\n")
     for number in range(first, first + 10_000):
         saved = store.save(raw_pair(number), visit=visit, tag_expected=11)
