@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 FOLDER = Path(os.environ.get("FIELDCAM_WINE_FOLDER", ROOT / "build/wine"))
 DEBIAN, PYTHON = FOLDER / "debian", FOLDER / "python"
 TOOLS = ("debootstrap", "micromamba", "unshare", "chroot")
-PACKAGES = ("pytest", "pytest-timeout", "hypothesis", "filelock", "colorama", "tzdata")
+PACKAGES = ("pytest", "pytest-timeout", "hypothesis", "filelock", "polars", "colorama", "tzdata")
 """pip evaluates markers for Linux, so it would leave out the last two."""
 _ENTER = """
 for each in /proc /dev /sys "$1" "$2" "$3"; do
@@ -61,7 +61,7 @@ def set_up() -> None:
         install = [*pip, "install", "--upgrade", "--no-compile", "--target", packages]
         install += ["--platform=win_amd64", "--python-version=3.12", "--only-binary=:all:"]
         install += ["--constraint", ROOT / "constraints.txt", *Path(folder).glob("*.whl")]
-        is_complete = (packages / "pytest").exists()
+        is_complete = all((packages / each).exists() for each in PACKAGES if "-" not in each)
         _run(*install, *(["--no-deps"] if is_complete else PACKAGES))
 
 
