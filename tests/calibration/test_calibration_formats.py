@@ -413,7 +413,7 @@ BOMBS = {
 def test_resource_bombs_are_rejected_quickly(tmp_path: Path, name: str) -> None:
     path = tmp_path / "calibration.yml"
     path.write_bytes(BOMBS[name])
-    with limit_cpu_time(), pytest.raises(CalibrationError) as refused:
+    with limit_cpu_time(max_s=2), pytest.raises(CalibrationError) as refused:
         open_documents(path)
     assert len(str(refused.value)) < 400
 

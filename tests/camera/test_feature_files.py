@@ -327,7 +327,7 @@ COSTLY = {
 @pytest.mark.integration
 @pytest.mark.parametrize("name", COSTLY)
 def test_expensive_file_has_bounded_cost(name: str) -> None:
-    with limit_cpu_time():
+    with limit_cpu_time(max_s=5):
         for registers in (NoCamera(), MemoryRegisters()):
             with suppress(FieldcamError):
                 features = NodeMap(load_feature_file(COSTLY[name]), registers)
@@ -342,7 +342,7 @@ def test_write_propagates_quickly_through_a_long_chain() -> None:
         for i in range(10_000)
     ]
     features = node_map(*nodes)
-    with limit_cpu_time():
+    with limit_cpu_time(max_s=1.5):
         features.changed("n0")
 
 

@@ -137,7 +137,7 @@ COSTLY = {
 @pytest.mark.parametrize("name", COSTLY)
 def test_expensive_file_is_rejected_quickly(tmp_path: Path, name: str) -> None:
     path = saved(tmp_path, COSTLY[name])
-    with limit_cpu_time(), pytest.raises(ImageReadError):
+    with limit_cpu_time(max_s=1.5), pytest.raises(ImageReadError):
         read_image(path)
 
 

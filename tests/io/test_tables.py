@@ -299,7 +299,7 @@ HOSTILE = {
 def test_huge_tables_are_rejected_quickly(tmp_path: Path, content: bytes, message: str) -> None:
     path = tmp_path / "gala.csv"
     path.write_bytes(content)
-    with limit_cpu_time(), pytest.raises(InputError, match=message):
+    with limit_cpu_time(max_s=5), pytest.raises(InputError, match=message):
         read_sheets(path)
 
 
@@ -313,7 +313,7 @@ def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
 def test_distant_cell_is_handled_quickly(tmp_path: Path) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(far_cell(1_048_576, 16_384))
-    with limit_cpu_time():
+    with limit_cpu_time(max_s=5):
         (sheet,) = read_sheets(path)
     assert [(row.number, len(row.cells)) for row in sheet.rows] == [(1, 1), (1_048_576, 16_384)]
 

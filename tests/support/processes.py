@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-MAX_HOSTILE_INPUT_CPU_S = 10.0
 _TERMINATION_SIGNALS = (signal.SIGHUP, signal.SIGQUIT, signal.SIGTERM) if os.name == "posix" else ()
 
 
@@ -42,22 +41,18 @@ class LeakBaseline:
         self._open_files = len(list(Path("/proc/self/fd").iterdir()))
 
     def find_leaks(self) -> list[str]:
-        """Describe what was added since. What earlier tests left behind may end at any time."""
+        """List the new threads and descriptors. Those of earlier tests may end at any time."""
         leaks = [repr(each) for each in threading.enumerate() if each not in self._threads]
         added = len(list(Path("/proc/self/fd").iterdir())) - self._open_files
         return [*leaks, f"{added} file descriptors"] if added > 0 else leaks
 
 
 @contextmanager
-def limit_cpu_time() -> Iterator[None]:
-    """Fail if this thread's work on a hostile input is not bounded.
-
-    Other threads and processes do not count. The limit is several times what a slow machine needs
-    under coverage tracing, so it catches only a cost that explodes.
-    """
+def limit_cpu_time(max_s: float) -> Iterator[None]:
+    """Fail if the block uses `max_s` of this thread's CPU time. Other threads do not count."""
     started_s = time.thread_time()
     yield
-    assert time.thread_time() - started_s < MAX_HOSTILE_INPUT_CPU_S
+    assert time.thread_time() - started_s < max_s
 
 
 def children(parent: int) -> list[int]:
