@@ -9,6 +9,7 @@ import time
 from pathlib import Path
 
 import pytest
+from support.processes import LeakBaseline
 
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError, run_task
 
@@ -60,7 +61,7 @@ def test_script_without_a_main_guard_runs_once(tmp_path: Path) -> None:
 
 
 def test_no_thread_outlives_the_process(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A busy machine can take a while to let a finished thread exit."""
+    """Delay the exit of each timer thread, as a busy machine can."""
     run = threading.Timer.run
 
     def run_and_linger(timer: threading.Timer) -> None:
@@ -68,8 +69,8 @@ def test_no_thread_outlives_the_process(monkeypatch: pytest.MonkeyPatch) -> None
         time.sleep(0.5)
 
     monkeypatch.setattr(threading.Timer, "run", run_and_linger)
-    before = set(threading.enumerate())
+    baseline = LeakBaseline()
     with FunctionProcess() as process:
         process.call(os.getpid)
         process.call(os.getpid)
-    assert set(threading.enumerate()) <= before
+    assert baseline.find_leaks() == []
