@@ -34,8 +34,9 @@ def time_captures(data: Path, duration_s: float) -> str:
         for number in range(int(duration_s * RATE_HZ)):
             sleep(max(0.0, started_s + number / RATE_HZ - monotonic()))
             triggered_s = monotonic()
-            rig.capture(DEADLINE_S)
+            pair = rig.capture(DEADLINE_S)
             latencies_ms.append((monotonic() - triggered_s) * 1000)
+            assert pair.trigger_ordinal == number + 2
         rate_hz = len(latencies_ms) / (monotonic() - started_s)
     median_ms, worst_ms = np.percentile(latencies_ms, [50, 100])
     return f"{rate_hz:.1f} pairs/s, median {median_ms:.0f} ms, slowest {worst_ms:.0f} ms"
