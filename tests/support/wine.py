@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
+from importlib.metadata import distributions
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -61,7 +62,7 @@ def set_up() -> None:
         install = [*pip, "install", "--upgrade", "--no-compile", "--target", packages]
         install += ["--platform=win_amd64", "--python-version=3.12", "--only-binary=:all:"]
         install += ["--constraint", ROOT / "constraints.txt", *Path(folder).glob("*.whl")]
-        is_complete = all((packages / each).exists() for each in PACKAGES if "-" not in each)
+        is_complete = all(any(distributions(name=each, path=[str(packages)])) for each in PACKAGES)
         _run(*install, *(["--no-deps"] if is_complete else PACKAGES))
 
 
