@@ -156,7 +156,7 @@ def test_interval_needs_two_clusters(clusters: int) -> None:
 
 
 @pytest.mark.parametrize(("source", "last"), [(SizeSource.CAMERA, 0.5), (SizeSource.CALIPERS, 1)])
-def test_only_a_camera_doubts_a_fruitlet_that_it_misses_again(
+def test_repeated_miss_lowers_persistence_only_for_camera_data(
     source: SizeSource, last: float
 ) -> None:
     seen = [made_fruitlet(1, str(k), {0: 8.0, 4: 12.0, 8: 16.0}) for k in range(20)]

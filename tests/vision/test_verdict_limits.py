@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 import pytest
 from support.factories.evidence import (
+    CAMERA,
     GAMMA_BIAS,
     UNREAD,
     codes,
@@ -23,7 +24,7 @@ from fieldcam.vision.quality import PatchMatches
 from fieldcam.vision.verdict import find_uncertain_spots
 
 Changes = dict[str, Any]
-PX_PER_MM = 1717 / 440
+PX_PER_MM = CAMERA.px_per_mm(440)
 TARGET = evidence().fruitlets
 NO_FRUIT: Changes = {"fruitlets": (), "fruit_brightness": None}
 ANY_COUNT: Changes = {"expectation": Expectation(17)}

@@ -193,7 +193,7 @@ def test_preview_has_the_fruitlets_of_a_capture(
 def test_raw_preview_is_rectified_and_marked_in_raw_pixels(
     cluster: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The lenses have no distortion, but their centers are 30 px right of the rectified one."""
+    """Use lenses without distortion whose centers are 30 px right of the rectified one."""
     ideal, raw = cluster.calibration, cluster.raw
     backend = VisionBackend(WorkerConfig(ideal))
     expected = backend.analyze_preview(make_preview(raw.left, raw.right), ANY_TAG).fruitlets
