@@ -11,6 +11,7 @@ COMMANDS = {
         "render stereo pairs of the simulated orchard with ground truth",
     ),
     "render-windows": ("data.render_windows", "render training windows of the simulated orchard"),
+    "render-sweeps": ("data.render_sweeps", "render clusters from five angles on two days"),
     "make-masks": ("data.segmentation.teacher", "turn box labels into masks with SAM 2.1"),
     "adapt": ("train.adapt", "adapt the detector to the photos of a data folder"),
     "train-segmentation": ("train.segmentation", "train or fine-tune Mask R-CNN"),

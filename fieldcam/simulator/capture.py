@@ -35,6 +35,10 @@ CALIBRATIONS = (
 )
 """The focal lengths, principal points and baselines of the authors' real camera."""
 
+AIM_FRACTION = 0.3
+"""The operator aims at this fraction of the way from the spur to its tag."""
+SHARP_MM = 85.0
+"""A distance from the aiming point that includes the cluster and its card."""
 FRAMING = {FaultKind.TOO_NEAR, FaultKind.TOO_FAR, FaultKind.CUT_BY_BORDER, FaultKind.TAG_HIDDEN}
 """The faults that change the framing. The others affect the exposure."""
 
@@ -92,11 +96,30 @@ class StereoViews:
 
 
 def render_capture(
-    block: BlockPlan, cluster_index: int, day: float, view: int = 0, faults: Faults | None = None
+    block: BlockPlan,
+    cluster_index: int,
+    day: float,
+    view: int = 0,
+    faults: Faults | None = None,
+    *,
+    yaw_deg: float = 0.0,
+    sharp_mm: float | None = None,
 ) -> SimulatedCapture:
-    """Render a cluster of a block on a day. Equal arguments give identical pixels."""
+    """Render a cluster of a block on a day. Equal arguments give identical pixels.
+
+    Args:
+        block: The block.
+        cluster_index: The cluster's index in the block.
+        day: The days since the first visit.
+        view: The number of the view, which decides the aim, the light and the sway.
+        faults: A way to degrade the capture.
+        yaw_deg: How far the camera has moved to the right around the cluster.
+        sharp_mm: If given, whatever is farther from the cluster is rendered at a quarter of the
+            resolution. With `SHARP_MM`, a capture takes less than half of the time.
+    """
     faults = faults or Faults()
-    return develop_capture(render_views(block, cluster_index, day, view, faults), faults)
+    framed = frame_cluster(block, cluster_index, day, view, faults, yaw_deg)
+    return develop_capture(render_both_sides(framed, sharp_mm), faults)
 
 
 def render_views(
@@ -109,16 +132,29 @@ def render_views(
     return render_both_sides(frame_cluster(block, cluster_index, day, view, faults))
 
 
-def render_both_sides(framed: FramedCluster) -> StereoViews:
-    """Render a framed cluster from both cameras."""
-    renderer, calibration = framed.renderer, framed.renderer.calibration
-    region = Region.whole(*calibration.size_px)
-    left, right = (renderer.view(x, region) for x in (0.0, calibration.baseline_mm))
+def render_both_sides(framed: FramedCluster, sharp_mm: float | None = None) -> StereoViews:
+    """Render a framed cluster from both cameras. See `render_capture` for `sharp_mm`."""
+    renderer = framed.renderer
+    left, right = (
+        _render_side(renderer, x, sharp_mm) for x in (0.0, renderer.calibration.baseline_mm)
+    )
     return StereoViews(framed, left, right, compute_truth(renderer, left, right))
 
 
+def _render_side(renderer: Renderer, camera_x_mm: float, sharp_mm: float | None) -> CameraView:
+    camera = renderer.calibration
+    whole = Region.whole(*camera.size_px)
+    if sharp_mm is None:
+        return renderer.view(camera_x_mm, whole)
+    center_mm = renderer.pose.apply(AIM_FRACTION * renderer.scene.tag_center_mm)
+    x, y = camera.project(center_mm - (camera_x_mm, 0, 0))
+    region = Region.around([(x, y)], sharp_mm * camera.px_per_mm(float(center_mm[2])))
+    sharp = renderer.view(camera_x_mm, region.intersect(whole))
+    return renderer.view_coarsely(camera_x_mm).overlay(sharp)
+
+
 def frame_cluster(
-    block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults
+    block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults, yaw_deg: float = 0
 ) -> FramedCluster:
     """Build a cluster's scene, choose the camera pose and clear the view of its tag.
 
@@ -126,9 +162,10 @@ def frame_cluster(
     """
     plan = block.clusters[cluster_index]
     calibration = get_calibration(block)
-    scene = build_scene(plan, day)
+    scene = build_scene(plan, day, view=view)
     framing = faults if faults.kind in FRAMING else Faults()
     shot = draw_shot(plan, scene, day, view, calibration, framing)
+    shot = replace(shot, pose=orbit(shot.pose, scene.tag_center_mm, yaw_deg))
     if block.camera is not CameraPreset.FLASH_RIG:
         shot = switch_to_daylight(shot, _make_shot_rng(plan, day, view).spawn(1)[0])
         sensor = replace(shot.sensor, focus_mm=_adapt_range_mm(shot.sensor.focus_mm, calibration))
@@ -224,6 +261,16 @@ def compute_camera_pose(
     return _draw_pose(_make_shot_rng(plan, day, view), tag_center_mm, calibration, Faults())
 
 
+def orbit(pose: CameraPose, tag_center_mm: F32, yaw_deg: float) -> CameraPose:
+    """Move a camera to the right around the point that it aims at, given the tag's (3,) center."""
+    if not yaw_deg:
+        return pose
+    aim_mm = AIM_FRACTION * tag_center_mm
+    turn = Rotation.from_euler("y", yaw_deg, degrees=True).as_matrix().astype(np.float32)
+    rotation = turn @ pose.rotation
+    return CameraPose(rotation, pose.apply(aim_mm) - rotation @ aim_mm)
+
+
 def expose(
     shot: RandomExposure, left: CameraView, right: CameraView, calibration: Calibration
 ) -> tuple[ImageU8, ImageU8]:
@@ -276,7 +323,7 @@ def _draw_pose(
         half_mm = calibration.width_px / 2 / calibration.focal_px * range_mm
         aside = np.array([half_mm - 25 + 7 * faults.severity, 0]) * rng.choice([-1, 1])
     orientation = Rotation.from_euler("yxz", rng.normal(0, [0.16, 0.13, 0.09])).as_matrix()
-    target = (0.3 * np.asarray(tag_center_mm)).astype(np.float32)
+    target = (AIM_FRACTION * np.asarray(tag_center_mm)).astype(np.float32)
     off_center = np.array(
         [
             (calibration.width_px / 2 - calibration.cx_px) / calibration.focal_px * range_mm

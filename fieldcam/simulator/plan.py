@@ -67,6 +67,8 @@ class ClusterPlan:
     tag_id: int
     seed: int
     fruitlets: tuple[FruitletPlan, ...]
+    is_crowded: bool = False
+    """Whether other spurs are only 60 to 90 mm away, and the tag may hang on any side."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +98,11 @@ class BlockPlan:
                 for i, s in enumerate(seeds)
             ),
         )
+
+    def crowd(self) -> BlockPlan:
+        """Return the block with close neighbors around every cluster, and tags on any side."""
+        crowded = (replace(each, is_crowded=True) for each in self.clusters)
+        return replace(self, clusters=tuple(crowded))
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,13 +138,14 @@ def _draw_fruitlet(
     persists = bool(rng.random() < variety.persist_fraction + (0.2 if index == 0 else -0.04))
     size_factor = rng.lognormal(0.04 if persists else -0.06, 0.13)
     early = rng.normal(0.68 if persists else 0.42, 0.2)
-    late = rng.normal(0.8, 0.17) if persists else abs(rng.normal(0.08, 0.08))
+    # A fruitlet that is about to drop stalls, and some shrivel.
+    late = rng.normal(0.8, 0.17) if persists else rng.normal(0.08, 0.08)
     falls = np.inf if persists or rng.random() < 0.55 else rng.uniform(1.0, 8.0)
     return FruitletPlan(
         id=index,
         first_diameter_mm=float(np.clip(mean_mm * size_factor, 4.0, 17.0)),
         early_rate_mm_per_day=float(np.clip(early, 0.0, 1.2)),
-        late_rate_mm_per_day=float(np.clip(late, 0.3 if persists else 0.0, 1.2)),
+        late_rate_mm_per_day=float(np.clip(late, 0.3 if persists else -0.2, 1.2)),
         persists=persists,
         falls_on_day=float(falls),
         elongation=float(max(1.0, rng.normal(variety.elongation, 0.025))),

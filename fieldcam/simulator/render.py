@@ -28,6 +28,7 @@ from fieldcam.simulator.scene import Scene
 from fieldcam.types import TAG_SIZE_MM, BoolMask, Calibration, ImageU8, Region
 
 MISS = -1
+COARSE_PX = 4
 REFERENCE_MM = 440.0
 """The range at which a lamp's strength is specified."""
 _SUBPIXELS = np.array(
@@ -267,6 +268,15 @@ class CameraView:
     is_skin: BoolMask
     """(h, w) mask of the pixels that show a fruitlet's body."""
 
+    def overlay(self, part: CameraView) -> CameraView:
+        """Return this view with a window inside it replaced by another view."""
+        maps = [each.copy() for each in (self.radiance, self.depth_mm, self.fruitlet, self.is_skin)]
+        for own, new in zip(
+            maps, (part.radiance, part.depth_mm, part.fruitlet, part.is_skin), strict=True
+        ):
+            own[part.region.slices_in(self.region)] = new
+        return CameraView(self.region, *maps)
+
 
 class Renderer:
     """A posed and lit scene that can be rendered from either camera."""
@@ -299,6 +309,22 @@ class Renderer:
         is_skin = hits.found & (self.soup.part[hits.triangle] == MeshPart.FRUIT)
         maps = depth_mm.reshape(shape), fruitlet.reshape(shape), is_skin.reshape(shape)
         return CameraView(region, color.reshape(*shape, 3), *maps)
+
+    def view_coarsely(self, camera_x_mm: float) -> CameraView:
+        """Render the whole image from one ray per `COARSE_PX` square, and enlarge it."""
+        size_px = self.calibration.size_px
+        small = Region.whole(*(side // COARSE_PX for side in size_px))
+        rays, hits = self._cast(camera_x_mm, (_pixel_centers(small) + 0.5) * COARSE_PX - 0.5)
+        shape = small.height, small.width
+        color = self._color(camera_x_mm, rays, hits).reshape(*shape, 3)
+        depth_mm = np.where(hits.found, hits.distance, np.float32(np.inf)).reshape(shape)
+        return CameraView(
+            Region.whole(*size_px),
+            np.asarray(cv2.resize(color, size_px, interpolation=cv2.INTER_LINEAR), np.float32),
+            np.asarray(cv2.resize(depth_mm, size_px, interpolation=cv2.INTER_NEAREST), np.float32),
+            np.full(size_px[::-1], -1, np.int16),
+            np.zeros(size_px[::-1], np.bool_),
+        )
 
     def _subpixel_colors(
         self, camera_x_mm: float, positions: F32, pixels: I64, object_id: I32, color: F32

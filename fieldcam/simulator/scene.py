@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -30,6 +31,13 @@ TAG_SWING_RAD = 0.3
 TAG_SHIFT_MM = 8.0
 MAX_TAG_TILT_RAD = (0.6, 1.05, 0.7)
 """The limits of a card's pitch, yaw and roll."""
+SWAY_MM = 5.0
+"""The spur's movement between two views. This and the next three are root mean squares."""
+SWAY_RAD = 0.08
+LEAF_SWAY_RAD = 0.15
+CARD_SWAY_RAD = np.radians(15)
+CROWDED_MM = (60.0, 90.0)
+"""The distance to the neighboring spurs of a crowded cluster."""
 DrawAnatomy = Callable[[np.random.Generator, float, float, float], Anatomy]
 """A function with the arguments of `Anatomy.draw`."""
 
@@ -225,13 +233,14 @@ class ClusterLayout:
     tag_rotation: F32
 
 
-def lay_out_cluster(plan: ClusterPlan, day: float) -> ClusterLayout:
+def lay_out_cluster(plan: ClusterPlan, day: float, view: int = 0) -> ClusterLayout:
     """Return the positions that `build_scene` would give, 100 times faster without meshes."""
     fixed, moving = _make_rngs(plan, day)
     style = Style.draw(fixed)
-    fruitlets = _place_target(fixed, moving, plan, day, style, Anatomy.draw).fruitlets
-    _, center, rotation = _make_tag(_tag_rest_position(plan), fixed, moving, style, fruitlets)
-    return ClusterLayout(tuple(fruitlets), center, rotation)
+    target = _place_target(fixed, moving, plan, day, style, Anatomy.draw)
+    rest, wind = _tag_rest_position(plan), _make_wind(plan, day, view)
+    _, center, rotation = _make_tag(rest, fixed, moving, style, target.fruitlets, wind)
+    return ClusterLayout(tuple(_sway(target, wind).fruitlets), center, rotation)
 
 
 def build_scene(
@@ -239,22 +248,27 @@ def build_scene(
     day: float,
     restyle: Callable[[Style], Style] = lambda style: style,
     draw_anatomy: DrawAnatomy = Anatomy.draw,
+    view: int = 0,
 ) -> Scene:
-    """Build the scene of a tagged cluster on one day.
+    """Build the scene of a tagged cluster on one day, as the wind leaves it for one view.
 
     Training scenes pass `restyle` and `draw_anatomy` to get fruit that no orchard has.
     """
     fixed, moving = _make_rngs(plan, day)
     style = restyle(Style.draw(fixed))
     target = _place_target(fixed, moving, plan, day, style, draw_anatomy)
+    rest, wind = _tag_rest_position(plan), _make_wind(plan, day, view)
+    tag_meshes, center, rotation = _make_tag(rest, fixed, moving, style, target.fruitlets, wind)
+    target = _sway(target, wind)
     meshes, fruitlets = _target_meshes(target, style), list(target.fruitlets)
-    rest = _tag_rest_position(plan)
-    tag_meshes, center, rotation = _make_tag(rest, fixed, moving, style, fruitlets)
-    for _ in range(int(fixed.choice([0, 1, 2, 3, 4], p=[0.1, 0.25, 0.3, 0.2, 0.15]))):
-        added, known = _make_neighbor(fixed, style, len(fruitlets), rest, draw_anatomy)
+    neighbors = int(fixed.choice([0, 1, 2, 3, 4], p=[0.1, 0.25, 0.3, 0.2, 0.15]))
+    draw_offset = _draw_crowded_offset if plan.is_crowded else _draw_neighbor_offset
+    for _ in range(max(neighbors, 2) if plan.is_crowded else neighbors):
+        place = partial(draw_offset, fixed, rest)
+        added, known = _make_neighbor(fixed, style, len(fruitlets), place, draw_anatomy)
         meshes += added
         fruitlets += known
-    meshes += _make_clutter(fixed, style)
+    meshes = [_flutter(each, wind) for each in meshes + _make_clutter(fixed, style)]
     return Scene(tuple(meshes + tag_meshes), tuple(fruitlets), plan.tag_id, center, rotation, style)
 
 
@@ -291,6 +305,31 @@ def _make_rngs(plan: ClusterPlan, day: float) -> tuple[np.random.Generator, np.r
     """
     moving = np.random.default_rng([plan.seed, 3, round(day * 24)])
     return np.random.default_rng([plan.seed, 2]), moving
+
+
+def _make_wind(plan: ClusterPlan, day: float, view: int) -> np.random.Generator | None:
+    """Return the generator of what has moved since a day's first view, or None for that view."""
+    return np.random.default_rng([plan.seed, 7, round(day * 24), view]) if view else None
+
+
+def _sway(target: _PlacedTarget, wind: np.random.Generator | None) -> _PlacedTarget:
+    if wind is None:
+        return target
+    rotation = _small_rotation(wind, SWAY_RAD) @ target.rotation
+    shift = target.shift + wind.normal(0, SWAY_MM / np.sqrt(3), 3).astype(np.float32)
+    moved = [
+        hung.to_truth(each.id, rotation, shift)
+        for each, hung in zip(target.fruitlets, target.placed, strict=True)
+    ]
+    return replace(target, fruitlets=moved, rotation=rotation, shift=shift)
+
+
+def _flutter(mesh: Mesh, wind: np.random.Generator | None) -> Mesh:
+    """Turn a leaf about its foot. Other meshes are returned unchanged."""
+    if wind is None or mesh.part is not MeshPart.LEAF:
+        return mesh
+    turn, foot_mm = _small_rotation(wind, LEAF_SWAY_RAD), mesh.vertices_mm[0]
+    return mesh.transform(turn, foot_mm - turn @ foot_mm)
 
 
 def _place_target(
@@ -336,12 +375,13 @@ def _target_meshes(target: _PlacedTarget, style: Style) -> list[Mesh]:
 
 
 def _make_neighbor(
-    rng: np.random.Generator, style: Style, first_index: int, tag_mm: F32, draw_anatomy: DrawAnatomy
+    rng: np.random.Generator,
+    style: Style,
+    first_index: int,
+    draw_offset: Callable[[], F32],
+    draw_anatomy: DrawAnatomy,
 ) -> tuple[list[Mesh], list[SceneFruitlet]]:
-    """Build an untagged neighboring cluster; return its meshes and its fruitlets.
-
-    It is on the same tree, 60 to 250 mm away.
-    """
+    """Build an untagged neighboring cluster; return its meshes and its fruitlets."""
     along = draw_spur_direction(rng)
     diameters_mm = rng.uniform(5.5, 13) * rng.lognormal(0, 0.2, int(rng.integers(1, 7)))
     bodies = [
@@ -351,7 +391,7 @@ def _make_neighbor(
     directions = draw_stem_directions(rng, len(bodies), along)
     stems_mm = rng.uniform(16, 28, len(bodies))
     placed = place_fruitlets(rng, bodies, directions, stems_mm, rng.uniform(0, 0.6))
-    offset = _draw_neighbor_offset(rng, tag_mm)
+    offset = draw_offset()
     meshes = leaf_meshes(rng, style, along, int(rng.integers(2, 8)))
     for i, hung in enumerate(placed):
         meshes += fruitlet_meshes(rng, hung, style, first_index + i, 48)
@@ -371,12 +411,23 @@ def _draw_neighbor_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
     return offset
 
 
+def _draw_crowded_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
+    """Draw a close spur's position. Nobody would hang the tag nearer to that one."""
+    while True:
+        offset = _unit(rng.normal(0, [1.0, 1.0, 0.6])) * np.float32(rng.uniform(*CROWDED_MM))
+        if np.linalg.norm(offset - tag_mm) > np.linalg.norm(tag_mm) + 15:
+            return offset
+
+
 def _tag_rest_position(plan: ClusterPlan) -> F32:
     """Return the tag's rest position, before wind and before it is moved clear of fruitlets."""
     rng = np.random.default_rng([plan.seed, 6])
     below, beside = rng.normal(np.pi / 2, 0.4), rng.uniform(-0.6, np.pi + 0.6)
     angle, away = below if rng.random() < 0.8 else beside, rng.uniform(26, 52)
-    return np.array([away * np.cos(angle), away * np.sin(angle), rng.uniform(-28, 6)], np.float32)
+    depth = rng.uniform(-28, 6)
+    if plan.is_crowded:
+        angle = rng.uniform(0, 2 * np.pi)
+    return np.array([away * np.cos(angle), away * np.sin(angle), depth], np.float32)
 
 
 def _make_clutter(rng: np.random.Generator, style: Style) -> list[Mesh]:
@@ -424,11 +475,12 @@ def _make_tag(
     moving: np.random.Generator,
     style: Style,
     fruitlets: list[SceneFruitlet],
+    wind: np.random.Generator | None,
 ) -> tuple[list[Mesh], F32, F32]:
     """Build the tag card that hangs next to the cluster; return meshes, center, rotation.
 
     `rest_mm` is its position without wind. `fixed` is the random generator for what stays the same
-    across days, and `moving` for the daily swing.
+    across days, `moving` for the daily swing, and `wind` for the swing between views.
     """
     center = (rest_mm + moving.normal(0, 1, 3) * TAG_SHIFT_MM * [1, 0.5, 0.6]).astype(np.float32)
     center = _move_clear(center, fruitlets)
@@ -438,8 +490,11 @@ def _make_tag(
     rotation = (
         Rotation.from_euler("yxz", [tilt[1], tilt[0], tilt[2]]).as_matrix().astype(np.float32)
     )
-    card = shapes.make_tag_card(style.paper).transform(rotation, center)
     top = center + rotation @ np.array([0, -CARD_MM / 2 + 1, 1.5], np.float32)
+    if wind is not None:
+        turn = _small_rotation(wind, CARD_SWAY_RAD)
+        center, rotation = top + turn @ (center - top), turn @ rotation
+    card = shapes.make_tag_card(style.paper).transform(rotation, center)
     # A shiny wire tie leads from the card to the twig behind the spur, and winds around it.
     knot = fixed.normal([0, 4, 22], [16, 8, 5]).astype(np.float32)
     turns = np.linspace(0, fixed.uniform(6, 20), 40)[:, None]
