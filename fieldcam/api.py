@@ -285,16 +285,13 @@ class Forecast:
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam growth --json` prints."""
-        from fieldcam.growth.report import GrowthReport
-        from fieldcam.report.documents.growth import growth_document, untagged_document
+        from fieldcam.report.documents.growth import growth_document
 
-        report, notes = self.details.report, self.details.notes
-        if isinstance(report, GrowthReport):
-            return _to_plain(growth_document(report, notes, self.details.trees))
-        return _to_plain(untagged_document(report, notes))
+        details = self.details
+        return _to_plain(growth_document(details.report, details.notes, details.trees))
 
     def to_records(self) -> list[Record]:
-        """Return one dict per fruitlet for a data frame; an untagged block has none.
+        """Return one dict per fruitlet for a data frame.
 
         The keys are `tag`, `fruitlet`, `state` ("persist", "abscise", "fallen", "not_seen" or
         "new") and `rate_mm_per_day`, which is None without a size on both visits.

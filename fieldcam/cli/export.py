@@ -191,13 +191,9 @@ def _track_block(database: Database, block: BlockSummary) -> BlockRecord:
     """Track a block's fruitlets as `fieldcam growth` does."""
     from fieldcam.dataset.forecast import load_block_record, track_clusters
     from fieldcam.store.clusters import load_block_rows
-    from fieldcam.store.queries.blocks import is_untagged_block
+    from fieldcam.store.queries.blocks import check_block_is_tagged
 
-    if is_untagged_block(database, block.id):
-        raise InputError(
-            f"Block {block.name} has no tags, so its fruitlets and trees are not tracked.",
-            "Use `fieldcam export csv` for its sizes.",
-        )
+    check_block_is_tagged(database, block.id)
     rows = load_block_rows(database, block.id)
     if not rows:
         raise InputError(f"Block {block.name} has {NOTHING_TO_EXPORT}.")

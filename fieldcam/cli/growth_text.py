@@ -6,17 +6,15 @@ from dataclasses import astuple
 from fieldcam._util.text import format_count
 from fieldcam.cli.console import format_table
 from fieldcam.growth.forecast import count_states
-from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.report import GrowthReport
 from fieldcam.report.growth_text import (
     Gauge,
     assumption_lines,
     basis_lines,
-    density_lines,
     figure_lines,
     format_recommendation,
     histogram_lines,
     trend_lines,
-    untagged_lines,
 )
 from fieldcam.report.growth_warnings import format_warning
 
@@ -25,7 +23,7 @@ HISTOGRAM_ROWS = 12
 
 
 def format_growth(
-    growth: GrowthReport | UntaggedReport, notes: Sequence[str], details: bool = False
+    growth: GrowthReport, notes: Sequence[str], details: bool = False
 ) -> Iterator[str]:
     """Format a growth report. `notes` lists the assumptions.
 
@@ -40,10 +38,9 @@ def format_growth(
     yield from (*other_figures, "", _format_subject(growth))
     warnings = [f"! {format_warning(each, details)}" for each in growth.warnings]
     yield from _format_section("Warnings", warnings)
-    if isinstance(growth, GrowthReport):
-        bars = histogram_lines(growth.forecast, GAUGE_WIDTH, HISTOGRAM_ROWS)
-        yield from _format_section("Predicted fruit set by visit", [*trend_lines(growth)])
-        yield from _format_section("Fruitlets by growth in mm/day", [*bars])
+    bars = histogram_lines(growth.forecast, GAUGE_WIDTH, HISTOGRAM_ROWS)
+    yield from _format_section("Predicted fruit set by visit", [*trend_lines(growth)])
+    yield from _format_section("Fruitlets by growth in mm/day", [*bars])
     yield from _format_section("Assumptions", [*_add_periods(assumption_lines(growth)), *notes])
     if details:
         yield from _format_details(growth)
@@ -51,21 +48,14 @@ def format_growth(
         yield from ("", "Add --details for the counts, the clusters and the warnings in full.")
 
 
-def _format_subject(growth: GrowthReport | UntaggedReport) -> str:
+def _format_subject(growth: GrowthReport) -> str:
     """Name the block and the two visits, and say how long after a spray the second one was."""
-    if isinstance(growth, UntaggedReport):
-        before, after = growth.forecast.before.day, growth.forecast.after.day
-        return f"Block {growth.block}, {before} to {after}, without tags."
     found, since = growth.forecast, growth.days_since_spray
     spray = "" if since is None else f", {format_count(since, 'day')} after the last spray"
     return f"Block {found.block.name}, {found.start} to {found.end}{spray}."
 
 
-def _format_details(growth: GrowthReport | UntaggedReport) -> Iterator[str]:
-    if isinstance(growth, UntaggedReport):
-        lines = (*untagged_lines(growth), *density_lines(growth))
-        yield from _format_section("Details", [*_add_periods(lines)])
-        return
+def _format_details(growth: GrowthReport) -> Iterator[str]:
     yield from _format_section("Details", [*_add_periods(basis_lines(growth))])
     rows: list[tuple[str, ...]] = [("tag", "tree", "first", "set", "drop", "fallen", "unsized")]
     for tag, fruitlets in growth.forecast.by_tag.items():

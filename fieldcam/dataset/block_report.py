@@ -8,20 +8,13 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
-from fieldcam.dataset.forecast import (
-    CachedCluster,
-    build_block_report,
-    load_tagged_rows,
-    track_clusters,
-)
-from fieldcam.errors import InputError
+from fieldcam.dataset.forecast import CachedCluster, build_block_report, track_clusters
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.growth.report import UntaggedReport
 from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.growth.warnings import WarningCode, warn_of, warn_of_count
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
-from fieldcam.store.queries.blocks import is_untagged_block
+from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.queries.captures import list_accuracy_checks
 from fieldcam.store.queries.devices import count_missing_rows
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
@@ -56,8 +49,7 @@ def forecast_stored_block(
         progress: Shows the progress of tracking, which takes nearly all the time.
 
     Raises:
-        InputError: If there is no forecast for these visits, or if `method` or `size_rule` is given
-            for an untagged block.
+        InputError: If there is no forecast for these visits.
     """
     # This loads SciPy, which the app must not do at startup.
     from fieldcam.dataset.trees import forecast_trees
@@ -71,12 +63,7 @@ def forecast_stored_block(
             for each in list_accuracy_checks(database, block)
         ),
     )
-    if is_untagged_block(database, block) and (method or size_rule):
-        raise InputError(
-            "This block has no tags, so its fruitlets are not tracked.",
-            "Leave out --associate and --same-day.",
-        )
-    rows = load_tagged_rows(database, block)
+    rows = load_block_rows(database, block)
     tracking = track_clusters(database, rows, {}, method or Association.GEOMETRY, size_rule)
     clusters = tuple(progress(tracking, len(rows)) if progress and rows else tracking)
     report = build_block_report(database, block, clusters, between, today, assumptions)
@@ -87,8 +74,6 @@ def forecast_stored_block(
         *warn_of_count(WarningCode.MISSING_RECORDS, count_missing_rows(database)),
     )
     report = replace(report, problems=(*problems, *report.problems))
-    if isinstance(report, UntaggedReport):
-        return BlockForecast(report, notes, simulated)
     thumbnails = None
     if with_thumbnails:
         from fieldcam.dataset.images import render_thumbnails

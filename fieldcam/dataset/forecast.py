@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from datetime import date
 from functools import cache
 from hashlib import sha256
-from itertools import groupby
 from pathlib import Path
 
 import msgspec
@@ -23,13 +22,7 @@ from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.report import (
-    Between,
-    GrowthReport,
-    UntaggedReport,
-    compute_growth_report,
-    compute_untagged_report,
-)
+from fieldcam.growth.report import Between, GrowthReport, compute_growth_report
 from fieldcam.growth.tracks import (
     Association,
     SizeRule,
@@ -37,7 +30,6 @@ from fieldcam.growth.tracks import (
     build_block_record,
     make_tracked_cluster,
 )
-from fieldcam.growth.untagged import SampledCluster, SizeSample, merge_consecutive_walks
 from fieldcam.growth.warnings import WarningCode, warn_of
 from fieldcam.store.clusters import (
     ClusterRows,
@@ -48,41 +40,16 @@ from fieldcam.store.clusters import (
 )
 from fieldcam.store.merging import find_conflicts
 from fieldcam.store.queries.blocks import (
+    check_block_is_tagged,
     get_block_name,
     get_settings,
     get_tree_by_tag,
     get_trees,
-    is_untagged_block,
     list_sprays,
-    list_visits,
 )
 from fieldcam.store.queries.captures import count_analyzed_differently
-from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
-from fieldcam.types import Action, BlockRecord, CaptureRecord, EntryId
-
-
-def load_size_samples(database: Database, block: EntryId) -> tuple[SizeSample, ...]:
-    """Return a size sample for each walk with an accepted capture, in date order."""
-    samples = (
-        SizeSample(visit.day, _sample_clusters(list_visit_captures(database, visit.id)))
-        for visit in list_visits(database, block)
-    )
-    return merge_consecutive_walks([sample for sample in samples if sample.clusters])
-
-
-def _sample_clusters(records: tuple[CaptureRecord, ...]) -> tuple[SampledCluster, ...]:
-    """Return one size sample per tag, from its accepted capture with the most fruitlets."""
-
-    def tag(record: CaptureRecord) -> int:
-        return record.tag_id or 0
-
-    accepted = sorted((r for r in records if r.action is Action.ACCEPT and r.result), key=tag)
-    clusters = (
-        max((r.result for r in views if r.result is not None), key=lambda result: result.living)
-        for _, views in groupby(accepted, key=tag)
-    )
-    return tuple(SampledCluster(result.id, result.sizes_mm, result.living) for result in clusters)
+from fieldcam.types import BlockRecord, EntryId
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -119,8 +86,7 @@ def track_clusters(
 class ForecastOutcome:
     """A block's growth report, or the reason why there is none."""
 
-    growth: GrowthReport | UntaggedReport | None
-    """An `UntaggedReport` if the block has no tags."""
+    growth: GrowthReport | None
     problem: str = ""
 
 
@@ -138,7 +104,7 @@ def forecast_block(
     number done and the total, and returns False to cancel.
     """
     try:
-        rows, known = load_tagged_rows(database, block), []
+        rows, known = load_block_rows(database, block), []
         for cluster in track_clusters(database, rows, before):
             known.append(cluster)
             is_new = cluster is not before.get(cluster.rows.tag_id)
@@ -151,11 +117,6 @@ def forecast_block(
         return ForecastOutcome(None, str(error))
 
 
-def load_tagged_rows(database: Database, block: EntryId) -> Sequence[ClusterRows]:
-    """Return the rows of each cluster to track, of which an untagged block has none."""
-    return () if is_untagged_block(database, block) else load_block_rows(database, block)
-
-
 def build_block_report(
     database: Database,
     block: EntryId,
@@ -163,21 +124,19 @@ def build_block_report(
     between: Between = (None, None),
     today: date | None = None,
     assumptions: Assumptions = NO_ASSUMPTIONS,
-) -> GrowthReport | UntaggedReport:
-    """Compute the growth report of a block from its tracked clusters, or else from its walks.
+) -> GrowthReport:
+    """Compute the growth report of a block from its tracked clusters.
 
     `today` is the current date, or None for simulated data.
 
     Raises:
-        InputError: If the requested visits do not exist or nothing grew between them.
+        InputError: If the block has no tags, the requested visits do not exist, or nothing grew
+            between them.
     """
+    check_block_is_tagged(database, block)
     record = load_block_record(database, block, known)
-    inputs = between, load_crop_plan(database, block), list_sprays(database, block), today
-    report = (
-        compute_untagged_report(record, load_size_samples(database, block), *inputs, assumptions)
-        if is_untagged_block(database, block)
-        else compute_growth_report(record, *inputs, assumptions)
-    )
+    plan, sprays = load_crop_plan(database, block), list_sprays(database, block)
+    report = compute_growth_report(record, between, plan, sprays, today, assumptions)
     subjects = [each.subject for each in find_conflicts(database, block)]
     return replace(report, problems=(*warn_of(WarningCode.CONFLICTS, subjects), *report.problems))
 

@@ -10,9 +10,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from fieldcam.dataset.forecast import load_cache, load_tagged_rows, save_cache, track_clusters
+from fieldcam.dataset.forecast import load_cache, save_cache, track_clusters
 from fieldcam.errors import FieldcamError
 from fieldcam.growth.numbering import get_numbers
+from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.journal import get_change_token
 from fieldcam.store.merging import has_fruitlet_numbers, insert_fruitlet_numbers
 from fieldcam.store.queries.blocks import list_blocks
@@ -37,7 +38,7 @@ def update_fruitlet_numbers(store: Store) -> None:
         token = get_change_token(database)
         for block in list_blocks(database):
             cached = load_cache(block.id)
-            known = list(track_clusters(database, load_tagged_rows(database, block.id), cached))
+            known = list(track_clusters(database, load_block_rows(database, block.id), cached))
             if known != list(cached.values()):
                 save_cache(block.id, known)
             for cluster in known:

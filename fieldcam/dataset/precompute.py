@@ -60,7 +60,7 @@ class Precomputer:
     def _handle_state(self, state: WalkState) -> None:
         """Request background tracking of each cluster accepted since the previous state."""
         before, self._state = self._state, state
-        if before is None or before.route.visit != state.route.visit or state.route.without_tags:
+        if before is None or before.route.visit != state.route.visit:
             return
         for tag_id in sorted(_get_accepted_tags(state) - _get_accepted_tags(before)):
             with suppress(RuntimeError):  # The walk can outlive `close` by a moment.

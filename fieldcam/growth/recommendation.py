@@ -11,7 +11,7 @@ The first row that applies decides:
 6. The interval contains the target, and its half-width is at most 25% of the target: on target.
 7. The interval is wider: no recommendation.
 
-Blocks with and without tags and caliper tables all use `recommend`. It returns codes and numbers;
+Stored blocks and caliper tables both use `recommend`. It returns codes and numbers;
 `fieldcam.report.growth_text` puts them into words.
 """
 
@@ -100,8 +100,6 @@ class Evidence:
     sprays: tuple[SprayRecord, ...] = ()
     today: date | None = None
     """None for a simulated season."""
-    min_gap_days: int = MIN_DAYS
-    """The shortest time between two visits from which the method gives a forecast."""
 
     def can_spray_in(self, days: int) -> bool:
         """Return whether thinners work this many days after today or the last visit, if later."""
@@ -192,7 +190,7 @@ def decide(evidence: Evidence) -> Recommendation:
         return Recommendation(RecommendationCode.ON_TARGET, evidence)
     # The width of the interval shrinks with the square root of the number of clusters.
     more = 5 * math.ceil(evidence.clusters * ((half_width / allowed) ** 2 - 1) / 5)
-    has_time = evidence.can_spray_in(evidence.min_gap_days) and more <= MAX_MORE_CLUSTERS
+    has_time = evidence.can_spray_in(MIN_DAYS) and more <= MAX_MORE_CLUSTERS
     code = WarningCode.WIDE_INTERVAL if has_time else WarningCode.WIDE_INTERVAL_TOO_LATE
     obstacle = ForecastWarning(code, value=more, limit=evidence.clusters + more)
     return Recommendation(RecommendationCode.NONE, evidence, obstacle)
@@ -225,7 +223,7 @@ def check_spray(evidence: Evidence) -> Iterator[ForecastWarning]:
     if end_days >= needed_days:
         return
     if is_warm and end_days >= WARM_START_DAYS:  # The next forecast can start from this visit.
-        needed_days = min(needed_days, max(WARM_END_DAYS, end_days + evidence.min_gap_days))
+        needed_days = min(needed_days, max(WARM_END_DAYS, end_days + MIN_DAYS))
     measure_on = _add_days(sprayed_on, needed_days)
     yield ForecastWarning(WarningCode.SPRAY_PENDING, (sprayed_on, measure_on))
 

@@ -14,8 +14,7 @@ from statistics import fmean, median
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
-from fieldcam.growth.bootstrap import interval90
-from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
+from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.recommendation import (
@@ -25,12 +24,6 @@ from fieldcam.growth.recommendation import (
     check_growth,
     check_spray,
     recommend,
-)
-from fieldcam.growth.untagged import (
-    MIN_WALK_GAP_DAYS,
-    SizeForecast,
-    SizeSample,
-    compute_size_forecast,
 )
 from fieldcam.growth.visits import MIN_CLUSTERS, group_visits
 from fieldcam.growth.warnings import (
@@ -44,17 +37,20 @@ from fieldcam.types import BlockRecord, SprayRecord
 
 MIN_JUDGED_CLUSTERS = 20
 """Of the baseline's `MIN_CLUSTERS` or more, at least this many must be measured on both visits."""
-MIN_UNTAGGED_CLUSTERS = 60
-"""The smallest untagged sample whose interval was checked (docs/explanation/method.md)."""
 Between = tuple[date | None, date | None]
 """A day of each of the two visits to compare, or None for the default."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class _Report:
+class GrowthReport:
+    """The complete growth analysis of a block."""
+
     recommendation: Recommendation
     problems: tuple[ForecastWarning, ...]
     """The warnings about the data that do not prevent a recommendation."""
+    forecast: Forecast
+    trend: tuple[Forecast, ...]
+    """A forecast for each visit that has one."""
 
     @property
     def crop(self) -> CropForecast | None:
@@ -68,15 +64,6 @@ class _Report:
         obstacles = [*evidence.obstacles, *check_spray(evidence)]
         found = [*self.problems, *(each for each in obstacles if each != explained)]
         return sorted(found, key=lambda each: list(WarningCode).index(each.code))
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class GrowthReport(_Report):
-    """The complete growth analysis of a tagged block."""
-
-    forecast: Forecast
-    trend: tuple[Forecast, ...]
-    """A forecast for each visit that has one."""
 
     @property
     def last_spray(self) -> SprayRecord | None:
@@ -92,14 +79,6 @@ class GrowthReport(_Report):
         return None if spray is None else (self.forecast.end.first - spray.sprayed_on).days
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class UntaggedReport(_Report):
-    """The growth analysis of two walks from their size distributions alone."""
-
-    block: str
-    forecast: SizeForecast
-
-
 def compute_growth_report(
     block: BlockRecord,
     between: Between = (None, None),
@@ -108,7 +87,7 @@ def compute_growth_report(
     today: date | None = None,
     assumptions: Assumptions = NO_ASSUMPTIONS,
 ) -> GrowthReport:
-    """Compute the growth report of a tagged block.
+    """Compute the growth report of a block.
 
     Args:
         block: The tracked fruitlets, or a caliper table's.
@@ -153,14 +132,14 @@ def compute_growth_report(
                 trend.append(compute_forecast(filled, None, visit.first, plan, same_baseline))
     return GrowthReport(
         recommend(collect_evidence, assumptions),
-        (*check_inputs(block, block.visits, plan, today), *check_measurements(forecast)),
+        (*check_inputs(block, plan, today), *check_measurements(forecast)),
         forecast,
         tuple(each for each in trend if each.set_pct is not None),
     )
 
 
 def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
-    """Yield the reasons why a tagged block's forecast cannot support advice."""
+    """Yield the reasons why a block's forecast cannot support advice."""
     tagged, judged, rated = (
         len(forecast.baseline.clusters),
         forecast.judged_clusters,
@@ -196,85 +175,3 @@ def _find_thinning_window(forecast: Forecast) -> ThinningWindow | None:
         median(each.end_mm for each in growth),
         median(each.rate_mm_per_day for each in growth),
     )
-
-
-def compute_untagged_report(
-    block: BlockRecord,
-    walks: Sequence[SizeSample],
-    between: Between = (None, None),
-    plan: CropPlan | None = None,
-    sprays: Sequence[SprayRecord] = (),
-    today: date | None = None,
-    assumptions: Assumptions = NO_ASSUMPTIONS,
-) -> UntaggedReport:
-    """Compute the report of an untagged block from two of its `walks`, given in date order.
-
-    By default, the latest walk is compared with the last one at least a week earlier, or else with
-    the first. `block` has no fruitlets. See `compute_growth_report` for the other arguments.
-
-    Raises:
-        InputError: If there are no such walks, or one has too few clusters.
-    """
-    before, after = _select_walks(block.name, walks, between)
-    forecast, clusters = compute_size_forecast(before, after), min(before.sized, after.sized)
-    start_mm, rate = float(before.diameters_mm.mean()), forecast.fast_mm_per_day
-    obstacles = list(check_growth(forecast.days, start_mm, rate))
-    if clusters < MIN_UNTAGGED_CLUSTERS:
-        code = WarningCode.TOO_FEW_CLUSTERS
-        obstacles.insert(0, ForecastWarning(code, value=clusters, limit=MIN_UNTAGGED_CLUSTERS))
-    if forecast.undecided:
-        obstacles.insert(
-            0, ForecastWarning(WarningCode.UNDECIDED_BY_SIZES, limit=MIN_WALK_GAP_DAYS)
-        )
-
-    def collect_evidence(answers: Assumptions) -> Evidence:
-        (used, choice), crop = choose_plan(plan, answers), None
-        if used is not None and not forecast.undecided:
-            fruit = used.bloom_clusters * forecast.persist_per_cluster
-            interval = interval90(used.bloom_clusters * forecast.resampled_per_cluster, fruit)
-            crop = CropForecast.round_outward(used, fruit, interval)
-        return Evidence(
-            used,
-            crop,
-            None if forecast.undecided else forecast.set_pct,
-            clusters,
-            (before.day, after.day),
-            rate,
-            ThinningWindow.extrapolate(after.day, start_mm + rate * forecast.days, rate),
-            tuple(obstacles),
-            (choice,) if choice.count else (),
-            tuple(sprays),
-            today,
-            MIN_WALK_GAP_DAYS,
-        )
-
-    problems = tuple(check_inputs(block, [before.day, after.day], plan, today))
-    return UntaggedReport(recommend(collect_evidence, assumptions), problems, block.name, forecast)
-
-
-def _select_walks(
-    block: str, walks: Sequence[SizeSample], between: Between
-) -> tuple[SizeSample, SizeSample]:
-    """Select the two walks to compare, or raise InputError."""
-    start, end = (None if day is None else _find_walk(block, walks, day) for day in between)
-    if len(walks) < 2:
-        raise InputError(
-            f"Block {block} has {'1 walk' if walks else '0 walks'} with sizes, but a forecast"
-            " needs two.",
-            "Walk it again after about a week." if walks else "Walk it twice, about a week apart.",
-        )
-    after = end or walks[-1]
-    earlier = [each for each in walks if each.day < after.day]
-    if not earlier:
-        raise InputError(f"Block {block} has no walk before {after.day}.")
-    long_ago = [each for each in earlier if (after.day - each.day).days >= MIN_WALK_GAP_DAYS]
-    return start or (long_ago or earlier[:1])[-1], after
-
-
-def _find_walk(block: str, walks: Sequence[SizeSample], day: date) -> SizeSample:
-    """Return the size sample taken on `day`, or raise InputError naming the block."""
-    found = next((each for each in walks if each.day == day), None)
-    if found is None:
-        days = ", ".join(str(each.day) for each in walks) or "never"
-        raise InputError(f"Block {block} was not measured on {day}.", f"Walks: {days}.")
-    return found

@@ -50,7 +50,6 @@ class WarningCode(StrEnum):
     NO_BLOOM_COUNT = "no_bloom_count"
     NO_TARGET = "no_target"
     NO_FORECAST = "no_forecast"
-    UNDECIDED_BY_SIZES = "undecided_by_sizes"
     TOO_FEW_CLUSTERS = "too_few_clusters"
     TOO_FEW_FRUITLETS = "too_few_fruitlets"
     DATES_OUT_OF_ORDER = "dates_out_of_order"
@@ -113,10 +112,10 @@ def check_tree_settings(unusual: Mapping[Setting, Sequence[float]]) -> Iterator[
 
 
 def check_inputs(
-    block: BlockRecord, days: Sequence[date], plan: CropPlan | None, today: date | None
+    block: BlockRecord, plan: CropPlan | None, today: date | None
 ) -> Iterator[ForecastWarning]:
-    """Warn about a tagged or untagged block's dates, tree settings and excluded captures."""
-    yield from check_dates(days, today)
+    """Warn about a block's dates, tree settings and excluded captures."""
+    yield from check_dates(block.visits, today)
     yield from check_tree_settings(plan.unusual if plan else {})
     yield from warn_of_count(WarningCode.ANALYZED_DIFFERENTLY, block.analyzed_differently)
     for code, clusters in (

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.report import GrowthReport
 
 if TYPE_CHECKING:  # The module loads SciPy, which the app must not do at startup.
     from fieldcam.growth.trees import TreeForecast
@@ -16,7 +16,7 @@ if TYPE_CHECKING:  # The module loads SciPy, which the app must not do at startu
 class BlockForecast:
     """A growth report, with everything else that its text, JSON and HTML forms show."""
 
-    report: GrowthReport | UntaggedReport
+    report: GrowthReport
     notes: tuple[str, ...]
     """The assumptions that were made, one sentence each."""
     simulated: bool = False
@@ -27,5 +27,4 @@ class BlockForecast:
     @property
     def block_name(self) -> str:
         """The name of the block."""
-        report = self.report
-        return report.forecast.block.name if isinstance(report, GrowthReport) else report.block
+        return self.report.forecast.block.name

@@ -1,11 +1,8 @@
-"""The printable HTML growth reports of tagged and untagged blocks."""
+"""The printable HTML growth report."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
-
-import numpy as np
 
 from fieldcam._util.text import format_count, format_sd
 from fieldcam.growth.forecast import (
@@ -27,17 +24,14 @@ from fieldcam.growth.rates import (
     is_present,
 )
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.growth.untagged import SizeForecast
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import (
     Gauge,
-    Report,
     assumption_lines,
     basis_lines,
-    density_lines,
     format_condition,
     format_headline,
     format_reason,
@@ -57,12 +51,9 @@ from fieldcam.report.page import (
     side_by_side,
     table,
 )
-from fieldcam.report.plots import CAMERA, INK, QUIET, plot_rate_histogram, plot_trend, render_svg
+from fieldcam.report.plots import plot_rate_histogram, plot_trend
 from fieldcam.report.tree_map import plot_tree_map
 from fieldcam.types import SizeSource
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
 
 RECOMMENDATION_CLASSES = {
     RecommendationCode.THIN_AGAIN: "bad",
@@ -81,25 +72,13 @@ STATE_LABELS = {
     FruitletState.NEW: "new, not counted",
 }
 MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
-SIZE_IN = (5.4, 2.8)
-BIN_MM = 1.0
-UNTAGGED_METHOD = (
-    "The forecast is based on Michigan State University's Fruitlet Size Distribution model. Each"
-    " walk measures different clusters, and fruitlets that lag behind the large ones are"
-    " predicted to drop.",
-    "The first walk's sizes predict the size distributions of stalled and growing"
-    " fruitlets on the second walk. The proportions of the two groups are fitted by"
-    " maximum likelihood.",
-    "The confidence interval includes the sampling error from the choice of clusters.",
-)
 
 
 def render_forecast_page(forecast: BlockForecast) -> str:
-    """Render the report of a tagged or an untagged block."""
-    report, notes, simulated = forecast.report, forecast.notes, forecast.simulated
-    if isinstance(report, UntaggedReport):
-        return render_untagged_page(report, notes, simulated)
-    return render_growth_page(report, notes, forecast.thumbnails, simulated, forecast.trees)
+    """Render the growth report of a block's forecast."""
+    return render_growth_page(
+        forecast.report, forecast.notes, forecast.thumbnails, forecast.simulated, forecast.trees
+    )
 
 
 def render_growth_page(
@@ -161,7 +140,7 @@ def _format_last_spray(report: GrowthReport) -> str:
     )
 
 
-def _summary(report: Report, title: str, subtitle: str) -> Html:
+def _summary(report: GrowthReport, title: str, subtitle: str) -> Html:
     """Return the top of a report: the recommendation, the key figures and the main warnings."""
     recommendation = report.recommendation
     return render_part(
@@ -178,7 +157,7 @@ def _summary(report: Report, title: str, subtitle: str) -> Html:
     )
 
 
-def _warnings_section(report: Report) -> Html:
+def _warnings_section(report: GrowthReport) -> Html:
     texts = format_warnings(report.warnings)
     return section("Warnings", bullet_list(texts)) if texts else Html("")
 
@@ -337,57 +316,3 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
 
 def _format_visit(visit: BlockVisit) -> str:
     return " and ".join(f"{day.day} {day:%B %Y}" for day in visit.days)
-
-
-def render_untagged_page(
-    report: UntaggedReport, notes: Sequence[str] = (), simulated: bool = False
-) -> str:
-    """Render the report of an untagged block. `notes` lists any assumptions."""
-    forecast, title = report.forecast, f"Fruit set of {report.block}"
-    subtitle = f"Sizes on {forecast.before.day} and {forecast.after.day}, without tags."
-    distribution = "The size distribution of the fruitlets on each walk."
-    parts = [
-        _summary(report, title, subtitle),
-        section("Sizes on the two walks", figure(_plot_size_histogram(forecast), distribution)),
-        collapsed(
-            "Details: warnings, walks and method",
-            _warnings_section(report),
-            section("Walks", _walks_table(forecast), bullet_list(density_lines(report))),
-            section("Method", bullet_list([*UNTAGGED_METHOD, *assumption_lines(report), *notes])),
-        ),
-    ]
-    return render_page(title, parts, simulated)
-
-
-def _walks_table(forecast: SizeForecast) -> Html:
-    """Return a table of the two walks' dates, cluster and fruitlet counts and mean sizes."""
-    rows = [
-        [
-            str(walk.day),
-            str(walk.sized),
-            str(walk.diameters_mm.size),
-            f"{walk.diameters_mm.mean():.1f} mm",
-        ]
-        for walk in (forecast.before, forecast.after)
-    ]
-    return table(["Walk", "Clusters", "Fruitlets", "Mean size"], rows, "<>>>")
-
-
-def _plot_size_histogram(forecast: SizeForecast) -> Html:
-    """Plot the fruitlet size distributions of the two walks on shared axes."""
-
-    def draw(figure: Figure) -> None:
-        axes = figure.subplots()
-        walks = [(walk.day, walk.diameters_mm) for walk in (forecast.before, forecast.after)]
-        every = np.concatenate([sizes for _, sizes in walks])
-        edges = np.arange(np.floor(every.min()), np.ceil(every.max()) + BIN_MM, BIN_MM)
-        for (day, sizes), color, dash in zip(walks, (QUIET, CAMERA), ("--", "-"), strict=True):
-            distribution = 100.0 * np.histogram(sizes, edges)[0] / sizes.size
-            axes.stairs(
-                distribution, edges, color=color, linestyle=dash, linewidth=2, label=str(day)
-            )
-        axes.set_xlabel("diameter (mm)", color=INK)
-        axes.set_ylabel("% of fruitlets")
-        axes.legend()
-
-    return render_svg(SIZE_IN, draw, "Fruitlet sizes on both walks")

@@ -18,8 +18,7 @@ from fieldcam.growth.recommendation import (
     Recommendation,
     RecommendationCode,
 )
-from fieldcam.growth.report import GrowthReport, UntaggedReport
-from fieldcam.growth.untagged import SizeForecast
+from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_warnings import (
     ANSWERS,
@@ -44,7 +43,6 @@ _PLAN_OPTIONS = {
     WarningCode.NO_BLOOM_COUNT: "--bloom-clusters and --target",
     WarningCode.NO_TARGET: "--target",
 }
-Report = GrowthReport | UntaggedReport
 
 
 def format_headline(recommendation: Recommendation) -> str:
@@ -60,13 +58,13 @@ def format_condition(recommendation: Recommendation) -> str | None:
     return None if since is None else f"if you have not sprayed since {format_day(since)}"
 
 
-def format_recommendation(report: Report, names_options: bool = True) -> str:
+def format_recommendation(report: GrowthReport, names_options: bool = True) -> str:
     """Return the headline with its condition, followed by `format_reason`."""
     parts = format_headline(report.recommendation), format_condition(report.recommendation)
     return f"{' '.join(filter(None, parts))}: {format_reason(report, names_options)}"
 
 
-def format_reason(report: Report, names_options: bool = True) -> str:
+def format_reason(report: GrowthReport, names_options: bool = True) -> str:
     """Return what the grower should do, or what would allow a recommendation.
 
     With `names_options`, the text also says which command-line options supply a missing answer.
@@ -88,7 +86,7 @@ def format_reason(report: Report, names_options: bool = True) -> str:
     return "No further spray. Hand-thin later if needed."
 
 
-def _format_options(report: Report) -> str:
+def _format_options(report: GrowthReport) -> str:
     advice = report.recommendation
     if advice.question is not None:
         question = advice.question.chosen.question
@@ -96,7 +94,7 @@ def _format_options(report: Report) -> str:
         return f"Answer with {' or '.join(answers)}."
     if advice.obstacle is None or advice.obstacle.code not in _PLAN_OPTIONS:
         return ""
-    is_table = isinstance(report, GrowthReport) and report.forecast.block.table.locations
+    is_table = report.forecast.block.table.locations
     return f"Use {_PLAN_OPTIONS[advice.obstacle.code]}." if is_table else "Use the app's Setup."
 
 
@@ -113,16 +111,16 @@ def format_percent(value_pct: float | None, spec: str = ".0f") -> str:
     return "unknown" if value_pct is None else f"{value_pct:{spec}}%"
 
 
-def format_set(forecast: Forecast | SizeForecast) -> str:
+def format_set(forecast: Forecast) -> str:
     """Return the predicted fruit set with its confidence interval for the whole block."""
-    if forecast.set_pct is None or (isinstance(forecast, SizeForecast) and forecast.undecided):
+    if forecast.set_pct is None:
         return "unknown"
     if forecast.interval90_pct is None:
         return f"{forecast.set_pct:.0f}% (one cluster, so no confidence interval)"
     return f"{forecast.set_pct:.0f}% (90% CI {format_interval(forecast.interval90_pct)}%)"
 
 
-def key_figures(report: Report) -> dict[str, str]:
+def key_figures(report: GrowthReport) -> dict[str, str]:
     """Return the crop load, the fruit set and the thinning window, by their labels."""
     return {
         "Crop load": _format_crop_load(report.crop),
@@ -131,7 +129,7 @@ def key_figures(report: Report) -> dict[str, str]:
     }
 
 
-def figure_lines(report: Report) -> Iterator[str]:
+def figure_lines(report: GrowthReport) -> Iterator[str]:
     """Yield each of the key figures after its label."""
     yield from (f"{label}: {value}" for label, value in key_figures(report).items())
 
@@ -201,24 +199,18 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
         f"The {reference.n} fastest grew {rate}" if reference.n else f"None grew the usual {rate}"
     )
     yield f"{grew}; the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
-    yield from density_lines(report)
-
-
-def density_lines(report: Report) -> Iterator[str]:
-    """Yield the crop load per cm² of trunk cross section, if the trunk size is known."""
     if report.crop is not None and (area_cm2 := report.crop.plan.trunk_cm2) is not None:
         yield f"{report.crop.fruit / area_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
 
 
-def assumption_lines(report: Report) -> Iterator[str]:
+def assumption_lines(report: GrowthReport) -> Iterator[str]:
     """Yield the baseline visit and each assumption, with the result of its alternatives."""
-    if isinstance(report, GrowthReport):
-        forecast = report.forecast
-        later = len(forecast.by_tag) - len(forecast.baseline.clusters)
-        yield (
-            f"Baseline: {format_count(len(forecast.baseline.clusters), 'cluster')} on"
-            f" {forecast.baseline}" + (f"; {later} added later are not counted" if later else "")
-        )
+    forecast = report.forecast
+    later = len(forecast.by_tag) - len(forecast.baseline.clusters)
+    yield (
+        f"Baseline: {format_count(len(forecast.baseline.clusters), 'cluster')} on"
+        f" {forecast.baseline}" + (f"; {later} added later are not counted" if later else "")
+    )
     for choice in report.recommendation.evidence.choices:
         others = (
             f"; if {ANSWERS[other]}, {_format_outcome(report.recommendation.alternatives[other])}"
@@ -249,23 +241,6 @@ def trend_lines(report: GrowthReport) -> Iterator[str]:
         days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
         fruit = "" if each.fruit_per_tree is None else f", {each.fruit_per_tree:.0f}/tree"
         yield f"{days}: {format_percent(each.set_pct)}{fruit}"
-
-
-def untagged_lines(report: UntaggedReport) -> Iterator[str]:
-    """Yield the samples and rates behind the forecast of an untagged block."""
-    forecast = report.forecast
-    for walk in (forecast.before, forecast.after):
-        sizes = walk.diameters_mm
-        clusters, fruitlets = (
-            format_count(walk.sized, "cluster"),
-            format_count(sizes.size, "fruitlet"),
-        )
-        yield f"{format_day(walk.day)}: {clusters}, {fruitlets}, mean {sizes.mean():.1f} mm"
-    if not forecast.undecided:
-        yield (
-            f"Fruit that will set grew {forecast.fast_mm_per_day:.2f} mm/day; the others grew"
-            f" {forecast.slow_mm_per_day:.2f}"
-        )
 
 
 def histogram_lines(found: Forecast, columns: int, rows: int) -> Iterator[str]:

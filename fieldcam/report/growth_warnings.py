@@ -64,10 +64,6 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "No fruitlet from the baseline visit was measured on both dates.",
         "Measure the same fruitlets again.",
     ),
-    Code.UNDECIDED_BY_SIZES: (
-        "The sizes do not yet separate growing fruitlets from stalled ones.",
-        "Walk the block again in a few days, at least {limit:g} days after the first walk.",
-    ),
     Code.TOO_FEW_CLUSTERS: (
         "Too few clusters were measured on both visits ({value:g}).",
         "Measure at least {limit:g}.",

@@ -28,7 +28,6 @@ from fieldcam.store.queries.blocks import (
     get_merged_block,
     get_settings,
     get_tag_size_mm,
-    get_tree_by_tag,
     get_trees,
     list_blocks,
     list_recent_blocks,
@@ -296,23 +295,6 @@ class WalkSetup:
             [get_settings(database, block, each) for each in get_trees(database, block)]
         )
         return " ".join(("Saved.", *format_warnings(check_tree_settings(unusual))))
-
-    def set_untagged(self, wanted: bool) -> str:
-        """Turn sampling without tags on or off, and return a status message.
-
-        Turning it on for a block that has tags raises CommandRefusedError.
-        """
-        block = self._require_block()
-        if wanted and get_tree_by_tag(self._store.database, block):
-            raise CommandRefusedError(
-                "This block has tags. Create another block to walk without tags."
-            )
-        self._store.append(BlockSetting(block, Setting.WITHOUT_TAGS, float(wanted)))
-        return (
-            "Photograph any clusters, about 120 per walk."
-            if wanted
-            else ("The block now uses tags.")
-        )
 
     @property
     def walk_key(self) -> tuple[EntryId | None, float | None]:

@@ -27,9 +27,8 @@ from fieldcam.types import (
     PlannedRoute,
     PlannedStop,
     Status,
-    is_untagged,
 )
-from fieldcam.types.commands import AcceptCapture, GoTo, RestartAnalysis, Shoot, SkipCluster
+from fieldcam.types.commands import AcceptCapture, GoTo, RestartAnalysis, Shoot
 from fieldcam.types.events import (
     AnalysisFailed,
     CameraFailed,
@@ -207,8 +206,6 @@ class _ScriptedWalk:
             return  # It is from an earlier, interrupted walk.
         if event.verdict.status is Status.ACCEPT:
             self.walk.submit(AcceptCapture(key))
-        elif is_untagged(event.tag_id or 0):
-            self.walk.submit(SkipCluster())  # Otherwise the next capture would replace it.
         found = get_row(self.store.database, "current_capture", key)["result"]
         result = fetch_result(self.store.database, found)
         yield RowResult(row_capture, result, event.duration_ms)

@@ -23,7 +23,6 @@ from fieldcam.store.queries.history import (
 )
 from fieldcam.store.queries.walks import (
     PendingCapture,
-    allocate_untagged_id,
     compute_visit_times,
     count_failed,
     count_pending,
@@ -50,7 +49,6 @@ from fieldcam.types import (
     Status,
     Stop,
     WalkRoute,
-    cluster_number,
 )
 from fieldcam.types.state import DisplayedCapture, WalkState, WalkSummary, count_missing
 
@@ -107,7 +105,7 @@ def format_unfinished(route: WalkRoute) -> str:
 
 def format_tags(tags: Sequence[int]) -> str:
     """Format tags as in "tags 9, 10", truncating a long list."""
-    named = ", ".join(str(cluster_number(tag_id)) for tag_id in tags[:MAX_LISTED_TAGS])
+    named = ", ".join(str(tag_id) for tag_id in tags[:MAX_LISTED_TAGS])
     more = f" and {len(tags) - MAX_LISTED_TAGS} more" if len(tags) > MAX_LISTED_TAGS else ""
     return f"{'tag' if len(tags) == 1 else 'tags'} {named}{more}"
 
@@ -157,7 +155,7 @@ class VisitView:
         database, route, (tag_id, tree) = self.store.database, self.get_route(), self.get_location()
         visit = get_row(database, "current_visit", self.visit)
         shown = self.get_displayed(tag_id, route)
-        ended = tag_id is None and shown is None and bool(route.stops) and not route.without_tags
+        ended = tag_id is None and shown is None and bool(route.stops)
         return WalkState(
             block=get_row(database, "block", visit["block"])["name"],
             day=date.fromisoformat(visit["day"]),
@@ -249,12 +247,6 @@ class WalkView(VisitView):
     """A view of one visit in a writable store."""
 
     store: Store
-
-    def allocate_untagged_id(self) -> int:
-        """Return the ID for the next untagged cluster."""
-        return allocate_untagged_id(
-            self.store.database, self.get_route().block, self.store.identity.device
-        )
 
 
 def build_displayed_capture(

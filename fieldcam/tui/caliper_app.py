@@ -18,7 +18,7 @@ CAMERA_ACTIONS = ("aim", "cluster", "two_days", "block", "device", "restart_anal
 class CaliperApp(FieldcamApp):
     """A caliper walk of one block, which ends at the start screen."""
 
-    hidden_subjects = frozenset({Subject.TAGGED, Subject.TAGS})
+    hidden_subjects = frozenset({Subject.TAGS})
 
     def create_base_page(self, walk: Walk) -> Page:
         """Return the Calipers screen."""

@@ -45,7 +45,7 @@ from fieldcam.tui.runner import print_notice, run_app
 from fieldcam.types import DataKind, EntryId
 from fieldcam.types.cameras import CameraPreset
 from fieldcam.types.events import Changed, Listener, LiveEvent
-from fieldcam.types.state import WalkState, WorkerConfig
+from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models
 
 FAULT_TEXTS = {
@@ -99,20 +99,12 @@ def start_virtual_walk(
 
     def aim_and_notify(event: LiveEvent) -> None:
         if isinstance(event, Changed):
-            camera.aim(_choose_aimed_tag(event.state, camera.tag_ids))
+            camera.aim(event.state.tag_id)
         listener(event)
 
     calibration = store_fixed_calibration(store, setup.camera)
     rig = WalkConfig(camera.open, setup, SIMULATION_LIMITS, RENDER_DEADLINE_S, calibration)
     return rig.start_walk(store, visit, aim_and_notify)
-
-
-def _choose_aimed_tag(state: WalkState, tag_ids: Sequence[int]) -> int | None:
-    """Return the tag to aim at. Without tags, the clusters are visited in order."""
-    if not state.route.without_tags:
-        return state.tag_id
-    behind = len(state.route.stops) - (state.tag_id is not None)
-    return tag_ids[behind % len(tag_ids)]
 
 
 def build_camera_commands(

@@ -91,6 +91,5 @@ from fieldcam.types.results import (
     TagPose,
     Verdict,
     cluster_name,
-    cluster_number,
     is_untagged,
 )

@@ -63,7 +63,7 @@ class Setting(StrEnum):
     TAG_SIZE_MM = "tag_size_mm"
     """The side length of the black square on the block's tags."""
     WITHOUT_TAGS = "without_tags"
-    """1 if the block has no tags, so that each walk samples different clusters."""
+    """No longer used, but data from versions 0.2.0 and 0.3.0 may contain it."""
 
 
 class DataKind(StrEnum):
@@ -185,8 +185,6 @@ class WalkRoute:
     stops: tuple[Stop, ...]
     planned: bool = False
     """Whether the order was planned in advance rather than learned by walking."""
-    without_tags: bool = False
-    """Whether the block is untagged. The stops are then the clusters captured so far."""
 
     @property
     def taken(self) -> int:

@@ -81,16 +81,11 @@ def is_untagged(tag_id: int) -> bool:
     return tag_id >= FIRST_UNTAGGED_ID
 
 
-def cluster_number(tag_id: int) -> int:
-    """Return the number shown to users: the tag ID, or an untagged cluster's counter."""
-    return tag_id % FIRST_UNTAGGED_ID
-
-
 def cluster_name(tag_id: int | None) -> str:
     """Return a name such as "tag 17", "cluster 3" (untagged) or, for None, "a new tag"."""
     if tag_id is None:
         return "a new tag"
-    return f"{'cluster' if is_untagged(tag_id) else 'tag'} {cluster_number(tag_id)}"
+    return f"{'cluster' if is_untagged(tag_id) else 'tag'} {tag_id % FIRST_UNTAGGED_ID}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,7 +21,7 @@ from fieldcam.growth.forecast import (
 from fieldcam.growth.rates import GrowthFlag, find_flagged_sizes
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
-from fieldcam.report.growth_text import density_lines
+from fieldcam.report.growth_text import basis_lines
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
@@ -393,4 +393,4 @@ def test_crop_load_is_also_given_per_trunk_area() -> None:
     trunk = trunk_cm2(girth_mm=math.pi * 40)
     assert trunk == pytest.approx(4 * math.pi)
     report = compute_growth_report(made_block(fast_ones()), plan=CropPlan(6.5, 100, trunk))
-    assert list(density_lines(report)) == ["10.3 fruit per cm² TCSA"]
+    assert "10.3 fruit per cm² TCSA" in basis_lines(report)

@@ -7,12 +7,11 @@ from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import Forecast, FruitletForecast, count_states
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.recommendation import Recommendation, RecommendationCode
-from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.io.output import Json, round_optional
-from fieldcam.report.growth_text import Report, format_condition, format_headline, format_reason
+from fieldcam.report.growth_text import format_condition, format_headline, format_reason
 from fieldcam.report.growth_warnings import format_choice, format_warning
-from fieldcam.types import SizeSource
 
 _VERDICTS = {
     RecommendationCode.THIN_AGAIN: "too_many",
@@ -79,7 +78,7 @@ def tree_coordinates(tree: TreeForecast) -> list[float] | None:
 def growth_document(
     report: GrowthReport, notes: Sequence[str], trees: Sequence[TreeForecast] = ()
 ) -> Json:
-    """Return a tagged block's growth report as JSON, with dates as YYYY-MM-DD.
+    """Return a block's growth report as JSON, with dates as YYYY-MM-DD.
 
     The fields of the documented output contract come first. `notes` lists the assumptions made
     while reading the data.
@@ -124,41 +123,7 @@ def growth_document(
     }
 
 
-def untagged_document(report: UntaggedReport, notes: Sequence[str]) -> Json:
-    """Return an untagged block's growth report as JSON.
-
-    It has the same keys as `growth_document` but no individual fruitlets.
-    """
-    forecast = report.forecast
-    estimate = {
-        "from": str(forecast.before.day),
-        "to": str(forecast.after.day),
-        "set_pct_of_initial": None if forecast.undecided else forecast.set_pct,
-        "interval90_pct": None if forecast.undecided else list(forecast.interval90_pct),
-    }
-    return {
-        "block": report.block,
-        "recommendation": _recommendation(report),
-        **estimate,
-        "warnings": _warnings(report),
-        "assumptions": _assumptions(report.recommendation),
-        "days": forecast.days,
-        "notes": list(notes),
-        "measured_by": SizeSource.CAMERA,
-        "crop": _crop(report.recommendation),
-        "by_sizes": {
-            **estimate,
-            "clusters": [forecast.before.sized, forecast.after.sized],
-            "fruitlets": [forecast.before.diameters_mm.size, forecast.after.diameters_mm.size],
-            "undecided": forecast.undecided,
-            "fast_mm_per_day": forecast.fast_mm_per_day,
-            "slow_mm_per_day": forecast.slow_mm_per_day,
-        },
-        "fruitlets": [],
-    }
-
-
-def _recommendation(report: Report) -> Json:
+def _recommendation(report: GrowthReport) -> Json:
     advice = report.recommendation
     return {
         "code": advice.code,
@@ -170,7 +135,7 @@ def _recommendation(report: Report) -> Json:
     }
 
 
-def _warnings(report: Report) -> list[Json]:
+def _warnings(report: GrowthReport) -> list[Json]:
     return [{"code": each.code, "text": format_warning(each)} for each in report.warnings]
 
 

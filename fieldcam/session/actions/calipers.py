@@ -88,11 +88,11 @@ def open_cluster(view: WalkView, tag_id: int, confirmed: bool) -> str:
     """Move to a cluster, adding it to the current tree if it is new; return a status message.
 
     Raises:
-        CommandRefusedError: If there is no such tag, or the block has no tags.
+        CommandRefusedError: If there is no such tag.
         ConfirmationRequiredError: If a planned route lacks the tag and `confirmed` is false.
     """
     route = view.get_route()
-    check_tag_id(route, tag_id)
+    check_tag_id(tag_id)
     if route.find_stop(tag_id) is None:
         if route.planned and not confirmed:
             raise ConfirmationRequiredError(f"Tag {tag_id} is not on this route. Add it?")
@@ -104,8 +104,6 @@ def open_cluster(view: WalkView, tag_id: int, confirmed: bool) -> str:
 def _load_sheet(view: WalkView) -> tuple[CaliperSheet, date]:
     """Return the current cluster's sheet and the visit's date, or raise CommandRefusedError."""
     route, tag_id, database = view.get_route(), view.get_current_tag(), view.store.database
-    if route.without_tags:
-        raise CommandRefusedError("Calipers need a block with tags, to find each fruitlet again.")
     if tag_id is None:
         raise CommandRefusedError("Type the number on the tag first.")
     if route.find_stop(tag_id) is None:

@@ -81,11 +81,10 @@ def retake(view: WalkView) -> str:
 def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
     """Set the displayed capture's tag and return a status message.
 
-    Adding a tag to a planned route needs `confirmed`. An invalid tag or a block without tags raises
-    CommandRefusedError.
+    Adding a tag to a planned route needs `confirmed`. An invalid tag raises CommandRefusedError.
     """
     shown, route = require_capture(view), view.get_route()
-    check_tag_id(route, tag_id)
+    check_tag_id(tag_id)
     stop = route.find_stop(tag_id)
     done = stop is not None and stop.state is ClusterState.ACCEPTED
     if not confirmed and done and shown.record.tag_id != tag_id:

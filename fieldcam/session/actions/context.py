@@ -13,7 +13,7 @@ from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.types import HIGHEST_TAG_ID, Action, CaptureRecord, EntryId, ResultSummary, WalkRoute
+from fieldcam.types import HIGHEST_TAG_ID, Action, CaptureRecord, EntryId, ResultSummary
 from fieldcam.types.events import Alternative
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import DisplayedCapture, count_missing
@@ -31,8 +31,6 @@ def require_tag(view: WalkView) -> int:
     if view.get_displayed(None, view.get_route()) is not None:
         message = "This photo's tag is not known yet."
         raise CommandRefusedError(message, Alternative.SET_TAG_OR_RETAKE)
-    if view.get_route().without_tags:
-        raise CommandRefusedError("Take a photo first.")
     if is_learning_route(view):
         raise CommandRefusedError("Take a photo first. Its tag will be added to the route.")
     raise CommandRefusedError(
@@ -88,10 +86,8 @@ def check_tag(shown: DisplayedCapture) -> None:
         )
 
 
-def check_tag_id(route: WalkRoute, tag_id: int) -> None:
-    """Raise CommandRefusedError if there is no such tag, or the block has no tags."""
-    if route.without_tags:
-        raise CommandRefusedError("This block has no tags.")
+def check_tag_id(tag_id: int) -> None:
+    """Raise CommandRefusedError if there is no such tag."""
     if not 0 <= tag_id <= HIGHEST_TAG_ID:
         raise CommandRefusedError(
             f"There is no tag {tag_id}. Tags range from 0 to {HIGHEST_TAG_ID}."

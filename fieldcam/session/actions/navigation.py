@@ -108,8 +108,6 @@ def _plan_unknown_tag(
     view: WalkView, shown: DisplayedCapture | None, tree: EntryId | None, confirmed: bool
 ) -> Shot:
     """Return a request for an unknown cluster, replacing a capture that showed no tag."""
-    if view.get_route().without_tags:
-        return Shot(Expectation(view.allocate_untagged_id()), tree=tree)
     if not confirmed and not is_learning_route(view):
         raise ConfirmationRequiredError(
             f"{format_nothing_due(view)} Photograph a cluster that is not on the route?"

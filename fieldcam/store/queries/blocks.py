@@ -13,6 +13,7 @@ from fieldcam.store.connection import fetch_as, fetch_rows
 from fieldcam.store.rows.base import from_columns, select_block_members, select_merged_tree
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.types import (
+    FIRST_UNTAGGED_ID,
     TAG_SIZE_MM,
     BlockSummary,
     DayCorrection,
@@ -224,9 +225,19 @@ def get_tag_size_mm(database: Database, block: EntryId) -> float:
     return get_settings(database, block).get(Setting.TAG_SIZE_MM, TAG_SIZE_MM)
 
 
-def is_untagged_block(database: Database, block: EntryId) -> bool:
-    """Return whether the block has no tags."""
-    return bool(get_settings(database, block).get(Setting.WITHOUT_TAGS))
+def check_block_is_tagged(database: Database, block: EntryId) -> None:
+    """Raise InputError if a block was only walked without tags, as 0.2.0 and 0.3.0 allowed."""
+    sql = (
+        "SELECT 1 FROM capture JOIN current_visit AS visit ON visit.id = capture.visit"
+        " WHERE visit.block = ?1 AND capture.tag_expected >= ?2"
+        " AND NOT EXISTS (SELECT 1 FROM current_cluster WHERE block = ?1) LIMIT 1"
+    )
+    if fetch_rows(database, sql, block, FIRST_UNTAGGED_ID):
+        raise InputError(
+            f"Block {get_block_name(database, block)} has no tags, so its clusters were never"
+            " revisited and its fruitlets cannot be tracked.",
+            "Use fieldcam 0.3.0 for its forecast, or `fieldcam export csv` for its sizes.",
+        )
 
 
 def list_sprays(database: Database, block: EntryId) -> tuple[SprayRecord, ...]:

@@ -21,6 +21,7 @@ from fieldcam.types import (
     FruitletRef,
     MarkKind,
     MatchAnnotation,
+    is_untagged,
     parse_fruit_number,
 )
 from fieldcam.types.results import PointPx
@@ -82,7 +83,7 @@ class StoredVisit:
 def list_cluster_visits(
     database: Database, block: EntryId, tag_id: int | None = None
 ) -> tuple[StoredVisit, ...]:
-    """Return the visits of one cluster or all clusters, ordered by tag and day."""
+    """Return the visits of one cluster or all tagged clusters, ordered by tag and day."""
     captures: dict[tuple[int, str], list[AcceptedCapture]] = {}
     added: dict[EntryId, int] = {}
     for row in _fetch_accepted(database, block, tag_id):
@@ -96,6 +97,7 @@ def list_cluster_visits(
             *key, captures.get(key, []), marks.get(key, {}), added, answers.get(key, [])
         )
         for key in sorted({*captures, *marks})
+        if not is_untagged(key[0])
     )
 
 

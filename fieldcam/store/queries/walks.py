@@ -3,7 +3,6 @@
 import json
 from dataclasses import dataclass
 from datetime import date
-from hashlib import sha256
 from itertools import chain
 from typing import Any
 
@@ -13,7 +12,6 @@ from fieldcam._util.text import normalize_name
 from fieldcam.store.connection import fetch_rows, get_database_path
 from fieldcam.store.folder import locate_capture
 from fieldcam.store.merging import filter_latest, knew
-from fieldcam.store.queries.blocks import is_untagged_block
 from fieldcam.store.queries.calipers import list_caliper_visits
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.rows.base import (
@@ -38,11 +36,8 @@ from fieldcam.types import (
     VisitTimes,
     WalkRoute,
     is_pause,
-    is_untagged,
 )
 
-DEVICES = 100_000
-"""The number of ID ranges for untagged clusters, so that laptops rarely share one."""
 _MAX_LOGICAL_TIME = 1 << 62
 """Larger than any logical time."""
 
@@ -54,10 +49,7 @@ def load_route(database: Database, visit: EntryId) -> WalkRoute:
     skipped = _get_latest_times(database, "current_skip", visit)
     calipered = _get_latest_times(database, "current_calipered_cluster", visit)
     stops = []
-    for entry in [
-        *_order_clusters(database, block),
-        *map(_make_treeless_entry, filter(is_untagged, captures)),
-    ]:
+    for entry in _order_clusters(database, block):
         tag_id = entry["tag_id"]
         taken = captures.get(tag_id, [])
         state = _derive_state(taken, skipped.get(tag_id, 0), calipered.get(tag_id, 0))
@@ -65,24 +57,7 @@ def load_route(database: Database, visit: EntryId) -> WalkRoute:
         stops.append(
             Stop(tag_id, entry["tree"], entry["label"] or "", state, ids, tag_id in calipered)
         )
-    return WalkRoute(
-        block, visit, tuple(stops), is_planned(database, block), is_untagged_block(database, block)
-    )
-
-
-def allocate_untagged_id(database: Database, block: EntryId, device: EntryId) -> int:
-    """Return an ID for an untagged cluster that is unique in the block across devices."""
-    first = (1 + int(sha256(device.encode()).hexdigest(), 16) % DEVICES) * FIRST_UNTAGGED_ID
-    found = fetch_rows(
-        database,
-        "SELECT max(tag_expected) AS last FROM capture"
-        " JOIN current_visit AS visit ON visit.id = capture.visit"
-        " WHERE visit.block = ? AND tag_expected BETWEEN ? AND ?",
-        block,
-        first,
-        first + FIRST_UNTAGGED_ID - 1,
-    )
-    return 1 + max(first, found[0]["last"] or 0)
+    return WalkRoute(block, visit, tuple(stops), is_planned(database, block))
 
 
 def is_planned(database: Database, block: EntryId) -> bool:
@@ -172,7 +147,7 @@ def _order_clusters(database: Database, block: EntryId) -> list[dict[str, Any]]:
     routes = filter_latest(fetch_rows(database, sql, block))
     known = {cluster["tag_id"]: cluster for cluster in clusters}
     tags = dict.fromkeys(chain(*sorted(json.loads(route["tag_ids"]) for route in routes)))
-    entries = [known.get(tag, _make_treeless_entry(tag)) for tag in tags]
+    entries = [known.get(tag, {"tag_id": tag, "tree": None, "label": None}) for tag in tags]
     for learned in clusters:
         if learned["tag_id"] not in tags and not any(knew(route, learned) for route in routes):
             same = [
@@ -180,10 +155,6 @@ def _order_clusters(database: Database, block: EntryId) -> list[dict[str, Any]]:
             ]
             entries.insert(same[-1] + 1 if same else len(entries), learned)
     return entries
-
-
-def _make_treeless_entry(tag_id: int) -> dict[str, Any]:
-    return {"tag_id": tag_id, "tree": None, "label": None}
 
 
 def _group_captures_by_tag(database: Database, visit: EntryId) -> dict[int, list[dict[str, Any]]]:
@@ -399,7 +370,7 @@ def _find_last_location(
         f" WHERE visit IN {visits} AND event = '{EventKind.WENT_TO}'"
         " UNION ALL SELECT tag_id, NULL, action, entry.logical_time, device FROM current_capture"
         f" JOIN entry USING (id) WHERE visit IN {visits} AND tag_id IS NOT NULL)"
-        " WHERE logical_time < ?2"
+        f" WHERE logical_time < ?2 AND coalesce(tag_id, 0) < {FIRST_UNTAGGED_ID}"
         " ORDER BY device IN (SELECT device FROM local_device) DESC, logical_time DESC LIMIT 1"
     )
     return next(iter(fetch_rows(database, sql, visit, before)), None)

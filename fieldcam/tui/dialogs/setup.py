@@ -77,7 +77,6 @@ class SetupDialogs:
             Subject.OPERATOR: self.ask_operator,
             Subject.BLOCK: self.ask_block,
             Subject.FACTS: self.ask_details,
-            Subject.TAGGED: self.ask_tagged,
             Subject.TAGS: self.ask_tag_size,
             Subject.TREES: self.ask_trees,
             Subject.BLOOM: self.ask_bloom,
@@ -134,16 +133,6 @@ class SetupDialogs:
             Field("Reason (optional)"),
         ]
         self._ask_form(f"Details of block {block.name}:", fields, self._make_details_change)
-
-    def ask_tagged(self) -> None:
-        """Ask whether the block has tags."""
-
-        def chosen(index: int | None) -> None:
-            if index is not None:
-                self.submit(partial(self.setup.set_untagged, bool(index)))
-
-        lines = ["Yes: the same clusters on every walk", "No: about 120 clusters on each walk"]
-        self.app.push_screen(ChoiceDialog("Are the block's clusters tagged?", lines), chosen)
 
     def ask_tag_size(self) -> None:
         """Ask for the tag size."""

@@ -16,7 +16,7 @@ from fieldcam.tui.screens.base import Page
 from fieldcam.tui.screens.route_screen import STATE_LABELS
 from fieldcam.tui.text.glyphs import render_histogram
 from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.types import PAUSE_S, ClusterState, Stop, cluster_number
+from fieldcam.types import PAUSE_S, ClusterState, Stop
 from fieldcam.types.commands import GoTo
 from fieldcam.types.state import WalkState
 
@@ -113,7 +113,7 @@ def format_count_table(days: Sequence[BlockDay]) -> list[str]:
 
 def _format_missing(stop: Stop) -> str:
     tree = stop.tree_label or "?"
-    return f"{cluster_number(stop.tag_id):4}  tree {tree:8}  {STATE_LABELS[stop.state]}"
+    return f"{stop.tag_id:4}  tree {tree:8}  {STATE_LABELS[stop.state]}"
 
 
 def _format_counts(day: BlockDay) -> tuple[str, ...]:

@@ -18,7 +18,7 @@ from textual.worker import get_current_worker
 from fieldcam.dataset.forecast import CachedCluster, forecast_block_cached
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.forecast import UncertainMatch, find_uncertain_matches
-from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.report import GrowthReport
 from fieldcam.report.growth_text import format_headline
 from fieldcam.tui.dialogs.basic import ChoiceDialog
 from fieldcam.tui.screens.base import FullScreen, Page
@@ -84,7 +84,7 @@ class GrowthView(FullScreen):
     """Further lines for the details."""
     details = False
     """Whether the details replace the summary."""
-    _growth: GrowthReport | UntaggedReport | None = None
+    _growth: GrowthReport | None = None
     """The latest report, kept for redrawing at another width."""
 
     def body(self) -> ComposeResult:
@@ -158,7 +158,7 @@ class GrowthView(FullScreen):
         """Replace the first line, such as with the progress."""
         self.query_one("#heading", PlainText).update(text)
 
-    def show_growth(self, growth: GrowthReport | UntaggedReport | None, problem: str = "") -> None:
+    def show_growth(self, growth: GrowthReport | None, problem: str = "") -> None:
         """Remember and display a finished forecast, or the reason why there is none."""
         self._growth = growth
         if growth is not None:
@@ -175,7 +175,7 @@ class GrowthView(FullScreen):
             widget.update(text)
             widget.display = bool(text)
 
-    def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
+    def _show_report(self, growth: GrowthReport) -> None:
         """Display the recommendation, followed by the summary or by the details."""
         width, recommendation = self.size.width - 2, growth.recommendation
         self.query_one("#banner").set_classes(f"-{recommendation.code}")
@@ -316,10 +316,10 @@ class GrowthScreen(GrowthView, Page):
         if block == self._block and self._growth is None:
             self.show_heading(f"{TRACKING_MESSAGE}, {done} of {clusters}.")
 
-    def _show_report(self, growth: GrowthReport | UntaggedReport) -> None:
+    def _show_report(self, growth: GrowthReport) -> None:
         """Display the report, with a list of clusters or matches beside the details."""
         super()._show_report(growth)
-        if not self.details or isinstance(growth, UntaggedReport):
+        if not self.details:
             self.query_one("#influence").display = False
         elif self._matches:
             self._uncertain = find_uncertain_matches(growth.forecast)

@@ -15,7 +15,7 @@ from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import format_progress
 from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.types import ClusterState, Stop, WalkRoute, cluster_number
+from fieldcam.types import ClusterState, Stop, WalkRoute
 from fieldcam.types.commands import GoTo, UndoLast, Walk
 from fieldcam.types.state import WalkState
 
@@ -50,8 +50,6 @@ HINT = "Select a cluster with the arrow keys, then press Enter."
 LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter: open"
 PADDING = 2
 """The total horizontal padding of a cell."""
-UNTAGGED_PER_ROW = 8
-"""The number of untagged clusters per row."""
 
 
 class RouteScreen(Page):
@@ -153,18 +151,13 @@ class RouteScreen(Page):
 
 
 def _group_stops(route: WalkRoute) -> Trees:
-    """Group the route's clusters by tree, or into fixed-length rows if there are no tags."""
-    if route.without_tags:
-        return [
-            route.stops[at : at + UNTAGGED_PER_ROW]
-            for at in range(0, len(route.stops), UNTAGGED_PER_ROW)
-        ]
+    """Group the route's clusters by tree."""
     return [list(stops) for _, stops in groupby(route.stops, key=lambda stop: stop.tree)]
 
 
 def _format_stop(stop: Stop, labels: StateLabels, place: str = " ") -> str:
     """Format a cluster's cell: the prefix `place`, its number and its state's label."""
-    return f"{place}{cluster_number(stop.tag_id)} {labels[stop.state]}"
+    return f"{place}{stop.tag_id} {labels[stop.state]}"
 
 
 def _measure_tree_column(trees: Trees) -> int:

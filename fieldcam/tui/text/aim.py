@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from fieldcam.session.aiming import AutoCapture
-from fieldcam.tui.text.walk import Banner, Tone, build_done_banner, format_untagged_hint
+from fieldcam.tui.text.walk import Banner, Tone, build_done_banner
 from fieldcam.types import WorkingRange, cluster_name
 from fieldcam.types.state import CameraState, Cue, WalkState, Zone
 
@@ -40,8 +40,6 @@ def build_aim_banner(state: WalkState, cue: Cue | None, automatic: AutoCapture) 
         default = "The camera is not responding. Check its cable. It will reconnect automatically."
         message = state.camera_error or default
         return Banner("CAMERA", "cross", Tone.BAD, message)
-    if state.route.without_tags:
-        return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
     if cue is None or cue.expected_tag != state.tag_id:
         waiting = f"There is no preview of {cluster_name(state.tag_id)} yet."
         return Banner("WAIT", "dots", Tone.BUSY, waiting)

@@ -7,7 +7,7 @@ from itertools import zip_longest
 from fieldcam._util.text import format_count
 from fieldcam.growth.assumptions import Assumptions, Choice
 from fieldcam.growth.forecast import FruitletState, UncertainMatch, count_states
-from fieldcam.growth.report import GrowthReport, UntaggedReport
+from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.visits import group_visits
 from fieldcam.report.growth_text import (
     Gauge,
@@ -17,7 +17,6 @@ from fieldcam.report.growth_text import (
     histogram_lines,
     key_figures,
     trend_lines,
-    untagged_lines,
 )
 from fieldcam.report.growth_warnings import (
     ANSWERS,
@@ -40,10 +39,8 @@ MATCHES_HINT = "These matches are uncertain. Press Enter to review one."
 CLUSTERS_HINT = "Press Enter to see a cluster."
 
 
-def format_heading(growth: GrowthReport | UntaggedReport) -> str:
+def format_heading(growth: GrowthReport) -> str:
     """Format the two visit dates and the time since the last spray."""
-    if isinstance(growth, UntaggedReport):
-        return _format_untagged_heading(growth)
     found, spray, since = growth.forecast, growth.last_spray, growth.days_since_spray
     parts = [f"{found.start.first:%d %b} to {found.end.first:%d %b}"]
     parts.append(format_count(round(found.days), "day"))
@@ -52,7 +49,7 @@ def format_heading(growth: GrowthReport | UntaggedReport) -> str:
     return "   ".join(parts)
 
 
-def format_advice(growth: GrowthReport | UntaggedReport) -> str:
+def format_advice(growth: GrowthReport) -> str:
     """Format the recommendation, followed by the key that supplies a missing answer."""
     advice, text = growth.recommendation, format_recommendation(growth, names_options=False)
     plan = advice.evidence.plan
@@ -61,7 +58,7 @@ def format_advice(growth: GrowthReport | UntaggedReport) -> str:
     return f"{text} Press A to enter your last spray." if advice.unless_sprayed_since else text
 
 
-def format_figures(growth: GrowthReport | UntaggedReport, width: int) -> Iterator[str]:
+def format_figures(growth: GrowthReport, width: int) -> Iterator[str]:
     """Yield the key figures in two columns, with a gauge under the crop load."""
     figures = key_figures(growth)
     indent = max(map(len, figures)) + 2
@@ -72,13 +69,10 @@ def format_figures(growth: GrowthReport | UntaggedReport, width: int) -> Iterato
             yield from (" " * indent + line for line in gauge)
 
 
-def format_summary(growth: GrowthReport | UntaggedReport, columns: int, rows: int) -> Iterator[str]:
+def format_summary(growth: GrowthReport, columns: int, rows: int) -> Iterator[str]:
     """Yield the warnings, then the trend beside the histogram, for a panel of this size."""
     lines = [f"! {format_warning(each, in_full=False)}" for each in growth.warnings]
     yield from (*lines, "") if lines else ()
-    if isinstance(growth, UntaggedReport):
-        yield from untagged_lines(growth)
-        return
     trend = ["Predicted fruit set by visit", *trend_lines(growth)]
     left = TREND_COLUMNS if len(trend) > 1 else 0
     bars = histogram_lines(
@@ -90,15 +84,15 @@ def format_summary(growth: GrowthReport | UntaggedReport, columns: int, rows: in
         yield f"{one or '':<{left}}{other or ''}"
 
 
-def format_details(growth: GrowthReport | UntaggedReport) -> Iterator[str]:
+def format_details(growth: GrowthReport) -> Iterator[str]:
     """Yield the counts behind the forecast, its assumptions, and every warning in full."""
-    yield from basis_lines(growth) if isinstance(growth, GrowthReport) else untagged_lines(growth)
+    yield from basis_lines(growth)
     for line in (*assumption_lines(growth), *(f"! {format_warning(w)}" for w in growth.warnings)):
         yield from ("", line)
 
 
 def list_answers(
-    growth: GrowthReport | UntaggedReport, given: Assumptions
+    growth: GrowthReport, given: Assumptions
 ) -> tuple[str, dict[str, Assumptions | Subject]]:
     """Return a question, and for each answer the new assumptions or the Setup line to open.
 
@@ -121,11 +115,10 @@ def list_answers(
         for other in choice.chosen.question.answers.values():
             if other is not choice.chosen:
                 answers[format_choice(Choice(other, (), choice.count))] = given.with_answers(other)
-    if isinstance(growth, GrowthReport):
-        for visit in group_visits(growth.forecast.block)[:-1]:
-            if visit.first != growth.forecast.baseline.first:
-                label = f"Baseline: the visit on {format_day(visit.first)}"
-                answers[label] = replace(given, baseline=visit.first)
+    for visit in group_visits(growth.forecast.block)[:-1]:
+        if visit.first != growth.forecast.baseline.first:
+            label = f"Baseline: the visit on {format_day(visit.first)}"
+            answers[label] = replace(given, baseline=visit.first)
     return "What do you want to enter or change?", answers
 
 
@@ -167,10 +160,3 @@ def format_scroll_hint(lines_below: int, lines_above: int) -> str:
     if lines_below > 0:
         return f"PgDn: {format_count(lines_below, 'more line')} below"
     return "PgUp: back up" if lines_above > 0 else ""
-
-
-def _format_untagged_heading(growth: UntaggedReport) -> str:
-    """Format the dates of an untagged block's two walks."""
-    found = growth.forecast
-    days = f"{found.before.day:%d %b} to {found.after.day:%d %b}"
-    return f"{days}   {format_count(found.days, 'day')}   without tags"

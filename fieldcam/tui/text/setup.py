@@ -19,8 +19,6 @@ LABEL_WIDTH = 28
 """The width of the label column."""
 UNKNOWN = "unknown"
 TREE_HEADING = f" {'Tree':20}{'Bloom clusters':18}Trunk girth"
-WITH_TAGS = "yes"
-WITHOUT_TAGS = "no (the forecast uses sizes alone)"
 
 
 class Subject(StrEnum):
@@ -29,7 +27,6 @@ class Subject(StrEnum):
     OPERATOR = "Operator"
     BLOCK = "Block"
     FACTS = "Orchard, variety, season"
-    TAGGED = "Clusters are tagged"
     TAGS = "Tag size, mm"
     TREES = "Sampled trees"
     BLOOM = "Bloom clusters per tree"
@@ -58,7 +55,6 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
         Subject.OPERATOR: state.operator or UNKNOWN,
         Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,
         Subject.FACTS: UNKNOWN if state.block is None else format_block_details(state.block),
-        Subject.TAGGED: WITHOUT_TAGS if state.get_setting(Setting.WITHOUT_TAGS) else WITH_TAGS,
         Subject.TAGS: tag_size,
         Subject.TREES: str(len(state.trees)) if state.trees else UNKNOWN,
         Subject.BLOOM: _format_bloom(state),

@@ -7,7 +7,6 @@ from enum import StrEnum
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.dataset.comparison import LastVisit, MissingTrack
 from fieldcam.growth.rates import Growth, needs_second_view
-from fieldcam.growth.untagged import RECOMMENDED_CLUSTERS
 from fieldcam.session.view import format_tags, format_unfinished
 from fieldcam.tui.keys import get_key_label
 from fieldcam.types import (
@@ -17,7 +16,6 @@ from fieldcam.types import (
     Presence,
     ReasonCode,
     Status,
-    WalkRoute,
     cluster_name,
 )
 from fieldcam.types.state import (
@@ -80,19 +78,21 @@ VERDICT_STYLES = {
 def build_banner(state: WalkState) -> Banner:
     """Return the Walk screen's banner: the verdict, the current activity or the next step."""
     if state.camera is CameraState.EXPOSING:
-        what = _format_current_cluster(state).lower()
+        what = cluster_name(state.tag_id)
         message = f"Hold still while {what} is photographed. {state.delay_notice}".rstrip()
         return Banner("TAKING", "dots", Tone.BUSY, message)
     if state.tag_id is None and state.shown is None and not state.learning:
         return build_done_banner(state)
     stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
     if stop is not None and stop.is_calipered and state.shown is None:
-        message = f"{_format_current_cluster(state)} was measured with calipers."
+        message = f"{cluster_name(state.tag_id).capitalize()} was measured with calipers."
         return Banner("DONE", "tick", Tone.GOOD, message)
     if state.shown is None:
         return _build_aim_prompt(state)
     if state.shown.record.action is Action.ACCEPT:
-        return Banner("DONE", "tick", Tone.GOOD, f"{_format_current_cluster(state)} was accepted.")
+        return Banner(
+            "DONE", "tick", Tone.GOOD, f"{cluster_name(state.tag_id).capitalize()} was accepted."
+        )
     if state.shown.record.action is Action.RETAKE:
         what = "it" if state.tag_id is None else cluster_name(state.tag_id)
         return Banner("AGAIN", "cross", Tone.BAD, f"Press Space to retake {what}.")
@@ -136,16 +136,6 @@ def format_next_step(summary: WalkSummary) -> str:
         return f"Press {get_key_label('B')}, then G to see the fruit set and whether to thin again."
     again = "Walk again in three or more days"
     return f"{again}. Then press {get_key_label('B')} and G to see the fruit set."
-
-
-def format_untagged_hint(route: WalkRoute) -> str:
-    """Return the instructions for an untagged block."""
-    left = RECOMMENDED_CLUSTERS - route.taken
-    more = f"You need {format_count(left, 'more cluster')}" if left > 0 else "You have enough"
-    return (
-        f"Pick any cluster without looking at its fruit, center it and press Space. {more}"
-        " for a forecast from sizes."
-    )
 
 
 def build_not_saved_banner(message: str) -> Banner:
@@ -200,9 +190,6 @@ def format_progress(state: WalkState, verb: str = "taken") -> str:
 def _iter_route_progress(state: WalkState, verb: str) -> Iterator[str]:
     """Yield the position on the route and the number of clusters done."""
     route = state.route
-    if route.without_tags:
-        yield f"{format_count(route.taken, 'cluster')} {verb}"
-        return
     if (at := state.progress) is not None:
         yield f"tree {at.tree}/{at.trees}, cluster {at.cluster}/{at.clusters}"
     elif state.learning and state.tree:
@@ -250,22 +237,13 @@ def format_sizes_heading(state: WalkState) -> str:
     return f"{format_count(state.shown.living, 'fruitlet')}{before}{marks}"
 
 
-def _format_current_cluster(state: WalkState) -> str:
-    """Return the current cluster's capitalized name, or a phrase for an unknown one."""
-    if state.tag_id is None and state.route.without_tags:
-        return "Another cluster"
-    return cluster_name(state.tag_id).capitalize()
-
-
 def _build_aim_prompt(state: WalkState) -> Banner:
     """Return the banner that says what to photograph next, or that the camera is lost."""
     if state.camera is CameraState.LOST:
         default = "The camera is not responding. Check its cable, then press Space."
         calipers = f" Press {get_key_label('M')} to measure with calipers instead."
-        message = (state.camera_error or default) + calipers * (not state.route.without_tags)
+        message = (state.camera_error or default) + calipers
         return Banner("CAMERA", "cross", Tone.BAD, message)
-    if state.route.without_tags and state.tag_id is None:
-        return Banner("AIM", "none", Tone.PLAIN, format_untagged_hint(state.route))
     if state.learning:
         tree = f" of tree {state.tree}" if state.tree else ""
         known = "No known clusters are left. " if state.route.stops else ""
@@ -280,7 +258,7 @@ def _build_aim_prompt(state: WalkState) -> Banner:
         "AIM",
         "none",
         Tone.PLAIN,
-        (f"Aim at {_format_current_cluster(state).lower()} and press Space.{before}"),
+        (f"Aim at {cluster_name(state.tag_id)} and press Space.{before}"),
     )
 
 
