@@ -9,7 +9,7 @@ Markdown table. The last rows use other pipeline settings and run the networks a
 import argparse
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 
@@ -30,6 +30,7 @@ from fieldcam.vision.sizing import (
     size_by_paper,
     size_fruitlet,
 )
+from fieldcam.vision.stages import Stages
 
 Sizing = Callable[[Observation], SizedOutline]
 Rows = dict[str, list[Outcome]]
@@ -51,15 +52,25 @@ PIPELINE_VARIANTS = {
 }
 
 
-class ObservedPipeline(Pipeline):
-    """A pipeline that keeps the sizing observations of the most recent pair."""
+@dataclass(frozen=True, slots=True)
+class ObservedStages(Stages):
+    """Stages that keep the sizing observations of the most recent pair."""
 
-    observed: Sequence[Observation]
+    observed: list[Observation] = field(default_factory=list)
 
     def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
         """Record the observations, then size them as usual."""
-        self.observed = observed
-        return super().compute_sizes(observed, method)
+        self.observed[:] = observed
+        return Stages.compute_sizes(self, observed, method)
+
+
+def observe(pipeline: Pipeline) -> list[Observation]:
+    """Return a list that always holds the sizing observations of a pipeline's last pair."""
+    own = pipeline.stages
+    pipeline.stages = stages = ObservedStages(
+        own.segmenter, own.matchers, own.parameters, own.read_tags
+    )
+    return stages.observed
 
 
 def build_sizing_variants(parameters: SizingParameters) -> dict[str, Sizing]:
@@ -82,13 +93,13 @@ def build_sizing_variants(parameters: SizingParameters) -> dict[str, Sizing]:
 
 def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
     """Return the outcomes of all pairs for each sizing variant and pipeline setting."""
-    pipeline = ObservedPipeline.from_models(find_models())
-    sizings = build_sizing_variants(pipeline.parameters.sizing)
+    pipeline = Pipeline.from_models(find_models())
+    observed = observe(pipeline)
+    sizings = build_sizing_variants(pipeline.stages.parameters.sizing)
     rows: Rows = {label: [] for label in (*sizings, *settings)}
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"ablation: {number} of {len(folders)}\n")
         outcome = analyze_pair(pipeline, folder, Settings())
-        observed = pipeline.observed
         for label, sizing in sizings.items():
             rows[label].append(replace_sizes(outcome, map(sizing, observed)))
         if rows[DEFAULT][-1].errors_mm.keys() != outcome.errors_mm.keys():

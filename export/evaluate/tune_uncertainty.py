@@ -18,10 +18,11 @@ from scipy.optimize import minimize
 
 from export.common import run_command
 from export.data.render_orchard import DAYLIGHT_TUNING, TUNING, iter_pair_folders
-from export.evaluate.ablation import ObservedPipeline, analyze_pair
+from export.evaluate.ablation import analyze_pair, observe
 from fieldcam.types import Settings
 from fieldcam.types.results import Uncertainty
 from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.sizing import SizingParameters, size_fruitlet
 
 Floats = npt.NDArray[np.float64]
@@ -58,10 +59,10 @@ def disable_limits(parameters: SizingParameters) -> SizingParameters:
     )  # fmt: skip
 
 
-def collect_errors(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Errors:
+def collect_errors(pipeline: Pipeline, folders: Sequence[Path]) -> Errors:
     """Collect the errors of all target fruitlets in the rendered pairs."""
     rows: list[tuple[float, ...]] = []
-    parameters = disable_limits(pipeline.parameters.sizing)
+    parameters = disable_limits(pipeline.stages.parameters.sizing)
     for number, folder in enumerate(folders, 1):
         sys.stderr.write(f"tuning: {number} of {len(folders)}\n")
         rows += _measure_pair(pipeline, folder, parameters)
@@ -69,10 +70,10 @@ def collect_errors(pipeline: ObservedPipeline, folders: Sequence[Path]) -> Error
 
 
 def _measure_pair(
-    pipeline: ObservedPipeline, folder: Path, parameters: SizingParameters
+    pipeline: Pipeline, folder: Path, parameters: SizingParameters
 ) -> Iterator[tuple[float, ...]]:
+    observed = observe(pipeline)
     outcome = analyze_pair(pipeline, folder, Settings())
-    observed = pipeline.observed
     sizes = [size_fruitlet(each, parameters) for each in observed]
     for detection, match in zip(outcome.target, outcome.matches, strict=True):
         size, instance = sizes[detection["id"]], observed[detection["id"]].instance
@@ -130,7 +131,7 @@ def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
 
 
 def _tune(options: argparse.Namespace) -> None:
-    pipeline = ObservedPipeline.from_models(find_models(named=options.models))
+    pipeline = Pipeline.from_models(find_models(named=options.models))
     sources = {f: collect_errors(pipeline, list(iter_pair_folders(f))) for f in options.folder}
     fit = fit_uncertainty(list(sources.values()))
     lines = [json.dumps(asdict(fit))]

@@ -44,8 +44,8 @@ MAX_COVERED = 0.6
 """An instance is a duplicate if a higher-scoring one covers more than this fraction of it."""
 MIN_FRUIT_VISIBLE = 0.6
 """The predicted visible fraction below which a box holds no fruit. It is trained to be 0 there."""
-MAX_FRUIT_SIDE_PX = 110
-"""A larger outline (30 mm at working distance) with a low score is assumed to be a leaf."""
+MAX_FRUIT_SIDE_MM = 30.0
+"""A larger outline with a low score is assumed to be a leaf."""
 EXTRA_BOXES = "extra_boxes"
 POINT_BOX_SIDES_MM = (5.5, 7.5, 10.5, 14.5, 19.5, 27.0)
 """The sides of the squares that are tried around a point."""
@@ -122,7 +122,9 @@ class Segmenter:
         raw = self._run(self.make_inputs(image[region.slices], px_per_mm), region)
         # Frozen DINOv2 features of a perfectly even area are noise, which can look like fruit.
         raw = replace(raw, scores=raw.scores * [_has_detail(image, box) for box in raw.boxes_px])
-        found = decode_instances(raw, region, self._score_threshold, self._max_faint_width_sd)
+        found = decode_instances(
+            raw, region, self._score_threshold, self._max_faint_width_sd, px_per_mm
+        )
         return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
     def outline_at(
@@ -159,7 +161,7 @@ class Segmenter:
             each
             for each in candidates
             if each.score >= MIN_POINT_SCORE
-            and _has_fruit_outline(each, MAX_POINT_WIDTH_SD)
+            and _has_fruit_outline(each, MAX_POINT_WIDTH_SD, px_per_mm)
             and _covers(each, point_px)
         ]
         best = min(fruit, key=lambda each: each.width_sd or 0.0, default=None)
@@ -199,11 +201,11 @@ def _has_detail(image: ImageU8, box_px: Floats) -> bool:
     return bool((patch != patch[:1, :1]).any())
 
 
-def _has_fruit_outline(candidate: Instance, max_width_sd: float) -> bool:
+def _has_fruit_outline(candidate: Instance, max_width_sd: float, px_per_mm: float) -> bool:
     """Return whether the mask head alone shows that a candidate is a fruit."""
     x0, y0, x1, y1 = candidate.box_px
     return (
-        max(x1 - x0, y1 - y0) <= MAX_FRUIT_SIDE_PX
+        max(x1 - x0, y1 - y0) <= MAX_FRUIT_SIDE_MM * px_per_mm
         and (candidate.seen_fraction or 0.0) >= MIN_FRUIT_VISIBLE
         and (candidate.width_sd or 0.0) <= max_width_sd
     )
@@ -234,7 +236,11 @@ class RawInstances:
 
 
 def decode_instances(
-    raw: RawInstances, region: Region, score_threshold: float, max_faint_width_sd: float = 0.0
+    raw: RawInstances,
+    region: Region,
+    score_threshold: float,
+    max_faint_width_sd: float = 0.0,
+    px_per_mm: float = USUAL_PX_PER_MM,
 ) -> tuple[Instance, ...]:
     """Turn the graph's outputs into instances with disjoint visible masks.
 
@@ -250,7 +256,7 @@ def decode_instances(
     for instance in filter(None, (_decode_instance(raw, int(i), region) for i in order)):
         if instance.score >= score_threshold:
             found.append(instance)
-        elif _has_fruit_outline(instance, max_faint_width_sd):
+        elif _has_fruit_outline(instance, max_faint_width_sd, px_per_mm):
             found.append(replace(instance, is_detected=False))
     single = _remove_duplicates(found)
     return tuple(f for f in resolve_overlaps(single) if f.visible.area_px >= MIN_AREA_PX)

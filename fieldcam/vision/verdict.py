@@ -6,18 +6,16 @@ the simulator's faults, which are used to evaluate the verdict.
 A retake cannot fix calibration drift, but drift makes all sizes unreliable. A small drift therefore
 gives CONFIRM, and a large one stops the walk with RETAKE.
 
-A missed fruitlet leaves traces: a faint detection, a detection that could not be sized, or a
-fruitlet outside every cluster. A few are normal. Many of them suggest out-of-distribution fruit and
-a count that looks plausible but is wrong.
+The verdict is only about the photo's quality. Whether a cluster's fruitlets are all there is for
+its scan to decide. The result only points out the traces of a missed fruitlet: a faint detection,
+a detection that could not be sized, or a fruitlet outside every cluster.
 """
 
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from statistics import median
 
 import numpy as np
 
-from fieldcam._util.text import format_count
 from fieldcam.calibration.drift import (
     DRIFT_SIZE,
     TagMatch,
@@ -39,7 +37,6 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
-from fieldcam.vision.clustering import get_hanging_point_mm, tag_distance_mm
 from fieldcam.vision.quality import Evidence, PatchMatches, Quality
 
 Finding = tuple[Status, Reason]
@@ -47,11 +44,7 @@ REACH_MM = 45.0
 """The maximum distance of a missed fruitlet from the center of the target's fruitlets."""
 DEPTH_REACH_MM = 35.0
 MAX_UNSIZED_FRACTION = 0.5
-MAX_UNCERTAIN_RATIO = 1 / 3
-"""The number of uncertain spots per target fruitlet above which the operator is asked."""
 AROUND_PX = 4
-MIN_DISTANCE_RATIO = 1.25
-"""In 48 rendered tuning pairs, the next cluster was at least 1.29 times as far from the tag."""
 DRIFT_ROWS_PX, BAD_DRIFT_ROWS_PX = 1.2, 2.0
 BAD_DRIFT_SIZE = 0.03
 """The size error above which, like `BAD_DRIFT_ROWS_PX`, a result is unreliable.
@@ -113,40 +106,6 @@ def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iter
         yield retake(ReasonCode.TOO_NEAR, f"{distance} Step back to {working.label}.")
     elif range_mm > working.far_mm:
         yield retake(ReasonCode.TOO_FAR, f"{distance} Move closer, to {working.label}.")
-
-
-def judge_missed_fruit(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Iterator[Finding]:
-    """Ask the operator to check the count if too much of the cluster may be unmeasured.
-
-    `unsure_px` holds the positions of possibly unmeasured fruit, from `find_uncertain_spots`.
-    """
-    if len(unsure_px) > MAX_UNCERTAIN_RATIO * len(evidence.target):
-        places = format_count(len(unsure_px), "spot")
-        where = "in the cluster" if evidence.tag is None else "near the tag"
-        text = f"{places} {where} may be unmeasured fruit. Check the count."
-        yield confirm(ReasonCode.UNCERTAIN_FRUIT, text)
-
-
-def judge_cluster(evidence: Evidence) -> Iterator[Finding]:
-    """Ask for confirmation if another cluster is about as near the tag as the target."""
-    distances_mm = _cluster_distances_mm(evidence)
-    measured = {f.cluster for f in evidence.target}
-    own = min((d for k, d in distances_mm.items() if k in measured), default=np.inf)
-    other = min((d for k, d in distances_mm.items() if k not in measured), default=np.inf)
-    if other < MIN_DISTANCE_RATIO * own < np.inf:
-        text = "Another cluster is about as close to the tag. Was the right one measured?"
-        yield confirm(ReasonCode.OTHER_CLUSTER, text)
-
-
-def _cluster_distances_mm(evidence: Evidence) -> dict[int, float]:
-    if evidence.tag is None or evidence.tag.translation_mm is None:
-        return {}
-    members: defaultdict[int, list[tuple[float, float, float]]] = defaultdict(list)
-    for fruitlet in evidence.fruitlets:
-        if fruitlet.cluster is not None and fruitlet.centroid_mm is not None:
-            members[fruitlet.cluster].append(fruitlet.centroid_mm)
-    tag_mm = np.array(get_hanging_point_mm(evidence.tag.translation_mm))
-    return {k: tag_distance_mm(np.array(places), tag_mm) for k, places in members.items()}
 
 
 def find_uncertain_spots(evidence: Evidence) -> tuple[PointPx, ...]:
@@ -304,7 +263,7 @@ ALREADY_RECTIFIED = confirm(
 )
 
 
-def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
+def judge(evidence: Evidence) -> Verdict:
     """Compute the verdict on a capture, with every reason that applies.
 
     No finding hides another. The exception is the stereo alignment, which cannot be measured in a
@@ -312,11 +271,9 @@ def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
 
     Args:
         evidence: The measurements of one stereo pair.
-        unsure_px: Possibly unmeasured fruit, as returned by `find_uncertain_spots`.
 
     Returns:
-        The most severe status. Causes are listed before their consequences, so the fruitlet count
-        comes last.
+        The most severe status. Causes are listed before their consequences.
     """
     torn, light = list(_judge_completeness(evidence)), list(_judge_image_quality(evidence))
     findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
@@ -328,9 +285,6 @@ def judge(evidence: Evidence, unsure_px: Sequence[PointPx]) -> Verdict:
         findings += _judge_untagged(evidence)
     else:
         findings += [*_judge_tag(evidence, degraded=bool(torn or light)), *_judge_fruit(evidence)]
-    findings += [*judge_cluster(evidence), *judge_missed_fruit(evidence, unsure_px)]
-    if evidence.target:
-        findings += judge_count(len(evidence.target), evidence.expectation.fruitlets)
     return combine_findings(_remove_useless_retakes(findings, evidence))
 
 
@@ -443,25 +397,6 @@ def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
     without_depth = sum(map(lacks_only_depth, nearby))
     if target and without_depth >= len(target):
         yield NO_DEPTH
-
-
-def judge_count(found: int, before: int | None) -> Iterator[Finding]:
-    """Ask the operator about a fruitlet count that differs from the last visit's.
-
-    Args:
-        found: Fruitlets of the target cluster in this capture.
-        before: Fruitlets on the last visit, or None if unknown.
-    """
-    if before is None:
-        return
-    counts = f"Found {format_count(found, 'fruitlet')} instead of {before}"
-    if found < before:
-        yield confirm(ReasonCode.FEWER_THAN_BEFORE, f"{counts}. Did any drop, or are they hidden?")
-    elif found > before:
-        yield confirm(
-            ReasonCode.MORE_THAN_BEFORE,
-            (f"{counts}. Were some hidden, or from another cluster?"),
-        )
 
 
 def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:

@@ -35,7 +35,8 @@ from fieldcam.types import (
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import PreviewFruitlet, PreviewResult, WorkerConfig, Zone, compute_cue
 from fieldcam.vision.model_registry import find_models, verify_model
-from fieldcam.vision.pipeline import AnalysisTask, Pipeline
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.tags import detect_tags
 
 _WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)

@@ -1,0 +1,213 @@
+"""The stages that turn a rectified pair into measured fruitlets (paper Fig. 2a).
+
+Captures, previews and fruit that the operator points at all go through these stages.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from time import perf_counter
+
+import numpy as np
+
+from fieldcam.types import (
+    Calibration,
+    DisparityWindow,
+    Fruitlet,
+    Instance,
+    Matcher,
+    Method,
+    TagPose,
+)
+from fieldcam.vision.clustering import (
+    PAPER_CLOUDS,
+    PAPER_CLUSTERS,
+    CloudParameters,
+    ClusterParameters,
+    FruitletCloud,
+    add_singletons,
+    compute_cloud,
+    find_clusters,
+    find_target_cluster,
+    get_hanging_point_mm,
+    merge_split_clusters,
+    reclaim_fruitlets,
+)
+from fieldcam.vision.outline import Observation, build_observations
+from fieldcam.vision.search import AnalysisTask
+from fieldcam.vision.segmentation import Detections, Segmentation
+from fieldcam.vision.sizing import SizedOutline, SizingParameters, size_by_paper, size_fruitlet
+from fieldcam.vision.stereo import StereoMatcher
+from fieldcam.vision.tags import TagReader, choose_tag
+
+
+@dataclass(frozen=True, slots=True)
+class Parameters:
+    """The thresholds of the pipeline's stages."""
+
+    clouds: CloudParameters = field(default_factory=CloudParameters)
+    clustering: ClusterParameters = field(default_factory=ClusterParameters)
+    sizing: SizingParameters = field(default_factory=SizingParameters)
+    max_width_sd: float = math.inf
+    """The largest relative width uncertainty of a detection that may join a cluster.
+
+    Worse ones are usually bark or sepals. The limit depends on the network and comes from its
+    manifest.
+    """
+
+
+PAPER = Parameters(PAPER_CLOUDS, PAPER_CLUSTERS)
+
+
+class StageTimer:
+    """A wall-clock timer for the pipeline's stages."""
+
+    def __init__(self) -> None:
+        self.timing_ms: dict[str, float] = {}
+
+    @contextmanager
+    def stage(self, name: str) -> Iterator[None]:
+        """Add the duration of a `with` block to the named stage's total, in milliseconds."""
+        start = perf_counter()
+        try:
+            yield
+        finally:
+            self.timing_ms[name] = self.timing_ms.get(name, 0.0) + (perf_counter() - start) * 1000
+
+
+@dataclass(frozen=True, slots=True)
+class Stages:
+    """The networks and thresholds, with one method for each stage."""
+
+    segmenter: Segmentation
+    matchers: Mapping[Matcher, StereoMatcher]
+    parameters: Parameters
+    read_tags: TagReader
+
+    def find_tags(self, task: AnalysisTask) -> tuple[TagPose | None, tuple[TagPose, ...]]:
+        """Return the cluster's tag in the left image, if any, and all tags in view."""
+        if task.expectation.untagged:
+            return None, ()
+        tags = self.read_tags(task.pair.left, task.calibration, task.settings.tag_size_mm)
+        return choose_tag(tags, task.expectation.tag_id, task.pair.size_px), tags
+
+    def detect(self, task: AnalysisTask, tag: TagPose | None) -> Detections:
+        """Run Mask R-CNN on the search region."""
+        region, px_per_mm = task.select_region(tag), task.estimate_px_per_mm(tag)
+        return self.segmenter.segment(task.pair.left, region, px_per_mm)
+
+    def match(
+        self, task: AnalysisTask, tag: TagPose | None, instances: Sequence[Instance]
+    ) -> DisparityWindow:
+        """Compute the disparity around the detections."""
+        return task.compute_disparity(self.matchers[task.settings.stereo], tag, instances)
+
+    def measure(
+        self,
+        task: AnalysisTask,
+        instances: Sequence[Instance],
+        window: DisparityWindow,
+        timer: StageTimer | None = None,
+    ) -> tuple[Fruitlet, ...]:
+        """Compute each instance's point cloud and size. The fruitlets are in no cluster yet."""
+        calibration, timer = task.calibration, timer or StageTimer()
+        filters = self._get_parameters(task).clouds
+        with timer.stage("clouds"):
+            clouds = [compute_cloud(i.visible, window, calibration, filters) for i in instances]
+        with timer.stage("sizing"):
+            observed = build_observations(instances, clouds, window, calibration)
+            sizes = self.compute_sizes(observed, task.settings.method)
+        return tuple(
+            make_fruitlet(index, *parts, calibration)
+            for index, parts in enumerate(zip(instances, clouds, sizes, strict=True))
+        )
+
+    def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
+        """Size all fruitlets of one capture, preserving their order.
+
+        A fruitlet that has a low score or was added from a point always gets the default method,
+        because the paper's cannot refuse an uncertain outline.
+        """
+        return [
+            size_by_paper(each)
+            if method is Method.PAPER and each.instance.is_detected
+            else size_fruitlet(each, self.parameters.sizing)
+            for each in observed
+        ]
+
+    def cluster(
+        self,
+        task: AnalysisTask,
+        tag: TagPose | None,
+        instances: Sequence[Instance],
+        fruitlets: Sequence[Fruitlet],
+    ) -> tuple[Fruitlet, ...]:
+        """Group the measured `instances` into clusters, and mark those of the target cluster."""
+        parameters, is_paper = self._get_parameters(task), task.settings.method is Method.PAPER
+        # A faint detection is only offered to the operator, because it is often a round leaf.
+        placed = [
+            fruitlet.id
+            for each, fruitlet in zip(instances, fruitlets, strict=True)
+            if fruitlet.centroid_mm is not None
+            and each.is_detected
+            and (each.width_sd or 0.0) <= parameters.max_width_sd
+        ]
+        centroids = np.array([fruitlets[k].centroid_mm for k in placed], np.float64).reshape(-1, 3)
+        found, limits, best = (
+            find_clusters(centroids, parameters.clustering),
+            parameters.clustering,
+            None,
+        )
+        if not is_paper:
+            certain = parameters.sizing.min_score
+            sure = [n for n, k in enumerate(placed) if instances[k].score >= certain]
+            found = merge_split_clusters(add_singletons(found, sure), centroids, limits.merge_mm)
+        if task.expectation.untagged and found:
+            members = ([instances[placed[n]] for n in group] for group in found)
+            best = int(np.argmin([task.distance_from_center_px(each) for each in members]))
+        elif tag is not None and (tag_mm := tag.translation_mm) is not None:
+            anchor_mm = tag_mm if is_paper else get_hanging_point_mm(tag_mm)
+            best = find_target_cluster(found, centroids, anchor_mm)
+        if best is not None and not is_paper:
+            found = reclaim_fruitlets(found, best, centroids, limits.reclaim_mm)
+        target = () if best is None else [placed[n] for n in found[best]]
+        clusters = {placed[n]: k for k, group in enumerate(filter(None, found)) for n in group}
+        return tuple(
+            replace(each, in_target=each.id in target, cluster=clusters.get(each.id))
+            for each in fruitlets
+        )
+
+    def _get_parameters(self, task: AnalysisTask) -> Parameters:
+        return PAPER if task.settings.method is Method.PAPER else self.parameters
+
+
+def make_fruitlet(
+    index: int,
+    instance: Instance,
+    cloud: FruitletCloud,
+    size: SizedOutline,
+    calibration: Calibration,
+) -> Fruitlet:
+    """Build the fruitlet for an instance, outside any cluster."""
+    center = size.outline.center_px if size.outline else instance.visible.center_px
+    return Fruitlet(
+        id=index,
+        in_target=False,
+        diameter_mm=size.diameter_mm,
+        center_px=center,
+        box_px=instance.box_px,
+        score=instance.score,
+        disparity_px=size.disparity_px,
+        range_mm=None if size.disparity_px is None else calibration.range_mm(size.disparity_px),
+        visible_fraction=size.visible_fraction,
+        flags=size.flags,
+        mask=instance.visible,
+        outline=size.outline,
+        cluster=None,
+        centroid_mm=cloud.centroid_mm,
+        cloud_mm=cloud.points_mm,
+        sd_mm=None if size.diameter_mm is None else size.sd_mm,
+    )
