@@ -410,10 +410,10 @@ def _exclude_suspect_sizes(
 def _exclude_uncertain_matches(
     summary: list[FruitletInterval], assumptions: Assumptions
 ) -> tuple[list[FruitletInterval], Choice]:
-    """Remove the growth of uncertain matches if the user said so, unless no other is known."""
+    """Remove the growth of uncertain matches, unless the user keeps it or no other is known."""
     is_uncertain = [GrowthFlag.MATCH in each.flags for each in summary if each.growth]
     count = 0 if all(is_uncertain) else sum(is_uncertain)
-    choice = assumptions.choose([Assumption.MATCHES_KEEP, Assumption.MATCHES_EXCLUDE], count)
+    choice = assumptions.choose([Assumption.MATCHES_EXCLUDE, Assumption.MATCHES_KEEP], count)
     if count and choice.chosen is Assumption.MATCHES_EXCLUDE:
         summary = [replace(f, growth=None) if GrowthFlag.MATCH in f.flags else f for f in summary]
     return summary, choice

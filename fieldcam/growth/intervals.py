@@ -58,9 +58,11 @@ def summarize_interval(
             continue
         has_fallen = any(seen and seen[1].presence is Presence.FALLEN for seen in sightings[last:])
         missed = sum(fruitlet.tag_id in visit.clusters for visit in visits[last + 1 :])
-        growth, flags = compute_growth(*find_endpoints(fruitlet, between)), []
-        if growth is not None and (ended := sightings[-1]) is not None:
-            flags += [GrowthFlag.MATCH] if is_uncertain_match(ended[1]) else []
+        first, ended = find_endpoints(fruitlet, between)
+        growth, flags = compute_growth(first, ended), []
+        if growth is not None and first is not None:
+            since = (seen[1] for seen in sightings if seen and seen[0] > first[0])
+            flags += [GrowthFlag.MATCH] if any(map(is_uncertain_match, since)) else []
             flags += filter(None, [flag_growth(growth, NOISE[block.source])])
         summary.append(
             FruitletInterval(

@@ -8,11 +8,10 @@ deviations.
 """
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
-from statistics import fmean
 
 import numpy as np
 
@@ -34,10 +33,8 @@ PLAUSIBLE_MM_PER_DAY = (0.3, 1.5)
 """The range of reference rates, from a cold week to a hot one."""
 CUTOFF_MARGIN_SD = 2.0
 """A rate within this many standard deviations of the cutoff could be on either side."""
-WIDE_SD_MM = 0.25
-"""A size with a larger standard deviation justifies a second view. The typical value is 0.14 mm."""
 MIN_MATCH_CONFIDENCE = 0.9
-"""Matches with a lower confidence are flagged and excluded from the reference."""
+"""A match with a lower confidence is flagged, and gives no growth rate."""
 MAX_MM_PER_DAY = 2.5
 """A faster rate means that a size is wrong or that two fruitlets were confused."""
 SHRUNK_SD = 3.0
@@ -155,22 +152,6 @@ def is_near_cutoff(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise)
     sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
     off = abs(growth.rate_mm_per_day - cutoff_mm_per_day)
     return off < CUTOFF_MARGIN_SD * sd_mm / growth.days
-
-
-def estimate_cutoff(rates_mm_per_day: Iterable[float]) -> float | None:
-    """Estimate the growth rate a fruitlet needs to persist, from the rates known so far.
-
-    The result is None with fewer than `REFERENCE_COUNT` rates.
-    """
-    fastest = sorted(rates_mm_per_day)[-REFERENCE_COUNT:]
-    return CUTOFF_FRACTION * fmean(fastest) if len(fastest) == REFERENCE_COUNT else None
-
-
-def needs_second_view(growth: Growth, last_sd_mm: float | None, cutoff: float | None) -> bool:
-    """Return whether remeasuring an imprecise size could change a fruitlet's prediction."""
-    if cutoff is None or last_sd_mm is None or last_sd_mm < WIDE_SD_MM:
-        return False
-    return is_near_cutoff(growth, cutoff, NOISE[SizeSource.CAMERA])
 
 
 class GrowthFlag(StrEnum):

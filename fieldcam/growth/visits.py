@@ -149,9 +149,8 @@ def _format_pending_hint(block: BlockRecord) -> str:
         )
     if block.undecided:
         return (
-            "Some clusters have photos that are analyzed but not accepted"
-            f" ({_format_counts(block.undecided)}). Review them on the app's Cluster and Two days"
-            " screens."
+            "Some clusters have scans that were not finished"
+            f" ({_format_counts(block.undecided)}). Finish them on the app's Cluster screen."
         )
     return ""
 

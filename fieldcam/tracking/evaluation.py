@@ -17,21 +17,21 @@ from fieldcam.growth.agreement import (
     reportable_pct,
     score_sizes,
 )
-from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.growth.tracks import (
+from fieldcam.growth.rates import is_uncertain_match
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import (
     Association,
+    ClusterRecords,
     ClusterVisit,
-    SeenFruitlet,
-    SizeRule,
     Track,
     TrackedCluster,
     build_block_record,
     combine_views,
-    extract_points,
     make_tracked_cluster,
 )
 from fieldcam.types import (
     BlockRecord,
+    Fruitlet,
     FruitletRecord,
     FruitletRef,
     MatchAnnotation,
@@ -65,20 +65,16 @@ class NamedCluster:
     @property
     def unnamed(self) -> int:
         """The number of detections that have no name."""
-        shown = [
-            s.ref for visit in self.visits for v in visit.views for s in extract_points(v).seen
-        ]
-        return sum(ref not in self.names for ref in shown)
+        views = (view for visit in self.visits for view in visit.views)
+        return sum(FruitletRef(v.id, each.id) not in self.names for v in views for each in v.target)
 
-    def seen_on(self, day: date) -> dict[str, list[SeenFruitlet]]:
+    def seen_on(self, day: date) -> dict[str, list[Fruitlet]]:
         """Return the detections of each named fruit on one day."""
-        found: dict[str, list[SeenFruitlet]] = {}
-        for visit in self.visits:
-            for seen in (
-                s for v in visit.views if visit.day == day for s in extract_points(v).seen
-            ):
-                if seen.ref in self.names:
-                    found.setdefault(self.names[seen.ref], []).append(seen)
+        found: dict[str, list[Fruitlet]] = {}
+        for view in (view for visit in self.visits if visit.day == day for view in visit.views):
+            for each in view.fruitlets:
+                if (name := self.names.get(FruitletRef(view.id, each.id))) is not None:
+                    found.setdefault(name, []).append(each)
         return found
 
 
@@ -92,15 +88,15 @@ def build_ground_truth_records(
 ) -> tuple[FruitletRecord, ...]:
     """Build a cluster's camera records, matching fruitlets by their hand-assigned names.
 
-    Each visit uses the most precise size. A fruit that no capture shows is fallen if the calipers
-    say so, and otherwise not seen.
+    Each visit uses the weighted mean of its views. A fruit that no capture shows is fallen if the
+    calipers say so, and otherwise not seen.
     """
     sightings: dict[str, dict[date, Sighting]] = {}
     for visit in cluster.visits:
         shown = cluster.seen_on(visit.day)
         for name in sorted({*sightings, *shown}):
             sightings.setdefault(name, {})[visit.day] = (
-                combine_views(shown[name], SizeRule.BETTER_KNOWN)
+                combine_views(shown[name])
                 if name in shown
                 else Sighting(_true_absence(calipers.get(name), visit.day))
             )
@@ -207,6 +203,8 @@ def _score_days(
     for track in tracks:
         ends = [track.visits.get(day) for day in (one, other)]
         refs = [v.refs for v in ends if v and v.sighting.presence is Presence.SIZED]
+        if ends[1] and is_uncertain_match(ends[1].sighting):
+            continue  # It gives no growth rate.
         names = [_lookup_names(here, cluster.names) for here in refs]
         judged = all(any(p.result in named for p in here) for here in refs)
         if len(refs) < 2 or not judged or not any(names):
@@ -378,7 +376,9 @@ class _Run:
 
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
         """Track one cluster with this run's matching method and add its scores to the totals."""
-        tracks = track_fruitlets(cluster.visits, self.method, cluster.annotations)
+        tracks = track_fruitlets(
+            ClusterRecords(cluster.visits, cluster.annotations), self.method
+        ).tracks
         self.clusters.append(make_tracked_cluster(cluster.tag_id, cluster.visits, tracks))
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)

@@ -1,0 +1,267 @@
+"""Probabilistic matching of two sets of 3D fruitlet positions under an unknown pose.
+
+The pose maps the first set into the second's frame by a rotation, a translation and a scale. The
+search takes the second set's points one at a time. Each hypothesis branches into matching the point
+to any free point of the first set, or to none, and updates its pose with an extended Kalman filter.
+The best hypotheses survive (multiple hypothesis tracking, Reid 1979). A match's probability is the
+total weight of the hypotheses that contain it, so it reflects every rival explanation.
+
+Arrays have hypotheses (H), points of the first set (N) and points of the second (M) as their axes.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, fields
+from typing import Self
+
+import numpy as np
+import numpy.typing as npt
+from scipy.spatial.transform import Rotation
+from scipy.special import gammaln, logsumexp
+
+from fieldcam.tracking.tracks import F64
+from fieldcam.types import FruitletRef, MatchAnnotation, TagPose
+
+Ints = npt.NDArray[np.intp]
+UNMATCHED = -1
+MAX_HYPOTHESES = 120
+MAX_LOG_GAP = 12.0
+"""A hypothesis whose log weight is this far below the best one's is dropped."""
+TAIL_DEGREES = 6.0
+"""The degrees of freedom of all errors, which follow Student's t because a few are gross."""
+MANUAL_LOG_ODDS = 200.0
+"""The log odds of a match that the operator made, which outweigh any geometry."""
+NO_TAG_SD_MM = 30.0
+"""The uncertainty of a cluster's position if there is no tag to place it."""
+_CROSS = np.array([[0, 0, 0, 0, 0, 1, 0, -1, 0], [0, 0, -1, 0, 0, 0, 1, 0, 0],
+                   [0, 1, 0, -1, 0, 0, 0, 0, 0]], np.float64)  # fmt: skip
+"""Maps a point to the flattened Jacobian of its position by a small rotation."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class PointSet:
+    """Fruitlet centers in one camera frame, with the tag that was seen there."""
+
+    centers_mm: F64
+    """(N, 3)"""
+    covariances_mm2: F64
+    """(N, 3, 3)"""
+    tag: TagPose | None
+
+
+@dataclass(frozen=True, slots=True)
+class Motion:
+    """How a cluster may have moved relative to the camera. `_sd` is a standard deviation."""
+
+    yaws_deg: tuple[float, ...]
+    """The equally likely turns about the vertical, if the tag's rotation is no guide."""
+    rotation_sd_rad: float
+    """The rotation about each axis in addition to one of those turns."""
+    tag_weight: float
+    """The probability that the cluster has turned with its tag instead."""
+    tag_rotation_sd_rad: float
+    swing_sd_mm: float
+    """The movement of the tag relative to the cluster, along each axis."""
+    log_scale: float = 0.0
+    """The growth of the distances between fruitlets."""
+    log_scale_sd: float = 0.01
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Pose:
+    """A similarity transform from the first frame to the second, with its uncertainty."""
+
+    origin_mm: F64
+    """The (3,) pivot in the first frame."""
+    rotation: F64
+    """(3, 3)"""
+    center_mm: F64
+    """The (3,) pivot in the second frame."""
+    scale: float = 1.0
+    covariance: F64 | None = None
+    """The (7, 7) covariance of the rotation vector, center and log scale. None means exact."""
+
+    def apply(self, points_mm: F64) -> F64:
+        """Map (..., 3) points to the second frame."""
+        return self.scale * (points_mm - self.origin_mm) @ self.rotation.T + self.center_mm
+
+    def invert(self, points_mm: F64) -> F64:
+        """Map (..., 3) points back to the first frame."""
+        return (points_mm - self.center_mm) @ self.rotation / self.scale + self.origin_mm
+
+    def compute_error_mm2(self, point_mm: F64) -> F64:
+        """Return the (3, 3) covariance that the pose adds to a (3,) point of the first frame."""
+        if self.covariance is None:
+            return np.zeros((3, 3))
+        jacobian = _compute_jacobians(self.apply(point_mm) - self.center_mm)
+        return jacobian @ self.covariance @ jacobian.T
+
+
+IDENTITY = Pose(np.zeros(3), np.eye(3), np.zeros(3))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Matching:
+    """The outcome of matching two point sets."""
+
+    probabilities: F64
+    """(N, M). A row or column sums to less than 1 by the probability of having no match."""
+    partners: Ints
+    """The (M,) index in the first set under the best hypothesis, or `UNMATCHED`."""
+    pose: Pose
+    """The pose of that hypothesis."""
+    log_evidence: float
+    """The log likelihood of the second set, relative to none of its points having a match."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class _Hypotheses:
+    log_weight: F64
+    partners: Ints
+    rotation: F64
+    center_mm: F64
+    log_scale: F64
+    covariance: F64
+
+    def select(self, chosen: Ints) -> Self:
+        return type(self)(*(getattr(self, each.name)[chosen] for each in fields(self)))
+
+
+def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motion) -> Matching:
+    """Match two point sets one to one, allowing points of either to have no match.
+
+    Args:
+        first: At least one point.
+        second: Any number of points, which are taken in order of their best `log_odds`.
+        log_odds: (N, M) log odds of each match apart from position, including the division by the
+            density of unrelated points per cubic millimeter. Minus infinity forbids a match.
+        motion: The prior on the pose.
+    """
+    weights = 1 / np.trace(first.covariances_mm2, axis1=1, axis2=2)
+    origin_mm = np.average(first.centers_mm, axis=0, weights=weights)
+    beam = _make_priors(first, second, origin_mm, motion)
+    for index in np.argsort(-log_odds.max(axis=0), kind="stable"):
+        beam = _extend(beam, first, origin_mm, second, index, log_odds[:, index])
+    log_evidence = float(logsumexp(beam.log_weight))
+    posterior = np.exp(beam.log_weight - log_evidence)
+    is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]
+    probabilities = np.tensordot(posterior, is_match, axes=1)
+    # Hypotheses that differ only in their prior rotation support each other.
+    support = (beam.partners[:, None] == beam.partners).all(axis=2) @ posterior
+    best = int(np.lexsort((posterior, support.round(9)))[-1])
+    scale = float(np.exp(beam.log_scale[best]))
+    pose = Pose(origin_mm, beam.rotation[best], beam.center_mm[best], scale, beam.covariance[best])
+    return Matching(probabilities, beam.partners[best], pose, log_evidence)
+
+
+def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Motion) -> _Hypotheses:
+    """Return one hypothesis for each likely rotation, with the cluster placed by its tag."""
+    yaws = np.array(motion.yaws_deg)[:, None]
+    rotations = Rotation.from_euler("y", yaws, degrees=True).as_matrix()
+    weights, sds = np.full(len(yaws), 1 / len(yaws)), np.full(len(yaws), motion.rotation_sd_rad)
+    one, other = first.tag, second.tag
+    if one and other and one.rotation and other.rotation:
+        with_tag = np.array(other.rotation) @ np.array(one.rotation).T
+        rotations = np.concatenate([rotations, with_tag[None]])
+        weights = np.append(weights * (1 - motion.tag_weight), motion.tag_weight)
+        sds = np.append(sds, motion.tag_rotation_sd_rad)
+    if one and other and one.translation_mm and other.translation_mm:
+        arms_mm = rotations @ (origin_mm - one.translation_mm)
+        centers_mm, sd_mm = arms_mm + other.translation_mm, motion.swing_sd_mm
+    else:
+        arms_mm, sd_mm = np.zeros((len(weights), 3)), NO_TAG_SD_MM
+        seen_mm = np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
+        centers_mm = arms_mm + seen_mm
+    variances = np.tile([0, 0, 0, sd_mm, sd_mm, sd_mm, motion.log_scale_sd], (len(sds), 1)) ** 2
+    variances[:, :3] = sds[:, None] ** 2
+    # An error in the rotation swings the cluster around its tag.
+    lever = np.tile(np.eye(7), (len(sds), 1, 1))
+    lever[:, 3:6, :3] = _compute_jacobians(arms_mm)[..., :3]
+    return _Hypotheses(
+        np.log(weights),
+        np.full((len(weights), len(second.centers_mm)), UNMATCHED),
+        rotations,
+        centers_mm,
+        np.full(len(weights), motion.log_scale),
+        lever * variances[:, None] @ lever.mT,
+    )
+
+
+def _extend(
+    beam: _Hypotheses, first: PointSet, origin_mm: F64, second: PointSet, index: int, log_odds: F64
+) -> _Hypotheses:
+    """Branch on the match of one point of the second set, and keep the best branches."""
+    count = len(first.centers_mm)
+    arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
+    arms_mm *= np.exp(beam.log_scale)[:, None, None]
+    gaps_mm = second.centers_mm[index] - arms_mm - beam.center_mm[:, None]
+    jacobians, rotation = _compute_jacobians(arms_mm), beam.rotation[:, None]
+    shared = jacobians @ beam.covariance[:, None]
+    spread = shared @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
+    spread += second.covariances_mm2[index]
+    precision = np.linalg.inv(spread)
+    squared = np.einsum("hni,hnij,hnj->hn", gaps_mm, precision, gaps_mm)
+    gains = compute_t_log_density(squared, np.linalg.det(spread), 3) + log_odds
+    gains[(beam.partners[:, None] == np.arange(count)[:, None]).any(axis=2)] = -np.inf
+    # The last column is the branch without a match.
+    scores = (beam.log_weight[:, None] + np.pad(gains, ((0, 0), (0, 1)))).ravel()
+    kept = np.argsort(-scores, kind="stable")[:MAX_HYPOTHESES]
+    kept = kept[scores[kept] > scores[kept[0]] - MAX_LOG_GAP]
+    parent, partner = np.divmod(kept, count + 1)
+    beam, is_match = beam.select(parent), partner < count
+    at = parent, partner % count
+    # A gross error must not drag the pose along.
+    trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + squared[at]), 1) * is_match
+    kalman = shared[at].mT @ precision[at] * trust[:, None, None]
+    step = (kalman @ gaps_mm[at][..., None])[..., 0]
+    beam.partners[is_match, index] = partner[is_match]
+    return _Hypotheses(
+        scores[kept],
+        beam.partners,
+        Rotation.from_rotvec(step[:, :3]).as_matrix() @ beam.rotation,
+        beam.center_mm + step[:, 3:6],
+        beam.log_scale + step[:, 6],
+        beam.covariance - kalman @ shared[at],
+    )
+
+
+def _compute_jacobians(arms_mm: F64) -> F64:
+    """Return the (..., 3, 7) derivatives of (..., 3) points by rotation, center and log scale."""
+    turning = (arms_mm @ _CROSS).reshape(*arms_mm.shape, 3)
+    return np.concatenate(
+        [turning, np.broadcast_to(np.eye(3), turning.shape), arms_mm[..., None]], -1
+    )
+
+
+def compute_t_log_density(squared: F64, determinant: F64, dimensions: int) -> F64:
+    """Return the log density of Student's t, given squared Mahalanobis distances.
+
+    `determinant` is that of the scale matrix, which in one dimension is the variance.
+    """
+    half = (TAIL_DEGREES + dimensions) / 2
+    constant = (
+        gammaln(half) - gammaln(TAIL_DEGREES / 2) - dimensions / 2 * np.log(TAIL_DEGREES * np.pi)
+    )
+    return np.asarray(constant - np.log(determinant) / 2 - half * np.log1p(squared / TAIL_DEGREES))
+
+
+def apply_annotations(
+    log_odds: F64,
+    first: Sequence[Sequence[FruitletRef]],
+    second: Sequence[Sequence[FruitletRef]],
+    annotations: Sequence[MatchAnnotation],
+) -> F64:
+    """Return (N, M) log odds overridden by the operator's matches, of which later ones win.
+
+    `first` and `second` hold the detections that make up each point of the two sets.
+    """
+    decided = log_odds.copy()
+    for each in annotations:
+        for odds, own, others in ((decided, first, second), (decided.T, second, first)):
+            row = next((n for n, refs in enumerate(own) if each.one in refs), None)
+            for column, refs in enumerate(others if row is not None else ()):
+                if each.other in refs:
+                    odds[row], odds[:, column] = -np.inf, -np.inf
+                    odds[row, column] = MANUAL_LOG_ODDS
+                elif any(ref.result == each.not_in for ref in refs):
+                    odds[row, column] = -np.inf
+    return decided

@@ -1,0 +1,122 @@
+"""Matching a visit's survey to the fruitlets of earlier visits.
+
+Between visits, stalks bend, the spur turns, the card swings and every fruitlet grows, stalls or
+shrivels. The match is by arrangement and plausible growth. All spots of the survey compete, so the
+cluster that matches is chosen even if a neighbor is nearer to the tag.
+"""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from fieldcam.tracking.alignment import (
+    Matching,
+    Motion,
+    PointSet,
+    apply_annotations,
+    compute_t_log_density,
+    match_points,
+)
+from fieldcam.tracking.fusion import Spot, Survey, list_sizes_mm
+from fieldcam.tracking.tracks import F64
+from fieldcam.types import FruitletRef, MatchAnnotation, Sighting, TagPose
+
+BENT_SD_MM = 3.3
+"""The movement of a fruitlet relative to its cluster between two visits, along each axis."""
+SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.028, 0.02
+"""The relative daily growth of the distances between fruitlet centers."""
+GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
+"""The weight, mean and standard deviation of the rates of stalled and of growing fruitlets."""
+SIZE_SPREAD_MM = 5.0
+"""The width of the range of sizes that unrelated fruitlets have."""
+SEEN_AGAIN, SEEN_AGAIN_IN_ONE_VIEW = 0.87, 0.7
+"""The probability that a scan, or a single view, shows a fruitlet that had not fallen before."""
+NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 2e-6, 3e-5, 1e-7
+"""The density of unknown fruitlets in the cluster, around it, and where the operator points."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Known:
+    """What earlier visits say about one fruitlet."""
+
+    refs: tuple[FruitletRef, ...]
+    center_mm: F64
+    """The (3,) position in the frame of the last survey."""
+    covariance_mm2: F64
+    """The (3, 3) uncertainty of that position."""
+    size: Sighting
+    """Its latest size, if it ever had one."""
+    days: int
+    """The age of that size."""
+    fall_probability: float
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class VisitMatch:
+    """The match of N known fruitlets to the M spots of a survey."""
+
+    matching: Matching
+    log_odds: F64
+    """The (N, M) prior log odds, which show the matches that the operator made or ruled out."""
+
+
+def match_visit(
+    known: Sequence[Known],
+    tag: TagPose | None,
+    survey: Survey,
+    days: int,
+    annotations: Sequence[MatchAnnotation] = (),
+) -> VisitMatch:
+    """Match known fruitlets to a survey's spots.
+
+    Args:
+        known: At least one fruitlet.
+        tag: The tag in the frame of their positions.
+        survey: Today's survey.
+        days: The time since the survey in which they were placed.
+        annotations: The operator's matches.
+    """
+    spots = survey.spots
+    before = PointSet(
+        np.array([each.center_mm for each in known]),
+        np.array([each.covariance_mm2 for each in known]) + BENT_SD_MM**2 * np.eye(3),
+        tag,
+    )
+    now = PointSet(
+        np.reshape([each.center_mm for each in spots], (-1, 3)),
+        np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
+        survey.tag,
+    )
+    seen_again = SEEN_AGAIN if len(survey.poses) > 1 else SEEN_AGAIN_IN_ONE_VIEW
+    seen = np.array([seen_again * max(1 - each.fall_probability, 1e-3) for each in known])
+    densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
+    log_odds = _compute_growth_log_odds(known, spots) + np.log(
+        np.outer(seen / (1 - seen), 1 / densities)
+    )
+    refs = [each.refs for each in known], [spot.refs for spot in spots]
+    log_odds = apply_annotations(log_odds, *refs, annotations)
+    # The limit keeps a mistyped year from overflowing the scale.
+    spread, spread_sd = (min(each * days, 0.7) for each in (SPREAD_PER_DAY, SPREAD_SD_PER_DAY))
+    motion = Motion((0,), 0.35, 0.25, 0.4, 12.0, spread, 0.01 + spread_sd)
+    return VisitMatch(match_points(before, now, log_odds, motion), log_odds)
+
+
+def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
+    if spot.is_manual:
+        return POINTED_PER_MM3
+    return NEW_PER_MM3 if spot in survey.chosen else NEIGHBOR_PER_MM3
+
+
+def _compute_growth_log_odds(known: Sequence[Known], spots: Sequence[Spot]) -> F64:
+    """Return the (N, M) log odds of a match by size, which are 0 where a size is missing."""
+    before_mm, before_sd = list_sizes_mm([each.size for each in known])
+    now_mm, now_sd = list_sizes_mm([spot.sighting for spot in spots])
+    grown_mm, days = now_mm - before_mm[:, None], np.array([[each.days] for each in known])
+    density = np.zeros(grown_mm.shape)
+    for weight, mean, sd in GROWTH_MM_PER_DAY:
+        variance = np.add.outer(before_sd**2, now_sd**2) + (sd * days) ** 2
+        squared = (grown_mm - mean * days) ** 2 / variance
+        density += weight * np.exp(compute_t_log_density(squared, variance, 1))
+    return np.asarray(np.nan_to_num(np.log(density) + math.log(SIZE_SPREAD_MM)))

@@ -1,0 +1,356 @@
+"""Fusion of one visit's views into a single 3D survey of a cluster and its neighbors.
+
+Each view is aligned with what the earlier ones showed. Its detections then join the spots that they
+match, or become new spots. The survey's frame is the camera frame of its first view.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+from functools import cached_property, lru_cache
+
+import numpy as np
+
+from fieldcam.tracking.alignment import (
+    IDENTITY,
+    UNMATCHED,
+    Matching,
+    Motion,
+    PointSet,
+    Pose,
+    apply_annotations,
+    compute_t_log_density,
+    match_points,
+)
+from fieldcam.tracking.tracks import F64, Sized, View, combine_views
+from fieldcam.types import (
+    Flag,
+    Fruitlet,
+    FruitletRef,
+    MatchAnnotation,
+    Sighting,
+    Status,
+    TagPose,
+)
+from fieldcam.types.results import HARMLESS_FLAWS
+
+RANGE_SLACK = 1.35
+"""The factor by which a usable view may be nearer or farther than the working range."""
+SURFACE_FRACTION = 0.7
+"""Half of a sphere's visible surface lies more than this fraction of its radius before its center.
+"""
+TYPICAL_DIAMETER_MM = 8.0
+"""The diameter that is assumed in placing a fruitlet that has no size."""
+SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.5, 1.3), (1.0, 2.0), (1.5, 20.0)
+"""The position errors of a detection across and along its line of sight."""
+NEIGHBOR_SWAY_MM = 4.0
+"""The movement of other spurs relative to the cluster between two views, along each axis."""
+BETWEEN_VIEWS = Motion(tuple(range(-100, 101, 20)), 0.2, 0.8, 0.17, 5.0)
+SEEN_AGAIN = 0.75
+"""The probability that a view shows a fruitlet that another view showed."""
+NEW_PER_MM3, CLUSTER_PER_MM3 = 6e-6, 4e-5
+"""The density of fruitlets that a further view reveals, and of those in any cluster."""
+SIZE_SPREAD_MM = 4.0
+"""The width of the range of sizes that unrelated fruitlets have."""
+MIN_SIZE_SD_MM = 0.2
+MIN_FIT_LOG_ODDS = 6.0
+"""The evidence that a view without a tag needs to count as one of this cluster."""
+MIN_FUSED_PROBABILITY = 0.7
+"""A detection whose best explanation is less probable is left out rather than misplaced."""
+REACH_MM = 30.0
+"""A fruitlet this near the center of a cluster belongs to it, even if no view said so."""
+MAX_REACH_MM = 48.0
+HANGING_MM, AIM_WEIGHT = 10.0, 0.7
+"""How far above a tag its cluster tends to be, and the weight of the aim relative to the tag."""
+MAX_TAG_MM = 150.0
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Detection:
+    """A fruitlet in one view, placed in that view's camera frame."""
+
+    view: View
+    fruitlet: Fruitlet
+    center_mm: F64
+    covariance_mm2: F64
+
+    @property
+    def ref(self) -> FruitletRef:
+        """The reference to the fruitlet in its result."""
+        return FruitletRef(self.view.id, self.fruitlet.id)
+
+
+@dataclass(frozen=True, eq=False)
+class Spot:
+    """The detections of one object in a visit's views, with its (3,) center in the survey."""
+
+    detections: tuple[Detection, ...]
+    center_mm: F64
+    covariance_mm2: F64
+
+    @cached_property
+    def refs(self) -> tuple[FruitletRef, ...]:
+        """The references to its detections."""
+        return tuple(each.ref for each in self.detections)
+
+    @cached_property
+    def sighting(self) -> Sighting:
+        """Its size from all views."""
+        return combine_views(each.fruitlet for each in self.detections)
+
+    @property
+    def is_manual(self) -> bool:
+        """Whether the operator pointed at it."""
+        return any(Flag.MANUAL in each.fruitlet.flags for each in self.detections)
+
+    @property
+    def is_fruit(self) -> bool:
+        """Whether a view or the operator is sure of it, or two views saw it faintly."""
+        found = [each.fruitlet for each in self.detections if each.fruitlet.range_mm is not None]
+        is_clear = any(each.cluster is not None or each.in_target for each in found)
+        return self.is_manual or is_clear or sum(each.diameter_mm is not None for each in found) > 1
+
+
+@dataclass(frozen=True, eq=False)
+class Survey:
+    """The spots that one visit's usable views show."""
+
+    poses: tuple[tuple[View, Pose], ...] = ()
+    """Each usable view, with the transform from the survey's frame to its camera's."""
+    spots: tuple[Spot, ...] = ()
+
+    @property
+    def tag(self) -> TagPose | None:
+        """The tag in the survey's frame."""
+        return self.poses[0][0].result.tag if self.poses else None
+
+    @cached_property
+    def chosen(self) -> list[Spot]:
+        """The spots of the cluster that the tag, the aim and the operator point to."""
+        cores = [
+            self._get_spots(view, view.target) for view, _ in self.poses if view.cluster is not None
+        ]
+        if cores := list(filter(None, cores)):
+            return self.complete(cores[-1])
+        manual = [spot for spot in self.spots if spot.is_manual]
+        candidates = (self.complete(core) for core in self._iter_photo_clusters())
+        costs = {tuple(each): self._compute_distance_mm(each) for each in candidates if each}
+        best = min(costs, key=costs.__getitem__, default=())
+        return self.complete(best if costs.get(best, math.inf) < MAX_TAG_MM else manual)
+
+    def complete(self, core: Collection[Spot]) -> list[Spot]:
+        """Return the cluster that some spots are part of, in order of appearance.
+
+        Another spot joins if most views that show it cluster it with them, or if it is among them.
+        """
+        if not core:
+            return [spot for spot in self.spots if spot.is_manual]
+        own = Counter(
+            (each.view, each.fruitlet.cluster)
+            for spot in core
+            for each in spot.detections
+            if each.fruitlet.cluster is not None
+        )
+        # Each view's cluster is the one that holds most of the core.
+        best = {view: cluster for (view, cluster), _ in reversed(own.most_common())}
+        voted = [spot for spot in self.spots if spot in core or _count_votes(spot, best) > 0]
+        center_mm = np.median([spot.center_mm for spot in voted], axis=0)
+
+        def belongs(spot: Spot) -> bool:
+            reach_mm = MAX_REACH_MM if spot in voted else REACH_MM
+            return spot.is_fruit and math.dist(spot.center_mm, center_mm) < reach_mm
+
+        return [spot for spot in self.spots if spot in core or spot.is_manual or belongs(spot)]
+
+    def _iter_photo_clusters(self) -> Iterator[list[Spot]]:
+        for view, _ in self.poses:
+            for cluster in sorted({f.cluster for f in view.fruitlets if f.cluster is not None}):
+                yield self._get_spots(view, [f for f in view.fruitlets if f.cluster == cluster])
+
+    def _get_spots(self, view: View, fruitlets: Sequence[Fruitlet]) -> list[Spot]:
+        refs = {FruitletRef(view.id, each.id) for each in fruitlets}
+        return [spot for spot in self.spots if refs.intersection(spot.refs)]
+
+    def _compute_distance_mm(self, cluster: Sequence[Spot]) -> float:
+        """Return how far a cluster is from the tag and from where the views were aimed."""
+        centers_mm = np.array([spot.center_mm for spot in cluster])
+        center_mm, distances_mm = centers_mm.mean(axis=0), []
+        for view, pose in self.poses:
+            camera, seen_mm = view.result.calibration, pose.apply(center_mm)
+            aside_px = camera.project(seen_mm) - np.array(camera.size_px) / 2
+            distances_mm.append(np.linalg.norm(aside_px) / camera.px_per_mm(float(seen_mm[2])))
+        from_tag_mm = 0.0
+        if self.tag is not None and self.tag.translation_mm is not None:
+            anchor_mm = np.array(self.tag.translation_mm) - (0, HANGING_MM, 0)
+            nearest_mm = np.linalg.norm(centers_mm - anchor_mm, axis=1).min()
+            from_tag_mm = (nearest_mm + math.dist(center_mm, anchor_mm)) / 2
+        distance_mm = (from_tag_mm + AIM_WEIGHT * np.mean(distances_mm)) / (1 + AIM_WEIGHT)
+        # A lone fruitlet is more often a stray than a whole cluster.
+        return float(distance_mm * (1 + 0.4 / len(cluster) ** 2))
+
+
+def _count_votes(spot: Spot, clusters: dict[View, int]) -> float:
+    """Count the views that put a spot in their cluster, less half of those that do not."""
+    return sum(
+        1 if each.fruitlet.cluster == clusters.get(each.view) else -0.5
+        for each in spot.detections
+        if each.fruitlet.cluster is not None
+    )
+
+
+def is_sound(view: View) -> bool:
+    """Return whether the sizes that a view has can be trusted, despite any RETAKE verdict."""
+    result = view.result
+    if view.is_kept or result.verdict.status is not Status.RETAKE:
+        return True
+    working, range_mm = result.calibration.working_range, result.tag and result.tag.range_mm
+    if range_mm and not working.near_mm / RANGE_SLACK < range_mm < working.far_mm * RANGE_SLACK:
+        return False
+    return all(reason.code in HARMLESS_FLAWS for reason in result.verdict.reasons)
+
+
+def list_distinct(views: Sequence[View]) -> list[View]:
+    """Return the views without those that repeat an earlier one's pair of images."""
+    distinct: dict[object, View] = {}
+    for view in views:
+        result = view.result
+        found = tuple(f.center_px for f in result.fruitlets if Flag.MANUAL not in f.flags)
+        distinct.setdefault((result.tag, found), view)
+    return list(distinct.values())
+
+
+def fuse_views(views: Sequence[View], annotations: Sequence[MatchAnnotation] = ()) -> Survey:
+    """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
+
+    Views without a tag come last, because they count only if they clearly fit the others.
+    """
+    usable = list_distinct([view for view in views if is_sound(view)])
+    ids = {view.id for view in usable}
+    own = (
+        a for a in annotations if {a.one.result, a.not_in or (a.other and a.other.result)} <= ids
+    )
+    return _fuse(tuple(sorted(usable, key=lambda view: view.result.tag is None)), tuple(own))
+
+
+@lru_cache(maxsize=32)
+def _fuse(views: tuple[View, ...], annotations: tuple[MatchAnnotation, ...]) -> Survey:
+    """Add the last view to the cached survey of the others, so that a new view costs one match."""
+    if not views:
+        return Survey()
+    survey, view = _fuse(views[:-1], annotations), views[-1]
+    found = locate_detections(view)
+    is_identified = view.result.tag is not None or bool(view.target)
+    if not survey.spots:
+        return _start_survey(survey, view, found) if is_identified else survey
+    if not is_identified and not _fits(survey, view, found):
+        return survey
+    matching = _match_view(survey.spots, survey, view, found, NEW_PER_MM3, annotations)
+    spots = list(survey.spots)
+    for detection, partner, chances in zip(
+        found, matching.partners, matching.probabilities.T, strict=True
+    ):
+        probability = 1 - chances.sum() if partner == UNMATCHED else chances[partner]
+        if probability < MIN_FUSED_PROBABILITY and Flag.MANUAL not in detection.fruitlet.flags:
+            continue
+        spot = _to_spot(detection, matching.pose)
+        if partner == UNMATCHED:
+            spots.append(spot)
+        else:
+            spots[partner] = _merge_spots(spots[partner], spot)
+    return Survey((*survey.poses, (view, matching.pose)), tuple(spots))
+
+
+def _start_survey(empty: Survey, view: View, found: Sequence[Detection]) -> Survey:
+    """Begin in a view's frame. Earlier views, which showed no fruit, are placed by their tags."""
+    poses = [(each, _align_tags(view.result.tag, each.result.tag)) for each, _ in empty.poses]
+    return Survey(((view, IDENTITY), *poses), tuple(_to_spot(each, IDENTITY) for each in found))
+
+
+def _align_tags(one: TagPose | None, other: TagPose | None) -> Pose:
+    if not (one and other and one.rotation and other.rotation):
+        return IDENTITY
+    rotation = np.array(other.rotation) @ np.array(one.rotation).T
+    return Pose(np.array(one.translation_mm), rotation, np.array(other.translation_mm))
+
+
+def locate_detections(view: View) -> list[Detection]:
+    """Place a view's detections in 3D. One without depth is put at the depth of the target."""
+    camera, tag = view.result.calibration, view.result.tag
+    ranges_mm = [each.range_mm for each in view.target if each.range_mm is not None]
+    usual_mm = float(np.median(ranges_mm)) if ranges_mm else (tag.range_mm if tag else None)
+    found = []
+    for each in view.fruitlets:
+        if (range_mm := each.range_mm or usual_mm) is None:
+            continue
+        radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+        depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
+        center_mm = camera.back_project(np.array(each.center_px), depth_mm)
+        sds_mm = SIZED_SD_MM if each.diameter_mm else UNSIZED_SD_MM
+        across_mm, along_mm = sds_mm if each.range_mm else NO_DEPTH_SD_MM
+        sight = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
+        covariance = along_mm**2 * sight + across_mm**2 * (np.eye(3) - sight)
+        found.append(Detection(view, each, np.asarray(center_mm, np.float64), covariance))
+    return found
+
+
+def _to_spot(detection: Detection, pose: Pose) -> Spot:
+    center_mm = pose.invert(detection.center_mm)
+    covariance = detection.covariance_mm2 + pose.compute_error_mm2(center_mm)
+    return Spot((detection,), center_mm, pose.rotation.T @ covariance @ pose.rotation)
+
+
+def _merge_spots(one: Spot, other: Spot) -> Spot:
+    gain = one.covariance_mm2 @ np.linalg.inv(one.covariance_mm2 + other.covariance_mm2)
+    return Spot(
+        one.detections + other.detections,
+        one.center_mm + gain @ (other.center_mm - one.center_mm),
+        one.covariance_mm2 - gain @ one.covariance_mm2,
+    )
+
+
+def _match_view(
+    spots: Sequence[Spot],
+    survey: Survey,
+    view: View,
+    found: Sequence[Detection],
+    unrelated_per_mm3: float,
+    annotations: Sequence[MatchAnnotation] = (),
+) -> Matching:
+    """Match a view's detections to some of a survey's spots, by arrangement and size."""
+    sway = [0.0 if spot in survey.chosen else NEIGHBOR_SWAY_MM**2 for spot in spots]
+    known = PointSet(
+        np.array([spot.center_mm for spot in spots]),
+        np.array([s.covariance_mm2 + v * np.eye(3) for s, v in zip(spots, sway, strict=True)]),
+        survey.tag,
+    )
+    seen = PointSet(
+        np.reshape([each.center_mm for each in found], (-1, 3)),
+        np.reshape([each.covariance_mm2 for each in found], (-1, 3, 3)),
+        view.result.tag,
+    )
+    (before, before_sd), (now, now_sd) = (
+        list_sizes_mm(each) for each in ([s.sighting for s in spots], [d.fruitlet for d in found])
+    )
+    variance = np.add.outer(before_sd**2, now_sd**2)
+    by_size = compute_t_log_density(np.subtract.outer(before, now) ** 2 / variance, variance, 1)
+    log_odds = np.nan_to_num(by_size + math.log(SIZE_SPREAD_MM))
+    log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / unrelated_per_mm3)
+    refs = [spot.refs for spot in spots], [[each.ref] for each in found]
+    return match_points(known, seen, apply_annotations(log_odds, *refs, annotations), BETWEEN_VIEWS)
+
+
+def _fits(survey: Survey, view: View, found: Sequence[Detection]) -> bool:
+    """Return whether a view is much more likely to show the survey's cluster than any other."""
+    if not (cluster := survey.chosen):
+        return False
+    matching = _match_view(cluster, survey, view, found, CLUSTER_PER_MM3)
+    return matching.log_evidence + len(cluster) * math.log(1 - SEEN_AGAIN) > MIN_FIT_LOG_ODDS
+
+
+def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
+    """Return (N,) diameters, with NaN if unknown, and the (N,) standard deviations to match by."""
+    diameters_mm = np.array([each.diameter_mm or math.nan for each in sizes], np.float64)
+    return diameters_mm, np.array(
+        [max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64
+    )

@@ -1,0 +1,147 @@
+"""Deciding whether a missing fruitlet has fallen or was not seen.
+
+Its position is predicted from its neighbors. Where a view shows something nearer, the fruitlet may
+be occluded. Where a view shows the background, it would have been detected. The evidence of all
+views is combined by Bayes' rule, and the operator's word overrides it.
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import starmap
+
+import numpy as np
+
+from fieldcam.tracking.fusion import Survey
+from fieldcam.tracking.tracks import F64, ClusterVisit, Track, View
+from fieldcam.types import Answer, DisparityWindow, Floats, Presence, Sighting
+
+POSITION_SAMPLES = 96
+TOUCHING = 0.8
+"""The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
+VISIBLE_FRACTIONS, DETECTION_RATES = (0.15, 0.6), (0.0, 0.9)
+"""A view detects a fruitlet at these rates if these fractions of it are in the open."""
+ALWAYS_MISSED = 0.01
+"""The probability that the detector misses a fruitlet in every view, however open."""
+FALL_PER_VISIT = 0.12
+"""The prior probability that a fruitlet falls between two visits."""
+MIN_FALLEN_PROBABILITY = 0.7
+"""The probability at which a fruitlet has clearly fallen."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Whereabouts:
+    """The likely position of a fruitlet in a survey's frame."""
+
+    center_mm: F64
+    """(3,)"""
+    covariance_mm2: F64
+    """(3, 3)"""
+    diameter_mm: float
+
+
+def estimate_miss_probability(where: Whereabouts, survey: Survey) -> float:
+    """Return the probability that all views of a survey would miss a fruitlet that is there."""
+    normal = np.random.default_rng(0).normal(size=(POSITION_SAMPLES, 3))
+    centers_mm = where.center_mm + normal @ np.linalg.cholesky(where.covariance_mm2).T
+    for spot in survey.spots:  # It cannot be inside another fruitlet.
+        apart_mm = TOUCHING * (where.diameter_mm + (spot.sighting.diameter_mm or 0)) / 2
+        centers_mm = centers_mm[np.linalg.norm(centers_mm - spot.center_mm, axis=1) > apart_mm]
+    if not len(centers_mm):
+        return 1.0
+    missed = np.ones(len(centers_mm))
+    for view, pose in survey.poses:
+        visible = _find_open_samples(view, pose.apply(centers_mm), where.diameter_mm).mean(axis=1)
+        missed *= 1 - np.interp(visible, VISIBLE_FRACTIONS, DETECTION_RATES)
+    return max(float(missed.mean()), ALWAYS_MISSED)
+
+
+def estimate_open_side(where: Whereabouts, survey: Survey) -> float:
+    """Return how much more open a position's right side is than its left, from -1 to 1."""
+    sides = []
+    for view, pose in survey.poses:
+        beside_mm = pose.apply(where.center_mm) + np.outer((-1, 1), (where.diameter_mm, 0, 0))
+        left, right = _find_open_samples(view, beside_mm, where.diameter_mm).mean(axis=1)
+        sides.append(right - left)
+    return float(np.mean(sides))
+
+
+def _find_open_samples(view: View, centers_mm: F64, diameter_mm: float) -> F64:
+    """Return (K, S) whether a view sees past sample points of fruitlets at (K, 3) centers.
+
+    A pixel without a disparity counts as distant background. The surroundings of a faint detection
+    do not count as open, because that may be the fruitlet.
+    """
+    result = view.result
+    if result.window is None or (centers_mm[:, 2] <= diameter_mm).any():
+        return np.zeros((len(centers_mm), len(_DISK)))
+    points_mm = np.repeat(centers_mm[:, None], len(_DISK), axis=1)
+    points_mm[..., :2] += _DISK * diameter_mm / 2
+    points_px = result.calibration.project(points_mm)
+    seen_px = _sample_disparity(result.window, points_px)
+    is_open = ~(seen_px > result.calibration.disparity_px(points_mm[..., 2]))
+    reach_px = diameter_mm * result.calibration.px_per_mm(float(centers_mm[:, 2].mean()))
+    for faint_px in result.faint_px:
+        is_open &= np.linalg.norm(points_px - faint_px, axis=-1) > reach_px
+    return np.asarray(is_open, np.float64)
+
+
+def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
+    """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
+    region = window.region
+    column, row = np.moveaxis(np.rint(positions_px).astype(int) - (region.x0, region.y0), -1, 0)
+    inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
+    found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
+    return np.where(inside, found, np.inf)
+
+
+def disk_points(count: int) -> F64:
+    """Return (count, 2) points spread evenly over the unit disk."""
+    k = np.arange(count)
+    radius, angle = np.sqrt((k + 0.5) / count), k * np.pi * (3 - np.sqrt(5))
+    return np.stack([radius * np.cos(angle), radius * np.sin(angle)], axis=1)
+
+
+_DISK = disk_points(24)
+
+
+def update_fall_probability(before: float, miss_probability: float) -> float:
+    """Return the probability that a fruitlet has fallen, after another visit failed to find it."""
+    fallen = before + (1 - before) * FALL_PER_VISIT
+    return fallen / (fallen + (1 - fallen) * miss_probability)
+
+
+def settle_absences(tracks: Sequence[Track], visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
+    """Mark each absence as fallen or not seen, by the operator's answer or else by the views.
+
+    A fallen fruitlet stays fallen. If a later visit finds it, it had only been hidden.
+    """
+    entries = {track.number: dict(track.visits) for track in tracks}
+    numbers = {key: track.number for track in tracks for key in (track.number, *track.refs)}
+    by_day, fallen = {visit.day: visit for visit in visits}, set[int]()
+    for day in sorted({day for track in tracks for day in track.visits}):
+        today = {number: own[day] for number, own in entries.items() if day in own}
+        visit = by_day.get(day) or ClusterVisit(day, ())
+        answers = {numbers[key]: answer for key, answer in visit.answers.items() if key in numbers}
+        missing = [n for n, entry in today.items() if not entry.is_present and n not in fallen]
+        missing.sort(key=lambda number: today[number].fall_probability)
+        answers |= _distribute_counts(visit.counts, answers, missing)
+        for number, entry in today.items():
+            answer, sighting = answers.get(number), entry.sighting
+            is_clear = number in fallen or entry.fall_probability >= MIN_FALLEN_PROBABILITY
+            is_gone = not any(each.is_present for on, each in entries[number].items() if on >= day)
+            if is_gone and (answer is Answer.FALLEN if answer else is_clear):
+                sighting = Sighting(Presence.FALLEN)
+            entries[number][day] = replace(entry, sighting=sighting, answer=answer)
+        fallen = {n for n in today if entries[n][day].sighting.presence is Presence.FALLEN}
+    return tuple(starmap(Track, entries.items()))
+
+
+def _distribute_counts(
+    counts: Mapping[Answer, int], answers: Mapping[int, Answer], missing: Sequence[int]
+) -> dict[int, Answer]:
+    """Turn the counts of old data into answers. `missing` is ordered from hidden to fallen."""
+    left = Counter(counts) - Counter(answers.values())
+    unanswered = [number for number in missing if number not in answers]
+    fallen = dict.fromkeys(unanswered[::-1][: left[Answer.FALLEN]], Answer.FALLEN)
+    return fallen | dict.fromkeys(unanswered[: left[Answer.HIDDEN]], Answer.HIDDEN)

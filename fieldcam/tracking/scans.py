@@ -1,0 +1,207 @@
+"""The fruitlet list of a cluster on one visit, and the next step of its scan.
+
+The screens, the phone page, `import` and the Python API all show and act on this one result.
+"""
+
+import math
+from collections.abc import Sequence
+from datetime import date
+
+import numpy as np
+
+from fieldcam.growth.rates import NOISE, GrowthFlag, compute_growth, flag_growth, is_uncertain_match
+from fieldcam.tracking.fusion import REACH_MM, Survey, list_distinct
+from fieldcam.tracking.missing import Whereabouts, estimate_open_side
+from fieldcam.tracking.tracker import Tracking
+from fieldcam.tracking.tracks import F64, ClusterRecords, Track, TrackedVisit, View
+from fieldcam.types import Ellipse, Presence, Sighting
+from fieldcam.types.scans import MAX_VIEWS, FruitletList, ListedFruitlet, NextStep
+
+FIRST_VISIT_VIEWS = 3
+"""The separate angles that a first visit needs, because nobody knows what is hidden."""
+SEPARATE_DEG = 15.0
+"""Views that are closer together hide the same fruitlets."""
+WIDE_STEP_DEG = 40.0
+ANGLES_DEG = (-60, -40, -20, 20, 40, 60)
+"""The angles to choose from, to the right of the first view."""
+MAX_CARD_DEG = 60.0
+"""A tag that is seen more obliquely is often unreadable."""
+OPEN_SIDE_DEG = 15.0
+"""The separation that is worth giving up to look from the open side of a missing fruitlet."""
+MAX_DOUBTFUL_VIEWS = 4
+"""A doubtful spot or size prolongs a scan up to this many views, and never leads to a question."""
+DOUBTFUL_SD_MM = 0.25
+"""A size with a larger standard deviation is worth another view."""
+
+
+def list_fruitlets(records: ClusterRecords, tracking: Tracking, day: date) -> FruitletList:
+    """Return a cluster's fruitlet list and next step on a day.
+
+    Args:
+        records: The cluster's records, of which none is later than `day`.
+        tracking: The result of `track_fruitlets` for these records.
+        day: The day of the scan, which need not have a view yet.
+    """
+    views = next((visit.views for visit in records.visits if visit.day == day), ())
+    survey = tracking.survey if views else Survey()
+    places = {
+        track.number: tracking.whereabouts[track.refs[0]]
+        for track in tracking.tracks
+        if survey.poses and track.refs
+    }
+    rows = tuple(
+        _list_fruitlet(track, day, _project(places.get(track.number), survey, views))
+        for track in tracking.tracks
+    )
+    used = [view for view in views if view in dict(survey.poses)]
+    step = _choose_step(rows, views, survey, places)
+    turn_deg = 0
+    if step is None:
+        wanted = [places[row.number] for row in rows if not row.is_settled and row.number in places]
+        turn_deg = _choose_turn_deg(survey, used[-1], list(places.values()), wanted)
+        step = NextStep.RIGHT if turn_deg > 0 else NextStep.LEFT
+    ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
+    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm)
+
+
+def _list_fruitlet(track: Track, day: date, expected: tuple[str, Ellipse] | None) -> ListedFruitlet:
+    """Build a track's row, given its predicted outline in the last view and that view's ID."""
+    earlier = [(on, each) for on, each in track.visits.items() if on < day]
+    before = earlier[-1][1].sighting.presence if earlier else None
+    had_fallen = before is Presence.FALLEN
+    absent = TrackedVisit(Sighting(Presence.FALLEN if had_fallen else Presence.NOT_SEEN))
+    today = track.visits.get(day, absent)
+    last = next(((on, e.sighting) for on, e in reversed(earlier) if e.sighting.diameter_mm), None)
+    growth, is_uncertain = compute_growth(last, (day, today.sighting)), False
+    if last is not None and growth is not None:
+        since = (each.sighting for on, each in track.visits.items() if on > last[0])
+        is_impossible = flag_growth(growth, NOISE[today.source]) is GrowthFlag.GROWTH
+        is_uncertain = is_impossible or any(map(is_uncertain_match, since))
+    is_shown = expected is None or had_fallen or any(r.result == expected[0] for r in today.refs)
+    return ListedFruitlet(
+        number=track.number,
+        presence=today.sighting.presence,
+        diameter_mm=today.sighting.diameter_mm,
+        sd_mm=today.sighting.sd_mm,
+        before=before,
+        last_mm=last and last[1].diameter_mm,
+        rate_mm_per_day=None if growth is None or is_uncertain else growth.rate_mm_per_day,
+        is_uncertain=is_uncertain,
+        answer=today.answer,
+        refs=today.refs,
+        earlier_refs=tuple(ref for _, each in earlier for ref in each.refs),
+        expected=None if expected is None or is_shown else expected[1],
+    )
+
+
+def _project(
+    where: Whereabouts | None, survey: Survey, views: Sequence[View]
+) -> tuple[str, Ellipse] | None:
+    """Return the last view's ID and a fruitlet's outline in it, if both are known."""
+    if where is None or (pose := dict(survey.poses).get(views[-1])) is None:
+        return None
+    camera, center_mm = views[-1].result.calibration, pose.apply(where.center_mm)
+    x, y = camera.project(center_mm).tolist()
+    width_px = where.diameter_mm * camera.px_per_mm(float(center_mm[2]))
+    return views[-1].id, Ellipse((x, y), width_px, width_px, 0.0)
+
+
+def _choose_step(
+    rows: Sequence[ListedFruitlet],
+    views: Sequence[View],
+    survey: Survey,
+    places: dict[int, Whereabouts],
+) -> NextStep | None:
+    """Return the next step, or None if it is to move to another angle."""
+    is_complete = bool(rows) and all(row.is_settled for row in rows)
+    if not survey.poses:
+        is_answered = is_complete and any(row.answer for row in rows)
+        return NextStep.DONE if is_answered else NextStep.RETAKE
+    taken = len(list_distinct(views))
+    if taken >= MAX_VIEWS:
+        return NextStep.DONE if is_complete else NextStep.CONFIRM
+    # On a later visit, a fruitlet that was overlooked before suggests that others were too.
+    is_open = any(row.before is None for row in rows)
+    is_covered = not is_open or _count_angles(survey, list(places.values())) >= FIRST_VISIT_VIEWS
+    is_doubtful = taken < MAX_DOUBTFUL_VIEWS and _has_doubts(rows, survey, places)
+    if is_complete and is_covered and not is_doubtful:
+        return NextStep.DONE
+    return None if views[-1] in dict(survey.poses) else NextStep.RETAKE
+
+
+def _has_doubts(
+    rows: Sequence[ListedFruitlet], survey: Survey, places: dict[int, Whereabouts]
+) -> bool:
+    """Return whether another view could settle a match, a size, or a spot that may be fruit."""
+    if any(row.is_uncertain or (row.sd_mm or 0) > DOUBTFUL_SD_MM for row in rows):
+        return True
+    listed = {ref for row in rows for ref in row.refs}
+    center_mm = _find_center_mm(survey, list(places.values()))
+    return any(
+        math.dist(spot.center_mm, center_mm) < REACH_MM
+        for spot in survey.spots
+        if not spot.is_fruit and listed.isdisjoint(spot.refs)
+    )
+
+
+def _find_center_mm(survey: Survey, places: Sequence[Whereabouts]) -> F64:
+    """Return the (3,) center of the cluster, or of its tag if no fruitlet is known."""
+    if places:
+        centers_mm = np.array([each.center_mm for each in places])
+        return np.asarray((centers_mm.min(axis=0) + centers_mm.max(axis=0)) / 2)
+    return np.array((survey.tag and survey.tag.translation_mm) or (0.0, 0.0, 1.0))
+
+
+def _compute_bearings(survey: Survey, places: Sequence[Whereabouts]) -> dict[View, F64]:
+    """Return the (3,) unit vector from the cluster to the camera of each view."""
+    center_mm = _find_center_mm(survey, places)
+    offsets_mm = {view: pose.invert(np.zeros(3)) - center_mm for view, pose in survey.poses}
+    return {view: offset_mm / np.linalg.norm(offset_mm) for view, offset_mm in offsets_mm.items()}
+
+
+def _count_angles(survey: Survey, places: Sequence[Whereabouts]) -> int:
+    separate: list[F64] = []
+    for bearing in _compute_bearings(survey, places).values():
+        if all(bearing @ other < math.cos(math.radians(SEPARATE_DEG)) for other in separate):
+            separate.append(bearing)
+    return len(separate)
+
+
+def _choose_turn_deg(
+    survey: Survey, last: View, places: Sequence[Whereabouts], wanted: Sequence[Whereabouts]
+) -> int:
+    """Return how far to move to the right of the last view, or to the left if negative.
+
+    The best angle is far from those taken, on the open side of the `wanted` fruitlets, and leaves
+    the card readable.
+    """
+    bearings = _compute_bearings(survey, places)
+    taken_deg = {view: math.degrees(math.atan2(x, -z)) for view, (x, _, z) in bearings.items()}
+    open_side = np.mean([estimate_open_side(each, survey) for each in wanted]) if wanted else 0.0
+    card_deg = 0.0
+    if survey.tag is not None and survey.tag.rotation is not None:
+        x, _, z = np.array(survey.tag.rotation)[:, 2]
+        card_deg = math.degrees(math.atan2(-x, z))
+
+    def score(angle_deg: int) -> float:
+        apart_deg = min(WIDE_STEP_DEG, *(abs(angle_deg - each) for each in taken_deg.values()))
+        oblique_deg = max(abs(angle_deg - card_deg) - MAX_CARD_DEG, 0)
+        reach_deg = max(abs(angle_deg) - WIDE_STEP_DEG, 0)  # The branch is soon in the way.
+        preference_deg = (
+            OPEN_SIDE_DEG * open_side * np.sign(angle_deg) - abs(angle_deg - card_deg) / 20
+        )
+        return float(apart_deg - oblique_deg / 2 - reach_deg / 2 + preference_deg)
+
+    turn_deg = max(ANGLES_DEG, key=score) - taken_deg[last]
+    return int(math.copysign(max(10, round(abs(turn_deg), -1)), turn_deg))
+
+
+def _locate_by_tag(
+    survey: Survey, places: Sequence[Whereabouts]
+) -> tuple[float, float, float] | None:
+    """Return the cluster's center in its tag's frame, or None if either is unknown."""
+    if not places or survey.tag is None or survey.tag.rotation is None:
+        return None
+    offset_mm = _find_center_mm(survey, places) - np.array(survey.tag.translation_mm)
+    x, y, z = (offset_mm @ np.array(survey.tag.rotation)).round(1).tolist()
+    return x, y, z

@@ -1,0 +1,98 @@
+"""A cluster's fruitlet list on one visit, and the next step of its scan."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from fieldcam.types.blocks import Answer, EntryId
+from fieldcam.types.fruitlets import Presence
+from fieldcam.types.images import Ellipse
+from fieldcam.types.records import FruitletNumbers, FruitletRef
+
+MAX_VIEWS = 5
+"""After this many views, a scan asks the operator instead of asking for another view."""
+
+
+class NextStep(StrEnum):
+    """What a scan needs next. Left and right are as seen from behind the camera."""
+
+    LEFT = "left"
+    RIGHT = "right"
+    RETAKE = "retake"
+    """The last view was unusable, or there is none yet."""
+    CONFIRM = "confirm"
+    """More views are unlikely to help, and a person should look."""
+    DONE = "done"
+    """Every fruitlet has a size, has clearly fallen, or was accounted for by the operator."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListedFruitlet:
+    """One fruitlet that a cluster has had, as it is on the list's day."""
+
+    number: int
+    presence: Presence
+    diameter_mm: float | None = None
+    """The weighted mean of its sizes in today's views."""
+    sd_mm: float | None = None
+    before: Presence | None = None
+    """Its state on the previous visit, or None if it is new."""
+    last_mm: float | None = None
+    """Its latest diameter on an earlier visit."""
+    rate_mm_per_day: float | None = None
+    """Its growth since then. None if a size is missing or the match is uncertain."""
+    is_uncertain: bool = False
+    """Whether it has both sizes, but they may not be those of one fruitlet."""
+    answer: Answer | None = None
+    """What the operator said about it today."""
+    refs: tuple[FruitletRef, ...] = ()
+    """Its detections in today's views."""
+    earlier_refs: tuple[FruitletRef, ...] = ()
+    """Its detections on earlier visits, oldest first."""
+    expected: Ellipse | None = None
+    """Where it should be in the last view, if that view does not show it."""
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether the scan needs to find out nothing more about it."""
+        return self.presence in (Presence.SIZED, Presence.FALLEN) or self.answer is not None
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletList:
+    """The fruitlets of one cluster on one visit, by number."""
+
+    fruitlets: tuple[ListedFruitlet, ...] = ()
+    next_step: NextStep = NextStep.RETAKE
+    turn_deg: int = 0
+    """How far to move around the cluster, if the next step is left or right."""
+    used: tuple[EntryId, ...] = ()
+    """The results of today's views that count, in the order in which they were taken."""
+    cluster_mm: tuple[float, float, float] | None = None
+    """The cluster's center in its tag's frame, once a view of today has located it."""
+
+    @property
+    def unsettled(self) -> tuple[ListedFruitlet, ...]:
+        """The fruitlets that the scan still looks for. A question is about the first."""
+        return tuple(each for each in self.fruitlets if not each.is_settled)
+
+    @property
+    def numbers(self) -> FruitletNumbers:
+        """The number of each detection of today and of earlier visits."""
+        return {
+            ref: each.number for each in self.fruitlets for ref in (*each.earlier_refs, *each.refs)
+        }
+
+    def count(self, *presences: Presence) -> int:
+        """Count the fruitlets that are in any of these states."""
+        return sum(each.presence in presences for each in self.fruitlets)
+
+    @property
+    def count_before(self) -> int | None:
+        """The number of fruitlets on the tree at the last visit, or None if there was none."""
+        earlier = [each.before for each in self.fruitlets if each.before is not None]
+        return len(earlier) - earlier.count(Presence.FALLEN) if earlier else None
+
+    @property
+    def on_tree(self) -> int:
+        """The number of fruitlets that are not known to have fallen."""
+        return len(self.fruitlets) - self.count(Presence.FALLEN)
