@@ -1,8 +1,9 @@
 """Size apple fruitlets with a stereo camera, and predict fruit set for thinning decisions.
 
-The public API has three entry points:
+The public API has four entry points:
 
 - `size` measures the fruitlets in one stereo pair.
+- `Scan` follows a cluster's fruitlets through several views and visits.
 - `read_calipers` reads a caliper table, from which a forecast can be computed.
 - `open` opens a data folder, read-only, for its measurements and forecasts.
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
         DataFolder,
         Forecast,
         Recommendation,
+        Scan,
         SizeResult,
         open,
         read_calipers,
@@ -41,6 +43,7 @@ __all__ = [
     "Forecast",
     "InputError",
     "Recommendation",
+    "Scan",
     "SizeResult",
     "open",
     "read_calipers",

@@ -11,7 +11,7 @@ import math
 import os
 from base64 import b64encode
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from enum import StrEnum
 from html import escape
@@ -21,9 +21,10 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 import numpy as np
 
+from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, PairMismatchError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions, Question
-from fieldcam.growth.tracks import Association, SizeRule
+from fieldcam.tracking.tracks import Association, ClusterRecords, ClusterVisit, SizeRule, View
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
@@ -33,16 +34,22 @@ from fieldcam.types import (
     Calibration,
     Expectation,
     Fruitlet,
+    FruitletRef,
     ImageU8,
     Matcher,
     Method,
+    Presence,
+    Reason,
+    ReasonCode,
     Settings,
     SprayRecord,
+    Status,
     StereoPair,
     Verdict,
 )
 from fieldcam.types.images import split_frame
 from fieldcam.types.results import find_manual_fruitlet
+from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
@@ -148,6 +155,7 @@ def size(
     method: str = "default",
     stereo: str = "raft",
     whole_image: bool = False,
+    cluster_mm: Sequence[float] | None = None,
     points: Iterable[Sequence[float]] = (),
     spans: Iterable[Sequence[float]] = (),
     tag_size_mm: float = TAG_SIZE_MM,
@@ -168,10 +176,12 @@ def size(
         rectify: Whether the images are raw and must be rectified first.
         tag: The AprilTag ID that should be in the image. By default any tag is accepted.
         untagged: Measure the cluster at the center of the image instead of looking for a tag.
-        expect: The number of fruitlets on the last visit. Another count gives "confirm".
+        expect: The number of fruitlets that the photo should show. Another count gives "confirm".
         method: "default", or "paper" for the sizing method of Freeman et al.
         stereo: "raft" for RAFT-Stereo, or "sgbm" for semi-global block matching.
         whole_image: Search the whole image instead of the region around the tag.
+        cluster_mm: The (x, y, z) of the cluster's center in the frame of `tag`. Only its
+            surroundings are then searched, which is faster. `Scan` passes it for later views.
         points: (x, y) pixels of the rectified left image at which to measure fruit that the
             detector may miss. Such a fruitlet has the flag "manual" and joins the cluster. It has
             no diameter if its predicted error exceeds 6%. A point on a leaf adds nothing; see
@@ -214,9 +224,11 @@ def size(
             raise InputError(f"{name} must be True or False, not {flag!r}.")
     if untagged and tag is not None:
         raise InputError("tag and untagged cannot be used together.", "Pass only one of them.")
+    known = [] if cluster_mm is None else [cluster_mm]
     expectation = Expectation(
         FIRST_UNTAGGED_ID if untagged else _check_count("tag", tag, HIGHEST_TAG_ID),
         _check_count("expect", expect),
+        next(((x, y, z) for x, y, z in _check_positions("cluster_mm", known, (0, -45, 10))), None),
     )
     settings = Settings(
         _check_choice("method", method, Method),
@@ -242,7 +254,176 @@ def size(
     analysis = _load_pipeline(networks).analyze(
         pair, camera, expectation, settings, (*points_px, *spans_px)
     )
-    return SizeResult(analysis, pair.left, networks.notice, points_px, spans_px)
+    return SizeResult(_compare_count(analysis), pair.left, networks.notice, points_px, spans_px)
+
+
+def _compare_count(analysis: AnalysisResult) -> AnalysisResult:
+    """Add a reason to the verdict if the photo does not show the expected number of fruitlets."""
+    found, expected, verdict = (
+        len(analysis.target),
+        analysis.expectation.fruitlets,
+        analysis.verdict,
+    )
+    if not found or expected in (None, found):
+        return analysis
+    counts = f"Found {format_count(found, 'fruitlet')} instead of {expected}."
+    reason = Reason(
+        ReasonCode.MORE_THAN_BEFORE, f"{counts} Were some hidden, or from another cluster?"
+    )
+    if found < (expected or 0):
+        reason = Reason(ReasonCode.FEWER_THAN_BEFORE, f"{counts} Did any drop, or are they hidden?")
+    status = Status.RETAKE if verdict.status is Status.RETAKE else Status.CONFIRM
+    return replace(analysis, verdict=Verdict(status, (*verdict.reasons, reason)))
+
+
+class Scan:
+    """The views of one cluster on one visit, and their fruitlet list. It stores nothing.
+
+    Args:
+        calibration: The camera's calibration file, as for `size`.
+        day: The date of the visit.
+        previous: The cluster's scan on the visit before, with the views that it has now.
+        tag: The cluster's tag ID. By default it is that of `previous`, or else the first one read.
+
+    Raises:
+        InputError: If an argument is invalid, or `previous` is not from an earlier day.
+
+    Examples:
+        >>> import fieldcam
+        >>> first = fieldcam.Scan(calibration="camera.yml", day="2026-05-25")
+        >>> print(first.add("left.png", "right.png").verdict.status)
+        accept
+        >>> first.next_step in ("left", "right")
+        True
+        >>> list(first.to_records()[0])
+        ['number', 'state', 'diameter_mm', 'sd_mm', 'rate_mm_per_day', 'centers_px']
+        >>> second = fieldcam.Scan(calibration="camera.yml", day="2026-05-29", previous=first)
+        >>> {each["state"] for each in second.to_records()}
+        {'not_seen'}
+    """
+
+    def __init__(
+        self,
+        calibration: StrPath,
+        day: Day,
+        previous: Scan | None = None,
+        *,
+        tag: int | None = None,
+    ) -> None:
+        self.calibration = _check_path("calibration", calibration)
+        self.day = _check_day("day", day)
+        self.tag = _check_count("tag", tag, HIGHEST_TAG_ID)
+        self._earlier: tuple[ClusterVisit, ...] = ()
+        if previous is not None:
+            if not isinstance(previous, Scan):
+                raise InputError(f"previous must be a Scan, not {type(previous).__name__}.")
+            if previous.day >= self.day:
+                raise InputError(
+                    f"The previous scan ({previous.day}) is not earlier than {self.day}.",
+                    "Add the views of one day to one Scan, and create the scans in date order.",
+                )
+            self._earlier = previous.visits
+            self.tag = previous.tag if self.tag is None else self.tag
+        self._views: tuple[View, ...] = ()
+        self._listed = self._compute_list()
+
+    def add(
+        self,
+        left: StrPath | ImageU8,
+        right: StrPath | ImageU8 | None = None,
+        **options: Any,  # noqa: ANN401
+    ) -> SizeResult:
+        """Analyze one more view, and update the list and the next step.
+
+        A view that is unusable, repeated or of another cluster changes no fruitlet. The next step
+        is then "retake".
+
+        Args:
+            left: The left image, as for `size`.
+            right: The right image.
+            **options: The other arguments of `size`. A `calibration` applies to this view only.
+
+        Returns:
+            The result of this view alone.
+
+        Raises:
+            InputError: As for `size`. The scan is then unchanged.
+        """
+        defaults = {
+            "calibration": self.calibration,
+            "tag": None if options.get("untagged") else self.tag,
+        }
+        result = size(left, right, **defaults | options, cluster_mm=self._listed.cluster_mm)
+        view = View(f"{self.day} view {len(self._views) + 1}", result.analysis)
+        self._views = (*self._views, view)
+        self._listed = self._compute_list()
+        if self.tag is None and view.id in self._listed.used and view.result.tag is not None:
+            self.tag = view.result.tag.id
+        return result
+
+    @property
+    def next_step(self) -> NextStep:
+        """What to do next: "left", "right", "retake", "confirm" or "done".
+
+        Left and right are moves around the cluster, as seen from behind the camera. "retake" means
+        that the last view was unusable or that there is none yet, and "confirm" that a person
+        should look.
+        """
+        return self._listed.next_step
+
+    def to_records(self) -> list[Record]:
+        """Return the fruitlet list: one dict for each fruitlet that the cluster has had.
+
+        The keys are `number`, `state` ("sized", "seen", "fallen" or "not_seen"), `diameter_mm`,
+        `sd_mm`, `rate_mm_per_day` and `centers_px`. The last has the fruitlet's (x, y) in the left
+        image of each call of `add`. Unknown values are None, as is the rate of an uncertain match.
+        """
+        centers_px = {
+            FruitletRef(view.id, each.id): each.center_px
+            for view in self._views
+            for each in view.fruitlets
+        }
+        records = []
+        for each in self._listed.fruitlets:
+            own_px = {ref.result: centers_px[ref] for ref in each.refs}
+            records.append(
+                {
+                    "number": each.number,
+                    "state": each.presence.value,
+                    "diameter_mm": each.diameter_mm,
+                    "sd_mm": each.sd_mm,
+                    "rate_mm_per_day": each.rate_mm_per_day,
+                    "centers_px": [own_px.get(view.id) for view in self._views],
+                }
+            )
+        return records
+
+    @property
+    def visits(self) -> tuple[ClusterVisit, ...]:
+        """The internal records of this and the earlier visits. Their fields may change."""
+        return (
+            (*self._earlier, ClusterVisit(self.day, self._views)) if self._views else self._earlier
+        )
+
+    def _compute_list(self) -> FruitletList:
+        from fieldcam.tracking.scans import list_fruitlets
+        from fieldcam.tracking.tracker import track_fruitlets
+
+        records = ClusterRecords(self.visits)
+        return list_fruitlets(records, track_fruitlets(records), self.day)
+
+    def __repr__(self) -> str:
+        listed, views = self._listed, format_count(len(self._views), "view")
+        sized = f"{listed.count(Presence.SIZED)} of {listed.on_tree} sized"
+        return f"<Scan {self.day}, {views}, {sized}, next step {self.next_step}>"
+
+    def _repr_html_(self) -> str:
+        """Return the fruitlet list as an HTML table for display in Jupyter."""
+        keys = "number", "state", "diameter_mm", "sd_mm", "rate_mm_per_day"
+        rows = [keys, *([each[key] for key in keys] for each in self.to_records())]
+        texts = ([f"{v:.2f}" if isinstance(v, float) else v or "" for v in row] for row in rows)
+        lines = "".join(f"<tr>{''.join(f'<td>{text}</td>' for text in row)}</tr>" for row in texts)
+        return f"<table><caption>{escape(repr(self))}</caption>{lines}</table>"
 
 
 @dataclass(frozen=True, slots=True)
@@ -478,7 +659,7 @@ class Block:
         """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
 
         Retaken captures and fruitlets of neighboring clusters are included. For the measurements
-        that count, keep the rows with `decision == "accept"` and `in_target`.
+        that count, keep the rows that have a `state`.
         docs/reference/file-formats.md describes the columns.
         """
         from fieldcam.dataset.export import iter_fruitlet_rows, list_block_captures
@@ -512,8 +693,7 @@ class Block:
                 named like the options of `fieldcam growth`.
             associate: How to match fruitlets between captures: "geometry" (the default), "paper"
                 or "size-order".
-            same_day: Which size counts if two captures of a day show a fruitlet: "better-known"
-                or "larger".
+            same_day: How to combine a fruitlet's sizes in the views of a day: "mean" or "larger".
             photos: Whether `Forecast.to_html` should show a photo of each cluster.
             progress: A function that takes an iterable of clusters and its length, and yields the
                 same items while it shows progress.
