@@ -17,10 +17,9 @@ from fieldcam._util.atomic import write_durably
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.io.images import encode_png
 from fieldcam.simulator import BlockPlan, Variety, get_calibration, render_capture
+from fieldcam.simulator.capture import SCAN_YAWS_DEG
 from fieldcam.types.cameras import CameraPreset
 
-YAWS_DEG = (0, -40, 40, -20, 20)
-"""The angle of each view, which is positive if the camera has moved to the right."""
 DAYS = (0, 4)
 YOUNG_FRUIT = Variety(7.2, 0.4, 1.08)
 
@@ -34,7 +33,7 @@ def write_view(
     stem: Path, block: BlockPlan, cluster: int, day: int, yaw_deg: int, sharp_mm: float | None
 ) -> None:
     """Render one view and write its images, and then its ground truth."""
-    view = YAWS_DEG.index(yaw_deg)
+    view = SCAN_YAWS_DEG.index(yaw_deg)
     shot = render_capture(block, cluster, day, view, yaw_deg=yaw_deg, sharp_mm=sharp_mm)
     write_durably(Path(f"{stem}_left.png"), encode_png(shot.raw.left))
     write_durably(Path(f"{stem}_right.png"), encode_png(shot.raw.right))
@@ -56,7 +55,7 @@ def write_view(
 def render_sweeps(folder: Path, block: BlockPlan, sharp_mm: float | None = None) -> None:
     """Write the calibration and all views of a block that the folder does not have yet."""
     write_durably(folder / "camera.yml", format_rectified_calibration(get_calibration(block)))
-    for cluster, day, yaw_deg in product(range(len(block.clusters)), DAYS, YAWS_DEG):
+    for cluster, day, yaw_deg in product(range(len(block.clusters)), DAYS, SCAN_YAWS_DEG):
         stem = get_stem(folder, cluster, day, yaw_deg)
         if not stem.with_suffix(".json").exists():
             write_view(stem, block, cluster, day, yaw_deg, sharp_mm)

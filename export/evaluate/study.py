@@ -24,7 +24,9 @@ from export.evaluate.study_data import (
     to_study_date,
 )
 from fieldcam.errors import InputError
-from fieldcam.growth.evaluation import (
+from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
+from fieldcam.report.evaluation_page import render_evaluation_page
+from fieldcam.tracking.evaluation import (
     NO_FATES,
     Evaluation,
     ResultSetScore,
@@ -32,10 +34,8 @@ from fieldcam.growth.evaluation import (
     aapd,
     score_results,
 )
-from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
-from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.growth.tracks import Association, Track
-from fieldcam.report.evaluation_page import render_evaluation_page
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import Association, Track
 from fieldcam.types import BlockRecord, FruitletRef, Presence
 
 ONLY_GEOMETRY = (Association.GEOMETRY,)

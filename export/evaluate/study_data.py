@@ -11,15 +11,15 @@ from typing import Any
 import numpy as np
 
 from export.evaluate.study_captures import DAYS, VIEWS, Job, StudySet, write_document
-from fieldcam.growth.evaluation import NamedCluster
-from fieldcam.growth.missing import disk_points
 from fieldcam.growth.rates import NOISE
-from fieldcam.growth.tracks import ClusterVisit, View
 from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.simulator import ClusterPlan, Faults, FruitletPlan
 from fieldcam.simulator.capture import frame_cluster
 from fieldcam.simulator.meshes import F32
 from fieldcam.simulator.scene import build_scene
+from fieldcam.tracking.evaluation import NamedCluster
+from fieldcam.tracking.missing import disk_points
+from fieldcam.tracking.tracks import ClusterVisit, View
 from fieldcam.types import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
 from fieldcam.types.serialization import load_result
 

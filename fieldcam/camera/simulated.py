@@ -136,9 +136,13 @@ def plan_season() -> BlockPlan:
 def _render(block: BlockPlan, visit: SimulatedVisit) -> SimulatedCapture:
     """Render one simulated stereo capture of the cluster, day and fault that `visit` names."""
     from fieldcam.simulator import FaultKind, Faults, render_capture
+    from fieldcam.simulator.capture import SCAN_YAWS_DEG
 
     faults = Faults(FaultKind(visit.fault))
-    return render_capture(block, visit.cluster_index, visit.day, view=visit.view, faults=faults)
+    yaw_deg = SCAN_YAWS_DEG[visit.view % len(SCAN_YAWS_DEG)]
+    return render_capture(
+        block, visit.cluster_index, visit.day, visit.view, faults, yaw_deg=yaw_deg
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -239,8 +239,8 @@ class VirtualCamera:
             return Future()
         pending = self._prefetched.pop(request, None) or self._make(request)
         self._views[self._aim] += 1
-        # The operator will most likely move on to the next cluster.
-        self._prefetch(self._next_tag, self._aim)
+        # The operator will most likely take another view, and then move on.
+        self._prefetch(self._aim, self._next_tag)
         return pending
 
     def _make(self, request: CaptureRequest) -> Future[RawPair]:

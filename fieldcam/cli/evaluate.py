@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from sqlite_utils import Database
 
     from fieldcam.dataset.evaluation import Reanalyzer
-    from fieldcam.growth.evaluation import Evaluation, NamedCluster
     from fieldcam.io.calipers.tables import CaliperTable
+    from fieldcam.tracking.evaluation import Evaluation, NamedCluster
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"

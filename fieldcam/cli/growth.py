@@ -22,7 +22,7 @@ from fieldcam.cli.common import announce_default_block, warn_about_corrupt_resul
 from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Question
-from fieldcam.growth.tracks import Association, SizeRule
+from fieldcam.tracking.tracks import Association, SizeRule
 
 _METHOD = Association.GEOMETRY
 HTML_REASON = "the report is an HTML page"
@@ -54,7 +54,7 @@ def register(commands: Subparsers[Parser]) -> None:
         "--same-day",
         type=SizeRule,
         choices=list(SizeRule),
-        help="which size to use if two photos of one day show a fruitlet (default:"
+        help="how to combine a fruitlet's sizes in the photos of one day (default:"
         f" {_METHOD.size_rule}, or {Association.PAPER.size_rule} with --associate paper)",
     )
     parser.add_argument(

@@ -20,12 +20,12 @@ from fieldcam.types import Status
 if TYPE_CHECKING:
     from sqlite_utils import Database
 
-    from fieldcam.dataset.importer import ImportOutcome
+    from fieldcam.dataset.importer import ImportedScan, ImportOutcome
     from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
 
 DECIDE_HINT = (
-    "Review them on the app's Two days screen (V, then T). Or run again with --accept-confirm to"
-    " accept them all and let the forecast infer from the photos which fruitlets fell."
+    "Their scans do not count yet. Finish them on the app's Cluster screen (V), or run again with"
+    " --accept-confirm."
 )
 
 
@@ -38,8 +38,7 @@ def register_import(commands: Subparsers[Parser]) -> None:
     parser.add_argument(
         "--accept-confirm",
         action="store_true",
-        help="also accept CONFIRM photos; the forecast then infers from the photos which"
-        " fruitlets fell",
+        help="also finish the scans that have a photo with the verdict CONFIRM",
     )
     add_tag_size(parser)
     add_json(parser)
@@ -51,17 +50,21 @@ def _run_import(arguments: argparse.Namespace) -> None:
 
     found = read_capture_folder(arguments.folder)
     models = load_verified_models(arguments.data)
+    scans: list[ImportedScan] = []
     outcomes = tuple(
-        show_progress(_iter_outcomes(arguments, found), len(found.captures), "capture")
+        show_progress(_iter_outcomes(arguments, found, scans), len(found.captures), "capture")
     )
     problems = _collect_problems(found, outcomes)
-    again = _filter_by_verdict(Status.RETAKE, outcomes)
+    unusable = {(scan.file.day, scan.file.tag_id) for scan in scans if not scan.fruitlets.used}
+    of_unusable = [each for each in outcomes if (each.file.day, each.file.tag_id) in unusable]
+    again, unsized = _filter_by_verdict(Status.RETAKE, of_unusable), _list_unsized(scans)
     questions = [] if arguments.accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
-    counts = _count_outcomes(found, outcomes, len(questions))
+    counts = _count_outcomes(found, outcomes, scans)
     if arguments.json:
         narrate(models.notice)
         listed = {
             "to_confirm": _to_entries(questions),
+            "unsized": _to_entries(unsized),
             "to_retake": _to_entries(again),
             "problems": _to_entries(problems),
         }
@@ -73,6 +76,7 @@ def _run_import(arguments: argparse.Namespace) -> None:
         ]
         if questions:
             lines += ["", DECIDE_HINT]
+        lines += _format_section("Finished without a size for every fruitlet", arguments, unsized)
         lines += _format_section("Need a retake", arguments, again)
         lines += _format_section("Problems", arguments, problems)
         emit("\n".join([*lines, "", models.notice]))
@@ -80,9 +84,11 @@ def _run_import(arguments: argparse.Namespace) -> None:
         raise InputError(f"None of the pairs in {arguments.folder} could be imported.")
 
 
-def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Iterator[ImportOutcome]:
-    """Import the folder's stereo pairs into the block, yielding each pair's outcome."""
-    from fieldcam.dataset.importer import ImportOptions, import_pairs
+def _iter_outcomes(
+    arguments: argparse.Namespace, found: CaptureFolder, scans: list[ImportedScan]
+) -> Iterator[ImportOutcome]:
+    """Import the folder into the block, yielding each pair's outcome and appending to `scans`."""
+    from fieldcam.dataset.importer import ImportedScan, ImportOptions, import_pairs
     from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.session.walk import start_analysis
     from fieldcam.store.folder import resolve_data_path
@@ -96,9 +102,12 @@ def _iter_outcomes(arguments: argparse.Namespace, found: CaptureFolder) -> Itera
         start_analysis(WorkerConfig(None, data=path), path) as analysis,
     ):
         _check_dates(store.database, arguments.block, found)
-        accepting = (Status.ACCEPT, Status.CONFIRM)[: 2 if arguments.accept_confirm else 1]
-        options = ImportOptions(found.checksums, accepting, arguments.tag_size_mm)
-        yield from import_pairs(store, Block(arguments.block), analysis, found.captures, options)
+        options = ImportOptions(found.checksums, arguments.accept_confirm, arguments.tag_size_mm)
+        for each in import_pairs(store, Block(arguments.block), analysis, found.captures, options):
+            if isinstance(each, ImportedScan):
+                scans.append(each)
+            else:
+                yield each
 
 
 def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
@@ -139,39 +148,49 @@ def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> lis
     ]
 
 
+def _list_unsized(scans: Sequence[ImportedScan]) -> list[FolderProblem]:
+    """Return the finished scans that left a fruitlet unsettled, with those fruitlets' numbers."""
+    from fieldcam.io.capture_folders import FolderProblem
+
+    return [
+        FolderProblem(scan.file.left, f"No size for fruitlet {', '.join(numbers)}.")
+        for scan in scans
+        if scan.is_finished and (numbers := [str(each.number) for each in scan.fruitlets.unsettled])
+    ]
+
+
 def _to_entries(problems: Sequence[FolderProblem]) -> list[dict[str, str]]:
     return [{"path": str(problem.path), "text": problem.text} for problem in problems]
 
 
 def _count_outcomes(
-    found: CaptureFolder, outcomes: Sequence[ImportOutcome], questions: int
+    found: CaptureFolder, outcomes: Sequence[ImportOutcome], scans: Sequence[ImportedScan]
 ) -> dict[str, int]:
-    """Count the imported pairs by storage outcome and verdict for the import summary."""
+    """Count the imported pairs by storage outcome, and the scans by state."""
     by_storage = Counter(str(each.storage) for each in outcomes)
-    statuses = [each.status for each in outcomes if each.status is not None]
-    retakes = statuses.count(Status.RETAKE)
     return {
         "pairs": len(outcomes),
         **{key: by_storage[key] for key in ("added", "known", "skipped")},
         "unpaired": sum(problem.unpaired for problem in found.problems),
-        "analyzed": len(statuses),
-        "accepted": len(statuses) - retakes - questions,
-        "retakes": retakes,
+        "analyzed": sum(each.verdict is not None for each in outcomes),
+        "scans": len(scans),
+        "finished": sum(scan.is_finished for scan in scans),
+        "retakes": sum(not scan.fruitlets.used for scan in scans),
         "unread": sum(each.analysis_failed for each in outcomes),
         "repaired": sum(each.repaired for each in outcomes),
     }
 
 
 def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Iterator[str]:
-    """Yield summary lines with the numbers of pairs stored, analyzed and accepted."""
+    """Yield summary lines with the numbers of pairs stored and analyzed, and of scans."""
     yield (
         f"Block {arguments.block}: {format_count(counts['pairs'], 'pair')}; {counts['added']}"
         f" added, {counts['known']} already stored, {counts['skipped']} skipped."
     )
     yield (
-        f"Analyzed: {counts['analyzed']}; {counts['accepted']} accepted,"
-        f" {counts['analyzed'] - counts['accepted'] - counts['retakes']} undecided,"
-        f" {counts['retakes']} to retake."
+        f"Analyzed: {counts['analyzed']}. Scans: {counts['finished']} finished,"
+        f" {counts['scans'] - counts['finished'] - counts['retakes']} undecided,"
+        f" {counts['retakes']} without a usable photo."
     )
     if counts["unread"]:
         yield (

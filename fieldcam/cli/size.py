@@ -82,7 +82,7 @@ def register_size(commands: Subparsers[Parser]) -> None:
     add_tag_size(size)
     add_block(size, TAG_BLOCK_HELP)
     size.add_argument(
-        "--expect", type=parse_count, metavar="N", help="the number of fruitlets on the last visit"
+        "--expect", type=parse_count, metavar="N", help="the number of fruitlets to expect"
     )
     add_method(size)
     add_stereo(size)

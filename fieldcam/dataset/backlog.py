@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from fieldcam.errors import CorruptResultError
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import CaptureAnalyzer, ResultRecorder
-from fieldcam.session.view import WalkView, find_expectation
+from fieldcam.session.view import WalkView
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.captures import list_active_results
 from fieldcam.store.queries.walks import list_pending_captures
 from fieldcam.store.store import Store
-from fieldcam.types import Calibration, DataKind
+from fieldcam.types import Calibration, DataKind, Expectation
 from fieldcam.types.events import AnalysisFailed
 
 
@@ -40,7 +40,7 @@ def analyze_backlog(store: Store, reader: CaptureAnalyzer) -> Iterator[BacklogOu
             continue
         view = None if pending.visit is None else WalkView(store, pending.visit)
         recorder = ResultRecorder(store, view, deduplicate=True)
-        expected = find_expectation(store.database, pending.visit, pending.tag_expected)
+        expected = Expectation(pending.tag_expected)
         event = recorder.analyze(reader, saved, expected)
         problem = event.error.message if isinstance(event, AnalysisFailed) else ""
         yield BacklogOutcome(pending.tag_expected, problem)

@@ -10,7 +10,6 @@ from pathlib import Path
 from fieldcam._util.atomic import write_durably
 from fieldcam.dataset.forecast import CachedCluster, build_block_report, track_clusters
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.growth.tracks import Association, SizeRule
 from fieldcam.growth.warnings import WarningCode, warn_of, warn_of_count
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.store.captures import format_corrupt_results
@@ -18,6 +17,7 @@ from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.queries.captures import list_accuracy_checks
 from fieldcam.store.queries.devices import count_missing_rows
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
+from fieldcam.tracking.tracks import Association, SizeRule
 from fieldcam.types import DataKind, EntryId
 
 REPORTS_FOLDER = "reports"

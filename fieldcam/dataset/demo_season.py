@@ -26,17 +26,17 @@ from fieldcam.simulator.sketch import (
 )
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.queries.blocks import get_trees
-from fieldcam.store.rows.annotations import Decision, FruitletMark, Note, TagCorrection
+from fieldcam.store.rows.annotations import Decision, Note, TagCorrection
 from fieldcam.store.rows.base import Moment, Row
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
+from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, MissingFruitlet
 from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store, open_store
 from fieldcam.types import (
     Action,
+    Answer,
     DataKind,
     EntryId,
-    MarkKind,
     PlannedRoute,
     PlannedStop,
     Setting,
@@ -99,6 +99,8 @@ class _SeasonWriter:
     def __init__(self, store: Store, clock: SeasonClock, plan: BlockPlan) -> None:
         self._store, self._clock, self._plan = store, clock, plan
         self._block = store.ensure_block(BLOCK)
+        self._first_seen: dict[tuple[int, int], tuple[EntryId, int]] = {}
+        """The result and detection that first showed each fruitlet, by cluster and true ID."""
         self._camera = store.save_calibration(
             format_rectified_calibration(downsample_calibration(get_calibration(plan)))
         )
@@ -169,17 +171,23 @@ class _SeasonWriter:
         last = taken.visit == len(season.DAYS) - 1
         rows: list[Row] = []
         if not (last and taken.cluster == season.UNDECIDED):
-            rows.append(Decision(capture, Action.ACCEPT))
-            # The operator counts the fruitlets that fell since the previous visit.
-            since, day = season.DAYS[max(taken.visit - 1, 0)], season.DAYS[taken.visit]
-            fruitlets = self._plan.clusters[taken.cluster].fruitlets
-            if fallen := sum(since < each.falls_on_day <= day for each in fruitlets):
-                rows.append(FruitletMark.on_cluster(MarkKind.FALLEN, visit, tag_id, count=fallen))
+            rows += [Decision(capture, Action.ACCEPT), *self._iter_falls(visit, taken)]
+        for index, each in enumerate(sketch.fruit):
+            self._first_seen.setdefault((taken.cluster, each.id), (result_id, index))
         if last and taken.cluster in season.FROST_CHECKED_CLUSTERS:
             rows.append(Note(FROST_NOTE, capture))
         if taken.cluster in CHECKED and taken.visit in (0, len(season.DAYS) - 1):
             rows += self._iter_caliper_rows(result_id, taken)
         store.append(*rows)
+
+    def _iter_falls(self, visit: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
+        """Yield the operator's answer for each fruitlet that fell since the previous visit."""
+        since, day = season.DAYS[max(taken.visit - 1, 0)], season.DAYS[taken.visit]
+        cluster = self._plan.clusters[taken.cluster]
+        for each in cluster.fruitlets:
+            seen = self._first_seen.get((taken.cluster, each.id))
+            if seen is not None and since < each.falls_on_day <= day:
+                yield MissingFruitlet(visit, cluster.tag_id, *seen, Answer.FALLEN)
 
     def _iter_caliper_rows(self, result_id: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
         """Yield database rows for a capture's simulated caliper sizes (true size plus noise)."""

@@ -9,15 +9,7 @@ from sqlite_utils import Database
 from fieldcam.errors import InputError
 from fieldcam.growth.agreement import MIN_CLUSTERS
 from fieldcam.growth.blanks import fill_blanks
-from fieldcam.growth.evaluation import (
-    Evaluation,
-    NamedCluster,
-    Timing,
-    score_results,
-    summarize_times,
-)
 from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.tracks import Association
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
@@ -30,12 +22,20 @@ from fieldcam.report.evaluation_notes import (
 )
 from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.session.caliper_sheet import load_caliper_record
-from fieldcam.store.clusters import load_block_rows, load_visits
+from fieldcam.store.clusters import load_block_rows, load_records
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.measurements import list_named_fruitlets
 from fieldcam.store.queries.walks import compute_visit_times
 from fieldcam.store.read_only import ReadOnlyStore
+from fieldcam.tracking.evaluation import (
+    Evaluation,
+    NamedCluster,
+    Timing,
+    score_results,
+    summarize_times,
+)
+from fieldcam.tracking.tracks import Association
 from fieldcam.types import BlockRecord, BlockSummary, DataKind, EntryId, FruitletRef, is_pause
 
 SAME_MM = 0.005
@@ -161,7 +161,9 @@ def iter_named_clusters(database: Database, block: EntryId) -> Iterator[NamedClu
     for rows in load_block_rows(database, block):
         if rows.visits:
             found = names.get(rows.tag_id, {})
-            yield NamedCluster(rows.tag_id, load_visits(database, rows), found, rows.matches)
+            yield NamedCluster(
+                rows.tag_id, load_records(database, rows).visits, found, rows.matches
+            )
 
 
 def _describe_entered_sizes(database: Database, block: EntryId, table: BlockRecord) -> str:

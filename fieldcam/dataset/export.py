@@ -5,19 +5,20 @@ from dataclasses import replace
 
 from sqlite_utils import Database
 
+from fieldcam.dataset.forecast import load_block_tracks
 from fieldcam.io.block_tables import BlockRows, TableRow
 from fieldcam.store.captures import fetch_packed_result, fetch_result
 from fieldcam.store.clusters import load_numbers
 from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
-from fieldcam.store.queries.calipers import list_caliper_sizes, list_caliper_visits
+from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import (
     list_annotations,
     list_capture_rows,
-    list_cluster_marks,
     list_other_notes,
     list_visit_captures,
 )
 from fieldcam.store.queries.measurements import get_fruit_names
+from fieldcam.tracking.tracks import Track
 from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
 from fieldcam.types.images import ColorRatio
 from fieldcam.types.serialization import ResultSchema
@@ -72,7 +73,11 @@ def iter_fruitlet_rows(
     colors: ColorLookup,
 ) -> Iterator[TableRow]:
     """Yield a table row for each fruitlet in these captures, unseen, or measured with calipers."""
-    builder = _make_row_builder(database, block)
+    clusters = load_block_tracks(database, block.id)
+    tracks: dict[tuple[int | None, int | None], Track] = {
+        (each.tag_id, track.number): track for each in clusters for track in each.tracks
+    }
+    builder = replace(_make_row_builder(database, block), tracks=tracks)
     for record in records:
         if record.result is None:
             yield from builder.fruitlet_rows(record)
@@ -80,15 +85,9 @@ def iter_fruitlet_rows(
             parsed = fetch_packed_result(database, record.result.id)
             names = get_fruit_names(database, record.result.id)
             yield from builder.fruitlet_rows(record, parsed, names, colors(record.id, parsed))
-    days = {visit.id: visit.day for visit in list_visits(database, block.id)}
-    for tag_id in builder.tags(records):
-        for mark in list_cluster_marks(database, block.id, tag_id):
-            yield from builder.mark_rows(tag_id, days[mark.visit], mark)
-    photographed = {(each.tag_id, each.day) for each in records if each.action is Action.ACCEPT}
-    for tag_id, visits in list_caliper_visits(database, block.id).items():
-        for visit in visits:
-            if (tag_id, visit.day) not in photographed:
-                yield from builder.caliper_rows(tag_id, visit)
+    for cluster in clusters:
+        for track in cluster.tracks:
+            yield from builder.rows_without_photo(cluster.tag_id, track)
 
 
 def iter_annotation_rows(

@@ -16,27 +16,20 @@ from pathlib import Path
 import msgspec
 from sqlite_utils import Database
 
-import fieldcam.growth
+import fieldcam.tracking
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import Between, GrowthReport, compute_growth_report
-from fieldcam.growth.tracks import (
-    Association,
-    SizeRule,
-    TrackedCluster,
-    build_block_record,
-    make_tracked_cluster,
-)
 from fieldcam.growth.warnings import WarningCode, warn_of
 from fieldcam.store.clusters import (
     ClusterRows,
-    compute_tracks,
     load_block_rows,
     load_cluster_rows,
-    load_visits,
+    load_records,
+    track_records,
 )
 from fieldcam.store.merging import find_conflicts
 from fieldcam.store.queries.blocks import (
@@ -49,6 +42,13 @@ from fieldcam.store.queries.blocks import (
 )
 from fieldcam.store.queries.captures import count_analyzed_differently
 from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
+from fieldcam.tracking.tracks import (
+    Association,
+    SizeRule,
+    TrackedCluster,
+    build_block_record,
+    make_tracked_cluster,
+)
 from fieldcam.types import BlockRecord, EntryId
 
 
@@ -77,9 +77,9 @@ def track_clusters(
         if known is not None and known.rows == each:
             yield known
             continue
-        visits = load_visits(database, each)
-        tracks = compute_tracks(each, visits, method, size_rule)
-        yield CachedCluster(each, make_tracked_cluster(each.tag_id, visits, tracks))
+        records = load_records(database, each)
+        tracks = track_records(records, method, size_rule).tracks
+        yield CachedCluster(each, make_tracked_cluster(each.tag_id, records.visits, tracks))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -183,6 +183,15 @@ def forecast_block_cached(
     return outcome
 
 
+def load_block_tracks(database: Database, block: EntryId) -> list[TrackedCluster]:
+    """Return a block's tracked clusters by tag, using and updating the on-disk cache."""
+    cached = load_cache(block)
+    known = list(track_clusters(database, load_block_rows(database, block), cached))
+    if known != list(cached.values()):
+        save_cache(block, known)
+    return [each.tracked for each in known]
+
+
 def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
     """Track one cluster's fruitlets and cache them on disk to speed up later forecasts."""
     known = load_cache(block)
@@ -195,7 +204,7 @@ def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
 def load_cache(block: EntryId) -> Mapping[int, CachedCluster]:
     """Load a block's tracked clusters by tag from the on-disk cache.
 
-    The result is empty if the cache is missing, unreadable or from another version of the growth
+    The result is empty if the cache is missing, unreadable or from another version of the tracking
     code.
     """
     file = _get_cache_path(block)
@@ -220,14 +229,14 @@ def _get_cache_path(block: EntryId) -> Path | None:
     return (
         None
         if base is None
-        else base / "fieldcam" / "growth" / _hash_growth_source() / f"{block}.json"
+        else base / "fieldcam" / "growth" / _hash_tracking_source() / f"{block}.json"
     )
 
 
 @cache
-def _hash_growth_source() -> str:
-    """Hash the source of the growth package, which changes even between releases."""
-    (folder,) = fieldcam.growth.__path__
+def _hash_tracking_source() -> str:
+    """Hash the source of the tracking package, which changes even between releases."""
+    (folder,) = fieldcam.tracking.__path__
     found = sha256()
     for file in sorted(Path(folder).rglob("*.py")):
         found.update(file.read_bytes())

@@ -10,12 +10,11 @@ from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.dataset.forecast import load_block_tracks
 from fieldcam.growth.agreement import Agreement, compute_agreement
 from fieldcam.session.view import build_displayed_capture
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.clusters import (
-    ClusterRows,
-    load_block_rows,
     load_cluster_rows,
     load_numbers,
     load_tracks,
@@ -26,7 +25,6 @@ from fieldcam.store.queries.history import (
     list_annotations,
     list_captured_tags,
     list_cluster_captures,
-    list_cluster_marks,
     list_visit_captures,
 )
 from fieldcam.store.queries.measurements import (
@@ -36,11 +34,11 @@ from fieldcam.store.queries.measurements import (
 )
 from fieldcam.store.queries.walks import compute_visit_times, find_retaken_captures, load_route
 from fieldcam.store.rows.fruit import CaliperSize
+from fieldcam.tracking.tracks import Track, TrackedVisit
 from fieldcam.types import (
     Action,
     ActiveAnnotation,
     CaptureRecord,
-    ClusterMark,
     ClusterState,
     EntryId,
     Presence,
@@ -56,15 +54,14 @@ class ClusterDay:
     visit: EntryId
     day: date
     captures: tuple[CaptureRecord, ...]
-    """All captures in order, including retakes, second views and discarded ones."""
-    marks: tuple[ClusterMark, ...]
-    """The marks on fruitlets that no capture of this day shows."""
-    counted: tuple[CaptureRecord, ...] = ()
-    """The accepted captures whose sizes are used, at most two."""
-    fruitlets: int = 0
-    """The number of living fruitlets in them, including those added by hand."""
-    sizes_mm: tuple[float, ...] = ()
-    """Their diameters in ascending order."""
+    """All captures in order, including rejected and discarded ones."""
+    fruitlets: tuple[TrackedVisit, ...] | None = None
+    """The state of each fruitlet that had not fallen before, or None if the scan is unfinished."""
+
+    @property
+    def sizes_mm(self) -> tuple[float, ...]:
+        """The diameters in ascending order."""
+        return tuple(sorted(filter(None, (e.sighting.diameter_mm for e in self.fruitlets or ()))))
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,41 +85,44 @@ class BlockDay:
 
 def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
     """Return the visits on which a cluster has captures, marks or caliper sizes, in date order."""
-    captures: dict[EntryId | None, list[CaptureRecord]] = {}
-    for record in list_cluster_captures(database, block, tag_id):
-        captures.setdefault(record.visit, []).append(record)
-    marks = list_cluster_marks(database, block, tag_id)
+    records = list_cluster_captures(database, block, tag_id)
     rows = load_cluster_rows(database, block, tag_id)
-    found = []
+    measured = {each.day for each in rows.visits} | {each.day for each in rows.calipers}
+    tracks, found = load_tracks(database, rows), []
     for visit in list_visits(database, block):
-        here = tuple(mark for mark in marks if mark.visit == visit.id)
-        if visit.id in captures or here or any(each.day == visit.day for each in rows.calipers):
-            taken = tuple(captures.get(visit.id, ()))
-            counted = _select_counted(rows, visit.day, taken)
-            shown = _collect_sizes(database, rows, visit.day, counted)
-            found.append(ClusterDay(visit.id, visit.day, taken, here, counted, *shown))
+        taken = tuple(record for record in records if record.visit == visit.id)
+        if taken or visit.day in measured:
+            fruitlets = _list_fruitlets(tracks, visit.day) if visit.day in measured else None
+            found.append(ClusterDay(visit.id, visit.day, taken, fruitlets))
+    return tuple(found)
+
+
+def _list_fruitlets(tracks: Iterable[Track], day: date) -> tuple[TrackedVisit, ...]:
+    """Return the state on a day of each fruitlet that had not fallen by the visit before."""
+    found = []
+    for track in tracks:
+        earlier = [each.sighting.presence for on, each in track.visits.items() if on < day]
+        if day in track.visits and earlier[-1:] != [Presence.FALLEN]:
+            found.append(track.visits[day])
     return tuple(found)
 
 
 def load_block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
     """Return a block's visits that have captures or caliper sizes, in date order."""
-    rows = {each.tag_id: each for each in load_block_rows(database, block)}
+    tracks = [track for cluster in load_block_tracks(database, block) for track in cluster.tracks]
     taken = (visit for visit in list_visits(database, block) if visit.captures or visit.calipered)
-    return tuple(_build_block_day(database, visit.id, visit.day, rows) for visit in taken)
+    return tuple(_build_block_day(database, visit.id, visit.day, tracks) for visit in taken)
 
 
 def _build_block_day(
-    database: Database, visit: EntryId, day: date, rows: Mapping[int, ClusterRows]
+    database: Database, visit: EntryId, day: date, tracks: Sequence[Track]
 ) -> BlockDay:
     """Summarize one visit to a block: its fruitlet sizes and the states of its clusters."""
     captures = list_visit_captures(database, visit)
     stops = load_route(database, visit).stops
     calipered = {stop.tag_id for stop in stops if stop.is_calipered}
     accepted = {each.tag_id for each in captures if each.action is Action.ACCEPT} | calipered
-    sizes: list[float] = []
-    for tag_id in rows.keys() & accepted:
-        counted = _select_counted(rows[tag_id], day, captures)
-        sizes += _collect_sizes(database, rows[tag_id], day, counted)[1]
+    sizes = filter(None, (each.sighting.diameter_mm for each in _list_fruitlets(tracks, day)))
     return BlockDay(
         visit=visit,
         day=day,
@@ -133,41 +133,6 @@ def _build_block_day(
         unanalyzed=sum(p.result is None and p.action is not Action.DISCARD for p in captures),
         times=compute_visit_times(database, visit),
     )
-
-
-def _select_counted(
-    rows: ClusterRows, day: date, captures: Sequence[CaptureRecord]
-) -> tuple[CaptureRecord, ...]:
-    """Return those of one visit's captures that are used for growth on that day."""
-    ids = {
-        capture.capture for visit in rows.visits if visit.day == day for capture in visit.captures
-    }
-    return tuple(capture for capture in captures if capture.id in ids)
-
-
-def _collect_sizes(
-    database: Database, rows: ClusterRows, day: date, counted: Sequence[CaptureRecord]
-) -> tuple[int, tuple[float, ...]]:
-    """Return the number of a cluster's living fruitlets on a day and their sizes in mm.
-
-    `counted` holds that day's captures that are used for growth. Several captures are combined by
-    tracking, as in the growth model.
-    """
-    results = [capture.result for capture in counted if capture.result is not None]
-    calipers = next((visit for visit in rows.calipers if visit.day == day), None)
-    if calipers is not None and not results:
-        entered = (seen.diameter_mm for _, seen in calipers.sightings)
-        sizes_mm = tuple(sorted(size_mm for size_mm in entered if size_mm is not None))
-        return len(sizes_mm), sizes_mm
-    if len(results) < 2:
-        living = sum(result.living for result in results)
-        return living, tuple(size for result in results for size in result.sizes_mm)
-    by_hand = max((result.by_hand_mm for result in results), key=len)
-    tracks = load_tracks(database, rows)
-    seen = (track.visits[day].sighting for track in tracks if day in track.visits)
-    sizes = [each.diameter_mm for each in seen if each.presence in (Presence.SIZED, Presence.SEEN)]
-    sized = [size for size in (*sizes, *by_hand) if size is not None]
-    return len(sizes) + len(by_hand), tuple(sorted(sized))
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,14 +11,13 @@ from sqlite_utils import Database
 from fieldcam.calibration.rectification import CalibratedCamera, demosaic_pair, load_cached_camera
 from fieldcam.dataset.forecast import CachedCluster
 from fieldcam.errors import CalibrationError, ImageReadError, StorageError
-from fieldcam.growth.numbering import get_numbers
-from fieldcam.growth.tracks import TrackedCluster
 from fieldcam.io.images import decode_stored
 from fieldcam.report.overlay import render_thumbnail
 from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.captures import fetch_result, load_raw
-from fieldcam.store.queries.measurements import AcceptedCapture
+from fieldcam.store.queries.measurements import StoredView
 from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.tracking.tracks import TrackedCluster, get_numbers
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -94,7 +93,7 @@ def render_thumbnails(
     found = {}
     for known, tracked in clusters:
         visits = [visit for visit in known.rows.visits if visit.day <= until and visit.captures]
-        capture = max(visits[-1].captures, key=lambda each: each.living) if visits else None
+        capture = visits[-1].fullest if visits else None
         if (
             capture is not None
             and (data := _render_thumbnail(database, capture, tracked)) is not None
@@ -104,7 +103,7 @@ def render_thumbnails(
 
 
 def _render_thumbnail(
-    database: Database, capture: AcceptedCapture, tracked: TrackedCluster
+    database: Database, capture: StoredView, tracked: TrackedCluster
 ) -> bytes | None:
     result = fetch_result(database, capture.result)
     try:
@@ -115,7 +114,7 @@ def _render_thumbnail(
 
 
 def _number_fruitlets(
-    result: AnalysisResult, capture: AcceptedCapture, tracked: TrackedCluster
+    result: AnalysisResult, capture: StoredView, tracked: TrackedCluster
 ) -> dict[str, Fruitlet]:
     """Return a capture's tracked fruitlets, keyed by their track number as text."""
     numbers = get_numbers(tracked.tracks)

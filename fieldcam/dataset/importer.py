@@ -4,16 +4,17 @@ An import can be interrupted and repeated at any time. Pairs are identified by c
 pair that has no result is analyzed on the next run.
 """
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from datetime import date
 from enum import StrEnum
-from functools import partial
+from itertools import groupby
 
 from fieldcam.errors import AnalysisError, InputError, WorkerStoppedError
 from fieldcam.io.capture_folders import NO_CHECKSUMS, CaptureFile
 from fieldcam.io.checksums import Checksums
 from fieldcam.io.pair_files import PairFiles, read_pair_files
+from fieldcam.session.actions.scans import StoredScan
 from fieldcam.session.blocks import set_tag_size
 from fieldcam.session.results import CaptureAnalyzer, ResultRecorder, RetryableErrors
 from fieldcam.session.view import WalkView
@@ -21,14 +22,14 @@ from fieldcam.store.captures import check_data_kind
 from fieldcam.store.connection import write_transaction
 from fieldcam.store.queries.blocks import find_block
 from fieldcam.store.queries.captures import KnownPair, find_known_pairs, has_cluster, is_visit_empty
-from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.rows.walk import Capture, Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.types import Action, EntryId, SavedCapture, Status, Verdict
+from fieldcam.types import Action, EntryId, Expectation, SavedCapture, Status, Verdict
 from fieldcam.types.events import VerdictReady
+from fieldcam.types.scans import FruitletList
 
 OPERATOR = "import"
 
@@ -53,8 +54,6 @@ class StoredPair:
     """The reason why it was skipped."""
     repaired: int = 0
     """The number of images whose corrupted copy in the data folder was replaced."""
-    analyzed: EntryId | None = None
-    """The capture's ID, if it has a result."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,9 +109,7 @@ class PairWriter:
     def _describe_known(self, pair: KnownPair) -> StoredPair:
         """Return the outcome for an already stored pair, noting if it still needs analysis."""
         if pair.analyzed or pair.discarded:
-            return StoredPair(
-                StorageOutcome.KNOWN, analyzed=pair.capture if pair.analyzed else None
-            )
+            return StoredPair(StorageOutcome.KNOWN)
         return StoredPair(
             StorageOutcome.KNOWN, find_saved_capture(self.store.database, pair.capture)
         )
@@ -170,10 +167,16 @@ class ImportOutcome:
     repaired: int = 0
     """The number of its images whose corrupted copy in the data folder was replaced."""
 
-    @property
-    def status(self) -> Status | None:
-        """The verdict's status, if there is a verdict."""
-        return None if self.verdict is None else self.verdict.status
+
+@dataclass(frozen=True, slots=True)
+class ImportedScan:
+    """The state of a cluster's scan after all its pairs were imported."""
+
+    file: CaptureFile
+    """Its last pair."""
+    fruitlets: FruitletList
+    is_finished: bool
+    """False if it has no usable view, or one with a warning that a person should judge."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,8 +185,8 @@ class ImportOptions:
 
     checksums: Checksums = NO_CHECKSUMS
     """The expected checksums of the images."""
-    accepting: Collection[Status] = (Status.ACCEPT,)
-    """The verdicts that are accepted automatically. Other captures await a decision."""
+    accepts_confirm: bool = False
+    """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
     tag_size_mm: float | None = None
     """The tag size to store for the block, or None to keep its setting."""
 
@@ -194,11 +197,11 @@ def import_pairs(
     reader: CaptureAnalyzer,
     files: Iterable[CaptureFile],
     options: ImportOptions | None = None,
-) -> Iterator[ImportOutcome]:
-    """Store and analyze stereo pairs from files, and yield an outcome for each.
+) -> Iterator[ImportOutcome | ImportedScan]:
+    """Store and analyze stereo pairs from files, and yield an outcome for each pair and scan.
 
-    Pass earlier days first, because the number of fruitlets expected in a cluster comes from its
-    earlier visits. Storage errors and a permanently stopped worker end the import.
+    Pass them ordered by day and tag, because a scan is matched to the cluster's earlier visits.
+    Storage errors and a permanently stopped worker end the import.
     """
     check_data_kind(store.folder, simulated=False)
     store.sign_in(OPERATOR)
@@ -206,23 +209,45 @@ def import_pairs(
     if options.tag_size_mm is not None:
         set_tag_size(store, block, options.tag_size_mm)
     intake = PairWriter(store, block)
-    analyze = partial(_analyze_pair, intake, reader, options.accepting)
-    retries: list[tuple[CaptureFile, StoredPair]] = []
+    for _, group in groupby(files, key=lambda file: (file.day, file.tag_id)):
+        last = None
+        for outcome in _import_views(intake, reader, group, options.checksums):
+            last = last if outcome.storage is StorageOutcome.SKIPPED else outcome.file
+            yield outcome
+        if last is not None:
+            yield _finish_scan(intake, last, options.accepts_confirm)
+
+
+def _import_views(
+    intake: PairWriter, reader: CaptureAnalyzer, files: Iterable[CaptureFile], checksums: Checksums
+) -> Iterator[ImportOutcome]:
+    """Store and analyze the pairs of one scan."""
     for file in files:
         try:
-            pair = _read_files(file, options.checksums)
+            pair = _read_files(file, checksums)
         except InputError as error:
             yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
             continue
         stored = intake.add(file, pair)
         try:
-            yield analyze(file, stored, retryable=(AnalysisError,))
+            yield _analyze_pair(intake, reader, file, stored, retryable=(AnalysisError,))
         except WorkerStoppedError:
             raise
-        except AnalysisError:
-            retries.append((file, stored))
-    # Retry the failures, since the machine may have been busy.
-    yield from (analyze(file, stored) for file, stored in retries)
+        except AnalysisError:  # The machine may have been busy.
+            yield _analyze_pair(intake, reader, file, stored)
+
+
+def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -> ImportedScan:
+    """Finish a scan, since no further view can come, unless a photo's warning needs a decision."""
+    scan = StoredScan.at(WalkView(intake.store, intake.ensure_visit(file.day)), file.tag_id)
+    listed, statuses = (
+        scan.load_list(),
+        [r.result and r.result.status for r in scan.list_undecided()],
+    )
+    has_warning = Status.CONFIRM in statuses and not accepts_confirm
+    if not has_warning:
+        intake.store.transact(scan.finish)
+    return ImportedScan(file, listed, bool(listed.used) and not has_warning)
 
 
 def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
@@ -236,27 +261,20 @@ def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
 def _analyze_pair(
     intake: PairWriter,
     reader: CaptureAnalyzer,
-    accepting: Collection[Status],
     file: CaptureFile,
     stored: StoredPair,
     retryable: RetryableErrors = (),
 ) -> ImportOutcome:
     """Analyze a stored pair if it has no result yet, and return its import outcome.
 
-    `accepting` holds the verdict statuses that are accepted automatically. Errors of the
-    `retryable` types are raised so that the caller can retry.
+    Errors of the `retryable` types are raised so that the caller can retry.
     """
     if stored.pending is None:
-        _accept_known(intake.store, stored.analyzed, accepting)
         return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
     view = WalkView(intake.store, intake.ensure_visit(file.day))
-    recorder = ResultRecorder(
-        intake.store,
-        view,
-        accepts=lambda _, result: result.parsed.verdict.status in accepting,
-        deduplicate=True,
-    )
-    event = recorder.analyze(reader, stored.pending, view.get_expectation(file.tag_id), retryable)
+    expected = Expectation(file.tag_id, cluster_mm=view.get_list(file.tag_id).cluster_mm)
+    recorder = ResultRecorder(intake.store, view, deduplicate=True)
+    event = recorder.analyze(reader, stored.pending, expected, retryable)
     if isinstance(event, VerdictReady):
         return ImportOutcome(file, stored.storage, event.verdict, repaired=stored.repaired)
     problem = f"The pair was stored but not analyzed: {event.error.message}"
@@ -264,11 +282,3 @@ def _analyze_pair(
     return ImportOutcome(
         file, stored.storage, problem=problem, analysis_failed=failed, repaired=stored.repaired
     )
-
-
-def _accept_known(store: Store, capture: EntryId | None, accepting: Collection[Status]) -> None:
-    record = None if capture is None else find_capture_record(store.database, capture)
-    if record is None or record.result is None or record.action is not None:
-        return
-    if record.result.status in accepting:
-        store.append(Decision(record.id, Action.ACCEPT))

@@ -10,14 +10,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from fieldcam.dataset.forecast import load_cache, save_cache, track_clusters
+from fieldcam.dataset.forecast import load_block_tracks
 from fieldcam.errors import FieldcamError
-from fieldcam.growth.numbering import get_numbers
-from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.journal import get_change_token
 from fieldcam.store.merging import has_fruitlet_numbers, insert_fruitlet_numbers
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.store import Store, open_store
+from fieldcam.tracking.tracks import get_numbers
 from fieldcam.types import DataKind, FruitletRef
 
 
@@ -37,12 +36,8 @@ def update_fruitlet_numbers(store: Store) -> None:
             return
         token = get_change_token(database)
         for block in list_blocks(database):
-            cached = load_cache(block.id)
-            known = list(track_clusters(database, load_block_rows(database, block.id), cached))
-            if known != list(cached.values()):
-                save_cache(block.id, known)
-            for cluster in known:
-                numbers |= get_numbers(cluster.tracked.tracks)
+            for cluster in load_block_tracks(database, block.id):
+                numbers |= get_numbers(cluster.tracks)
         if numbers:
             store.transact(insert_unless_changed, token)
     except FieldcamError as error:

@@ -10,10 +10,10 @@ from sqlite_utils import Database
 
 from fieldcam.dataset.reprocess import find_matching_cluster, match_by_overlap
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.growth.evaluation import NamedCluster
-from fieldcam.growth.tracks import View
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.walks import find_saved_capture
+from fieldcam.tracking.evaluation import NamedCluster
+from fieldcam.tracking.tracks import View
 from fieldcam.types import AnalysisResult, FruitletRef, Settings
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
@@ -79,4 +79,5 @@ def _transfer_view(view: View, result: AnalysisResult, id_map: Mapping[int, int]
         None
         if view.cluster is None
         else find_matching_cluster(view.result, result, id_map, view.cluster),
+        view.is_kept,
     )

@@ -1,14 +1,14 @@
 """Reanalysis of stored captures with other networks or settings, and switching results.
 
-New results are stored as inactive. A run can therefore be interrupted at any time, a block never
-mixes two configurations, and expectations do not depend on the order of analysis. Activating the
-new results carries the operator's annotations over by mask overlap.
+New results are stored as inactive. A run can therefore be interrupted at any time, and a block
+never mixes two configurations. Activating the new results carries the fruitlets' numbers and
+the operator's annotations over by mask overlap.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass, field, replace
 
@@ -18,12 +18,14 @@ from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStop
 from fieldcam.session.actions.context import learn_cluster
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import store_inactive_result
-from fieldcam.session.view import WalkView, find_expectation
+from fieldcam.session.view import WalkView
 from fieldcam.store.captures import fetch_result, fetch_verified_document
+from fieldcam.store.clusters import build_label_rows, load_cluster_rows
 from fieldcam.store.folder import check_not_offloaded
 from fieldcam.store.queries.captures import (
     CaptureResults,
     get_referenced_results,
+    get_row,
     iter_result_annotations,
     list_results,
 )
@@ -31,10 +33,10 @@ from fieldcam.store.queries.teamwork import find_current_copies, iter_late_chang
 from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection, Undo
 from fieldcam.store.rows.base import EntryReason, Row, from_columns, to_columns
-from fieldcam.store.rows.fruit import ManualMatch
+from fieldcam.store.rows.fruit import FruitletLabel, ManualMatch
 from fieldcam.store.rows.registry import RESULT_COLUMNS
 from fieldcam.store.store import Store
-from fieldcam.types import AnalysisResult, DataKind, EntryId, SavedCapture
+from fieldcam.types import AnalysisResult, DataKind, EntryId, Expectation, SavedCapture
 from fieldcam.types.serialization import parse_result
 from fieldcam.worker.batch import Pool
 
@@ -69,8 +71,7 @@ def reprocess_captures(
     for capture in captures:
         try:
             saved = _prepare_capture(store, calibration, capture)
-            expected = find_expectation(store.database, capture.visit, capture.tag_id)
-            waiting[pool.submit(saved, expected)] = capture
+            waiting[pool.submit(saved, Expectation(capture.tag_id))] = capture
         except FieldcamError as error:
             yield ReprocessOutcome(capture, str(error))
         if len(waiting) >= pool.size * QUEUE_DEPTH:
@@ -178,6 +179,8 @@ def transfer_annotations(
     found, left = [], []
     for annotation in iter_result_annotations(database, moves):
         moved = mapper.transfer(annotation)
+        if moved is None and isinstance(annotation, FruitletLabel):
+            continue  # The fruitlet keeps its number through its other detections.
         if moved is None:
             left += [
                 result_id for result_id in get_referenced_results(annotation) if result_id in moves
@@ -284,6 +287,7 @@ def _activate(store: Store, captures: Sequence[CaptureResults]) -> Activation:
     """Switch the active results and transfer their annotations within a transaction."""
     changed = {p.made: p for p in captures if p.made is not None and p.made != p.result}
     moves = {p.result: made for made, p in changed.items() if p.result is not None}
+    _store_numbers(store, changed.values())
     transferred = transfer_annotations(store.database, moves)
     chosen = {p.id: made for made, p in changed.items()}
     store.append(
@@ -295,7 +299,20 @@ def _activate(store: Store, captures: Sequence[CaptureResults]) -> Activation:
             result = parse_result(fetch_verified_document(store.database, made))
             store.append(*learn_cluster(WalkView(store, capture.visit), capture.id, result))
     left = tuple(p for p in changed.values() if p.result in transferred.unmatched)
-    return Activation(len(changed), len(transferred.rows), left)
+    annotations = sum(not isinstance(row, FruitletLabel) for row in transferred.rows)
+    return Activation(len(changed), annotations, left)
+
+
+def _store_numbers(store: Store, captures: Iterable[CaptureResults]) -> None:
+    """Store the numbers of these captures' clusters that an earlier version only computed."""
+    database = store.database
+    clusters = {
+        (get_row(database, "current_visit", each.visit)["block"], each.tag_id)
+        for each in captures
+        if each.visit is not None and each.tag_id is not None
+    }
+    for block, tag_id in sorted(clusters):
+        store.append(*build_label_rows(database, load_cluster_rows(database, block, tag_id)))
 
 
 def _iter_undo_rows(database: Database, chosen: Mapping[EntryId, EntryId]) -> Iterator[Undo]:
@@ -332,7 +349,7 @@ def _transfer_late(store: Store) -> tuple[int, int]:
             moves = {old: new for old, new in moves.items() if old != new}
             moved = _AnnotationMapper(database, moves).transfer(from_columns(kind, late))
             if moved is None:
-                unmatched += late["is_active"]
+                unmatched += late["is_active"] and kind is not FruitletLabel
                 continue
             copies = find_current_copies(database, moved, columns[0])
             # A note records that the change was handled, even if nothing had to be written.
@@ -342,5 +359,5 @@ def _transfer_late(store: Store) -> tuple[int, int]:
             elif not late["is_active"] and copies:
                 written.append(Undo(copies[-1]))
             store.append(*written, why=EntryReason.TRANSFERRED)
-            transferred += len(written) - 1
+            transferred += (len(written) - 1) * (kind is not FruitletLabel)
     return transferred, unmatched

@@ -1,18 +1,17 @@
 """Export of a stored block as tables of fruitlets, annotations and captures."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import date
 from typing import Any
 
 from fieldcam.io.output import round_optional
+from fieldcam.tracking.tracks import Track
 from fieldcam.types import (
     Action,
     ActiveAnnotation,
     BlockSummary,
-    CaliperVisit,
     CaptureRecord,
-    ClusterMark,
     FruitletSummary,
     MarkKind,
     Position,
@@ -32,6 +31,7 @@ FRUITLET_COLUMNS = (
     "flags", "visible_fraction", "score", "range_mm", "red_over_green", "red_over_green_spread",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
     "capture", "result", "left_file", "right_file", "without_tag",
+    "state", "scan_diameter_mm", "scan_sd_mm",
 )  # fmt: skip
 """The columns of the table with one row per fruitlet and capture."""
 ANNOTATION_COLUMNS = (
@@ -61,6 +61,8 @@ class BlockRows:
     """The tree labels by tag."""
     calipers_mm: Mapping[tuple[int | None, date | None, str], float]
     """The caliper diameters by tag, date and fruit name."""
+    tracks: Mapping[tuple[int | None, int | None], Track] = field(default_factory=dict)
+    """The tracks by tag and number."""
 
     def tags(self, records: Iterable[CaptureRecord]) -> Sequence[int]:
         """Return the sorted tags of all planned or captured clusters."""
@@ -99,33 +101,49 @@ class BlockRows:
                 "detection": seen.id,
                 "fruit": fruit,
                 "calipers_mm": self.calipers_mm.get((record.tag_id, record.day, fruit)),
+                **self._scan_cells(record.tag_id, record.day, seen.number),
                 **_fruitlet_cells(seen, detected[seen.id]),
                 **_color_cells((colors or {}).get(seen.id)),
             }
-        for size_mm in record.result.by_hand_mm:
-            yield cells | _manual_cells(size_mm)
-        if not record.result.fruitlets and not record.result.by_hand_mm:
+        if not record.result.fruitlets:
             yield cells
 
-    def mark_rows(self, tag_id: int, day: date, mark: ClusterMark) -> Iterator[TableRow]:
-        """Yield a row for each marked fruitlet that none of the visit's captures shows."""
-        for _ in range(mark.count):
-            yield self._cluster_cells(tag_id, day) | {"in_target": True, "marks": mark.mark}
-
-    def caliper_rows(self, tag_id: int, visit: CaliperVisit) -> Iterator[TableRow]:
-        """Yield a row for each fruitlet of a cluster that was measured with calipers only."""
+    def rows_without_photo(self, tag_id: int, track: Track) -> Iterator[TableRow]:
+        """Yield a row for each visit on which no photo shows a fruitlet, until it has fallen."""
         marks = {Presence.FALLEN: MarkKind.FALLEN, Presence.NOT_SEEN: MarkKind.HIDDEN}
-        for number, seen in visit.sightings:
-            yield self._cluster_cells(tag_id, visit.day) | {
-                "decision": Action.ACCEPT,
-                "fruitlet": number,
-                "fruit": str(number),
-                "in_target": True,
-                "marks": marks.get(seen.presence),
-                "diameter_mm": seen.diameter_mm,
-                "calipers_mm": seen.diameter_mm,
-                "measured_by": None if seen.diameter_mm is None else SizeSource.CALIPERS,
-            }
+        before = None
+        for day, visit in track.visits.items():
+            presence, size_mm = visit.sighting.presence, visit.sighting.diameter_mm
+            is_calipered = visit.source is SizeSource.CALIPERS
+            if not visit.refs and not (presence is before is Presence.FALLEN):
+                by_hand = MarkKind.ADDED_BY_HAND if visit.is_present else visit.answer
+                yield (
+                    self._cluster_cells(tag_id, day)
+                    | self._scan_cells(tag_id, day, track.number)
+                    | {
+                        "decision": Action.ACCEPT,
+                        "fruitlet": track.number,
+                        "fruit": str(track.number) if is_calipered else None,
+                        "in_target": True,
+                        "marks": marks.get(presence) if is_calipered else by_hand,
+                        "diameter_mm": size_mm,
+                        "calipers_mm": size_mm,
+                        "measured_by": None if size_mm is None else SizeSource.CALIPERS,
+                    }
+                )
+            before = presence
+
+    def _scan_cells(self, tag_id: int | None, day: date | None, number: int | None) -> TableRow:
+        """Return the columns that a fruitlet has from all views of a finished scan."""
+        track = self.tracks.get((tag_id, number))
+        if track is None or day is None or day not in track.visits:
+            return {}
+        sighting = track.visits[day].sighting
+        return {
+            "state": sighting.presence,
+            "scan_diameter_mm": round_optional(sighting.diameter_mm, 3),
+            "scan_sd_mm": round_optional(sighting.sd_mm, 3),
+        }
 
     def annotation_row(self, tag_id: int | None, annotation: ActiveAnnotation) -> TableRow:
         """Return the row of an annotation. `tag_id` is None if it is about a visit."""
@@ -229,14 +247,4 @@ def _color_cells(ratio: ColorRatio | None) -> TableRow:
     return {
         "red_over_green": round_optional(ratio.median, 3),
         "red_over_green_spread": round_optional(ratio.spread, 3),
-    }
-
-
-def _manual_cells(size_mm: float | None) -> TableRow:
-    """Return the table cells of a fruitlet that the operator added by hand."""
-    return {
-        "in_target": True,
-        "marks": MarkKind.ADDED_BY_HAND,
-        "diameter_mm": size_mm,
-        "measured_by": None if size_mm is None else SizeSource.CALIPERS,
     }

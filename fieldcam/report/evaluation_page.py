@@ -14,15 +14,6 @@ from fieldcam.growth.agreement import (
     only_by_camera,
     reportable_pct,
 )
-from fieldcam.growth.evaluation import (
-    CALIPERS_S,
-    Evaluation,
-    FateScore,
-    ResultSetScore,
-    TrackingScore,
-    aapd,
-)
-from fieldcam.growth.tracks import Association
 from fieldcam.report.evaluation_plots import (
     Sets,
     plot_bland_altman,
@@ -31,6 +22,15 @@ from fieldcam.report.evaluation_plots import (
     plot_size_cdfs,
 )
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
+from fieldcam.tracking.evaluation import (
+    CALIPERS_S,
+    Evaluation,
+    FateScore,
+    ResultSetScore,
+    TrackingScore,
+    aapd,
+)
+from fieldcam.tracking.tracks import Association
 
 NO_VALUE = "\N{EN DASH}"
 METHOD_LABELS = {

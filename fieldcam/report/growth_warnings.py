@@ -36,8 +36,8 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Run `fieldcam reprocess`.",
     ),
     Code.UNDECIDED_CAPTURES: (
-        "Photos of {clusters} were never accepted ({items}).",
-        "Accept or retake them.",
+        "The scans of {clusters} were never finished ({items}).",
+        "Finish or retake them.",
     ),
     Code.SUSPECT_TREE: (
         "Tree {items} grew much faster than all others, or not at all, and was excluded.",

@@ -5,10 +5,10 @@ from datetime import date
 
 from sqlite_utils import Database
 
-from fieldcam.growth.tracks import Track
-from fieldcam.store.clusters import load_rows_with_undecided, load_tracks
+from fieldcam.store.clusters import load_scan_rows, load_tracks
 from fieldcam.store.queries.blocks import get_block_name, get_tree_by_tag
 from fieldcam.store.queries.calipers import list_caliper_entries
+from fieldcam.tracking.tracks import Track
 from fieldcam.types import (
     BlockRecord,
     EntryId,
@@ -69,9 +69,9 @@ class CaliperSheet:
 
 def load_caliper_sheet(database: Database, block: EntryId, tag_id: int, day: date) -> CaliperSheet:
     """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
-    stored = load_rows_with_undecided(database, block, tag_id, since=day).until(day)
-    photographed = [visit.captures for visit in stored.visits if visit.captures]
-    photo = max(photographed[-1], key=lambda each: each.living) if photographed else None
+    stored = load_scan_rows(database, block, tag_id, day)
+    photographed = [visit for visit in stored.visits if visit.captures]
+    photo = photographed[-1].fullest if photographed else None
     entered = {
         number: entry.sighting
         for entry in list_caliper_entries(database, block, tag_id)

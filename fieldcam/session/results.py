@@ -10,18 +10,20 @@ from typing import Protocol
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.session.actions.context import learn_cluster, require_result
 from fieldcam.session.actions.fruit import add_fruitlet, add_spanned_fruitlet
+from fieldcam.session.actions.scans import walk_on
 from fieldcam.session.aiming import PreviewAnalyzer
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import build_result_row, fetch_result
 from fieldcam.store.queries.captures import has_same_failure, may_receive_result
+from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.store.rows.annotations import Decision, Undo
+from fieldcam.store.rows.annotations import Undo
 from fieldcam.store.rows.base import MIN_LOGICAL_TIME, Draft, EntryReason, new_id
 from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.store.store import Store
-from fieldcam.types import Action, AnalysisResult, EntryId, Expectation, SavedCapture
+from fieldcam.types import AnalysisResult, EntryId, Expectation, SavedCapture
 from fieldcam.types.events import AnalysisFailed, Done, Listener, Refused, VerdictReady
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
@@ -45,7 +47,7 @@ class CaptureAnalyzer(Protocol):
     ) -> Future[EncodedResult]:
         """Queue a saved capture for analysis and return a future for its result.
 
-        `expectation` holds the expected tag and fruitlet count. An `urgent` capture goes to the
+        An `urgent` capture goes to the
         front of the queue, and `again` retries one that crashed the worker too often.
         """
 
@@ -73,11 +75,6 @@ class AnalysisWorker(CaptureAnalyzer, PreviewAnalyzer, Protocol):
         """Stop the worker."""
 
 
-def _never_accept(saved: SavedCapture, result: EncodedResult) -> bool:
-    """Return False, so that no capture is accepted without the operator's decision."""
-    return False
-
-
 @dataclass(frozen=True, slots=True)
 class ResultRecorder:
     """A writer of analysis outcomes, used by walks, imports and backlog runs."""
@@ -85,8 +82,6 @@ class ResultRecorder:
     store: Store
     view: WalkView | None
     """The view of the capture's block, or None if the capture has no visit."""
-    accepts: Callable[[SavedCapture, EncodedResult], bool] = _never_accept
-    """A predicate for accepting a capture automatically."""
     deduplicate: bool = False
     """Whether to skip recording a failure that is already recorded."""
 
@@ -99,7 +94,7 @@ class ResultRecorder:
     ) -> VerdictReady | AnalysisFailed:
         """Analyze a capture, wait, store the outcome with `record` and return its event.
 
-        `expectation` holds the expected tag and fruitlet count. WorkerStoppedError and the
+        WorkerStoppedError and the
         `retryable` errors are raised without storing anything.
         """
         started = perf_counter()
@@ -116,9 +111,8 @@ class ResultRecorder:
     ) -> VerdictReady | AnalysisFailed:
         """Store the result or failure of the analysis future `done`, and return its event.
 
-        `started` is the `perf_counter` time of submission, and `expectation` is the expected tag
-        and fruitlet count. WorkerStoppedError and the `retryable` errors are raised without storing
-        anything, so the capture stays pending.
+        `started` is the `perf_counter` time of submission. WorkerStoppedError and the `retryable`
+        errors are raised without storing anything, so the capture stays pending.
         """
         try:
             result = done.result()
@@ -129,10 +123,8 @@ class ResultRecorder:
             return AnalysisFailed(saved, expectation.tag_id, error)
         duration_ms = (perf_counter() - started) * 1000
         new = () if self.view is None else learn_cluster(self.view, saved.key, result)
-        decided = (Decision(saved.key, Action.ACCEPT),) if self.accepts(saved, result) else ()
-        # Use one transaction, so that a crash cannot separate a result from its new tag or its
-        # acceptance.
-        self.store.append(self._build_draft(saved.key, result, duration_ms), *new, *decided)
+        # Use one transaction, so that a crash cannot separate a result from its new tag.
+        self.store.append(self._build_draft(saved.key, result, duration_ms), *new)
         tag_id = new[0].tag_id if new else expectation.tag_id
         return VerdictReady(saved, tag_id, result.parsed.verdict, duration_ms)
 
@@ -190,7 +182,7 @@ class AnalysisQueue:
     ) -> None:
         """Queue a capture for analysis, or do nothing if no calibration is available for it.
 
-        `expectation` is the expected tag and fruitlet count. `urgent` means that the operator is
+        `urgent` means that the operator is
         waiting, and `again` marks a repeated analysis.
         """
         complete = saved if self.calibration is None else self.calibration.attach_to(saved)
@@ -202,7 +194,7 @@ class AnalysisQueue:
     ) -> None:
         """Queue a capture for analysis and arrange for its outcome to be recorded later.
 
-        `expectation` holds the expected tag and fruitlet count. An `urgent` capture goes to the
+        An `urgent` capture goes to the
         front of the queue, and `again` retries one that crashed the worker too often.
         """
         started = perf_counter()
@@ -213,11 +205,11 @@ class AnalysisQueue:
         )
 
     def reanalyze(self, tag_id: int) -> None:
-        """Analyze a cluster's last capture again, expecting its last visit's fruitlet count."""
+        """Analyze a cluster's last capture again, now that its tag was corrected."""
         shown = self.view.get_displayed(tag_id, self.view.get_route())
         if shown is None:
             return
-        expected, summary = self.view.get_expectation(tag_id), shown.record.result
+        expected, summary = Expectation(tag_id), shown.record.result
         if summary is not None and summary.tag_read is not None:
             # Accept whichever tag the capture shows.
             expected = replace(expected, tag_id=summary.tag_read)
@@ -261,11 +253,13 @@ class AnalysisQueue:
 
         Captures that failed `MAX_ATTEMPTS` times are skipped unless `again` is true.
         """
-        for pending, expectation in self.view.list_pending():
+        for pending in self.view.list_pending():
             if pending.saved.key in self.in_progress:
                 continue
             if again or pending.failures < MAX_ATTEMPTS:
-                self.submit(pending.saved, expectation, urgent=False, again=again)
+                self.submit(
+                    pending.saved, Expectation(pending.tag_expected), urgent=False, again=again
+                )
 
     def _handle_outcome(
         self,
@@ -287,4 +281,14 @@ class AnalysisQueue:
             self._timed_out.add(saved.key)  # Retry once, after all other pending captures.
             self._submit(saved, expectation, urgent=False, again=False)
             return
-        self.notify(event)
+        self.notify(self._continue_scan(event) if isinstance(event, VerdictReady) else event)
+
+    def _continue_scan(self, event: VerdictReady) -> VerdictReady:
+        """Add the next step to an event, or finish its scan if the operator has walked on."""
+        record = find_capture_record(self.view.store.database, event.capture.key)
+        if record is None or record.visit != self.view.visit:
+            return event
+        if record.tag_id == self.view.get_current_tag():
+            return replace(event, next_step=self.view.get_list(record.tag_id).next_step)
+        self.view.store.transact(walk_on, self.view, record.tag_id)
+        return event

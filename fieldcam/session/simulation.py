@@ -28,7 +28,7 @@ from fieldcam.types import (
     PlannedStop,
     Status,
 )
-from fieldcam.types.commands import AcceptCapture, GoTo, RestartAnalysis, Shoot
+from fieldcam.types.commands import FinishScan, GoTo, RestartAnalysis, Shoot
 from fieldcam.types.events import (
     AnalysisFailed,
     CameraFailed,
@@ -205,7 +205,7 @@ class _ScriptedWalk:
         if row_capture is None:
             return  # It is from an earlier, interrupted walk.
         if event.verdict.status is Status.ACCEPT:
-            self.walk.submit(AcceptCapture(key))
+            self.walk.submit(FinishScan(key))
         found = get_row(self.store.database, "current_capture", key)["result"]
         result = fetch_result(self.store.database, found)
         yield RowResult(row_capture, result, event.duration_ms)

@@ -10,15 +10,14 @@ from sqlite_utils import Database
 from fieldcam.errors import StorageError
 from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.captures import fetch_result
+from fieldcam.store.clusters import load_fruitlet_list
 from fieldcam.store.connection import get_database_path
 from fieldcam.store.folder import get_objects
 from fieldcam.store.journal import get_change_token
 from fieldcam.store.queries.blocks import get_trees, list_visits
-from fieldcam.store.queries.captures import get_row
+from fieldcam.store.queries.captures import estimate_bytes_per_capture, get_row
 from fieldcam.store.queries.history import (
-    count_unseen_fruitlets,
     find_capture_record,
-    list_cluster_marks,
     list_visit_captures,
 )
 from fieldcam.store.queries.walks import (
@@ -29,36 +28,38 @@ from fieldcam.store.queries.walks import (
     find_capture_without_tag,
     find_current_stop,
     find_retaken_captures,
-    get_expectation,
     list_pending_captures,
     load_route,
 )
 from fieldcam.store.read_only import ReadOnlyStore
 from fieldcam.store.store import Store
 from fieldcam.types import (
+    OPEN_STATES,
     Action,
     AnalysisResult,
     CaptureRecord,
-    ClusterMark,
     ClusterState,
     DataKind,
     EntryId,
-    Expectation,
-    MarkKind,
     ResultSummary,
     Status,
     Stop,
     WalkRoute,
 )
-from fieldcam.types.state import DisplayedCapture, WalkState, WalkSummary, count_missing
+from fieldcam.types.results import HARMLESS_FLAWS
+from fieldcam.types.scans import FruitletList
+from fieldcam.types.state import DisplayedCapture, WalkState, WalkSummary
 
 Location = tuple[int | None, EntryId | None]
 """A tag and a tree."""
+VIEWS_PER_SCAN = 4
+"""The number of photos to allow disk space for. The average is a little over three."""
+TYPICAL_CAPTURE_BYTES = 3.3e6
+"""The size of a raw 1440x1080 pair with its result, which is assumed until there is a capture."""
 
 
 def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
     """Summarize the route's visit."""
-    marks = count_unseen_fruitlets(database, route.visit)
     captures = list_visit_captures(database, route.visit)
     accepted = [record for record in captures if record.action is Action.ACCEPT]
     others = (v for v in list_visits(database, route.block) if v.id != route.visit)
@@ -66,8 +67,6 @@ def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
         taken=route.taken,
         retaken=len(find_retaken_captures(database, route.visit)),
         skipped=route.skipped,
-        fallen=marks.get(MarkKind.FALLEN, 0),
-        hidden=marks.get(MarkKind.HIDDEN, 0),
         overridden_tags=tuple(
             dict.fromkeys(
                 record.tag_id
@@ -80,7 +79,12 @@ def summarize_walk(database: Database, route: WalkRoute) -> WalkSummary:
 
 
 def _is_overridden(record: CaptureRecord) -> bool:
-    return record.result is None or record.result.status is Status.RETAKE
+    """Return whether an accepted capture is one that a scan would not have used by itself."""
+    if record.result is None:
+        return True
+    return record.result.status is Status.RETAKE and not HARMLESS_FLAWS.issuperset(
+        record.result.reasons
+    )
 
 
 MAX_LISTED_TAGS = 6
@@ -89,7 +93,7 @@ MAX_LISTED_TAGS = 6
 
 UNFINISHED_LABELS = {
     ClusterState.SKIPPED: "Skipped",
-    ClusterState.UNDECIDED: "Undecided",
+    ClusterState.UNDECIDED: "Unfinished",
     ClusterState.WAITING: "Not analyzed",
 }
 
@@ -154,7 +158,7 @@ class VisitView:
         version = get_change_token(self.store.database)
         database, route, (tag_id, tree) = self.store.database, self.get_route(), self.get_location()
         visit = get_row(database, "current_visit", self.visit)
-        shown = self.get_displayed(tag_id, route)
+        shown, listed = self.get_displayed(tag_id, route), self.get_list(tag_id)
         ended = tag_id is None and shown is None and bool(route.stops)
         return WalkState(
             block=get_row(database, "block", visit["block"])["name"],
@@ -163,38 +167,54 @@ class VisitView:
             tag_id=tag_id,
             next_tag=route.next_tag(tag_id),
             progress=None if tag_id is None else route.progress(tag_id),
-            previous_count=self.get_expectation(tag_id).fruitlets,
-            shown=shown,
+            shown=shown and shown.with_numbers(listed.numbers),
             route=route,
+            fruitlets=listed,
             folder=self.store.folder.path,
             tree=get_trees(database, visit["block"]).get(tree or "", ""),
             learning=tag_id is None and is_learning(route, tree),
             summary=summarize_walk(database, route) if ended else None,
-            marks=self.list_marks(tag_id),
             warnings=tuple(_iter_warnings(shown, route)),
             seconds_per_cluster=compute_visit_times(database, self.visit).median_s,
             free_bytes=self.store.space.free_bytes,
+            space_warning=self._check_space(route) if shown is None else "",
             waiting=count_pending(database, self.visit),
             failed=count_failed(database, self.visit),
             records_version=version,
         )
 
-    def list_pending(self) -> list[tuple[PendingCapture, Expectation]]:
-        """Return the block's unanalyzed captures with their expected tags and counts.
-
-        Captures from earlier days are included.
-        """
+    def list_pending(self) -> list[PendingCapture]:
+        """Return the block's unanalyzed captures, including those of earlier days."""
         database = self.store.database
         here = {visit.id for visit in list_visits(database, self.get_route().block)}
         return [
-            (pending, find_expectation(database, pending.visit, pending.tag_expected))
+            pending
             for pending in list_pending_captures(database)
             if pending.visit is not None and pending.visit in here
         ]
 
-    def get_expectation(self, tag_id: int | None) -> Expectation:
-        """Return a cluster's expected tag and its fruitlet count from the last visit."""
-        return find_expectation(self.store.database, self.visit, tag_id)
+    def get_day(self) -> date:
+        """Return the visit's date."""
+        return date.fromisoformat(get_row(self.store.database, "current_visit", self.visit)["day"])
+
+    def get_list(self, tag_id: int | None) -> FruitletList:
+        """Return a cluster's fruitlet list and next step on this visit."""
+        if tag_id is None:
+            return FruitletList()
+        block = self.get_route().block
+        return load_fruitlet_list(self.store.database, block, tag_id, self.get_day())
+
+    def _check_space(self, route: WalkRoute) -> str:
+        """Return a warning if the scans that are left will not fit on the disk, or else ""."""
+        left = sum(stop.state in OPEN_STATES for stop in route.stops)
+        each = estimate_bytes_per_capture(self.store.database) or TYPICAL_CAPTURE_BYTES
+        fitting = int(self.store.space.captures_left(each) / VIEWS_PER_SCAN)
+        if fitting >= left:
+            return ""
+        return (
+            f"The disk has room for about {fitting} of the {left} clusters left."
+            f" Free {(left - fitting) * VIEWS_PER_SCAN * each / 1e6:,.0f} MB before you walk."
+        )
 
     def _load_current(self) -> tuple[WalkRoute, Location]:
         """Return the route and location, cached because commands and screens ask many times."""
@@ -205,41 +225,11 @@ class VisitView:
             self._latest = before, route, find_current_stop(database, route)
         return self._latest[1:]
 
-    def list_marks(
-        self, tag_id: int | None, visit: EntryId | None = None
-    ) -> tuple[ClusterMark, ...]:
-        """Return the marks for a cluster's unseen fruitlets on this visit or the given one."""
-        if tag_id is None:
-            return ()
-        on, block = visit or self.visit, self.get_route().block
-        found = list_cluster_marks(self.store.database, block, tag_id)
-        return tuple(mark for mark in found if mark.visit == on)
-
     def _load_result(self, result: ResultSummary) -> AnalysisResult:
         """Load a full analysis result, caching only the most recent one."""
         if result not in self._results:
             self._results = {result: fetch_result(self.store.database, result.id)}
         return self._results[result]
-
-
-def find_expectation(database: Database, visit: EntryId | None, tag_id: int | None) -> Expectation:
-    """Return the tag and fruitlet count that a capture of a cluster should show on a visit.
-
-    The count comes from the previous visit. If `visit` or `tag_id` is None, only the tag is set.
-    """
-    if visit is None or tag_id is None:
-        return Expectation(tag_id)
-    return get_expectation(database, visit, tag_id)
-
-
-def count_unexplained(database: Database, block: EntryId, record: CaptureRecord) -> int:
-    """Count the fruitlets missing from a capture that the operator has not explained."""
-    if record.tag_id is None:
-        return 0
-    marks = list_cluster_marks(database, block, record.tag_id)
-    explained = sum(mark.count for mark in marks if mark.visit == record.visit)
-    before = find_expectation(database, record.visit, record.tag_id).fruitlets
-    return max(0, count_missing(record, before) - explained)
 
 
 @dataclass(slots=True)

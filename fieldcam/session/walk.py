@@ -20,7 +20,7 @@ from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import CorruptResultError, FieldcamError
 from fieldcam.session.actions.dispatch import apply_command
-from fieldcam.session.actions.navigation import plan_second_view, plan_shot
+from fieldcam.session.actions.navigation import plan_shot
 from fieldcam.session.aiming import Aiming, PreviewFile, get_preview_folder
 from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsTracker
 from fieldcam.session.calibration import CameraCalibration
@@ -40,13 +40,7 @@ from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, Work
 from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
 
 _QueuedCommand = (
-    c.Shoot
-    | c.SecondView
-    | c.MeasureAt
-    | c.RestartAnalysis
-    | c.StartSync
-    | c.Refresh
-    | c.WriteCommand
+    c.Shoot | c.MeasureAt | c.RestartAnalysis | c.StartSync | c.Refresh | c.WriteCommand
 )
 
 
@@ -158,9 +152,6 @@ class LiveWalk:
             case c.Shoot():
                 self._check_shutter()
                 return self._fire(plan_shot(self._view, confirmed))
-            case c.SecondView():
-                self._check_shutter()
-                return self._fire(plan_second_view(self._view))
             case c.MeasureAt(capture, at_px):
                 self._results.measure_at(capture, at_px)
                 return ""
@@ -180,7 +171,7 @@ class LiveWalk:
 
         A tag correction also starts a new analysis of the capture.
         """
-        if isinstance(command, c.CaptureCommand):
+        if isinstance(command, c.CaptureCommand) and not getattr(command, "capture", None):
             self._check_shown()
         if isinstance(command, c.EnterCaliper) and (day := self._check_date()) is not None:
             raise DateChangedError(day)
@@ -257,7 +248,7 @@ class LiveWalk:
         state = self._view.build_state()
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        self._aiming.expected = Expectation(state.tag_id, state.previous_count)
+        self._aiming.expected = Expectation(state.tag_id, state.fruitlets.count_before)
         camera = CameraState.EXPOSING if self._in_flight else self._camera
         status = self._analysis.status
         published = replace(

@@ -37,6 +37,8 @@ CALIBRATIONS = (
 
 AIM_FRACTION = 0.3
 """The operator aims at this fraction of the way from the spur to its tag."""
+SCAN_YAWS_DEG = (0, -40, 40, -20, 20)
+"""The angle of each view of a scan, which is positive if the camera has moved to the right."""
 SHARP_MM = 85.0
 """A distance from the aiming point that includes the cluster and its card."""
 FRAMING = {FaultKind.TOO_NEAR, FaultKind.TOO_FAR, FaultKind.CUT_BY_BORDER, FaultKind.TAG_HIDDEN}

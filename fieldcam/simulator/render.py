@@ -5,6 +5,7 @@ Scenes are lit by flash lamps next to the lenses and by weak daylight, against a
 
 from __future__ import annotations
 
+from copy import deepcopy
 from dataclasses import dataclass
 
 import cv2
@@ -270,12 +271,10 @@ class CameraView:
 
     def overlay(self, part: CameraView) -> CameraView:
         """Return this view with a window inside it replaced by another view."""
-        maps = [each.copy() for each in (self.radiance, self.depth_mm, self.fruitlet, self.is_skin)]
-        for own, new in zip(
-            maps, (part.radiance, part.depth_mm, part.fruitlet, part.is_skin), strict=True
-        ):
-            own[part.region.slices_in(self.region)] = new
-        return CameraView(self.region, *maps)
+        whole = deepcopy(self)
+        for name in ("radiance", "depth_mm", "fruitlet", "is_skin"):
+            getattr(whole, name)[part.region.slices_in(self.region)] = getattr(part, name)
+        return whole
 
 
 class Renderer:

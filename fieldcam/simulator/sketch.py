@@ -37,10 +37,11 @@ from fieldcam.types import (
     RawPair,
     Region,
     Settings,
+    Status,
     TagPose,
+    Verdict,
 )
 from fieldcam.types.serialization import dump_result
-from fieldcam.vision.verdict import combine_findings, judge_count
 
 NO_BALL = -1
 BACKGROUND_MM = 650.0
@@ -190,10 +191,7 @@ def sketch_visits(
 
     The results are deterministic and in date order.
     """
-    before: int | None = None
-    for visit in visits:
-        sketch, before = _sketch_visit(block, cluster_index, visit, before)
-        yield sketch
+    return (_sketch_visit(block, cluster_index, visit) for visit in visits)
 
 
 def downsample_calibration(camera: Calibration) -> Calibration:
@@ -208,13 +206,7 @@ def downsample_calibration(camera: Calibration) -> Calibration:
     )
 
 
-def _sketch_visit(
-    block: BlockPlan, cluster_index: int, visit: SketchedVisit, before: int | None
-) -> tuple[ClusterSketch, int]:
-    """Sketch a cluster on one visit; return the sketch and its detected fruitlet count.
-
-    `before` is that count from the previous visit, or None on the first.
-    """
+def _sketch_visit(block: BlockPlan, cluster_index: int, visit: SketchedVisit) -> ClusterSketch:
     plan, camera = block.clusters[cluster_index], get_calibration(block)
     hung = lay_out_cluster(plan, visit.day)
     small, views = downsample_calibration(camera), []
@@ -244,15 +236,15 @@ def _sketch_visit(
         tag=_make_tag_pose(visit.tag_id, tag_mm, tag_rotation, small),
         tags_seen=(visit.tag_id,),
         fruitlets=fruitlets,
-        verdict=combine_findings(judge_count(len(fruitlets), before)),
+        verdict=Verdict(Status.ACCEPT),
         window=window,
         calibration=small,
         settings=Settings(),
-        expectation=Expectation(visit.tag_id, before),
+        expectation=Expectation(visit.tag_id),
     )
     raw = make_raw_pair((left.image, right.image), visit.day, cluster_index, 0)
     fruit = tuple(plan.fruitlets[hung.fruitlets[index].id] for index in detected)
-    return ClusterSketch(raw, dump_result(result), fruit), len(fruitlets)
+    return ClusterSketch(raw, dump_result(result), fruit)
 
 
 def _make_ball(fruitlet: SceneFruitlet, pose: CameraPose) -> Ball:

@@ -36,6 +36,7 @@ from fieldcam.store.rows.fruit import (
     CaliperSize,
     ManualFruitlet,
     ManualMatch,
+    MissingFruitlet,
 )
 from fieldcam.store.rows.orchard import BlockDetails, BlockMerge, BlockName, BlockSetting, Cluster
 from fieldcam.store.rows.registry import KIND_BY_TABLE
@@ -58,6 +59,7 @@ FACTS: Mapping[type[Row], tuple[str, ...]] = {
     TargetCorrection: ("the target cluster of a photo", "cluster"),
     ManualFruitlet: ("an added fruitlet", "diameter_mm"),
     ManualMatch: ("a match of fruitlets", "one_fruitlet", "other_fruitlet"),
+    MissingFruitlet: ("a missing fruitlet", "answer"),
     CaliperIdentity: ("the name of a fruitlet", "fruitlet", "fruit"),
     CaliperSize: ("a caliper size", "diameter_mm"),
     CaliperAbsence: ("a caliper size", "answer"),
@@ -79,8 +81,6 @@ _COUNTED = (
     "SELECT own.id, own.count,"
     " json_array(own.mark, own.result, visit.block, visit.day, own.tag_id, own.diameter_mm)"
     f" AS subject FROM fruitlet_mark AS own LEFT {_ON_VISIT} WHERE own.fruitlet IS NULL"
-    " UNION ALL SELECT own.id, 1, json_array(visit.day, own.result, own.fruitlet, own.answer)"
-    f" FROM missing_fruitlet AS own {_ON_VISIT}"
     " UNION ALL SELECT own.id, 1, json_array(canonical, sprayed_on, lower(trim(product)))"
     " FROM spray AS own JOIN block_group USING (block)"
 )

@@ -30,14 +30,15 @@ from fieldcam.store.journal import add_missing_checksums, create_trigger
 from fieldcam.store.merging import DERIVED_TABLES, refresh_derived_tables
 from fieldcam.store.rows.annotations import Decision, FruitletMark, TagCorrection
 from fieldcam.store.rows.base import Row, select_merged_tree
-from fieldcam.store.rows.fruit import MissingFruitlet
 from fieldcam.store.rows.orchard import BlockDetails, Spray, Tree
 from fieldcam.store.rows.registry import KINDS
 from fieldcam.store.rows.walk import ResultRow
 
 _LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """Selects the highest logical time, then the later wall-clock time, then the ID."""
-SCHEMA_VERSION = 11
+SCHEMA_VERSION = 12
+_RELEASES = {9: "0.1.0", 10: "0.2.0", 11: "0.3.0"}
+"""The release that wrote each earlier schema version."""
 _ADDED_COLUMNS = {"entry": ("vector_clock", "checksum", "signature"), "local_device": ("origin",)}
 """The text columns that older versions of these tables lack."""
 
@@ -64,7 +65,7 @@ def _select_current(kind: type[Row]) -> str:
             columns["tree"] = f"{select_merged_tree('own.tree')} AS tree"
     if kind is Tree:
         condition = f"own.id = {select_merged_tree('own.id')}"
-    if kind in (FruitletMark, MissingFruitlet, Spray):
+    if kind in (FruitletMark, Spray):
         repeated = "coalesce((SELECT count FROM duplicate WHERE duplicate.id = own.id), 0)"
         condition = f"{columns.get('count', 1)} > {repeated}"
         if "count" in columns:
@@ -279,7 +280,11 @@ FROM captures
 JOIN current_fruitlet AS fruitlet ON fruitlet.capture = captures.capture_id
 LEFT JOIN fruitlet_number AS tracked
     ON tracked.result = fruitlet.result AND tracked.fruitlet = fruitlet.fruitlet
-WHERE captures.decision = 'accept' AND fruitlet.in_target AND fruitlet.living
+WHERE fruitlet.living AND (
+    tracked.number IS NOT NULL
+    OR captures.decision = 'accept' AND fruitlet.in_target
+        AND NOT EXISTS (SELECT 1 FROM fruitlet_number)
+)
 UNION ALL
 SELECT
     block.name, block.variety, block.season, size.day, tree.label, size.tag_id, NULL, NULL,
@@ -302,7 +307,10 @@ WHERE EXISTS (
         AND own.fruit = size.fruit AND own.logical_time > size.logical_time
 )
 """
-"""One row per fruitlet of the tagged cluster in each accepted capture or caliper measurement."""
+"""One row per listed fruitlet in each view of a finished scan, and per caliper measurement.
+
+While the tracked numbers are out of date, each photo's own choice of cluster stands in for them.
+"""
 
 _VISITS = """
 SELECT
@@ -387,7 +395,7 @@ def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
     Args:
         database: A connection that may write.
         path: The database file.
-        keep_copy: Whether to copy a database of version 0.1.0 to `<name>.0.1.0` before upgrading.
+        keep_copy: Whether to copy an older database, to a name such as `<name>.0.3.0`, first.
 
     Raises:
         StorageError: If the file is not a database that this version can use, or the disk is full.
@@ -397,8 +405,8 @@ def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
         with write_transaction(database):
             # Another process may have migrated the file while this one waited for the lock.
             version = get_schema_version(database)
-            if version == upgrade.OLD_SCHEMA_VERSION and keep_copy:
-                _copy_database(path, path.with_name(path.name + upgrade.COPY_SUFFIX))
+            if 0 < version < SCHEMA_VERSION and keep_copy:
+                _copy_database(path, path.with_name(f"{path.name}.{_RELEASES[version]}"))
             if version < SCHEMA_VERSION:
                 _build_schema(database, version)
     renew_views(database)
@@ -443,6 +451,9 @@ def _build_schema(database: Database, version: int) -> None:
         for name in (each for each in names if each not in database[table].columns_dict):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {name} TEXT")
     add_missing_checksums(database, key=None)
+    if database["fruitlet_number"].exists():
+        # Operators have seen these numbers, and today's tracker might choose others.
+        database.execute("INSERT OR IGNORE INTO inherited_number SELECT * FROM fruitlet_number")
     for table in sorted(set(database.table_names()).difference(DERIVED_TABLES)):
         for action in ("UPDATE", "DELETE"):
             create_trigger(database, table, action)

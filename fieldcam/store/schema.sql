@@ -304,6 +304,7 @@ CREATE TABLE missing_fruitlet (
     answer TEXT NOT NULL
 ) STRICT;
 CREATE INDEX missing_fruitlet_visit ON missing_fruitlet (visit, tag_id);
+CREATE INDEX missing_fruitlet_result ON missing_fruitlet (result, fruitlet);
 
 -- The office's name for a laptop. Only named laptops are ingested.
 CREATE TABLE device_name (
@@ -395,3 +396,21 @@ CREATE TABLE calipered_cluster (
     tag_id INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX calipered_cluster_visit ON calipered_cluster (visit, tag_id);
+
+-- The number that a detection had when its scan was finished.
+CREATE TABLE fruitlet_label (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    result TEXT NOT NULL REFERENCES result (id),
+    fruitlet INTEGER NOT NULL,
+    series TEXT NOT NULL,  -- crews who each begin a cluster offline number it in different series
+    number INTEGER NOT NULL CHECK (number > 0)
+) STRICT;
+CREATE INDEX fruitlet_label_result ON fruitlet_label (result);
+
+-- The numbers that version 0.3.0 showed, which count as labels. It is never synced.
+CREATE TABLE inherited_number (
+    result TEXT NOT NULL,
+    fruitlet INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    PRIMARY KEY (result, fruitlet)
+) STRICT;

@@ -19,12 +19,13 @@ from fieldcam.store.rows.fruit import (
     CaliperSize,
     ManualFruitlet,
     ManualMatch,
+    MissingFruitlet,
 )
 from fieldcam.store.rows.registry import ANNOTATION_KINDS, KIND_BY_TABLE, SETUP_KINDS
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, MarkKind
 
-MATCH_KINDS = (ManualMatch,)
+MATCH_KINDS = (ManualMatch, MissingFruitlet)
 """The annotations made on the Two days screen."""
 FRUIT_KINDS = (CaliperSize, CaliperAbsence, CaliperIdentity, FruitletMark, ManualFruitlet)
 """The annotations made on the Cluster screen."""

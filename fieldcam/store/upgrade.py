@@ -15,8 +15,6 @@ from sqlite_utils import Database
 from fieldcam.store.rows.base import EntryReason
 
 OLD_SCHEMA_VERSION = 9
-COPY_SUFFIX = ".0.1.0"
-"""Added to the name of the copy that is made before a database is upgraded."""
 
 _TABLES = {
     "reading": "result",

@@ -40,6 +40,7 @@ _KEY_NAMES = {
     "pageup": "PgUp",
     "pagedown": "PgDn",
     "question_mark": "?",
+    "plus": "+",
 }
 _REMAPPED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingProxyType({}))
 """The running app's custom key names by default key name."""

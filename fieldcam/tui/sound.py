@@ -1,4 +1,4 @@
-"""Distinct sounds for ACCEPT, CONFIRM and RETAKE, since the operator is watching the tree."""
+"""Distinct sounds for the outcomes of a photo, since the operator is watching the tree."""
 
 import shutil
 import subprocess
@@ -24,21 +24,24 @@ class Tune(StrEnum):
     """A sound to play."""
 
     GOOD = "good"
-    """ACCEPT."""
+    """The scan is done."""
+    MORE = "more"
+    """The scan needs another view."""
     ASK = "ask"
-    """CONFIRM."""
+    """There is a question."""
     BAD = "bad"
-    """RETAKE or any error."""
+    """The photo is unusable, or there was an error."""
 
 
 _NOTES = {
     Tune.GOOD: (880.0, 1320.0),
+    Tune.MORE: (990.0,),
     Tune.ASK: (660.0, 0.0, 660.0),
     Tune.BAD: (440.0, 330.0, 220.0),
 }
-"""The frequencies in Hz: rising, repeated with a rest, and falling."""
+"""The frequencies in Hz: rising, single, repeated with a rest, and falling."""
 NOTE_S = 0.12
-_RINGS = {Tune.GOOD: 1, Tune.ASK: 2, Tune.BAD: 3}
+_RINGS = {Tune.GOOD: 1, Tune.MORE: 0, Tune.ASK: 2, Tune.BAD: 3}
 BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""
 
@@ -58,14 +61,15 @@ class Silence:
 
 
 class Bell:
-    """A player that rings the terminal bell one to three times."""
+    """A player that rings the terminal bell one to three times, but not between views."""
 
     def __init__(self, ring: Callable[[], None], schedule: Scheduler) -> None:
         self._ring, self._schedule = ring, schedule
 
     def run(self, tune: Tune) -> None:
         """Ring the bell as often as the tune requires."""
-        self._ring()
+        if _RINGS[tune]:
+            self._ring()
         for time in range(1, _RINGS[tune]):
             self._schedule(time * BELL_INTERVAL_S, self._ring)
 

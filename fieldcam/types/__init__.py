@@ -63,7 +63,6 @@ from fieldcam.types.positions import GeoPoint, GpsStatus, Position, TreeLocation
 from fieldcam.types.records import (
     ActiveAnnotation,
     CaptureRecord,
-    ClusterMark,
     FruitletNumbers,
     FruitletRef,
     FruitletSummary,

@@ -12,9 +12,10 @@ PAUSE_S = 300.0
 
 
 class Action(StrEnum):
-    """The operator's decision on a capture."""
+    """The decision on a capture. It has none while its scan is open."""
 
     ACCEPT = "accept"
+    """It counts in a scan that is finished."""
     RETAKE = "retake"
     DISCARD = "discard"
 
@@ -26,7 +27,7 @@ class Action(StrEnum):
 
 
 class Answer(StrEnum):
-    """The reason why a cluster has fewer fruitlets than on the last visit."""
+    """The operator's reason why a fruitlet has no size."""
 
     FALLEN = "fallen"
     HIDDEN = "hidden"
@@ -130,10 +131,9 @@ class ClusterState(StrEnum):
     WAITING = "waiting"
     """Saved but not yet analyzed."""
     UNDECIDED = "undecided"
-    """Analyzed and waiting for the operator's decision."""
+    """Its scan is open."""
     RETAKE = "retake"
-    """A retake is needed: the operator chose it, or the verdict is RETAKE and there is no decision.
-    """
+    """It has photos, but each was rejected or has the verdict RETAKE."""
     ACCEPTED = "accepted"
     SKIPPED = "skipped"
 
@@ -160,7 +160,7 @@ class Stop:
     """The tree's label, or empty if the tree is unknown."""
     state: ClusterState
     captures: tuple[EntryId, ...]
-    """This visit's captures, except discarded ones. The last one determines the state."""
+    """This visit's captures, except discarded ones."""
     is_calipered: bool = False
     """Whether all of its fruitlets were measured with calipers on this visit."""
 

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Protocol
 
-from fieldcam.types import Answer, EntryId, FruitletRef, MatchAnnotation
+from fieldcam.types import Answer, EntryId, MatchAnnotation
 from fieldcam.types.results import PointPx, SpanPx
 
 
@@ -19,12 +19,7 @@ class StopPreview:
 
 @dataclass(frozen=True, slots=True)
 class Shoot:
-    """Capture the current cluster, as the camera's shutter button does."""
-
-
-@dataclass(frozen=True, slots=True)
-class SecondView:
-    """Capture the same cluster from another angle, keeping the previous capture."""
+    """Add a view to the current scan, as the camera's shutter button does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,20 +49,27 @@ class StartSync:
 
 
 @dataclass(frozen=True, slots=True)
-class Accept:
-    """Accept the capture and move to the next cluster."""
+class FinishScan:
+    """Finish a scan with the views that it has, and move on if it is the current one."""
+
+    capture: EntryId | None = None
+    """A capture of the scan, which may be of any visit. None means the current scan."""
 
 
 @dataclass(frozen=True, slots=True)
 class Retake:
-    """Reject the capture so that the cluster can be captured again."""
+    """Reject the scan's last view, so that it does not count."""
 
 
 @dataclass(frozen=True, slots=True)
-class AnswerQuestion:
-    """Answer a CONFIRM question or, if there is none, mark a fruitlet that no capture shows."""
+class MarkMissing:
+    """Record that a fruitlet without a size has fallen, or is on the tree but hidden."""
 
     answer: Answer
+    number: int | None = None
+    """None means the fruitlet that the scan asks about, which is the first that is unsettled."""
+    capture: EntryId | None = None
+    """As in `FinishScan`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,33 +86,13 @@ class SwitchTarget:
 
 @dataclass(frozen=True, slots=True)
 class Strike:
-    """Mark a detection as not a fruitlet."""
+    """Mark a fruitlet's detections in the current scan as not a fruitlet."""
 
-    fruitlet: int
-
-
-CaptureCommand = Accept | Retake | AnswerQuestion | CorrectTag | SwitchTarget | Strike
-"""Commands that apply to the displayed capture."""
+    number: int
 
 
-@dataclass(frozen=True, slots=True)
-class AcceptCapture:
-    """Accept a capture from any visit, wherever the operator currently is."""
-
-    capture: EntryId
-
-
-@dataclass(frozen=True, slots=True)
-class ExplainMissing:
-    """Record why a fruitlet is missing from a capture of any visit.
-
-    The capture is accepted once its last missing fruitlet is explained.
-    """
-
-    capture: EntryId
-    place: FruitletRef | None
-    """The fruitlet in an earlier result, or None if it has no depth there."""
-    answer: Answer
+CaptureCommand = FinishScan | Retake | MarkMissing | CorrectTag | SwitchTarget | Strike
+"""Commands that apply to the current scan, unless they name a capture."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,10 +105,11 @@ class MarkKing:
 
 @dataclass(frozen=True, slots=True)
 class AddByHand:
-    """Add a hand-measured fruitlet that the analysis missed."""
+    """Add a fruitlet that the views up to this capture missed."""
 
     capture: EntryId
-    diameter_mm: float
+    diameter_mm: float | None = None
+    """The caliper diameter. Without one, the scan goes on to look for the fruitlet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,8 +216,6 @@ class UndoFruit:
 
 WriteCommand = (
     CaptureCommand
-    | AcceptCapture
-    | ExplainMissing
     | MarkKing
     | AddByHand
     | NameFruit
@@ -256,7 +237,6 @@ Command = (
     StartPreview
     | StopPreview
     | Shoot
-    | SecondView
     | MeasureAt
     | Refresh
     | RestartAnalysis

@@ -7,21 +7,17 @@ from enum import Enum, auto
 
 from fieldcam.errors import FieldcamError
 from fieldcam.types import ImageU8, SavedCapture, Verdict
+from fieldcam.types.scans import NextStep
 from fieldcam.types.state import Cue, WalkState
 
 
 class Alternative(Enum):
     """An alternative to a refused command. Screens supply the wording and the keys."""
 
-    ANSWER_OR_RETAKE = auto()
-    MARK_UNSEEN = auto()
-    """Only fruitlets that no capture shows can be marked fallen or hidden."""
-    COMPARE_DAYS = auto()
-    """Explain each missing fruitlet on the Two days screen."""
+    ADD_FRUITLET = auto()
+    """Say that there is one more fruitlet than the list has."""
     SET_TAG_OR_RETAKE = auto()
     RETAKE_OR_SET_TAG = auto()
-    UNDO_ANSWER = auto()
-    UNDO_DECISION = auto()
     MARK_EDGES = auto()
     """Measure a fruitlet from its two edges on the Photo screen."""
     ASSIGN_TREES = auto()
@@ -95,6 +91,8 @@ class VerdictReady:
     verdict: Verdict
     duration_ms: float
     """The time from saving to the result."""
+    next_step: NextStep | None = None
+    """What the capture's scan needs now, if it is the one that the operator is at."""
 
 
 @dataclass(frozen=True, slots=True)

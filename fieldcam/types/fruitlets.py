@@ -111,7 +111,7 @@ class BlockRecord:
     unanalyzed: Mapping[date, int] = field(default_factory=dict)
     """The number of clusters with stored but unanalyzed captures, by date."""
     undecided: Mapping[date, int] = field(default_factory=dict)
-    """The number of clusters with analyzed captures but no accepted one, by date."""
+    """The number of clusters whose scan was not finished, by date."""
     analyzed_differently: int = 0
     """The number of accepted captures analyzed with a minority network or method."""
     by_other_source: frozenset[tuple[int, date]] = frozenset()

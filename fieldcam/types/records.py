@@ -61,12 +61,6 @@ class ResultSummary:
         found = (fruitlet for fruitlet in self.fruitlets if fruitlet.in_target)
         return tuple(sorted(found, key=lambda each: (each.number is None, each.number or 0)))
 
-    @property
-    def sizes_mm(self) -> tuple[float, ...]:
-        """The sorted diameters of the target's living fruitlets, including manual ones."""
-        seen = (fruitlet.diameter_mm for fruitlet in self.target if fruitlet.living)
-        return tuple(sorted(size for size in (*seen, *self.by_hand_mm) if size is not None))
-
 
 @dataclass(frozen=True, slots=True)
 class CaptureRecord:
@@ -100,14 +94,20 @@ class CaptureRecord:
     """The name of the capture's own calibration file, if it has one."""
 
     def with_numbers(self, numbers: FruitletNumbers) -> Self:
-        """Return the record with the numbers of its fruitlets filled in."""
-        if (result := self.result) is None:
+        """Return the record with its fruitlets' numbers, and with the scan's choice of cluster.
+
+        A scan sees more than one photo does, so its list decides which detections count.
+        """
+        result = self.result
+        if result is None or all(ref.result != result.id for ref in numbers):
             return self
-        fruitlets = tuple(
-            replace(each, number=numbers.get(FruitletRef(result.id, each.id)))
-            for each in result.fruitlets
-        )
-        return replace(self, result=replace(result, fruitlets=fruitlets))
+        fruitlets = []
+        for each in result.fruitlets:
+            number = numbers.get(FruitletRef(result.id, each.id))
+            is_listed = number is not None or (each.in_target and not each.living)
+            fruitlets.append(replace(each, number=number, in_target=is_listed))
+        living = sum(each.in_target and each.living for each in fruitlets) + len(result.by_hand_mm)
+        return replace(self, result=replace(result, fruitlets=tuple(fruitlets), living=living))
 
     def get_number(self, fruitlet: int) -> int | None:
         """Return the number of the fruitlet with this ID, or None if it has none."""
@@ -156,16 +156,6 @@ class ActiveAnnotation:
     """The date of the annotated capture, visit or measurement."""
     other_capture: EntryId | None = None
     """The second capture of a match."""
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterMark:
-    """A mark for fruitlets of a cluster that none of a visit's captures shows."""
-
-    id: EntryId
-    visit: EntryId
-    mark: MarkKind
-    count: int
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,6 +41,7 @@ class ReasonCode(StrEnum):
     NO_FRUITLETS = "no_fruitlets"
     FEWER_THAN_BEFORE = "fewer_than_before"
     MORE_THAN_BEFORE = "more_than_before"
+    """Only `size --expect` gives this and the previous code. A scan compares fruitlets instead."""
     TOO_DARK = "too_dark"
     OVEREXPOSED = "overexposed"
     BLURRED = "blurred"
@@ -58,6 +59,17 @@ class ReasonCode(StrEnum):
     ALREADY_RECTIFIED = "already_rectified"
     UNCERTAIN_FRUIT = "unsure_fruit"
     OTHER_CLUSTER = "other_cluster"
+    """This and the previous code occur only in results of version 0.3.0 and earlier."""
+
+
+HARMLESS_FLAWS = frozenset(
+    {ReasonCode.NO_TAG, ReasonCode.NO_FRUITLETS, ReasonCode.NO_DEPTH, ReasonCode.CUT_BY_BORDER}
+    | {ReasonCode.TOO_NEAR, ReasonCode.TOO_FAR, ReasonCode.SEVERAL_TAGS}
+    | {ReasonCode.OTHER_CAMERA, ReasonCode.ALREADY_RECTIFIED}
+    | {ReasonCode.FEWER_THAN_BEFORE, ReasonCode.MORE_THAN_BEFORE}
+    | {ReasonCode.UNCERTAIN_FRUIT, ReasonCode.OTHER_CLUSTER}
+)
+"""The reasons in a RETAKE verdict that cost a photo some of its sizes, but do not bias the rest."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,7 +242,9 @@ class Expectation:
 
     tag_id: int | None = None
     fruitlets: int | None = None
-    """The number of living fruitlets on the last visit."""
+    """The number of fruitlets on the last visit, which only the aiming cues compare with."""
+    cluster_mm: tuple[float, float, float] | None = None
+    """The cluster's center in the tag's frame, if an earlier view of this scan located it."""
 
     @property
     def untagged(self) -> bool:

@@ -11,7 +11,6 @@ from fieldcam.types import (
     AnalysisResult,
     Calibration,
     CaptureRecord,
-    ClusterMark,
     EntryId,
     Expectation,
     FruitletNumbers,
@@ -24,6 +23,7 @@ from fieldcam.types import (
     WalkRoute,
     WorkingRange,
 )
+from fieldcam.types.scans import FruitletList
 
 MAX_MOVED_MM = 8.0
 """The limit between two previews 0.4 s apart. The flash freezes much faster motion."""
@@ -112,7 +112,7 @@ class Stage(StrEnum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class DisplayedCapture:
-    """The cluster's latest capture, on which the operator decides."""
+    """The cluster's latest capture."""
 
     record: CaptureRecord
     left: Path
@@ -176,11 +176,8 @@ class WalkSummary:
     """The number of captures retaken."""
     skipped: int
     """The number of clusters skipped."""
-    fallen: int
-    """The number of fruitlets that the operator marked as fallen and that no capture shows."""
-    hidden: int
     overridden_tags: tuple[int, ...]
-    """The tags of captures accepted against the verdict or without a verdict."""
+    """The tags of scans that were finished with a photo that is unusable or has no verdict."""
     visited_before: bool
     """Whether there is an earlier visit to compare with."""
 
@@ -210,22 +207,22 @@ class WalkState:
     next_tag: int | None
     """The cluster after the current one."""
     progress: Progress | None
-    previous_count: int | None
-    """The number of living fruitlets in this cluster on the last visit."""
     shown: DisplayedCapture | None
     route: WalkRoute
+    fruitlets: FruitletList = field(default_factory=FruitletList)
+    """The current cluster's fruitlet list and the next step of its scan."""
     folder: Path = Path()
     """The data folder, for screens that query earlier visits."""
     tree: str = ""
     """The label of the current tree, or empty if it is unknown."""
     learning: bool = False
     """Whether the next capture's tag is added to this tree's route."""
-    marks: tuple[ClusterMark, ...] = ()
-    """Marks for fruitlets of this cluster that none of today's captures shows."""
     warnings: tuple[str, ...] = ()
     """Warnings about the capture's tag."""
     seconds_per_cluster: float | None = None
     free_bytes: int = 0
+    space_warning: str = ""
+    """A warning if the rest of the route will not fit on the disk."""
     waiting: int = 0
     """The number of this visit's captures that are waiting for analysis."""
     failed: int = 0
@@ -254,28 +251,6 @@ class WalkState:
         """Return whether it is certain that no record was stored between two states."""
         version = self.records_version
         return other is not None and version is not None and other.records_version == version
-
-    @property
-    def missing(self) -> int:
-        """The number of fruitlets to mark as fallen or hidden before accepting the capture."""
-        return 0 if self.shown is None else count_missing(self.shown.record, self.previous_count)
-
-    @property
-    def marked_count(self) -> int:
-        """The number of missing fruitlets that are already marked."""
-        return sum(mark.count for mark in self.marks)
-
-
-def count_missing(record: CaptureRecord, before: int | None) -> int:
-    """Return how many fruitlets must be marked fallen or hidden before accepting a capture.
-
-    Unlike the verdict, this follows the operator's corrections. It is zero if the count
-    on the last visit (`before`) is unknown, or the capture is decided or to be retaken.
-    """
-    result, decided = record.result, record.action is not None
-    if before is None or result is None or decided or result.status is Status.RETAKE:
-        return 0
-    return max(0, before - result.living)
 
 
 class Zone(StrEnum):

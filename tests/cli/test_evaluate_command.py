@@ -14,7 +14,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.cli.evaluation_text import format_fates
 from fieldcam.dataset import evaluation
 from fieldcam.errors import ExitCode
-from fieldcam.growth.evaluation import FateScore
+from fieldcam.tracking.evaluation import FateScore
 from fieldcam.store.rows.fruit import CaliperSize
 
 pytestmark = pytest.mark.integration

@@ -14,7 +14,7 @@ from fieldcam.dataset import forecast
 from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
 from fieldcam.dataset.precompute import Precomputer
 from fieldcam.growth.report import GrowthReport
-from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
+from fieldcam.tracking.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.session.view import VisitView
 from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.store import Store

@@ -4,7 +4,7 @@ import pytest
 
 from export.evaluate.study import find_not_seen_ids
 from export.evaluate.study_data import to_study_date
-from fieldcam.growth.tracks import Track, TrackedVisit
+from fieldcam.tracking.tracks import Track, TrackedVisit
 from fieldcam.types import FruitletRef, Presence, Sighting
 
 pytestmark = pytest.mark.export

@@ -18,15 +18,15 @@ from support.factories.clusters import (
 )
 from support.paper_association import associate
 
-from fieldcam.growth.alignment import MatchModel, to_rotation_vectors
-from fieldcam.growth.association import (
+from fieldcam.tracking.alignment import MatchModel, to_rotation_vectors
+from fieldcam.tracking.baselines import (
     group_sightings,
     match_by_geometry,
     match_by_paper,
     match_by_size_order,
 )
-from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, extract_points
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import Association, ClusterVisit, SizeRule, extract_points
 from fieldcam.types import FruitletRef, MatchAnnotation, Presence
 
 SMALL = (0.15, -0.1, 0.1)

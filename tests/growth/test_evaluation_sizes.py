@@ -18,7 +18,7 @@ from fieldcam.growth.agreement import (
     pair_sizes,
     score_sizes,
 )
-from fieldcam.growth.evaluation import build_ground_truth_records, get_caliper_fruit
+from fieldcam.tracking.evaluation import build_ground_truth_records, get_caliper_fruit
 from fieldcam.types import Presence
 
 NAN = float("nan")

@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.growth.evaluation import (
+from fieldcam.tracking.evaluation import (
     NO_MATCHES,
     AssociationScore,
     FateScore,
@@ -17,8 +17,8 @@ from fieldcam.growth.evaluation import (
     score_results,
     summarize_times,
 )
-from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.growth.tracks import Association, Track, TrackedVisit
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import Association, Track, TrackedVisit
 from fieldcam.types import BlockRecord, FruitletRef, MatchAnnotation, Presence, Sighting
 
 NAN = float("nan")

@@ -13,9 +13,9 @@ from support.factories.clusters import (
     ring,
 )
 
-from fieldcam.growth.missing import compute_fall_probabilities
-from fieldcam.growth.tracking import track_fruitlets
-from fieldcam.growth.tracks import ClusterVisit, Track
+from fieldcam.tracking.missing import compute_fall_probabilities
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ClusterVisit, Track
 from fieldcam.types import FruitletRef, Presence
 
 GONE = 1

@@ -4,8 +4,8 @@ from datetime import date
 
 import pytest
 
-from fieldcam.growth.numbering import get_numbers, renumber
-from fieldcam.growth.tracks import Track, TrackedVisit
+from fieldcam.tracking.tracks import get_numbers, renumber
+from fieldcam.tracking.tracks import Track, TrackedVisit
 from fieldcam.types import FruitletRef, Presence, Sighting
 
 REFS = [FruitletRef("result", n) for n in range(4)]

@@ -2,7 +2,7 @@
 
 from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
 
-from fieldcam.growth.evaluation import Evaluation, score_results, summarize_times
+from fieldcam.tracking.evaluation import Evaluation, score_results, summarize_times
 from fieldcam.types import BlockRecord, SizeSource
 
 

@@ -17,7 +17,7 @@ from support.walks.grown import DAYS, LATER_DAYS, grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.history import load_cluster_days
-from fieldcam.growth.tracks import SizeRule, combine_views
+from fieldcam.tracking.tracks import SizeRule, combine_views
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.calipers import list_caliper_sizes

@@ -17,7 +17,7 @@ from textual.widgets import OptionList
 
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.report import GrowthReport
-from fieldcam.growth.tracks import Association, ClusterVisit, SizeRule, Track
+from fieldcam.tracking.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.report.growth_text import HEADLINES, Gauge
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import build_result_row

@@ -9,7 +9,7 @@ from support.factories.tracks import tracked_by_id
 from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, drive
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.growth.tracks import ClusterVisit, Track
+from fieldcam.tracking.tracks import ClusterVisit, Track
 from fieldcam.session.view import WalkView
 from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.rows.annotations import FruitletMark

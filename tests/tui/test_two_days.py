@@ -15,7 +15,7 @@ from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.comparison import ClusterContext, pair_captures
-from fieldcam.growth.tracks import ClusterVisit, Track, TrackedVisit
+from fieldcam.tracking.tracks import ClusterVisit, Track, TrackedVisit
 from fieldcam.session.view import WalkView
 from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.folder import DiskSpace

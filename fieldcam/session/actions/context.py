@@ -5,18 +5,17 @@ A tag that is not on the route is added to the tree being walked.
 
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView, format_unfinished, is_learning
-from fieldcam.store.clusters import list_undecided_views, load_numbers
+from fieldcam.store.clusters import load_numbers
 from fieldcam.store.queries.blocks import get_trees
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.queries.walks import find_tree_at_capture
-from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.types import HIGHEST_TAG_ID, Action, CaptureRecord, EntryId, ResultSummary
+from fieldcam.types import HIGHEST_TAG_ID, CaptureRecord, EntryId, ResultSummary
 from fieldcam.types.events import Alternative
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.state import DisplayedCapture, count_missing
+from fieldcam.types.state import DisplayedCapture
 
 FIRST_TREE = "1"
 MAX_MM = 100.0
@@ -47,34 +46,14 @@ def require_capture(view: WalkView) -> DisplayedCapture:
 
 
 def require_result(view: WalkView, capture: EntryId) -> tuple[CaptureRecord, ResultSummary]:
-    """Return a capture of any visit and its result, or raise CommandRefusedError."""
-    record = find_capture_record(view.store.database, capture)
+    """Return a numbered capture of any visit and its result, or raise CommandRefusedError."""
+    database = view.store.database
+    record = find_capture_record(database, capture)
+    if record is not None:
+        record = record.with_numbers(load_numbers(database, view.get_route().block, record.tag_id))
     if record is None or record.result is None:
         raise CommandRefusedError("This photo has not been analyzed.")
     return record, record.result
-
-
-def find_number(view: WalkView, record: CaptureRecord, fruitlet: int) -> int | None:
-    """Return the number of a capture's fruitlet, or None if it is not tracked."""
-    numbers = load_numbers(view.store.database, view.get_route().block, record.tag_id)
-    return record.with_numbers(numbers).get_number(fruitlet)
-
-
-def count_missing_now(view: WalkView, shown: DisplayedCapture) -> int:
-    """Count the fruitlets missing from a capture compared with the last visit."""
-    return count_missing(shown.record, view.get_expectation(require_tag(view)).fruitlets)
-
-
-def accept_other_views(view: WalkView, record: CaptureRecord) -> tuple[Decision, ...]:
-    """Build, without storing, acceptances for a cluster's earlier undecided photos.
-
-    These are the photos from other angles that precede `record` on the same visit.
-    """
-    if record.view == 1 or record.tag_id is None:
-        return ()
-    views = list_undecided_views(view.store.database, view.get_route().block, record.tag_id)
-    earlier = (v for v in views if v.visit == record.visit and v.view < record.view)
-    return tuple(Decision(each.id, Action.ACCEPT) for each in earlier)
 
 
 def check_tag(shown: DisplayedCapture) -> None:

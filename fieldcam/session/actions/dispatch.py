@@ -2,7 +2,7 @@
 
 from typing import assert_never
 
-from fieldcam.session.actions import calipers, captures, fruit, navigation
+from fieldcam.session.actions import calipers, captures, fruit, navigation, scans
 from fieldcam.session.view import WalkView
 from fieldcam.types import commands as c
 
@@ -15,22 +15,18 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
         ConfirmationRequiredError: If it is probably a mistake and `confirmed` is false.
     """
     match command:
-        case c.Accept():
-            return captures.accept(view, confirmed)
+        case c.FinishScan(capture):
+            return scans.finish_scan(view, capture, confirmed)
         case c.Retake():
             return captures.retake(view)
-        case c.AnswerQuestion(answer):
-            return captures.answer_question(view, answer)
+        case c.MarkMissing():
+            return scans.mark_missing(view, command)
         case c.CorrectTag(tag_id):
             return captures.correct_tag(view, tag_id, confirmed)
         case c.SwitchTarget():
             return captures.switch_target(view)
-        case c.Strike(fruitlet):
-            return captures.exclude_fruitlet(view, fruitlet)
-        case c.AcceptCapture(capture):
-            return captures.accept_capture(view, capture)
-        case c.ExplainMissing():
-            return captures.explain_missing(view, command)
+        case c.Strike(number):
+            return scans.strike(view, number)
         case c.MarkKing(capture, fruitlet):
             return fruit.mark_king(view, capture, fruitlet)
         case c.AddByHand(capture, diameter_mm):

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from itertools import count
 
 from fieldcam._util.text import format_sd
-from fieldcam.session.actions.context import check_diameter, find_number, require_result
+from fieldcam.session.actions.context import check_diameter, require_result
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import fetch_packed_result, fetch_result
@@ -19,6 +19,7 @@ from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.rows.base import Row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualFruitlet, ManualMatch
 from fieldcam.types import (
+    Action,
     EntryId,
     Flag,
     Fruitlet,
@@ -63,9 +64,7 @@ def name_fruit(view: WalkView, requested: NameFruit, confirmed: bool) -> str:
     name = (
         typed
         or names.get(requested.fruitlet)
-        or str(
-            find_number(view, record, requested.fruitlet) or _find_free_name(view, record.tag_id)
-        )
+        or str(record.get_number(requested.fruitlet) or _find_free_name(view, record.tag_id))
     )
     if len(name) > MAX_NAME_CHARS or not name.isprintable():
         raise CommandRefusedError(f"A fruit name can have at most {MAX_NAME_CHARS} characters.")
@@ -173,18 +172,25 @@ def add_spanned_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | Non
     return f"Added a fruitlet of {size}."
 
 
-def add_by_hand(view: WalkView, capture: EntryId, diameter_mm: float, confirmed: bool) -> str:
-    """Add a fruitlet measured by caliper to a capture and return a status message.
+def add_by_hand(
+    view: WalkView, capture: EntryId, diameter_mm: float | None, confirmed: bool
+) -> str:
+    """Add a fruitlet that the views so far missed, and return a status message.
 
-    Unless `confirmed`, an implausible diameter raises ConfirmationRequiredError.
+    Unless `confirmed`, an implausible caliper diameter raises ConfirmationRequiredError.
     """
-    _, result = require_result(view, capture)
-    check_diameter(diameter_mm)
-    if not confirmed and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
-        raise ConfirmationRequiredError(f"{warning} Continue?")
+    record, result = require_result(view, capture)
+    if record.action in (Action.RETAKE, Action.DISCARD):
+        raise CommandRefusedError("This photo was rejected. Take another one first.")
+    if diameter_mm is not None:
+        check_diameter(diameter_mm)
+        if not confirmed and (warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm)):
+            raise ConfirmationRequiredError(f"{warning} Continue?")
     view.store.append(
         FruitletMark(MarkKind.ADDED_BY_HAND, result=result.id, diameter_mm=diameter_mm)
     )
+    if diameter_mm is None:
+        return "Added one more fruitlet, which the next views will look for."
     return f"Added a fruitlet measured by hand ({diameter_mm:.2f} mm)."
 
 

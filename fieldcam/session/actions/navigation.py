@@ -6,9 +6,9 @@ from fieldcam.session.actions.context import (
     format_nothing_due,
     is_learning_route,
     move_to,
-    require_capture,
     require_tag,
 )
+from fieldcam.session.actions.scans import walk_on
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.shutter import Shot
 from fieldcam.session.view import WalkView
@@ -16,7 +16,8 @@ from fieldcam.store.queries.blocks import get_trees
 from fieldcam.store.rows.annotations import Skip
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.undo import FRUIT_KINDS, MATCH_KINDS, Undone, undo_for_cluster, undo_last
-from fieldcam.types import OPEN_STATES, ClusterState, EntryId, Expectation, cluster_name
+from fieldcam.types import OPEN_STATES, Action, ClusterState, EntryId, Expectation, cluster_name
+from fieldcam.types.scans import NextStep
 from fieldcam.types.state import DisplayedCapture, Stage
 
 
@@ -30,13 +31,15 @@ def skip_cluster(view: WalkView, reason: str) -> str:
 
 
 def go_to(view: WalkView, tag_id: int) -> str:
-    """Move to a cluster in any state and return a status message.
+    """Move to a cluster in any state, finishing the scan that is left; return a status message.
 
     Raise CommandRefusedError if its tag is not on the route.
     """
     stop = view.get_route().find_stop(tag_id)
     if stop is None:
         raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
+    if (current := view.get_current_tag()) != tag_id:
+        walk_on(view, current)
     move_to(view, tag_id)
     done = ", which is already done" if stop.state is ClusterState.ACCEPTED else ""
     return f"At {cluster_name(tag_id)}{done}."
@@ -62,6 +65,7 @@ def go_to_next_tree(view: WalkView) -> str:
     After the last tree, a new one is created if the current tree has a cluster.
     """
     tree = ensure_next_tree(view)
+    walk_on(view, view.get_current_tag())
     route = view.get_route()
     stops = [stop for stop in route.stops if stop.tree == tree]
     due = [stop for stop in stops if stop.state in OPEN_STATES]
@@ -79,28 +83,26 @@ def plan_shot(view: WalkView, confirmed: bool = False) -> Shot:
     """Return the capture request for the operator's current position.
 
     Raises:
-        ConfirmationRequiredError: If the cluster is already done or none is due, and `confirmed` is
-            false.
+        ConfirmationRequiredError: If the cluster's scan is complete or no cluster is due, and
+            `confirmed` is false.
     """
     (tag_id, tree), route = view.get_location(), view.get_route()
     shown = view.get_displayed(tag_id, route)
     if tag_id is None:
         return _plan_unknown_tag(view, shown, tree, confirmed)
     stop = route.find_stop(tag_id)
-    if stop is not None and stop.state is ClusterState.ACCEPTED and not confirmed:
+    is_rejected = shown is not None and shown.record.action is Action.RETAKE
+    is_finished = stop is not None and stop.state is ClusterState.ACCEPTED and not is_rejected
+    listed = view.get_list(tag_id)
+    if is_finished and not confirmed and (listed.next_step is NextStep.DONE or not listed.used):
         raise ConfirmationRequiredError(
-            f"{cluster_name(tag_id).capitalize()} is already done. Retake it?"
+            f"{cluster_name(tag_id).capitalize()} is already done. Add another photo?"
         )
-    expected = view.get_expectation(tag_id)
+    expected = Expectation(tag_id, cluster_mm=listed.cluster_mm)
     if shown is None:
         return Shot(expected, tree=tree)
-    return Shot(expected, shown.record.view, retake_of=shown.id, tree=tree)
-
-
-def plan_second_view(view: WalkView) -> Shot:
-    """Return a request to photograph the current cluster again from another angle."""
-    shown, tag_id = require_capture(view), require_tag(view)
-    expected, (_, tree) = view.get_expectation(tag_id), view.get_location()
+    if is_rejected:
+        return Shot(expected, shown.record.view, retake_of=shown.id, tree=tree)
     return Shot(expected, shown.record.view + 1, tree=tree)
 
 

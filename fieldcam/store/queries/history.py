@@ -7,14 +7,13 @@ from typing import Any
 
 from sqlite_utils import Database
 
-from fieldcam.store.connection import fetch_as, fetch_rows
+from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.annotations import Note
 from fieldcam.store.rows.base import from_columns
 from fieldcam.store.rows.registry import ANNOTATION_KINDS
 from fieldcam.types import (
     ActiveAnnotation,
     CaptureRecord,
-    ClusterMark,
     EntryId,
     FruitletNumbers,
     FruitletRef,
@@ -81,36 +80,10 @@ def list_captured_tags(database: Database, block: EntryId) -> tuple[int, ...]:
     return tuple(row["tag_id"] for row in fetch_rows(database, sql, block))
 
 
-def list_cluster_marks(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterMark, ...]:
-    """Return the marks on a cluster as a whole, oldest first."""
-    sql = (
-        "SELECT mark.* FROM current_fruitlet_mark AS mark"
-        " JOIN current_visit AS visit ON visit.id = mark.visit"
-        " WHERE visit.block = ? AND mark.tag_id = ? ORDER BY mark.logical_time"
-    )
-    return fetch_as(database, ClusterMark, sql, block, tag_id)
-
-
 def find_capture_of_result(database: Database, result: EntryId) -> EntryId | None:
     """Return the ID of the capture that a result belongs to, or None if it is unknown."""
     found = fetch_rows(database, "SELECT capture FROM result WHERE id = ?", result)
     return found[0]["capture"] if found else None
-
-
-def count_unseen_fruitlets(database: Database, visit: EntryId) -> dict[MarkKind, int]:
-    """Count a visit's fruitlets that no capture shows, by kind of mark."""
-    sql = (
-        "SELECT mark, sum(count) AS fruitlets FROM current_fruitlet_mark WHERE visit = ? GROUP"
-        " BY mark"
-    )
-    return {MarkKind(row["mark"]): row["fruitlets"] for row in fetch_rows(database, sql, visit)}
-
-
-def find_corrected_target(database: Database, result: EntryId) -> int | None:
-    """Return the target cluster that the operator chose in a result, or None if unchanged."""
-    sql = "SELECT cluster FROM current_target_correction WHERE result = ?"
-    found = fetch_rows(database, sql, result)
-    return found[0]["cluster"] if found else None
 
 
 def list_notes(database: Database, subject: EntryId) -> tuple[str, ...]:

@@ -9,107 +9,172 @@ from zlib import crc32
 
 from sqlite_utils import Database
 
-from fieldcam.growth.tracks import SizeRule
 from fieldcam.store.connection import fetch_as, fetch_rows
-from fieldcam.store.queries.blocks import list_visits
+from fieldcam.store.queries.calipers import list_caliper_entries
 from fieldcam.store.rows.base import from_columns
-from fieldcam.store.rows.fruit import FIRST_MANUAL_ID, CaliperSize, ManualMatch, MissingFruitlet
-from fieldcam.store.schema import sum_over_target
+from fieldcam.store.rows.fruit import FIRST_MANUAL_ID, CaliperSize, FruitletLabel, ManualMatch
+from fieldcam.tracking.tracks import AddedFruitlet, Label, combine_views
 from fieldcam.types import (
     Answer,
     EntryId,
     FruitletRef,
-    MarkKind,
     MatchAnnotation,
     is_untagged,
     parse_fruit_number,
 )
 from fieldcam.types.results import PointPx
 
-MAX_VIEWS = 2
-"""The number of captures per cluster and visit that are used."""
-_TARGET_AREA = sum_over_target("fruitlet.area_px", "capture.id")
 _MANUAL = (
     "SELECT json_group_array(fruitlet) FROM current_manual_fruitlet WHERE capture = capture.id"
 )
+_ADDED = (
+    "SELECT json_group_array(json_array(count, diameter_mm)) FROM current_fruitlet_mark"
+    " WHERE result = capture.result AND fruitlet IS NULL AND mark = 'added_by_hand'"
+)
+INHERITED_SERIES = "0.3.0"
 _MARKED = (
     "SELECT json_group_array(fruitlet) FROM current_fruitlet_mark"
     " WHERE result = capture.result AND fruitlet IS NOT NULL AND mark ="
 )
-_ADDED = (
-    "SELECT coalesce(sum(count), 0) FROM current_fruitlet_mark"
-    " WHERE result = capture.result AND fruitlet IS NULL AND mark = 'added_by_hand'"
-)
 
 
 @dataclass(frozen=True, slots=True)
-class AcceptedCapture:
-    """An accepted, analyzed capture."""
+class StoredView:
+    """An analyzed capture that was not rejected."""
 
     capture: EntryId
     result: EntryId
     cluster: int | None
     """The target cluster, if the operator corrected it."""
     living: int
-    area_px: int
-    """The visible area of the target's living fruitlets, or 0 in results of early versions."""
+    """The number of fruitlets that the photo alone assigns to the cluster."""
     struck_out: frozenset[int]
     """The detections marked as not being fruitlets."""
     fallen: frozenset[int]
     """The fruitlets marked as fallen."""
     manual: frozenset[int] = frozenset()
     """The fruitlets that the operator pointed at."""
+    is_kept: bool = True
+    """Whether it was accepted when its scan was finished."""
 
 
 @dataclass(frozen=True, slots=True)
 class StoredVisit:
-    """A cluster on a visit with an accepted capture or a mark."""
+    """The scan of a cluster on one visit. See `ClusterVisit` for the operator's statements."""
 
     tag_id: int
     day: date
-    captures: tuple[AcceptedCapture, ...]
-    """Up to two captures with the largest segmented target area, in capture order.
+    captures: tuple[StoredView, ...] = ()
+    answers: tuple[tuple[FruitletRef | int, Answer], ...] = ()
+    added: tuple[AddedFruitlet, ...] = ()
+    counts: tuple[tuple[Answer, int], ...] = ()
 
-    See "Robot Experiment" in the paper.
-    """
-    fallen: int
-    """The number fallen since the previous visit, excluding those marked in a capture."""
-    hidden: int
-    """The number present but not visible in any capture, including those added by hand."""
-    answers: tuple[tuple[FruitletRef, Answer], ...] = ()
-    """The fallen and hidden fruitlets that were identified in an earlier capture."""
+    @property
+    def is_finished(self) -> bool:
+        """Whether the scan was finished, or consists only of the operator's answers."""
+        return not self.captures or any(each.is_kept for each in self.captures)
+
+    @property
+    def fullest(self) -> StoredView:
+        """The photo that shows the most fruitlets, preferring one that counts."""
+        return max(self.captures, key=lambda each: (each.is_kept, each.living))
 
 
 def list_cluster_visits(
     database: Database, block: EntryId, tag_id: int | None = None
 ) -> tuple[StoredVisit, ...]:
-    """Return the visits of one cluster or all tagged clusters, ordered by tag and day."""
-    captures: dict[tuple[int, str], list[AcceptedCapture]] = {}
-    added: dict[EntryId, int] = {}
-    for row in _fetch_accepted(database, block, tag_id):
-        key = row["tag_id"], row["day"]
-        captures.setdefault(key, []).append(from_columns(AcceptedCapture, row))
-        added[row["result"]] = row["added"]
-    marks = _count_cluster_marks(database, block, tag_id)
-    answers = _fetch_missing_answers(database, block, tag_id)
-    return tuple(
-        _build_stored_visit(
-            *key, captures.get(key, []), marks.get(key, {}), added, answers.get(key, [])
+    """Return the scans of one cluster or all clusters, finished or not, ordered by tag and day."""
+    parts: dict[tuple[int, str], dict[str, tuple[object, ...]]] = {}
+
+    def collect(row: Mapping[str, Any], part: str, *values: object) -> None:
+        own = parts.setdefault((row["tag_id"], row["day"]), {})
+        own[part] = (*own.get(part, ()), *values)
+
+    for row in _fetch_views(database, block, tag_id):
+        collect(row, "captures", from_columns(StoredView, row))
+        for count, size_mm in json.loads(row["added"]):
+            collect(row, "added", *[AddedFruitlet(row["result"], size_mm)] * count)
+    on_visit = (
+        "AS own JOIN current_visit AS visit ON visit.id = own.visit"
+        " WHERE visit.block = ? AND coalesce(own.tag_id = ?, 1) ORDER BY own.logical_time"
+    )
+    for row in fetch_rows(
+        database, f"SELECT * FROM current_missing_fruitlet {on_visit}", block, tag_id
+    ):
+        collect(
+            row, "answers", (FruitletRef(row["result"], row["fruitlet"]), Answer(row["answer"]))
         )
-        for key in sorted({*captures, *marks})
-        if not is_untagged(key[0])
+    for row in fetch_rows(
+        database, f"SELECT * FROM current_fruitlet_mark {on_visit}", block, tag_id
+    ):
+        if row["mark"] in tuple(Answer):
+            collect(row, "counts", (Answer(row["mark"]), row["count"]))
+    for entry in list_caliper_entries(database, block, tag_id):
+        row, number = (
+            {"tag_id": entry.tag_id, "day": str(entry.day)},
+            parse_fruit_number(entry.fruit),
+        )
+        if entry.answer and number and tuple(row.values()) in parts:
+            collect(row, "answers", (number, entry.answer))
+    return tuple(
+        from_columns(StoredVisit, {"tag_id": tag, "day": day, **own})
+        for (tag, day), own in sorted(parts.items())
+        if not is_untagged(tag)
     )
 
 
-def list_missing_annotations(
-    database: Database, visit: EntryId, tag_id: int | None = None
-) -> tuple[MissingFruitlet, ...]:
-    """Return a visit's active annotations of missing fruitlets, oldest first."""
+def _fetch_views(database: Database, block: EntryId, tag_id: int | None) -> list[dict[str, Any]]:
+    """Fetch a block's analyzed captures of one tag or all, except rejected and replaced ones."""
+    only, which = "", list[int]()
+    if tag_id is not None:
+        only = (
+            " AND capture.tag_id = ?"
+            " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
+        )
+        which = [tag_id, tag_id]
     sql = (
-        "SELECT * FROM current_missing_fruitlet WHERE visit = ? AND coalesce(tag_id = ?, 1) ORDER"
-        " BY logical_time"
+        "SELECT visit.day, capture.tag_id, capture.id AS capture, capture.result,"
+        " (SELECT cluster FROM current_target_correction WHERE result = capture.result) AS cluster,"
+        " (SELECT living FROM current_count WHERE capture = capture.id) AS living,"
+        f" capture.action IS 'accept' AS is_kept, ({_ADDED}) AS added, ({_MANUAL}) AS manual,"
+        f" ({_MARKED} 'not_a_fruitlet') AS struck_out, ({_MARKED} 'fallen') AS fallen"
+        " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
+        " WHERE visit.block = ? AND (capture.action = 'accept' OR capture.action IS NULL"
+        " AND NOT EXISTS (SELECT 1 FROM main.capture AS new"
+        " WHERE new.visit = capture.visit AND new.retake_of = capture.id))"
+        f" AND capture.result IS NOT NULL AND capture.tag_id IS NOT NULL{only}"
+        " ORDER BY visit.day, capture.logical_time, capture.taken_at, capture.id"
     )
-    return fetch_as(database, MissingFruitlet, sql, visit, tag_id)
+    return fetch_rows(database, sql, block, *which)
+
+
+def list_labels(database: Database, captures: Iterable[EntryId]) -> tuple[Label, ...]:
+    """Return the stored numbers in all results of these captures, oldest first.
+
+    Those in replaced results are included, so that their numbers are never given out again.
+    """
+    sql = (
+        "WITH here AS (SELECT id FROM result WHERE capture IN (SELECT value FROM json_each(?)))"
+        f" SELECT result, fruitlet, '{INHERITED_SERIES}' AS series, number, 0 AS logical_time"
+        " FROM inherited_number WHERE result IN here"
+        " UNION ALL SELECT result, fruitlet, series, number, logical_time"
+        " FROM current_fruitlet_label WHERE result IN here"
+        " ORDER BY logical_time, series, result, fruitlet"
+    )
+    return tuple(
+        Label(FruitletRef(row["result"], row["fruitlet"]), row["series"], row["number"])
+        for row in fetch_rows(database, sql, json.dumps(list(captures)))
+    )
+
+
+def list_unstored_labels(database: Database, labels: Iterable[Label]) -> list[FruitletLabel]:
+    """Return the rows for those of some labels that the journal does not have yet."""
+    rows = dict.fromkeys(
+        FruitletLabel(e.ref.result, e.ref.fruitlet, e.series, e.number) for e in labels
+    )
+    sql = "SELECT * FROM current_fruitlet_label WHERE result IN (SELECT value FROM json_each(?))"
+    stored = fetch_as(database, FruitletLabel, sql, json.dumps([row.result for row in rows]))
+    return [row for row in rows if row not in stored]
 
 
 def count_unanalyzed_clusters(database: Database, block: EntryId) -> dict[date, int]:
@@ -130,7 +195,7 @@ def count_unanalyzed_clusters(database: Database, block: EntryId) -> dict[date, 
 
 
 def count_undecided_clusters(database: Database, block: EntryId) -> dict[date, int]:
-    """Count the clusters with undecided but no accepted captures for each day, in date order.
+    """Count the clusters whose scan was not finished for each day, in date order.
 
     Only analyzed captures are considered. Each one without a tag counts as one cluster.
     """
@@ -191,86 +256,6 @@ def match_by_name(database: Database, results: Sequence[EntryId]) -> tuple[Match
             found.append(MatchAnnotation(last[row["fruit"]], ref))
         last[row["fruit"]] = ref
     return tuple(found)
-
-
-def _fetch_accepted(database: Database, block: EntryId, tag_id: int | None) -> list[dict[str, Any]]:
-    """Fetch the rows of a block's accepted captures for one tag, or for all if it is None."""
-    only = ""
-    which: tuple[int, ...] = ()
-    if tag_id is not None:
-        only = (
-            " AND capture.tag_id = ?"
-            " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
-        )
-        which = (tag_id, tag_id)
-    sql = (
-        "SELECT visit.day, capture.tag_id, capture.id AS capture, capture.result,"
-        " (SELECT cluster FROM current_target_correction WHERE result = capture.result) AS cluster,"
-        " (SELECT living FROM current_count WHERE capture = capture.id) AS living,"
-        f" ({_TARGET_AREA}) AS area_px, ({_ADDED}) AS added, ({_MANUAL}) AS manual,"
-        f" ({_MARKED} 'not_a_fruitlet') AS struck_out, ({_MARKED} 'fallen') AS fallen"
-        " FROM current_capture AS capture JOIN current_visit AS visit ON visit.id = capture.visit"
-        " WHERE visit.block = ? AND capture.action = 'accept'"
-        f" AND capture.result IS NOT NULL AND capture.tag_id IS NOT NULL{only}"
-        " ORDER BY visit.day, capture.logical_time"
-    )
-    return fetch_rows(database, sql, block, *which)
-
-
-def _count_cluster_marks(
-    database: Database, block: EntryId, tag_id: int | None
-) -> dict[tuple[int, str], dict[str, int]]:
-    """Count the fruitlets marked on a whole cluster, by tag, day and kind of mark."""
-    sql = (
-        "SELECT mark.tag_id, visit.day, mark.mark, sum(mark.count) AS fruitlets"
-        " FROM current_fruitlet_mark AS mark JOIN current_visit AS visit ON visit.id = mark.visit"
-        " WHERE visit.block = ? AND coalesce(mark.tag_id = ?, 1)"
-        " GROUP BY mark.tag_id, visit.day, mark.mark"
-    )
-    found: dict[tuple[int, str], dict[str, int]] = {}
-    for row in fetch_rows(database, sql, block, tag_id):
-        found.setdefault((row["tag_id"], row["day"]), {})[row["mark"]] = row["fruitlets"]
-    return found
-
-
-def _fetch_missing_answers(
-    database: Database, block: EntryId, tag_id: int | None
-) -> dict[tuple[int, str], list[tuple[FruitletRef, Answer]]]:
-    """Return the operator's fallen-or-hidden answers by (tag ID, ISO date)."""
-    found: dict[tuple[int, str], list[tuple[FruitletRef, Answer]]] = {}
-    for visit in list_visits(database, block):
-        for annotation in list_missing_annotations(database, visit.id, tag_id):
-            answers = FruitletRef(annotation.result, annotation.fruitlet), annotation.answer
-            found.setdefault((annotation.tag_id, visit.day.isoformat()), []).append(answers)
-    return found
-
-
-def _build_stored_visit(
-    tag_id: int,
-    day: str,
-    captures: Sequence[AcceptedCapture],
-    marks: Mapping[str, int],
-    added: Mapping[EntryId, int],
-    answers: Sequence[tuple[FruitletRef, Answer]],
-) -> StoredVisit:
-    """Build a cluster's visit from its best `MAX_VIEWS` captures and the operator's marks.
-
-    `marks` holds fruitlet counts by kind of mark, `added` the number of fruitlets added by hand per
-    result, and `answers` the fallen-or-hidden answers about missing fruitlets.
-    """
-    # Later captures win ties.
-    most_first = sorted(reversed(captures), key=lambda p: (-p.area_px, -p.living))
-    best = most_first[:MAX_VIEWS]
-    kept = tuple(capture for capture in captures if capture in best)
-    by_hand = max((added[capture.result] for capture in kept), default=0)
-    return StoredVisit(
-        tag_id,
-        date.fromisoformat(day),
-        kept,
-        fallen=marks.get(MarkKind.FALLEN, 0),
-        hidden=marks.get(MarkKind.HIDDEN, 0) + by_hand,
-        answers=tuple(answers),
-    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -351,15 +336,14 @@ def get_fruit_names(database: Database, result_id: EntryId) -> dict[int, str]:
 def pair_measurements(
     sizes: Iterable[CaliperSize], named: Iterable[NamedFruitlet]
 ) -> tuple[PairedMeasurement, ...]:
-    """Pair caliper and camera sizes by fruit name, using the most precise camera size."""
+    """Pair caliper and camera sizes by fruit name, using the mean of the named views."""
     camera: dict[tuple[int, date, str], list[NamedFruitlet]] = {}
     for seen in named:
         camera.setdefault((seen.tag_id, seen.day, seen.fruit), []).append(seen)
     found = []
     for size in sizes:
         views = camera.get((size.tag_id, size.day, size.fruit), [])
-        best = SizeRule.BETTER_KNOWN.choose(views)
-        if best is not None and best.diameter_mm is not None:
-            both = size.diameter_mm, best.diameter_mm
+        if (camera_mm := combine_views(views).diameter_mm) is not None:
+            both = size.diameter_mm, camera_mm
             found.append(PairedMeasurement(size.tag_id, size.day, size.fruit, *both))
     return tuple(found)

@@ -12,7 +12,6 @@ from fieldcam._util.text import normalize_name
 from fieldcam.store.connection import fetch_rows, get_database_path
 from fieldcam.store.folder import locate_capture
 from fieldcam.store.merging import filter_latest, knew
-from fieldcam.store.queries.calipers import list_caliper_visits
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.rows.base import (
     Moment,
@@ -28,8 +27,6 @@ from fieldcam.types import (
     ClusterState,
     ClusterTime,
     EntryId,
-    Expectation,
-    Presence,
     SavedCapture,
     Status,
     Stop,
@@ -65,61 +62,17 @@ def is_planned(database: Database, block: EntryId) -> bool:
     return bool(fetch_rows(database, "SELECT 1 FROM current_route WHERE block = ?", block))
 
 
-def get_expectation(database: Database, visit: EntryId, tag_id: int) -> Expectation:
-    """Return the tag and number of fruitlets that a capture of a cluster should show.
-
-    The number comes from the last earlier day on which the cluster was measured. Fruitlets that
-    were hidden on that day are included, because they were alive.
-    """
-    current = get_row(database, "current_visit", visit)
-    found = fetch_rows(
-        database,
-        "SELECT visit.id, visit.day,"
-        " max((SELECT living FROM current_count WHERE capture = capture.id)) AS living"
-        " FROM current_visit AS visit JOIN current_capture AS capture ON capture.visit = visit.id"
-        " WHERE visit.block = ? AND visit.day < ? AND capture.tag_id = ?"
-        " AND capture.id IN (SELECT capture FROM tag_candidate WHERE tag_id = ?)"
-        " AND capture.action = 'accept' GROUP BY visit.id ORDER BY visit.day DESC LIMIT 1",
-        current["block"],
-        current["day"],
-        tag_id,
-        tag_id,
-    )
-    calipers = list_caliper_visits(database, current["block"], tag_id).get(tag_id, ())
-    photographed = found[0]["day"] if found else ""
-    if later := [v for v in calipers if photographed < v.day.isoformat() < current["day"]]:
-        living = (seen.presence is not Presence.FALLEN for _, seen in later[-1].sightings)
-        return Expectation(tag_id, sum(living))
-    if not found:
-        return Expectation(tag_id)
-    return Expectation(tag_id, found[0]["living"] + _count_hidden(database, found[0]["id"], tag_id))
-
-
 def find_retaken_captures(database: Database, visit: EntryId) -> frozenset[EntryId]:
-    """Return the IDs of a visit's captures marked for retake or replaced by a later one."""
+    """Return the IDs of a visit's captures that were rejected or replaced by a later one."""
     sql = (
-        "WITH here AS MATERIALIZED ("
-        " SELECT id, logical_time, tag_id, view, action, retake_of,"
-        " (SELECT status FROM result WHERE id = current_capture.result) AS status"
+        "WITH here AS MATERIALIZED (SELECT id, tag_id, action, retake_of"
         " FROM current_capture WHERE visit = ? AND action IS NOT 'discard')"
         " SELECT id FROM here AS old WHERE action = 'retake' OR EXISTS ("
-        " SELECT 1 FROM here AS new WHERE new.logical_time > old.logical_time AND ("
         # The link is void if the new capture turned out to show another tag.
-        " (new.retake_of = old.id AND coalesce(new.tag_id = old.tag_id, 1))"
-        # There is no link from a second view, or if the old tag was not yet decoded.
-        " OR (old.action IS NULL AND new.tag_id = old.tag_id"
-        " AND (new.view = old.view OR old.status = 'retake'))))"
+        " SELECT 1 FROM here AS new"
+        " WHERE new.retake_of = old.id AND coalesce(new.tag_id = old.tag_id, 1))"
     )
     return frozenset(row["id"] for row in fetch_rows(database, sql, visit))
-
-
-def _count_hidden(database: Database, visit: EntryId, tag_id: int) -> int:
-    """Count a cluster's fruitlets that the operator marked as hidden on a visit."""
-    sql = (
-        "SELECT coalesce(sum(count), 0) AS hidden FROM current_fruitlet_mark"
-        " WHERE visit = ? AND tag_id = ? AND mark = 'hidden'"
-    )
-    return int(fetch_rows(database, sql, visit, tag_id)[0]["hidden"])
 
 
 def list_route_clusters(database: Database, block: EntryId) -> tuple[tuple[str, int], ...]:
@@ -186,7 +139,7 @@ def _get_latest_times(database: Database, view: str, visit: EntryId) -> dict[int
 
 
 def _derive_state(taken: list[dict[str, Any]], skipped_at: int, calipered_at: int) -> ClusterState:
-    """Return a cluster's state from its last capture, skip or caliper measurement.
+    """Return a cluster's state from its captures, or a later skip or caliper measurement.
 
     `taken` holds its capture rows in order. The other two are logical times, or 0 for never.
     """
@@ -194,12 +147,13 @@ def _derive_state(taken: list[dict[str, Any]], skipped_at: int, calipered_at: in
         return ClusterState.ACCEPTED
     if not taken or skipped_at > taken[-1]["logical_time"]:
         return ClusterState.SKIPPED if skipped_at else ClusterState.TODO
-    last = taken[-1]
-    if last["action"] == "accept":
-        return ClusterState.ACCEPTED
-    if last["action"] == "retake" or last["status"] == Status.RETAKE:
-        return ClusterState.RETAKE
-    return ClusterState.UNDECIDED if last["result"] else ClusterState.WAITING
+    accepted = max((k for k, row in enumerate(taken) if row["action"] == "accept"), default=-1)
+    open_ = [row for row in taken[accepted + 1 :] if row["action"] is None]
+    if open_ and open_[-1]["result"] is None:
+        return ClusterState.WAITING
+    if any(row["status"] not in (None, Status.RETAKE) for row in open_):
+        return ClusterState.UNDECIDED
+    return ClusterState.RETAKE if accepted < 0 else ClusterState.ACCEPTED
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,7 @@ from fieldcam.types import Action, Answer, EntryId, MarkKind
 
 @dataclass(frozen=True, slots=True)
 class Decision(Row):
-    """The operator's decision on a capture. The latest active row wins."""
+    """Whether a capture counts in a finished scan or was rejected. The latest active row wins."""
 
     table: ClassVar[str] = "decision"
     undo_label: ClassVar[str] = "the decision"
@@ -28,7 +28,7 @@ class Decision(Row):
     capture: EntryId
     action: Action
     answer: Answer | None = None
-    """The answer to a CONFIRM question, if there was one."""
+    """The answer about all missing fruitlets, which versions up to 0.3.0 recorded."""
 
     def describe(self, name: NameLookup) -> str:
         """Return the decision as text for a cluster's list of annotations."""
@@ -54,7 +54,10 @@ class Skip(Row):
 
 @dataclass(frozen=True, slots=True)
 class FruitletMark(Row):
-    """A mark on a result's fruitlet or on a cluster. Create it with the `on_*` methods."""
+    """A mark on a result's fruitlet, or one that adds a fruitlet which the result lacks.
+
+    Up to version 0.3.0, a mark could also count the fallen or hidden fruitlets of a cluster.
+    """
 
     table: ClassVar[str] = "fruitlet_mark"
     undo_label: ClassVar[str] = "the mark"
@@ -85,13 +88,6 @@ class FruitletMark(Row):
     def on_fruitlet(cls, mark: MarkKind, result: EntryId, fruitlet: int) -> FruitletMark:
         """Create a mark on the fruitlet with ID `fruitlet` in the result with ID `result`."""
         return cls(mark, result=result, fruitlet=fruitlet)
-
-    @classmethod
-    def on_cluster(
-        cls, mark: MarkKind, visit: EntryId, tag_id: int, count: int = 1
-    ) -> FruitletMark:
-        """Create a mark on fruitlets that no result of this visit shows."""
-        return cls(mark, visit=visit, tag_id=tag_id, count=count)
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,6 +16,7 @@ from fieldcam.store.rows.base import (
     make_capture_subject,
     make_result_subject,
     match_columns,
+    select_same_day_visits,
 )
 from fieldcam.types import Answer, EntryId, Fruitlet, FruitletRef, MatchAnnotation
 from fieldcam.types.serialization import FruitletSchema, dump_json
@@ -220,16 +221,37 @@ class ManualMatch(Row):
 
 @dataclass(frozen=True, slots=True)
 class MissingFruitlet(Row):
-    """The reason why a fruitlet from an earlier capture is missing on a visit.
+    """The operator's reason why a fruitlet has no size on a visit. The latest row wins.
 
-    This row identifies the fruitlet. A mark on the cluster, written with it, holds the count.
+    Up to version 0.3.0, a mark with a count was written with it.
     """
 
     table: ClassVar[str] = "missing_fruitlet"
     undo_label: ClassVar[str] = "the answer"
+    applies_to: ClassVar[ClusterSubject] = VISIT_SUBJECT
+    key: ClassVar[str] = (
+        f"{match_columns('result', 'fruitlet')}"
+        f" AND other.visit IN {select_same_day_visits('own.visit')}"
+    )
     visit: EntryId
     tag_id: int
     result: EntryId
-    """The result of the earlier capture."""
+    """A result that shows the fruitlet, usually from an earlier visit."""
     fruitlet: int
     answer: Answer
+
+    def describe(self, name: NameLookup) -> str:
+        """Return the answer as text for a list of annotations."""
+        return f"{name(self.result, self.fruitlet)} {self.answer}"
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletLabel(Row):
+    """The number that a detection had when its scan was finished. See `tracks.Label`."""
+
+    table: ClassVar[str] = "fruitlet_label"
+    undo_label: ClassVar[str] = "the decision"
+    result: EntryId
+    fruitlet: int
+    series: str
+    number: int

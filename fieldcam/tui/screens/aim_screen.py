@@ -107,9 +107,10 @@ class AimScreen(CapturePage):
         view.draw(
             None
             if last is None
-            else CaptureSketch(last.shown, title=format_last_title(last), shows_tag=True)
+            else CaptureSketch(last, title=format_last_title(last), shows_tag=True)
         )
-        self.query_one("#last", PlainText).update("" if last is None else format_last_sizes(last))
+        sizes = last and self.state and format_last_sizes(last, self.state.fruitlets)
+        self.query_one("#last", PlainText).update(sizes or "")
 
     def show_preview(self, event: Previewed | PreviewStopped) -> None:
         """Show a new preview, and capture if automatic mode is on and the aim is good."""
@@ -121,7 +122,7 @@ class AimScreen(CapturePage):
             self._update_cues(self.state)
             return
         self._cue = event.cue
-        same = () if self.last is None else project_last_crop(self.last.shown.result, event)
+        same = () if self.last is None else project_last_crop(self.last.result, event)
         self.query_one(PreviewView).show(event, same)
         self._update_cues(self.state)
         if self._automatic.should_fire(event.cue, self.state):

@@ -4,7 +4,6 @@ from collections.abc import Callable
 from datetime import date
 from functools import partial
 from pathlib import Path
-from types import MappingProxyType
 from typing import ClassVar, TypeVar
 
 from textual import work
@@ -16,7 +15,7 @@ from textual.screen import Screen
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam.dataset.comparison import ClusterContext, LastVisit, load_cluster_context
+from fieldcam.dataset.comparison import load_last_photo
 from fieldcam.errors import FieldcamError
 from fieldcam.store.read_only import Query, run_query
 from fieldcam.tui.appearance import PIXEL_STYLES, ImageStyle
@@ -31,9 +30,8 @@ from fieldcam.tui.widgets.capture_view import (
     CellCaptureView,
     HiddenCaptureView,
 )
-from fieldcam.types import FruitletNumbers
 from fieldcam.types.commands import Command, Shoot, SkipCluster, Step, UndoLast, Walk
-from fieldcam.types.state import CameraState, WalkState
+from fieldcam.types.state import CameraState, DisplayedCapture, WalkState
 
 _Found = TypeVar("_Found")
 MIN_SIZE = (80, 24)
@@ -232,44 +230,47 @@ class CapturePage(RoutePage):
         ),
     ]
 
-    _context_state: WalkState | None = None
-    """The state for which the last visit and the numbers were loaded."""
-    _last: LastVisit | None = None
-    numbers: FruitletNumbers = MappingProxyType({})
-    """The numbers of the current cluster's fruitlets, which arrive just after their sizes."""
+    _loaded_for: WalkState | None = None
+    """The state for which the last visit's photo was loaded."""
+    _last: DisplayedCapture | None = None
 
     def show(self, state: WalkState) -> None:
-        """Display a new state and load the cluster's last visit."""
+        """Display a new state and load the photo of the cluster's last visit."""
         super().show(state)
         # The query competes with drawing for the GIL, so it waits. An exposure adds no records, and
         # another state follows it.
         if state.camera is not CameraState.EXPOSING:
-            self.call_after_refresh(self._load_context, state)
+            self.call_after_refresh(self._load_last, state)
 
     def on_resize(self, event: Resize) -> None:
         """Allow a reload, because the wide layout shows more of the history."""
-        self._context_state = None
+        self._loaded_for = None
 
-    def _load_context(self, state: WalkState) -> None:
-        """Start loading the cluster's history, unless it is loaded or `state` is outdated."""
-        loaded = self._context_state
+    def _load_last(self, state: WalkState) -> None:
+        """Start loading the last visit's photo, unless it is loaded or `state` is outdated."""
+        loaded = self._loaded_for
         is_loaded = loaded and loaded.tag_id == state.tag_id and state.has_same_records(loaded)
-        if state is self.state and not is_loaded:
-            query = partial(load_cluster_context, state=state, before=self._last)
-            self.query_store(state.folder, query, partial(self._set_context, state))
+        if state.tag_id is None:
+            self._set_last(state, None)
+        elif state is self.state and not is_loaded:
+            query = partial(
+                load_last_photo, block=state.route.block, tag_id=state.tag_id, day=state.day
+            )
+            self.query_store(state.folder, query, partial(self._set_last, state))
 
     @property
-    def last(self) -> LastVisit | None:
-        """The current cluster's last visit, or None if there is none or it is still loading."""
+    def last(self) -> DisplayedCapture | None:
+        """The current cluster's photo of its last visit, or None if it has none or is loading."""
         last, state = self._last, self.state
-        here = last is not None and state is not None and last.tag_id == state.tag_id
-        return last if here else None
+        if last is None or state is None or last.record.tag_id != state.tag_id:
+            return None
+        return last.with_numbers(state.fruitlets.numbers)
 
     def show_last(self) -> None:
         """React to the loading of the cluster's last visit; subclasses override this."""
 
-    def _set_context(self, state: WalkState, found: ClusterContext) -> None:
-        self._context_state, self._last, self.numbers = state, found.last, found.numbers
+    def _set_last(self, state: WalkState, last: DisplayedCapture | None) -> None:
+        self._loaded_for, self._last = state, last
         self.show_last()
 
     def action_shoot(self) -> None:
@@ -278,10 +279,7 @@ class CapturePage(RoutePage):
 
     def format_skip_hint(self) -> str:
         """Explain how to record that all fruitlets fell."""
-        return (
-            f"take a photo instead, press {get_key_label('R')}, then press {get_key_label('F')}"
-            " once for each fruitlet."
-        )
+        return f"press {get_key_label('F')} once for each fruitlet instead."
 
 
 class ClusterPage(Page):

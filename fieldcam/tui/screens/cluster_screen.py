@@ -33,8 +33,8 @@ from fieldcam.tui.widgets.sizes import DaysView, ScrollPanel, SizesView
 from fieldcam.tui.widgets.sketch import CaptureSketch, get_name
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.commands import (
-    AcceptCapture,
     AddByHand,
+    FinishScan,
     GoTo,
     MarkKing,
     MeasureAt,
@@ -46,7 +46,7 @@ from fieldcam.types.state import DisplayedCapture, WalkState
 
 NO_PHOTO = "This cluster has no photo yet."
 NO_OTHER_PHOTO = "This cluster has no other photo."
-ALREADY_DECIDED = "This photo has already been accepted or marked for retake."
+ALREADY_DECIDED = "This photo's scan is finished, or the photo was rejected."
 NO_FRUITLET = "No fruitlets of this cluster were found in this photo."
 
 
@@ -63,7 +63,7 @@ class ClusterScreen(ClusterPage):
         Binding("right", "browse(1)", "Next photo", show=False),
         *CLUSTER_BINDINGS,
         *FRUITLET_BINDINGS,
-        Binding("enter", "decide", "Decide", show=False, tooltip="Accept or retake this photo"),
+        Binding("enter", "decide", "Decide", show=False, tooltip="Finish this photo's scan"),
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("z", "zoom", "Zoom", show=False, tooltip="Zoom, add a missed fruitlet"),
@@ -140,7 +140,7 @@ class ClusterScreen(ClusterPage):
         open_photo(self, self._displayed, self.query_one(SizesView).chosen)
 
     def action_decide(self) -> None:
-        """Go to the Walk screen to decide on the capture, or ask if it is from another visit."""
+        """Go to the Walk screen to finish the capture's scan, or ask if it is of another visit."""
         shown, state = self._displayed, self.state
         if shown is None or state is None or self.tag_id is None:
             self.show_notice(Notice(NO_PHOTO))
@@ -156,11 +156,11 @@ class ClusterScreen(ClusterPage):
 
         def answered(yes: bool | None) -> None:
             if yes:
-                self.walk.submit(AcceptCapture(shown.id))
+                self.walk.submit(FinishScan(shown.id))
 
         reasons = () if shown.result is None else shown.result.verdict.reasons
         asked = " ".join(["This photo is from an earlier visit.", *(r.text for r in reasons)])
-        self.app.push_screen(ConfirmDialog(f"{asked} Accept it?"), answered)
+        self.app.push_screen(ConfirmDialog(f"{asked} Finish its scan?"), answered)
 
     def action_king(self) -> None:
         """Mark the selected fruitlet as the king fruit."""

@@ -1,6 +1,6 @@
 """The table of fruitlet matches between two captures, and the effects of a manual match."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_sd
@@ -13,7 +13,7 @@ from fieldcam.growth.rates import (
     flag_growth,
     sd_of_difference,
 )
-from fieldcam.growth.tracks import Track, TrackedVisit
+from fieldcam.tracking.tracks import Sized, Track, TrackedVisit
 from fieldcam.tui.widgets.sketch import get_living_fruitlets
 from fieldcam.types import (
     Answer,
@@ -27,7 +27,6 @@ from fieldcam.types import (
 from fieldcam.types.state import DisplayedCapture
 
 IN_ANOTHER_PHOTO = "in another photo"
-NO_ANSWERS: Mapping[FruitletRef, Answer] = {}
 NO_FRUITLETS = "Neither photo shows a fruitlet of this cluster."
 IMPLAUSIBLE_VERBS = {GrowthFlag.GROWTH: "grows", GrowthFlag.SHRUNK: "shrinks"}
 MIN_WIDTH = 9
@@ -52,11 +51,11 @@ class PairRow:
     presences: tuple[Presence | None, Presence | None]
     """Its presence on each day, or None before it was first seen."""
     confidence: float
-    """The confidence of the match, if both captures show the fruitlet."""
+    """The confidence of the match, if both days' scans show the fruitlet."""
     by_hand: bool
     """Whether the operator made, confirmed or removed the match."""
     answer: Answer | None = None
-    """The operator's answer for a fruitlet that the later capture does not show."""
+    """The operator's answer for a fruitlet that the later day's scan did not find."""
     sds_mm: tuple[float | None, float | None] = (None, None)
     """The standard deviations of the two sizes, or None if unknown."""
 
@@ -67,13 +66,13 @@ class PairRow:
 
     @property
     def is_missing(self) -> bool:
-        """Whether the later capture does not show the fruitlet."""
-        return self.other is None
+        """Whether the later day's scan did not find the fruitlet."""
+        return self.presences[1] in (Presence.FALLEN, Presence.NOT_SEEN)
 
     def get_growth(self, elapsed_days: int) -> Growth | None:
-        """Return the growth, or None without two sizes from different days."""
+        """Return the growth, or None without two sizes from different days that surely match."""
         one, other = self.sizes_mm
-        if one is None or other is None or not elapsed_days:
+        if one is None or other is None or not elapsed_days or self.is_uncertain:
             return None
         return Growth(one, other, elapsed_days, sd_of_difference(*self.sds_mm))
 
@@ -82,12 +81,10 @@ def build_pair_rows(
     tracks: Sequence[Track],
     pair: Pair,
     annotations: Sequence[MatchAnnotation] = (),
-    given: Mapping[FruitletRef, Answer] = NO_ANSWERS,
 ) -> tuple[PairRow, ...]:
     """Return a table row for each tracked fruitlet in two captures, in track order.
 
-    `annotations` are the manual matches, and `given` holds the operator's fallen-or-hidden answers
-    on the later day.
+    `annotations` are the manual matches.
     """
     rows = [row for track in tracks if (row := _build_row(track, pair)) is not None]
     alone = {
@@ -99,14 +96,13 @@ def build_pair_rows(
         replace(
             row,
             by_hand=row.by_hand or _is_unmatched_by_hand(row, pair, alone),
-            answer=_find_answer(row, tracks, given),
         )
         for row in rows
     )
 
 
 def find_unmatchable(tracks: Sequence[Track], pair: Pair) -> tuple[tuple[Fruitlet, ...], ...]:
-    """Return each capture's fruitlets that have no depth and so cannot be matched."""
+    """Return each capture's fruitlets that its scan could not place, for lack of depth."""
     known = {ref for track in tracks for visit in track.visits.values() for ref in visit.refs}
     return tuple(
         tuple(
@@ -147,12 +143,10 @@ def format_pair_table(
     pair: Pair,
     chosen: int,
     alone: Sequence[Sequence[Fruitlet]] = ((), ()),
-    asked: bool = False,
 ) -> Iterator[str]:
     """Yield a table of both days' sizes, the growth and the match confidence.
 
-    `alone` holds each capture's fruitlets without depth. `asked` means that the missing fruitlets
-    await an answer.
+    `alone` holds each capture's fruitlets without depth.
     """
     if not rows and not any(alone):
         yield NO_FRUITLETS
@@ -166,11 +160,7 @@ def format_pair_table(
     for row, (one, other) in zip(rows, sizes, strict=True):
         mark = ">" if row.number == chosen else " "
         growth = row.get_growth(elapsed)
-        remark = (
-            _format_question(row)
-            if asked and row.is_missing
-            else _format_remark(row, days[0], growth)
-        )
+        remark = _format_remark(row, days[0], growth)
         rate = "" if growth is None else f"{growth.rate_mm_per_day:+.2f}"
         grown = f"{one:>{width}}  {other:>{width}}   {rate:8}"
         yield f"{mark}{row.number:3}  {grown} {remark}".rstrip()
@@ -185,22 +175,23 @@ def _build_row(track: Track, pair: Pair) -> PairRow | None:
     if one is None and other is None:
         return None
     earlier, later = (_get_visit(track, shown) for shown in pair)
-    first, second = _get_fruitlet(pair[0], one), _get_fruitlet(pair[1], other)
+    sizes: list[Sized | None] = [_get_fruitlet(pair[0], one), _get_fruitlet(pair[1], other)]
+    if earlier is not later:  # Growth comes from each day's mean size, as on all other screens.
+        sizes = [None if each is None else each.sighting for each in (earlier, later)]
+    first, second = sizes
     return PairRow(
         track.number,
         one,
         other,
-        (_get_diameter(first), _get_diameter(second)),
+        (first.diameter_mm if first else None, second.diameter_mm if second else None),
         (
             None if earlier is None else earlier.sighting.presence,
             None if later is None else later.sighting.presence,
         ),
-        1.0 if later is None or one is None or other is None else later.sighting.confidence,
+        1.0 if later is None or later is earlier else later.sighting.confidence,
         one is not None and other is not None and later is not None and later.by_hand,
-        sds_mm=(
-            None if first is None else first.sd_mm,
-            None if second is None else second.sd_mm,
-        ),
+        later.answer if later else None,
+        (first.sd_mm if first else None, second.sd_mm if second else None),
     )
 
 
@@ -234,17 +225,13 @@ def _get_fruitlet(shown: DisplayedCapture, ref: FruitletRef | None) -> Fruitlet 
     return next((each for each in shown.result.fruitlets if each.id == ref.fruitlet), None)
 
 
-def _get_diameter(fruitlet: Fruitlet | None) -> float | None:
-    return None if fruitlet is None else fruitlet.diameter_mm
-
-
 def _format_sizes(row: PairRow) -> tuple[str, str]:
     one, other = map(_format_size, (row.one, row.other), row.sizes_mm, row.sds_mm)
     return one, other
 
 
 def _format_size(ref: FruitletRef | None, diameter_mm: float | None, sd_mm: float | None) -> str:
-    if ref is None:
+    if ref is None and diameter_mm is None:
         return "-"
     return "no size" if diameter_mm is None else f"{diameter_mm:5.2f}{format_sd(sd_mm)}"
 
@@ -258,26 +245,12 @@ def _format_remark(row: PairRow, first_day: str, growth: Growth | None) -> str:
         if row.by_hand:
             return "by hand"
         return f"? {row.confidence:.0%} sure" if row.is_uncertain else ""
-    by_hand = ", by hand" if row.by_hand else ""
-    return f"{_format_absence(row, first_day)}{by_hand}"
-
-
-def _format_question(row: PairRow) -> str:
-    """Describe a missing fruitlet by the operator's answer, or else by how its spot looks."""
     if row.answer is not None:
         return f"{row.answer}, marked by hand"
-    empty = row.presences[1] is Presence.FALLEN
-    appearance = "its spot looks empty" if empty else "it may be hidden"
-    return f"missing: {appearance}"
-
-
-def _find_answer(
-    row: PairRow, tracks: Sequence[Track], answers: Mapping[FruitletRef, Answer]
-) -> Answer | None:
-    """Return the first fallen-or-hidden answer recorded for this row's track, or None."""
-    track = next(track for track in tracks if track.number == row.number)
-    refs = (ref for visit in track.visits.values() for ref in visit.refs)
-    return next((answers[ref] for ref in refs if ref in answers), None)
+    if row.is_uncertain:
+        return f"? {row.confidence:.0%} sure"
+    by_hand = ", by hand" if row.by_hand else ""
+    return f"{_format_absence(row, first_day)}{by_hand}"
 
 
 def _format_absence(row: PairRow, first_day: str) -> str:

@@ -1,14 +1,11 @@
 """The monitor's read-only versions of the Walk and Aim screens."""
 
-from functools import partial
 from pathlib import PurePath
-from types import MappingProxyType
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from fieldcam.dataset.comparison import load_current_numbers
 from fieldcam.session.aiming import AutoCapture
 from fieldcam.session.monitor import NoWalk
 from fieldcam.tui.appearance import ImageStyle
@@ -20,14 +17,13 @@ from fieldcam.tui.text.walk import (
     build_banner,
     format_fruitlet_count,
     format_progress,
-    format_sizes_heading,
 )
 from fieldcam.tui.widgets.basic import ButtonSpec, KeyButton, PlainText
 from fieldcam.tui.widgets.capture_view import CaptureView, PreviewView
 from fieldcam.tui.widgets.indicators import BannerView, CuesView, LightsView, RangeView
-from fieldcam.tui.widgets.sizes import SizesView
-from fieldcam.types import FruitletNumbers
+from fieldcam.tui.widgets.sizes import FruitletListView
 from fieldcam.types.events import Previewed
+from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import WalkState
 
 TO_AIM = ButtonSpec("AIM", "other_screen", Tone.PLAIN)
@@ -85,11 +81,10 @@ class MonitorScreen(FullScreen):
 
 
 class MonitorWalkScreen(MonitorScreen):
-    """The monitor's view of the verdict and sizes."""
+    """The monitor's view of the next step and the fruitlet list."""
 
     TITLE = "Walk"
     other = TO_AIM
-    _numbers: FruitletNumbers = MappingProxyType({})
 
     def build_content(self) -> ComposeResult:
         """Yield the verdict, image and sizes."""
@@ -97,7 +92,7 @@ class MonitorWalkScreen(MonitorScreen):
         yield LightsView(id="lights")
         with Horizontal(id="findings"):
             yield create_capture_view(self.image_style)
-            yield SizesView(id="sizes")
+            yield FruitletListView(id="sizes")
 
     def show(self, latest: WalkState | NoWalk, preview: Previewed | None) -> None:
         """Display the walk's current capture."""
@@ -111,21 +106,8 @@ class MonitorWalkScreen(MonitorScreen):
             headline, "" if walk is None else format_fruitlet_count(walk)
         )
         self.query_one(LightsView).show(shown)
-        self._show_capture(walk, self._numbers)
-        if walk is not None and shown is not None:
-            question = partial(load_current_numbers, state=walk)
-            self.query_store(walk.folder, question, partial(self._show_capture, walk))
-        else:
-            self.workers.cancel_group(self, "store")
-
-    def _show_capture(self, walk: WalkState | None, numbers: FruitletNumbers) -> None:
-        """Display the current capture and its sizes with the numbers that are known so far."""
-        self._numbers = numbers
-        shown = None if walk is None or walk.shown is None else walk.shown.with_numbers(numbers)
         self.query_one(CaptureView).show(shown)
-        heading = "" if walk is None else format_sizes_heading(walk)
-        result = None if shown is None else shown.record.result
-        self.query_one(SizesView).show(heading, result)
+        self.query_one(FruitletListView).show(FruitletList() if walk is None else walk.fruitlets)
 
 
 class MonitorAimScreen(MonitorScreen):

@@ -10,7 +10,7 @@ from textual.binding import Binding, BindingType
 from fieldcam.dataset.comparison import ClusterComparison, Pair, load_comparison
 from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.tui.appearance import ImageStyle
-from fieldcam.tui.keys import FRUITLET_BINDINGS, get_key_label
+from fieldcam.tui.keys import FRUITLET_BINDINGS
 from fieldcam.tui.screens.base import (
     CLUSTER_BINDINGS,
     NO_CLUSTERS,
@@ -32,15 +32,14 @@ from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.capture_view import CaptureView
 from fieldcam.tui.widgets.sizes import ScrollPanel
 from fieldcam.tui.widgets.sketch import Sketch
-from fieldcam.types import Answer, FruitletRef, cluster_name
-from fieldcam.types.commands import ExplainMissing, MatchFruit, UndoLast, UndoMatch, Walk
+from fieldcam.types import Answer, FruitletRef, Presence, cluster_name
+from fieldcam.types.commands import MarkMissing, MatchFruit, UndoMatch, Walk
 from fieldcam.types.state import WalkState
 
 LOADING = "Matching fruitlets across days."
-TOO_FEW = "This cluster does not have two accepted photos to compare yet."
+TOO_FEW = "This cluster does not have two photos to compare yet."
 HINT = "Press 1-9 to match the selected fruitlet to that number, or 0 for no match."
 QUESTION = "Press F if it fell or H if it is hidden."
-UNLISTED_QUESTION = "A fruitlet not listed here is missing. Press F if it fell or H if it's hidden."
 NO_OTHER_DAYS = "This cluster has no photos from other days."
 NO_OTHER_VIEWS = "There are no other photos from these days."
 INVALID_MATCH = "A match needs one fruitlet from each photo."
@@ -54,9 +53,8 @@ class TwoDaysScreen(ClusterPage):
     CSS_PATH = "two_days_screen.tcss"
     TITLE = "Two days"
     about = (
-        "The Two days screen connects matching fruitlets with lines. Before you accept\na photo,"
-        " press F"
-        " or H to mark each missing fruitlet as fallen or hidden."
+        "The Two days screen connects matching fruitlets with lines. Press F or H to\nmark a"
+        " missing fruitlet as fallen or hidden."
     )
     DATA_ACTIONS = frozenset({"match", "mark_missing", "undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -122,12 +120,7 @@ class TwoDaysScreen(ClusterPage):
 
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the comparison."""
-        walked_on = self.state is not None and self.state.tag_id != state.tag_id
         super().show(state)
-        if walked_on and self._over_walk and self.selected_tag is None and self.app.screen is self:
-            # The last answer moved the walk to another cluster.
-            self.app.pop_screen()
-            return
         self.set_class(self.image_style is ImageStyle.NONE, "-no-images")
         self.set_class(self.app.size.height >= TALL_ROWS, "-tall")
         question = partial(
@@ -189,10 +182,8 @@ class TwoDaysScreen(ClusterPage):
         row = next((row for row in self._rows if row.number == self._number), None)
         if (pair := self._captures) is None or row is None:
             return
-        without_row = self._unexplained > 0 and not self._has_open_row
-        if without_row or (row.one is not None and row.is_missing):
-            ref = None if without_row else row.one
-            self.walk.submit(ExplainMissing(pair[1].id, ref, Answer(answer)))
+        if row.is_missing:
+            self.walk.submit(MarkMissing(Answer(answer), row.number, pair[1].id))
         else:
             self.show_notice(
                 Notice(
@@ -210,11 +201,8 @@ class TwoDaysScreen(ClusterPage):
         await self.run_action("app.pop_screen" if self._over_walk else before)
 
     def action_undo(self) -> None:
-        """Undo the last answer if there is one, or else the last match."""
-        pair = self._captures
-        if self._comparison is not None and pair is not None and self._comparison.get_answers(pair):
-            self.walk.submit(UndoLast())
-        elif self.tag_id is not None:
+        """Undo the cluster's last match or answer."""
+        if self.tag_id is not None:
             self.walk.submit(UndoMatch(self.tag_id))
 
     @property
@@ -232,43 +220,23 @@ class TwoDaysScreen(ClusterPage):
         return self._pairs[self._pair] if self._pairs else None
 
     @property
-    def _pending_pair(self) -> int:
-        """The index of the latest visits' capture pair with unexplained fruitlets, or 0."""
-        left = {} if self._comparison is None else self._comparison.unexplained
-        pairs = self._groups[-1] if self._groups else ()
-        return next((n for n, pair in enumerate(pairs) if pair[1].id in left), 0)
-
-    @property
-    def _unexplained(self) -> int:
-        """The number of fruitlets missing from the later capture and not yet explained."""
-        if self._comparison is None or (pair := self._captures) is None:
-            return 0
-        return self._comparison.unexplained.get(pair[1].id, 0)
-
-    @property
-    def _has_open_row(self) -> bool:
-        """Whether a listed missing fruitlet has yet to be marked as fallen or hidden.
-
-        Fruitlets without depth are not listed.
-        """
-        return any(row.is_missing and row.answer is None for row in self._rows)
+    def _unexplained(self) -> list[PairRow]:
+        """The rows of the fruitlets that were not seen on the later day, and have no answer."""
+        return [r for r in self._rows if r.presences[1] is Presence.NOT_SEEN and r.answer is None]
 
     @property
     def _rows(self) -> tuple[PairRow, ...]:
         """The table rows, one per tracked fruitlet in the two captures being compared."""
         if (comparison := self._comparison) is None or (pair := self._captures) is None:
             return ()
-        return build_pair_rows(
-            comparison.tracks, pair, comparison.rows.matches, comparison.get_answers(pair)
-        )
+        return build_pair_rows(comparison.tracks, pair, comparison.rows.matches)
 
     @property
     def _row(self) -> int:
         """The index of the selected row, or else of the first that awaits an answer."""
         rows = self._rows
         if self._chosen is None:
-            asked = (n for n, row in enumerate(rows) if row.is_missing and row.answer is None)
-            return next(asked, 0) if self._unexplained else 0
+            return next(map(rows.index, self._unexplained), 0)
         return next((n for n, r in enumerate(rows) if self._chosen in (r.one, r.other)), 0)
 
     @property
@@ -294,7 +262,7 @@ class TwoDaysScreen(ClusterPage):
             or comparison is None
             or _get_view_key(before) != _get_view_key(comparison)
         ):
-            self._group, self._pair = -1, self._pending_pair
+            self._group, self._pair = -1, 0
         if before is None and comparison is not None and self.match is not None:
             self._go_to(self.match, comparison)
         self._pair = min(self._pair, max(0, len(self._pairs) - 1))
@@ -340,17 +308,13 @@ class TwoDaysScreen(ClusterPage):
         rows, number = self._rows, self._number
         days = " and ".join(f"{shown.record.day:%d %b}" for shown in pair)
         views = f"   photos {self._pair + 1}/{len(self._pairs)}" if len(self._pairs) > 1 else ""
-        asked = pair[1].record.action is None
-        left = f"   {self._unexplained} left to mark" if self._unexplained else ""
-        undecided = f"   undecided{left}" if asked else ""
+        unfinished = "   not finished" if pair[1].record.action is None else ""
         alone = find_unmatchable(self._comparison.tracks, pair)
-        again = f"{QUESTION} Or go back and press {get_key_label('R')} to retake."
-        asking = again if self._has_open_row else UNLISTED_QUESTION
         self._fill(
-            f"{name}   {days}{views}{undecided}",
+            f"{name}   {days}{views}{unfinished}",
             PairSketch(pair, rows, number, alone),
-            format_pair_table(rows, pair, number, alone, asked),
-            asking if self._unexplained else HINT,
+            format_pair_table(rows, pair, number, alone),
+            QUESTION if any(row.number == number for row in self._unexplained) else HINT,
         )
         self.query_one("#pairs", ScrollPanel).scroll_to(y=self._row - 1, animate=False)
 

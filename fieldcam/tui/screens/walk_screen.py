@@ -1,4 +1,4 @@
-"""The Walk screen, with the current cluster's capture, sizes and verdict."""
+"""The Walk screen, with the current cluster's photo, fruitlet list and next step."""
 
 from dataclasses import replace
 from functools import partial
@@ -8,9 +8,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from fieldcam.dataset.comparison import LastVisit
 from fieldcam.dataset.history import load_cluster_days
-from fieldcam.growth.rates import estimate_cutoff
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.keys import FRUITLET_BINDINGS, make_configurable
@@ -18,36 +16,29 @@ from fieldcam.tui.screens.base import CapturePage, create_capture_view
 from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import (
-    Banner,
     build_banner,
     build_not_saved_banner,
     format_fruitlet_count,
-    format_growth_by_id,
-    format_last_heading,
     format_last_title,
-    format_missing_label,
-    format_missing_lines,
     format_progress,
-    format_second_view_hint,
-    format_sizes_heading,
-    get_reliable_rates,
+    has_question,
     suggest_actions,
 )
 from fieldcam.tui.widgets.basic import BigButtons, PlainText
 from fieldcam.tui.widgets.capture_view import CaptureView
 from fieldcam.tui.widgets.indicators import BannerView, LightsView
-from fieldcam.tui.widgets.sizes import DaysView, SizesView
+from fieldcam.tui.widgets.sizes import DaysView, FruitletListView
 from fieldcam.tui.widgets.sketch import CaptureSketch, Unseen
 from fieldcam.types import Answer
 from fieldcam.types.commands import (
-    Accept,
-    AnswerQuestion,
+    AddByHand,
     Command,
     CorrectTag,
+    FinishScan,
+    MarkMissing,
     MeasureAt,
     NextTree,
     Retake,
-    SecondView,
     Strike,
     SwitchTarget,
     Walk,
@@ -61,13 +52,13 @@ class WalkScreen(CapturePage):
 
     CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
-    about = "The Walk screen shows one cluster. Press Space to take its photo."
+    about = "The Walk screen shows one cluster. Press Space for each view that it asks for."
     DATA_ACTIONS = frozenset(
         {
             "shoot",
-            "accept",
+            "finish",
             "retake",
-            "second_view",
+            "one_more",
             "fallen",
             "hidden",
             "other_target",
@@ -81,11 +72,13 @@ class WalkScreen(CapturePage):
             Binding("a", "app.aim", "Aim", tooltip="Aim with the live view"),
             Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
             Binding("m", "app.calipers", "Calipers", tooltip="Measure with calipers"),
-            Binding("enter", "accept", "Accept", show=False, tooltip="Accept the photo"),
-            Binding("r,backspace", "retake", "Retake", show=False, tooltip="Retake the photo"),
-            Binding("s", "second_view", "2nd view", show=False, tooltip="Add a second view"),
-            Binding("f", "fallen", "Fallen", show=False, tooltip="Missing fruitlets fell"),
-            Binding("h", "hidden", "Hidden", show=False, tooltip="Mark missing ones as hidden"),
+            Binding("enter", "finish", "Finish", show=False, tooltip="Finish the scan and go on"),
+            Binding("r,backspace", "retake", "Retake", show=False, tooltip="Reject the last photo"),
+            Binding(
+                "plus", "one_more", "One more", show=False, tooltip="There is one more fruitlet"
+            ),
+            Binding("f", "fallen", "Fallen", show=False, tooltip="The fruitlet has fallen"),
+            Binding("h", "hidden", "Hidden", show=False, tooltip="The fruitlet is hidden"),
             Binding("2", "two_days", "Two days", show=False, tooltip="Compare with the last visit"),
             Binding("t", "correct_tag", "Tag", show=False, tooltip="Set the photo's tag"),
             Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
@@ -101,8 +94,6 @@ class WalkScreen(CapturePage):
     def __init__(self, walk: Walk) -> None:
         super().__init__(walk)
         self._unsaved = ""
-        self._rates: dict[int, tuple[float, ...]] = {}
-        """The growth rates in mm/day of this walk's clusters, by tag."""
 
     def body(self) -> ComposeResult:
         """Yield the verdict, image, sizes and buttons."""
@@ -110,7 +101,7 @@ class WalkScreen(CapturePage):
         yield LightsView(id="lights")
         with Horizontal(id="findings"):
             yield create_capture_view(self.image_style)
-            yield SizesView(id="sizes")
+            yield FruitletListView(id="sizes")
             yield DaysView()
         yield PlainText(id="message")
         yield PlainText(id="progress")
@@ -122,9 +113,7 @@ class WalkScreen(CapturePage):
         self._redraw()
 
     def show_last(self) -> None:
-        """Record the cluster's growth rates and redraw."""
-        if self.last is not None and self.last.growth:
-            self._rates[self.last.tag_id] = get_reliable_rates(self.last)
+        """Redraw with the last visit's photo."""
         self._redraw()
         self._load_days()
 
@@ -135,62 +124,32 @@ class WalkScreen(CapturePage):
         if state.camera is CameraState.EXPOSING:
             # The previous capture's numbers must not appear to be the next one's.
             state = replace(state, shown=None)
-        elif state.shown is not None:
-            state = replace(state, shown=state.shown.with_numbers(self.numbers))
-        headline = (
-            self._build_banner(state)
-            if not self._unsaved
-            else build_not_saved_banner(self._unsaved)
-        )
+        headline = build_not_saved_banner(self._unsaved) if self._unsaved else build_banner(state)
         self.query_one(BannerView).show(
             headline, "" if self._unsaved else format_fruitlet_count(state)
         )
         self.query_one(LightsView).show(state.shown)
-        self._show_sizes(state)
+        self.query_one(FruitletListView).show(state.fruitlets)
         self.query_one(CaptureView).draw(self._build_sketch(state))
-        self.query_one(BigButtons).show(state.missing > 0, suggest_actions(state))
+        self.query_one(BigButtons).show(has_question(state), suggest_actions(state))
         self.query_one("#progress", PlainText).update(format_progress(state))
-
-    def _build_banner(self, state: WalkState) -> Banner:
-        """Return the banner, with a hint if a second view could help."""
-        headline, since = build_banner(state), self._get_comparison(state)
-        if since is None or state.shown is None:
-            return headline
-        cutoff = estimate_cutoff(rate for rates in self._rates.values() for rate in rates)
-        more = format_second_view_hint(since, state.shown, cutoff)
-        return replace(headline, message=f"{headline.message} {more}".rstrip())
-
-    def _show_sizes(self, state: WalkState) -> None:
-        """List the current capture's sizes and growth, or else the last visit's sizes."""
-        sizes, since = self.query_one(SizesView), self._get_comparison(state)
-        if state.shown is None and self.last is not None:
-            sizes.show(format_last_heading(self.last), self.last.shown.record.result)
-            return
-        result = None if state.shown is None else state.shown.record.result
-        grown, missing = (
-            ({}, ()) if since is None else (format_growth_by_id(since), format_missing_lines(since))
-        )
-        sizes.show(format_sizes_heading(state), result, grown, missing)
 
     def _build_sketch(self, state: WalkState) -> CaptureSketch | None:
         """Return the drawing of the current capture, else of the last visit's, else None.
 
-        A current capture also shows the predicted outlines of its missing fruitlets.
+        A current capture also shows where the fruitlets without a size should be.
         """
-        if state.shown is not None:
-            since = self._get_comparison(state)
-            return CaptureSketch(
-                state.shown, self._chosen, () if since is None else _list_unseen(since)
-            )
-        if self.last is None:
+        shown, row = state.shown or self.last, self.query_one(FruitletListView).chosen
+        if shown is None:
             return None
-        return CaptureSketch(self.last.shown, self._chosen, title=format_last_title(self.last))
-
-    def _get_comparison(self, state: WalkState) -> LastVisit | None:
-        """Return the last visit if it was compared with the displayed capture, or else None."""
-        result, last = state.shown and state.shown.record.result, self.last
-        is_current = last and result and last.result_id == result.id
-        return last if is_current else None
+        refs, result = () if row is None else (*row.earlier_refs, *row.refs), shown.record.result
+        chosen = next((ref.fruitlet for ref in refs if result and ref.result == result.id), None)
+        if state.shown is None:
+            return CaptureSketch(shown, chosen, title=format_last_title(shown))
+        is_used = result is not None and result.id in state.fruitlets.used[-1:]
+        missing = (each for each in state.fruitlets.fruitlets if is_used and not each.diameter_mm)
+        unseen = (Unseen(f"{each.number}?", each.expected) for each in missing if each.expected)
+        return CaptureSketch(shown, chosen, tuple(unseen))
 
     def _load_days(self) -> None:
         """Load the cluster's earlier days if the screen is wide enough."""
@@ -213,25 +172,26 @@ class WalkScreen(CapturePage):
         headline.remove_class("-bad")
         super().submit(message, command)
 
-    def action_accept(self) -> None:
-        """Accept the capture."""
-        self.submit("Accepting …", Accept())
+    def action_finish(self) -> None:
+        """Finish the scan with the views that it has."""
+        self.submit("Finishing …", FinishScan())
+
+    def action_one_more(self) -> None:
+        """Say that the cluster has a fruitlet that the list lacks."""
+        if self._has_capture() and self.state is not None and self.state.shown is not None:
+            self.submit("One more …", AddByHand(self.state.shown.id))
 
     def action_retake(self) -> None:
         """Mark the capture for retake."""
         self.submit("Retake …", Retake())
 
-    def action_second_view(self) -> None:
-        """Take another photo of the same cluster from a different angle."""
-        self.submit("Second view …", SecondView())
-
     def action_fallen(self) -> None:
-        """Mark the missing fruitlets as fallen."""
-        self.submit("Fallen …", AnswerQuestion(Answer.FALLEN))
+        """Mark the selected or first missing fruitlet as fallen."""
+        self.submit("Fallen …", MarkMissing(Answer.FALLEN, self._unsized))
 
     def action_hidden(self) -> None:
-        """Mark the missing fruitlets as hidden."""
-        self.submit("Hidden …", AnswerQuestion(Answer.HIDDEN))
+        """Mark the selected or first missing fruitlet as hidden."""
+        self.submit("Hidden …", MarkMissing(Answer.HIDDEN, self._unsized))
 
     async def action_two_days(self) -> None:
         """Open the Two days screen, which helps to answer CONFIRM."""
@@ -242,9 +202,9 @@ class WalkScreen(CapturePage):
         self.submit("Switching target …", SwitchTarget())
 
     def action_strike(self) -> None:
-        """Mark the selected detection as not being a fruitlet."""
-        if self._has_capture() and (chosen := self._chosen) is not None:
-            self.submit("Strike …", Strike(chosen))
+        """Mark the selected row as not being a fruitlet."""
+        if self._has_capture() and (chosen := self.query_one(FruitletListView).chosen) is not None:
+            self.submit("Strike …", Strike(chosen.number))
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""
@@ -252,13 +212,14 @@ class WalkScreen(CapturePage):
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet."""
-        self.query_one(SizesView).choose(by)
+        self.query_one(FruitletListView).choose(by)
         self._redraw()
 
     def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
         """Select the fruitlet that was clicked in the image and redraw."""
-        self.query_one(SizesView).pick(event.place.fruitlet)
-        self._redraw()
+        if self.state is not None:
+            self.query_one(FruitletListView).pick(self.state.fruitlets.numbers.get(event.place))
+            self._redraw()
 
     def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
         """Measure the fruit that was clicked in today's photo."""
@@ -268,7 +229,9 @@ class WalkScreen(CapturePage):
     def action_zoom(self) -> None:
         """Open the Photo screen on the displayed capture."""
         sketch = None if self.state is None else self._build_sketch(self.state)
-        open_photo(self, None if sketch is None else sketch.shown, self._chosen)
+        open_photo(
+            self, None if sketch is None else sketch.shown, sketch.chosen if sketch else None
+        )
 
     def action_note(self) -> None:
         """Ask for a note on the capture or visit."""
@@ -290,8 +253,10 @@ class WalkScreen(CapturePage):
         return found
 
     @property
-    def _chosen(self) -> int | None:
-        return self.query_one(SizesView).chosen
+    def _unsized(self) -> int | None:
+        """The selected fruitlet's number if it has no size. Otherwise the walk chooses one."""
+        chosen = self.query_one(FruitletListView).chosen
+        return chosen.number if chosen is not None and chosen.diameter_mm is None else None
 
     def _save_note(self, text: str | None) -> None:
         if text is not None:
@@ -300,8 +265,3 @@ class WalkScreen(CapturePage):
     def _save_tag(self, text: str | None) -> None:
         if text:
             self.walk.submit(CorrectTag(int(text)))
-
-
-def _list_unseen(since: LastVisit) -> tuple[Unseen, ...]:
-    outlines = ((format_missing_label(each), each.outline) for each in since.missing)
-    return tuple(Unseen(name, outline) for name, outline in outlines if outline is not None)

@@ -9,9 +9,10 @@ from fieldcam._util.text import format_count, format_interval
 from fieldcam.dataset.history import ClusterDay, FruitName
 from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, Agreement
 from fieldcam.growth.rates import MAX_MM_PER_DAY
-from fieldcam.types import ActiveAnnotation, CaptureRecord, EntryId, MarkKind, parse_fruit_number
+from fieldcam.tui.text.walk import PRESENCE_LABELS
+from fieldcam.types import ActiveAnnotation, CaptureRecord, EntryId, parse_fruit_number
 
-UNDECIDED = "undecided (press Enter to decide)"
+UNDECIDED = "unfinished (press Enter to finish)"
 
 
 def format_caption(record: CaptureRecord, number: int, count: int) -> str:
@@ -41,7 +42,7 @@ def format_capture_heading(record: CaptureRecord) -> str:
 
 
 def format_days(days: Sequence[ClusterDay]) -> Iterator[str]:
-    """Yield each day's count, mean size and growth, followed by its sizes and marks."""
+    """Yield each day's count, mean size and growth, followed by its sizes and absences."""
     if days:
         yield "Daily mean (~ if the count changed)"
     before: ClusterDay | None = None
@@ -49,7 +50,12 @@ def format_days(days: Sequence[ClusterDay]) -> Iterator[str]:
         growth = "" if before is None else _format_growth(before, day)
         yield f"{day.day:%d %b}  {_format_count(day)}{growth}"
         sizes = [" ".join(f"{size:.1f}" for size in day.sizes_mm)] if day.sizes_mm else []
-        details = "  ".join([*sizes, *_format_marks(day)])
+        absent = Counter(
+            each.sighting.presence for each in day.fruitlets or () if not each.is_present
+        )
+        details = "  ".join(
+            [*sizes, *(f"{n} {PRESENCE_LABELS[state]}" for state, n in absent.items())]
+        )
         if details:
             yield f"  {details}"
         if day.sizes_mm:
@@ -66,11 +72,11 @@ def format_annotation(annotation: ActiveAnnotation, numbers: Mapping[EntryId, in
 
 
 def _format_count(day: ClusterDay) -> str:
-    """Format a day's fruitlet count and mean size, or say that it has no accepted photo."""
-    if not day.counted and not day.sizes_mm:
-        return "no accepted photo"
-    sizes = day.sizes_mm
-    return f"{day.fruitlets}: {mean(sizes):.2f} mm" if sizes else f"{day.fruitlets}: no sizes"
+    """Format a day's fruitlet count and mean size, or say that its scan is not finished."""
+    if day.fruitlets is None:
+        return "not finished"
+    count, sizes = sum(each.is_present for each in day.fruitlets), day.sizes_mm
+    return f"{count}: {mean(sizes):.2f} mm" if sizes else f"{count}: no sizes"
 
 
 def _format_growth(before: ClusterDay, day: ClusterDay) -> str:
@@ -85,18 +91,6 @@ def _format_growth(before: ClusterDay, day: ClusterDay) -> str:
     rate = (mean(day.sizes_mm) - mean(before.sizes_mm)) / elapsed
     odd = " (implausibly fast)" if rate > MAX_MM_PER_DAY else ""
     return f", {roughly}{rate:+.2f}/day{odd}"
-
-
-def _format_marks(day: ClusterDay) -> list[str]:
-    """Format the marks on the cluster, then those on fruitlets in its accepted captures."""
-    found = [f"{mark.count} {mark.mark.label}" for mark in day.marks]
-    most: Counter[MarkKind] = Counter()
-    for capture in day.counted:
-        if (result := capture.result) is not None:
-            marks = Counter(mark for fruitlet in result.fruitlets for mark in fruitlet.marks)
-            # Two views show the same fruitlets.
-            most |= marks + Counter({MarkKind.ADDED_BY_HAND: len(result.by_hand_mm)})
-    return [*found, *(f"{count} {mark.label}" for mark, count in most.items())]
 
 
 def format_fruit_name(fruit: FruitName) -> str:

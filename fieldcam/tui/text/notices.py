@@ -7,9 +7,11 @@ from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Status, cluster_name, events
 from fieldcam.types.events import Alternative, SyncOutcome, SyncResult
+from fieldcam.types.scans import NextStep
 from fieldcam.types.state import WalkState
 
 TUNES = {Status.ACCEPT: Tune.GOOD, Status.CONFIRM: Tune.ASK, Status.RETAKE: Tune.BAD}
+STEP_TUNES = {NextStep.DONE: Tune.GOOD, NextStep.CONFIRM: Tune.ASK, NextStep.RETAKE: Tune.BAD}
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,15 +47,18 @@ def to_notice(event: events.LiveEvent, state: WalkState | None = None) -> Notice
             return Notice(text, bad=True)
         case events.Saved(_, tag_id, duration_ms):
             return Notice(f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms).")
-        case events.VerdictReady(capture, tag_id, verdict, duration_ms):
-            status = verdict.status
+        case events.VerdictReady(capture, tag_id, verdict, duration_ms, step):
             took = f"{duration_ms / 1000:.1f} s"
             shown = None if state is None else state.shown
             newer = shown is not None and shown.record.tag_id == tag_id and shown.id != capture.key
             name = _format_cluster(tag_id)
             if newer:
                 name = f"An earlier photo of {name.lower()}"
-            return Notice(f"{name}: {status.upper()} ({took}).", tune=TUNES[status], late=True)
+            if step is None or newer:
+                outcome, tune = f"photo {verdict.status.upper()}", TUNES[verdict.status]
+            else:
+                outcome, tune = step.upper(), STEP_TUNES.get(step, Tune.MORE)
+            return Notice(f"{name}: {outcome} ({took}).", tune=tune, late=True)
         case events.AnalysisFailed(_, tag_id, error):
             return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.BAD)
         case events.CameraReady(missed, notes):
@@ -92,25 +97,13 @@ def format_refusal(text: str, alternative: Alternative | None) -> str:
 def _format_alternative(alternative: Alternative) -> str:
     """Return the key hint that tells the operator what to do instead of a refused command."""
     return {
-        Alternative.ANSWER_OR_RETAKE: (
-            f"Press {get_key_label('F')} if they fell, {get_key_label('H')} if they are hidden,"
-            f" or {get_key_label('R')} to retake the photo"
-        ),
-        Alternative.MARK_UNSEEN: (
-            f"Use {get_key_label('F')} and {get_key_label('H')} only for fruitlets that are not"
-            " in any photo"
-        ),
-        Alternative.COMPARE_DAYS: "Press T to compare the days, then F (fallen) or H (hidden)",
+        Alternative.ADD_FRUITLET: f"If the list lacks one, press {get_key_label('+')}",
         Alternative.SET_TAG_OR_RETAKE: (
             f"Press {get_key_label('T')} to set the tag or {get_key_label('R')} to retake the photo"
         ),
         Alternative.RETAKE_OR_SET_TAG: (
             f"Press {get_key_label('R')} to retake the photo or {get_key_label('T')} to set the tag"
         ),
-        Alternative.UNDO_ANSWER: (
-            f"Press {get_key_label('U')} on the Walk screen to undo the last mark"
-        ),
-        Alternative.UNDO_DECISION: f"Press {get_key_label('U')} on the Walk screen to undo that",
         Alternative.MARK_EDGES: "On the Photo screen, press E to mark its edges",
         Alternative.ASSIGN_TREES: (
             f"Press {get_key_label('E')} for Setup, then choose Route to import a CSV file"

@@ -4,20 +4,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
-from fieldcam._util.text import format_count, format_optional
-from fieldcam.dataset.comparison import LastVisit, MissingTrack
-from fieldcam.growth.rates import Growth, needs_second_view
+from fieldcam._util.text import format_count, format_optional, format_sd
 from fieldcam.session.view import format_tags, format_unfinished
 from fieldcam.tui.keys import get_key_label
 from fieldcam.types import (
     Action,
     AnalysisResult,
-    Flag,
     Presence,
     ReasonCode,
     Status,
     cluster_name,
 )
+from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import (
     AnalysisState,
     CameraState,
@@ -68,15 +66,15 @@ LIGHTS = {
     ),
 }
 NOT_SAVED = "NOT SAVED"
-VERDICT_STYLES = {
-    Status.ACCEPT: ("tick", Tone.GOOD),
-    Status.CONFIRM: ("query", Tone.ASK),
-    Status.RETAKE: ("cross", Tone.BAD),
+PRESENCE_LABELS = {
+    Presence.SEEN: "seen, no size",
+    Presence.FALLEN: "fallen",
+    Presence.NOT_SEEN: "not seen",
 }
 
 
 def build_banner(state: WalkState) -> Banner:
-    """Return the Walk screen's banner: the verdict, the current activity or the next step."""
+    """Return the Walk screen's banner: the current activity or the next step."""
     if state.camera is CameraState.EXPOSING:
         what = cluster_name(state.tag_id)
         message = f"Hold still while {what} is photographed. {state.delay_notice}".rstrip()
@@ -89,15 +87,14 @@ def build_banner(state: WalkState) -> Banner:
         return Banner("DONE", "tick", Tone.GOOD, message)
     if state.shown is None:
         return _build_aim_prompt(state)
+    if state.shown.result is not None:
+        return _build_scan_banner(state, state.shown, state.shown.result)
     if state.shown.record.action is Action.ACCEPT:
         return Banner(
-            "DONE", "tick", Tone.GOOD, f"{cluster_name(state.tag_id).capitalize()} was accepted."
+            "DONE", "tick", Tone.GOOD, f"{cluster_name(state.tag_id).capitalize()} is finished."
         )
     if state.shown.record.action is Action.RETAKE:
-        what = "it" if state.tag_id is None else cluster_name(state.tag_id)
-        return Banner("AGAIN", "cross", Tone.BAD, f"Press Space to retake {what}.")
-    if state.shown.result is not None:
-        return _build_verdict_banner(state, state.shown.result)
+        return Banner("RETAKE", "cross", Tone.BAD, "Press Space to take the photo again.")
     return _build_pending_banner(state, state.shown)
 
 
@@ -119,15 +116,14 @@ def build_done_banner(state: WalkState) -> Banner:
 
 
 def format_summary(summary: WalkSummary) -> str:
-    """Format the counts of taken, retaken and skipped clusters and of missing fruitlets."""
+    """Format the counts of taken, retaken and skipped clusters."""
     overridden = (
         f"kept despite the verdict: {format_tags(summary.overridden_tags)}"
         if summary.overridden_tags
         else "no verdicts overridden"
     )
-    missing = f"missing: {summary.fallen} fallen, {summary.hidden} hidden"
     counts = f"Taken {summary.taken}, retaken {summary.retaken}, skipped {summary.skipped}"
-    return f"{counts}; {missing}; {overridden}."
+    return f"{counts}; {overridden}."
 
 
 def format_next_step(summary: WalkSummary) -> str:
@@ -199,42 +195,48 @@ def _iter_route_progress(state: WalkState, verb: str) -> Iterator[str]:
 
 
 def format_fruitlet_count(state: WalkState) -> str:
-    """Format the fruitlet count against the last visit, as in 5/6, if the photo is usable."""
-    if state.shown is None or state.shown.living is None or _needs_retake(state.shown):
-        return ""
-    return (
-        f"{state.shown.living}"
-        if state.previous_count is None
-        else f"{state.shown.living}/{state.previous_count}"
-    )
+    """Format how many of the fruitlets on the tree have a size, as in 5/6, once a view counts."""
+    listed = state.fruitlets
+    return f"{listed.count(Presence.SIZED)}/{listed.on_tree}" if listed.used else ""
 
 
-def _needs_retake(shown: DisplayedCapture) -> bool:
-    action = shown.record.action
-    return action is Action.RETAKE or (action is None and shown.status is Status.RETAKE)
+def format_list_heading(listed: FruitletList) -> str:
+    """Format the counts above the fruitlet list."""
+    if not listed.used:
+        return f"{format_count(listed.on_tree, 'fruitlet')} expected" if listed.fruitlets else ""
+    fallen = f", {count} fallen" if (count := listed.count(Presence.FALLEN)) else ""
+    views = format_count(len(listed.used), "view")
+    return f"{listed.count(Presence.SIZED)} of {listed.on_tree} sized{fallen}, {views}"
+
+
+def format_list_row(row: ListedFruitlet, has_views: bool) -> str:
+    """Format a fruitlet's size and growth, or why it has none, without its number."""
+    if row.diameter_mm is not None:
+        size = f"{row.diameter_mm:5.2f} mm{format_sd(row.sd_mm)}"
+        if row.rate_mm_per_day is not None:
+            return f"{size} {row.rate_mm_per_day:+.2f}/day"
+        return f"{size} match?" if row.is_uncertain else size
+    last = "" if row.last_mm is None else f"was {row.last_mm:.2f} mm"
+    if not has_views and row.presence is Presence.NOT_SEEN:
+        return last or "had no size"
+    return ", ".join(filter(None, (row.answer or PRESENCE_LABELS[row.presence], last)))
 
 
 def suggest_actions(state: WalkState) -> tuple[str, ...]:
     """Return the actions that answer the banner, whose buttons are highlighted."""
-    shown = state.shown
-    if shown is None or shown.record.action is Action.RETAKE:
+    if state.shown is None:
         return ("shoot",) if state.tag_id is not None or state.learning else ()
-    if shown.record.action is not None or shown.status is None:
-        return ()
-    if state.missing:
+    if state.shown.status is None:
+        return ("shoot",) if state.shown.record.action is Action.RETAKE else ()
+    if has_question(state):
         return ("fallen", "hidden")
-    return ("retake",) if shown.status is Status.RETAKE else ("accept",)
+    is_over = state.fruitlets.next_step in (NextStep.DONE, NextStep.CONFIRM)
+    return ("finish",) if is_over else ("shoot",)
 
 
-def format_sizes_heading(state: WalkState) -> str:
-    """Format the target's fruitlet count with the marks for unseen fruitlets."""
-    if state.shown is None or state.shown.living is None:
-        return ""
-    before = "" if state.previous_count is None else f", last visit {state.previous_count}"
-    if state.previous_count is not None and state.shown.living > state.previous_count:
-        before = f", {state.shown.living - state.previous_count} more than on the last visit"
-    marks = "".join(f", {mark.count} {mark.mark}" for mark in state.marks)
-    return f"{format_count(state.shown.living, 'fruitlet')}{before}{marks}"
+def has_question(state: WalkState) -> bool:
+    """Return whether the scan asks about a fruitlet."""
+    return state.fruitlets.next_step is NextStep.CONFIRM and bool(state.fruitlets.unsettled)
 
 
 def _build_aim_prompt(state: WalkState) -> Banner:
@@ -251,56 +253,51 @@ def _build_aim_prompt(state: WalkState) -> Banner:
         message = f"{known}Aim at a tag{tree} and press Space to add it to the route."
         message += f" {get_key_label('W')}: next tree."
         return Banner("AIM", "none", Tone.PLAIN, message)
-    before = ""
-    if state.previous_count is not None:
-        before = f" It had {format_count(state.previous_count, 'fruitlet')} on the last visit."
-    return Banner(
-        "AIM",
-        "none",
-        Tone.PLAIN,
-        (f"Aim at {cluster_name(state.tag_id)} and press Space.{before}"),
+    count = state.fruitlets.count_before
+    before = "" if count is None else f"It had {format_count(count, 'fruitlet')} on the last visit."
+    aim = f"Aim at {cluster_name(state.tag_id)} and press Space."
+    tone = Tone.ASK if state.space_warning else Tone.PLAIN
+    return Banner("AIM", "none", tone, f"{aim} {state.space_warning or before}".rstrip())
+
+
+def _build_scan_banner(state: WalkState, shown: DisplayedCapture, result: AnalysisResult) -> Banner:
+    """Return the banner with the scan's next step, and any flaw of its last photo."""
+    listed, enter = state.fruitlets, get_key_label("Enter")
+    is_rejected = shown.record.action is Action.RETAKE
+    reasons = (reason.text for reason in result.verdict.reasons if not is_rejected)
+    flaws = " ".join((*reasons, *state.warnings))
+    if listed.next_step is NextStep.RETAKE:
+        if flaws == "" and not is_rejected:
+            flaws = "This photo repeats an earlier one."
+        return Banner("RETAKE", "cross", Tone.BAD, f"{flaws} Press Space to retake it.".lstrip())
+    # The other flaws only cost sizes, which the list shows.
+    warning = f" {flaws}" if result.verdict.status is Status.CONFIRM else ""
+    if listed.next_step is NextStep.DONE:
+        message = f"Press {enter} to go on, or {get_key_label('+')} if you see one more fruitlet."
+        return Banner("DONE", "tick", Tone.ASK if warning else Tone.GOOD, message + warning)
+    if listed.next_step is NextStep.CONFIRM:
+        return Banner("CONFIRM", "query", Tone.ASK, format_question(listed) + warning)
+    numbers = ", ".join(str(each.number) for each in listed.unsettled)
+    purpose = f" to find fruitlet {numbers}" if numbers else ""
+    move = f"Move {listed.turn_deg} degrees {listed.next_step}{purpose} and press Space"
+    message = f"{move}, or {enter} to finish now. {flaws}".rstrip()
+    return Banner(listed.next_step.upper(), "none", Tone.BUSY, message)
+
+
+def format_question(listed: FruitletList) -> str:
+    """Ask about the first fruitlet that five views have not settled."""
+    if not listed.unsettled:
+        return f"No fruitlet was found. Press {get_key_label('Enter')} if the cluster has none."
+    asked = listed.unsettled[0]
+    if asked.presence is Presence.SEEN:
+        return (
+            f"Fruitlet {asked.number} has no size. Press {get_key_label('Z')} to mark its edges,"
+            f" or {get_key_label('H')} if it is hidden."
+        )
+    return (
+        f"Has fruitlet {asked.number} fallen ({get_key_label('F')}), or is it hidden"
+        f" ({get_key_label('H')})?"
     )
-
-
-def _build_verdict_banner(state: WalkState, result: AnalysisResult) -> Banner:
-    """Return a banner with the stored verdict and what the operator can do about it."""
-    verdict = result.verdict
-    reasons = (reason.text for reason in verdict.reasons)
-    message = " ".join((*reasons, *state.warnings, *_iter_next_steps(state, result)))
-    shape, tone = VERDICT_STYLES[verdict.status]
-    if not message and verdict.status is Status.ACCEPT:
-        message = f"Good photo. Press {get_key_label('Enter')} to accept it."
-    return Banner(verdict.status.upper(), shape, tone, message)
-
-
-def _iter_next_steps(state: WalkState, result: AnalysisResult) -> Iterator[str]:
-    """Yield hints on corrected counts and the keys that resolve a verdict's questions.
-
-    Nothing is yielded for a RETAKE verdict.
-    """
-    if result.verdict.status is Status.RETAKE:
-        return
-    codes = {reason.code for reason in result.verdict.reasons}
-    count = None if state.shown is None else state.shown.living
-    if count not in (None, len(result.target)) or any(
-        Flag.MANUAL in f.flags for f in result.target
-    ):
-        yield f"Corrected count: {count}."
-    if ReasonCode.OTHER_CLUSTER in codes:
-        yield f"Press {get_key_label('C')} to select the other cluster."
-    if state.missing:
-        marked = f", {state.marked_count} marked" if state.marked_count else ""
-        yield (
-            f"{state.missing} missing{marked}. Press {get_key_label('2')} to compare the days, or"
-            f" {get_key_label('Z')} if you can see it in the photo."
-        )
-    elif ReasonCode.UNCERTAIN_FRUIT in codes:
-        yield f"Press {get_key_label('Z')} to look, or {get_key_label('Enter')} to accept."
-    elif ReasonCode.MORE_THAN_BEFORE in codes:
-        yield (
-            f"Press {get_key_label('Enter')} to keep all, {get_key_label('X')} to exclude one, or"
-            f" {get_key_label('2')} to compare the days."
-        )
 
 
 def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
@@ -329,87 +326,16 @@ def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
     )
 
 
-def format_last_heading(last: LastVisit) -> str:
-    """Format the heading above the last visit's sizes."""
-    count = format_count(last.shown.living or 0, "fruitlet")
-    return f"Last visit, {last.shown.record.day:%d %b}: {count}"
-
-
-def format_last_title(last: LastVisit) -> str:
+def format_last_title(last: DisplayedCapture) -> str:
     """Format the label that distinguishes the last visit's image from a current one."""
-    return f"LAST VISIT {last.shown.record.day:%d %b}".upper()
+    return f"LAST VISIT {last.record.day:%d %b}".upper()
 
 
-def format_last_sizes(last: LastVisit) -> str:
-    """Format the sizes by fruitlet number, as in "18 May (mm)  1:9.1  2:8.7"."""
-    result = last.shown.record.result
-    if result is None:
-        return ""
+def format_last_sizes(last: DisplayedCapture, listed: FruitletList) -> str:
+    """Format the last sizes by fruitlet number, as in "18 May (mm)  1:9.1  2:8.7"."""
     sizes = (
-        f"{seen.number or '?'}:{format_optional(seen.diameter_mm, '.1f')}"
-        for seen in result.target
-        if seen.living
+        f"{each.number}:{format_optional(each.last_mm, '.1f')}"
+        for each in listed.fruitlets
+        if each.before not in (None, Presence.FALLEN)
     )
-    return f"{last.shown.record.day:%d %b} (mm)  {'  '.join(sizes)}"
-
-
-def format_growth_by_id(last: LastVisit) -> dict[int, str]:
-    """Format each current fruitlet's total and daily growth, by ID."""
-    return {
-        fruitlet: _format_growth(each.growth) + (" ?" if each.uncertain else "")
-        for fruitlet, each in last.growth.items()
-        if each.growth is not None
-    }
-
-
-def format_missing_lines(last: LastVisit) -> Iterator[str]:
-    """Yield a line for each missing fruitlet, labeled as in the image."""
-    for each in last.missing:
-        size = "no size" if each.diameter_mm is None else f"{each.diameter_mm:5.2f} mm"
-        yield f" {format_missing_label(each):>3}  {size}: {_format_fate(each)}"
-
-
-def format_missing_label(missing: MissingTrack) -> str:
-    """Return a missing fruitlet's number with a question mark."""
-    return f"{missing.number}?"
-
-
-def get_reliable_rates(last: LastVisit) -> tuple[float, ...]:
-    """Return the growth rates in mm/day of the fruitlets that are not uncertain."""
-    reliable = (each.growth for each in last.growth.values() if not each.uncertain)
-    return tuple(growth.rate_mm_per_day for growth in reliable if growth is not None)
-
-
-def format_second_view_hint(last: LastVisit, shown: DisplayedCapture, cutoff: float | None) -> str:
-    """Describe what a second view could settle, or return an empty string.
-
-    `cutoff` is the rate in mm/day below which a fruitlet abscises, or None if unknown.
-    """
-    result = shown.record.result
-    asked = shown.record.view == 1 and shown.record.action is None
-    if result is None or not asked:
-        return ""
-    hidden = [
-        f"fruitlet {each.number} (hidden)"
-        for each in last.missing
-        if each.answer is None and each.presence is Presence.NOT_SEEN
-    ]
-    near = [
-        f"fruitlet {each.number} (near the cutoff)"
-        for each in last.growth.values()
-        if each.growth is not None and needs_second_view(each.growth, each.sd_mm, cutoff)
-    ]
-    questions = ", ".join(hidden + near)
-    return f"Take a second view ({get_key_label('S')}) of {questions}." if questions else ""
-
-
-def _format_growth(growth: Growth) -> str:
-    return f"{growth.grown_mm:+.2f} mm {growth.rate_mm_per_day:+.2f}/day"
-
-
-def _format_fate(missing: MissingTrack) -> str:
-    """Describe a missing fruitlet by the operator's answer, or else by how its spot looks."""
-    if missing.answer is not None:
-        return f"{missing.answer}, marked by hand"
-    empty = missing.presence is Presence.FALLEN
-    return "its spot looks empty" if empty else "it may be hidden"
+    return f"{last.record.day:%d %b} (mm)  {'  '.join(sizes)}"

@@ -61,15 +61,15 @@ class ButtonSpec:
 
 
 CAPTURE = ButtonSpec("CAPTURE", "shoot", Tone.BUSY)
-ACCEPT = ButtonSpec("ACCEPT", "accept", Tone.GOOD)
+FINISH = ButtonSpec("FINISH", "finish", Tone.GOOD)
 RETAKE = ButtonSpec("RETAKE", "retake", Tone.BAD)
 FALLEN = ButtonSpec("FALLEN", "fallen", Tone.ASK)
 HIDDEN = ButtonSpec("HIDDEN", "hidden", Tone.ASK)
 COMPARE = ButtonSpec("TWO DAYS", "two_days", Tone.PLAIN)
-DEFAULT_BUTTONS = (CAPTURE, ACCEPT, RETAKE)
+DEFAULT_BUTTONS = (CAPTURE, FINISH, RETAKE)
 QUESTION_BUTTONS = (FALLEN, HIDDEN, COMPARE, RETAKE)
 """The buttons shown for a CONFIRM question."""
-ALL_BUTTONS = (CAPTURE, ACCEPT, FALLEN, HIDDEN, COMPARE, RETAKE)
+ALL_BUTTONS = (CAPTURE, FINISH, FALLEN, HIDDEN, COMPARE, RETAKE)
 """All buttons from left to right, ordered so that RETAKE never moves."""
 
 

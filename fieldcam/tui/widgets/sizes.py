@@ -1,6 +1,7 @@
-"""Widgets that list a cluster's sizes, for one capture or day by day."""
+"""Widgets that list a cluster's sizes, for a scan, for one capture or day by day."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from itertools import chain
 
 from rich.text import Text
 from textual.app import ComposeResult
@@ -13,8 +14,10 @@ from fieldcam._util.text import format_sd
 from fieldcam.dataset.history import ClusterDay
 from fieldcam.tui.text.glyphs import BLOCK
 from fieldcam.tui.text.history import format_days
+from fieldcam.tui.text.walk import format_list_heading, format_list_row
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.types import FruitletSummary, MarkKind, ResultSummary
+from fieldcam.types.scans import FruitletList, ListedFruitlet
 
 MAX_MM = 25.0
 """The diameter of a full bar."""
@@ -34,7 +37,6 @@ class SizesView(PlainText):
         self._heading = ""
         self._result: ResultSummary | None = None
         self._more: Mapping[int, str] = {}
-        self._below: tuple[str, ...] = ()
         self._picked: int | None = None
 
     @property
@@ -48,12 +50,10 @@ class SizesView(PlainText):
         heading: str,
         result: ResultSummary | None,
         more: Mapping[int, str] | None = None,
-        below: Iterable[str] = (),
     ) -> None:
         """List the fruitlet sizes of a result under a heading.
 
-        `more` holds extra text to append to each line, by fruitlet ID. `below` holds lines to show
-        after the list.
+        `more` holds extra text to append to each line, by fruitlet ID.
         """
         before = {seen.id for seen in self._target}
         is_same = result is not None and self._result is not None and result.id == self._result.id
@@ -61,7 +61,7 @@ class SizesView(PlainText):
         # A fruitlet that was just added is selected, so that its outline can be checked.
         added = (seen.id for seen in self._target if seen.id not in before)
         self._picked = next(added, self._picked) if is_same else None
-        self._more, self._below = more or {}, tuple(below)
+        self._more = more or {}
         self._redraw()
 
     def choose(self, by: int) -> None:
@@ -86,7 +86,7 @@ class SizesView(PlainText):
 
     def _redraw(self) -> None:
         """Redraw the heading and one line per fruitlet, or clear the list if it is empty."""
-        if self._result is None or not (self._target or self._result.by_hand_mm or self._below):
+        if self._result is None or not (self._target or self._result.by_hand_mm):
             self.update("")
             return
         lines = [Text(self._heading, "bold")]
@@ -96,7 +96,6 @@ class SizesView(PlainText):
         lines += [
             Text(f"   +  {_format_size(size_mm)}  by hand") for size_mm in self._result.by_hand_mm
         ]
-        lines += map(Text, self._below)
         self.update(Text("\n").join(lines))
 
     def _build_line(self, seen: FruitletSummary, color: str) -> Text:
@@ -140,6 +139,45 @@ def _format_size(diameter_mm: float | None, sd_mm: float | None = None) -> str:
     if diameter_mm is None:
         return "seen, no size"
     return f"{diameter_mm:5.2f} mm{format_sd(sd_mm)}"
+
+
+class FruitletListView(PlainText):
+    """A cluster's fruitlet list, of which one row is selected."""
+
+    _listed = FruitletList()
+    _picked: int | None = None
+
+    @property
+    def chosen(self) -> ListedFruitlet | None:
+        """The row that was picked, or else the one that the scan asks about, or else the first."""
+        rows = self._listed.fruitlets
+        picked = (each for each in rows if each.number == self._picked)
+        return next(chain(picked, self._listed.unsettled, rows), None)
+
+    def show(self, listed: FruitletList) -> None:
+        """Display a list. If it has changed, the selection is dropped."""
+        if listed != self._listed:
+            # A fruitlet that was just pointed at is selected, so that its outline can be checked.
+            added = listed.numbers.keys() - self._listed.numbers.keys()
+            is_pointed = len(added) == 1 and listed.used == self._listed.used
+            self._listed, self._picked = listed, listed.numbers[added.pop()] if is_pointed else None
+        self.pick(self._picked)
+
+    def choose(self, by: int) -> None:
+        """Move the selection up or down."""
+        if (chosen := self.chosen) is not None:
+            rows = self._listed.fruitlets
+            self.pick(rows[(rows.index(chosen) + by) % len(rows)].number)
+
+    def pick(self, number: int | None) -> None:
+        """Select the fruitlet with this number, and redraw."""
+        self._picked, listed = number, self._listed
+        lines = [Text(format_list_heading(listed), "bold")]
+        for row in listed.fruitlets:
+            text = f"{row.number:>3}  {format_list_row(row, bool(listed.used))}"
+            style = "bold" if listed.used and not row.is_settled else ""
+            lines.append(Text(f"{'>' if row is self.chosen else ' '}{text}", style))
+        self.update(Text("\n").join(lines))
 
 
 class ScrollPanel(VerticalScroll, can_focus=False):

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
-from fieldcam.growth.tracks import ClusterVisit, Track, View
+from fieldcam.tracking.tracks import ClusterVisit, Track, View
 from fieldcam.types import (
     AnalysisResult,
     Calibration,

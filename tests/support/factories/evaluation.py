@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from fieldcam.growth.evaluation import NamedCluster
-from fieldcam.growth.tracks import ClusterVisit
+from fieldcam.tracking.evaluation import NamedCluster
+from fieldcam.tracking.tracks import ClusterVisit
 from fieldcam.types import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
 from support.factories.clusters import FIRST_DAY, made_view, made_visit, ring
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import date
 
-from fieldcam.growth.tracks import Association, ClusterVisit, Track, TrackedVisit, combine_views
+from fieldcam.tracking.tracks import Association, ClusterVisit, Track, TrackedVisit, combine_views
 from fieldcam.store.clusters import ClusterRows
 from fieldcam.types import FruitletRef, Presence, Sighting
 
