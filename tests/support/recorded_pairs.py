@@ -26,7 +26,8 @@ from fieldcam.types import (
 )
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.worker.analyzer import CaptureAnalyzer
-from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
+from support.factories.clusters import Pose, made_view, ring
+from support.factories.results import encoded, make_analysis_result
 
 WIDTH, HEIGHT = 64, 48
 CAMERA_INFO = """\
@@ -82,12 +83,12 @@ class Encoding:
         return encoded(self._direct.analyze(saved, expectation))
 
 
-QUESTION = "3 fruitlets, last visit 4: fallen, or hidden by a leaf?"
+WARNING = "The calibration may have drifted."
 
 
 @dataclass
 class FakeAnalyst:
-    """A fake analyzer that finds three fruitlets and the expected tag."""
+    """A fake analyzer that finds three fruitlets and the expected tag, from three angles in turn."""
 
     asked: list[tuple[SavedCapture, Expectation]] = field(default_factory=list)
     status: Status = Status.ACCEPT
@@ -98,13 +99,17 @@ class FakeAnalyst:
         if self.error is not None:
             raise self.error
         assert expectation.tag_id is not None
-        fruitlets = [made_fruitlet(n, (100.0, 100.0), 9.0) for n in range(3)]
-        tag = replace(TAG, id=expectation.tag_id)
+        pose = Pose(orbit_deg=(-35, 0, 35)[len(self.asked) % 3])
+        seen = made_view("", ring([9.0] * 3), pose).result
+        assert seen.tag is not None
+        tag = replace(seen.tag, id=expectation.tag_id)
         blurred = Reason(ReasonCode.BLURRED, "The image is blurred.")
-        fewer = Reason(ReasonCode.FEWER_THAN_BEFORE, QUESTION)
-        reasons = {Status.RETAKE: (blurred,), Status.CONFIRM: (fewer,)}.get(self.status, ())
-        result = make_analysis_result(fruitlets, Verdict(self.status, reasons), tag, expectation)
-        return encoded(result)
+        drift = Reason(ReasonCode.CALIBRATION_DRIFT, WARNING)
+        reasons = {Status.RETAKE: (blurred,), Status.CONFIRM: (drift,)}.get(self.status, ())
+        result = make_analysis_result(
+            seen.fruitlets, Verdict(self.status, reasons), tag, expectation
+        )
+        return encoded(replace(result, calibration=seen.calibration))
 
 
 class Analyst(Protocol):

@@ -60,6 +60,12 @@ class Pose:
     tagged: bool = True
     leaf_mm: Mapping[str, float] = field(default_factory=dict)
     """A leaf that occludes x from `from` to `to`, in mm at the cluster's center."""
+    orbit_deg: float = 0.0
+    """How far the camera has moved to the right around the cluster and its tag."""
+
+    @property
+    def orbit(self) -> F64:
+        return np.asarray(Rotation.from_euler("y", self.orbit_deg, degrees=True).as_matrix())
 
 
 def ring(sizes_mm: Iterable[float | None] = (9.0, 8.0, 7.5, 8.5, 6.5, 7.0)) -> list[Sphere]:
@@ -78,7 +84,7 @@ def later(spheres: Sequence[Sphere], spread: float = 1.09) -> list[Sphere]:
 def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) -> View:
     """Build a view of a cluster whose fruitlet IDs are those of the spheres."""
     pose = pose or Pose()
-    turn = Rotation.from_rotvec(pose.turn_rad).as_matrix()
+    turn = pose.orbit @ Rotation.from_rotvec(pose.turn_rad).as_matrix()
     placed = [(s, turn @ s.center_mm + pose.center_mm) for s in spheres]
     result = AnalysisResult(
         tag=_tag(pose) if pose.tagged else None,
@@ -94,13 +100,19 @@ def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) ->
     return View(name, result)
 
 
+def made_scan(day: int, spheres: Sequence[Sphere], *orbits_deg: float) -> ClusterVisit:
+    """Build a visit with a view from each angle, or from three. Views are named like `4/35`."""
+    poses = (Pose(orbit_deg=each) for each in orbits_deg or (0, 35, -35))
+    return made_visit(day, *(made_view(f"{day}/{p.orbit_deg}", spheres, p) for p in poses))
+
+
 def made_visit(day: int, *views: View) -> ClusterVisit:
     return ClusterVisit(FIRST_DAY + timedelta(days=day), views)
 
 
 def _tag(pose: Pose) -> TagPose:
-    x, y, z = np.add(pose.center_mm, pose.tag_from_center_mm)
-    turn = ((1.0, 0.0, 0.0), (0.0, 1.0, 0.0), (0.0, 0.0, 1.0))
+    x, y, z = (pose.orbit @ pose.tag_from_center_mm + pose.center_mm).tolist()
+    turn = tuple(map(tuple, pose.orbit.tolist()))
     return TagPose(17, _project(x, y, z), ((0.0, 0.0),) * 4, (x, y, z), turn, 60.0)
 
 

@@ -17,7 +17,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.vision.quality import Evidence, PatchMatches, Quality
-from fieldcam.vision.verdict import find_uncertain_spots, judge
+from fieldcam.vision.verdict import judge
 from support.synthetic_tags import IMAGE_CORNERS
 
 CAMERA = Calibration(1440, 1080, 1717.0, 719.5, 539.5, 60.0)
@@ -106,7 +106,7 @@ def evidence(**changes: object) -> Evidence:
 
 def judged(found: Evidence) -> Verdict:
     """Compute the verdict and check that each reason's text fits the smallest screen."""
-    verdict = judge(found, find_uncertain_spots(found))
+    verdict = judge(found)
     for reason in verdict.reasons:
         of_setup = "calibration_drift", "mispaired", "swapped_eyes", "already_rectified"
         lines = 3 if reason.code in of_setup else 1

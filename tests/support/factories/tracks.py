@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import date
 
-from fieldcam.tracking.tracks import Association, ClusterVisit, Track, TrackedVisit, combine_views
 from fieldcam.store.clusters import ClusterRows
+from fieldcam.tracking.tracks import Association, ClusterVisit, Track, TrackedVisit, combine_views
 from fieldcam.types import FruitletRef, Presence, Sighting
 
 SURE_OF = {2: 0.6}
