@@ -16,6 +16,8 @@ from support.factories.cues import make_preview
 from support.screens import AppDriver, drive
 from support.tutorial import TUTORIAL, load_state, regenerate_tutorial
 
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types import Presence
 from fieldcam import cli
 from fieldcam.camera.virtual import APPROACH_S, simulate_approach
 from fieldcam.dataset.demo_season import write_season
@@ -87,7 +89,7 @@ def iter_previews(state: WalkState) -> Iterator[Previewed]:
     assert state.shown is not None and state.shown.result is not None
     images = [decode_raw(path.read_bytes(), "") for path in (state.shown.left, state.shown.right)]
     backend = VisionBackend(WorkerConfig(state.shown.result.calibration))
-    expected, cue = Expectation(state.tag_id, state.previous_count), None
+    expected, cue = Expectation(state.tag_id, state.fruitlets.count_before), None
     for seconds in (0.0, 1.0, 2.0, 2.5, APPROACH_S, APPROACH_S):
         left, right = (simulate_approach(image, seconds) for image in images)
         preview = make_preview(left, right)
@@ -96,7 +98,7 @@ def iter_previews(state: WalkState) -> Iterator[Previewed]:
 
 
 def save_recording(before: WalkState, verdict: WalkState, accepted: WalkState) -> None:
-    """Aim at a cluster, photograph it and accept it, and save the screens as `docs/walk.gif`."""
+    """Aim at a cluster, photograph it and finish it, and save the screens as `docs/walk.gif`."""
     frames: list[Image.Image] = []
     durations_ms: list[int] = []
 
@@ -133,8 +135,14 @@ def save_walk_screenshots(folder: Path) -> None:
         shown, state = state.shown, replace(state, free_bytes=72 * 10**9)
         assert shown.result is not None
         left = load_rectified_left(store.database, shown.id, shown.result.calibration)
+    expected = tuple(
+        ListedFruitlet(row.number, Presence.NOT_SEEN, before=row.before, last_mm=row.last_mm)
+        for row in state.fruitlets.fruitlets
+        if row.before is not None
+    )
+    before = replace(state, shown=None, fruitlets=FruitletList(expected), records_version=None)
     save_screenshot("walk", state)
-    save_recording(replace(state, shown=None, records_version=None), state, accepted)
+    save_recording(before, state, accepted)
     save_screenshot("kiosk", state, on_console=True)
     overlay = draw_overlay(left, shown.result, find_models().notice)
     Image.fromarray(overlay).save(TUTORIAL.with_name("overlay.jpg"), quality=80)

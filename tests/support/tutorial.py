@@ -14,7 +14,7 @@ from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.store import open_store
 from fieldcam.tui.text.walk import build_banner, format_fruitlet_count
 from fieldcam.types import Answer
-from fieldcam.types.commands import AnswerQuestion
+from fieldcam.types.commands import FinishScan, MarkMissing
 from fieldcam.types.state import WalkState
 
 TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial.md"
@@ -23,13 +23,18 @@ OUTPUT = re.compile(r"(<!-- generated: (\w+) -->\n\n)(?:    .*\n|\n(?=    ))*")
 
 
 def load_state(season: Path, answer: Answer | None = None) -> WalkState:
-    """Return the season's walk state, after answering its open question if `answer` is given."""
+    """Return the season's walk state, after finishing its open scan if `answer` is given.
+
+    `answer` applies to each fruitlet that the scan still looks for.
+    """
     with open_store(season) as store:
         resumed = load_resume_state(store.database)
         assert resumed is not None
         view = WalkView(store, resumed.visit)
         if answer is not None:
-            apply_command(view, AnswerQuestion(answer))
+            for _ in view.build_state().fruitlets.unsettled:
+                apply_command(view, MarkMissing(answer))
+            apply_command(view, FinishScan())
         return replace(view.build_state(), free_bytes=72 * 10**9)
 
 

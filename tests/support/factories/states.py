@@ -8,6 +8,8 @@ from typing import Literal
 
 import numpy as np
 
+from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
+from fieldcam.types import Presence, FruitletRef
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.types import (
     Action,
@@ -41,6 +43,10 @@ ROUTE = WalkRoute(
         Stop(tag, f"tree {tag // 10}", f"{tag // 10}", state, ()) for tag, state in STATES.items()
     ),
 )
+LAST_VISIT = tuple(
+    ListedFruitlet(n + 1, Presence.NOT_SEEN, before=Presence.SIZED, last_mm=8.0 + n)
+    for n in range(5)
+)
 _FOLDER = TemporaryDirectory(prefix="fieldcam-states-")
 with small_store(Path(_FOLDER.name)):
     """Screens search this folder for other days, and it has none."""
@@ -51,9 +57,9 @@ AIM = WalkState(
     tag_id=12,
     next_tag=21,
     progress=Progress(1, 2, 2, 2),
-    previous_count=5,
     shown=None,
     route=ROUTE,
+    fruitlets=FruitletList(LAST_VISIT),
     folder=Path(_FOLDER.name),
     seconds_per_cluster=14.2,
     free_bytes=72_000_000_000,
@@ -96,8 +102,27 @@ def shown_with(
 def verdict(
     folder: Path, status: Status, code: ReasonCode | None = None, fruitlets: int = 5
 ) -> WalkState:
-    """Build a state for tag 12 with this verdict; the last visit had five fruitlets."""
-    return replace(AIM, shown=shown_with(folder, make_walk_result(12, fruitlets, status, code)))
+    """Build a state for tag 12 whose last photo has this verdict and sizes up to five fruitlets.
+
+    The last visit had five. The scan asks about any that are missing, and is otherwise done.
+    """
+    result = make_walk_result(12, fruitlets, status, code)
+    shown = shown_with(folder, result)
+    if status is Status.RETAKE:
+        return replace(AIM, shown=shown)
+    sized = (
+        replace(
+            row,
+            presence=Presence.SIZED,
+            diameter_mm=each.diameter_mm,
+            rate_mm_per_day=0.5,
+            refs=(FruitletRef("reading", each.id),),
+        )
+        for row, each in zip(LAST_VISIT, result.target, strict=False)
+    )
+    step = NextStep.CONFIRM if fruitlets < len(LAST_VISIT) else NextStep.DONE
+    listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, used=("reading",))
+    return replace(AIM, shown=shown.with_numbers(listed.numbers), fruitlets=listed)
 
 
 def _summary(result: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:

@@ -78,7 +78,7 @@ def corrected_field(folder: Path) -> Path:
             FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, 1),
             FruitletMark.on_fruitlet(MarkKind.KING, result, 0),
             FruitletMark(MarkKind.ADDED_BY_HAND, result, diameter_mm=7.5),
-            FruitletMark.on_cluster(MarkKind.HIDDEN, field.visit, 11, count=2),
+            FruitletMark(MarkKind.HIDDEN, visit=field.visit, tag_id=11, count=2),
             CaliperIdentity(result, 0, "fl3"),
             CaliperSize(field.walk.block, 11, START.date(), "fl3", 9.2),
             Note("=windy", capture),

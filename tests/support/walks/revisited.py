@@ -5,13 +5,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fieldcam.dataset.comparison import LastVisit, load_cluster_context
 from fieldcam.session.view import VisitView
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.types import Action, EntryId
 from fieldcam.types.state import WalkState
-from fieldcam.vision.verdict import combine_findings, judge_count
 from support.factories.clusters import Pose, Sphere, made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import StoredWalk, small_store
@@ -36,9 +34,7 @@ class Revisited:
         capture = self.made.take(visit, TAG, view).key
         result = made_view("", spheres, pose).result
         assert result.tag is not None
-        before = VisitView(self.made.store, visit).get_expectation(TAG).fruitlets
-        verdict = combine_findings(judge_count(len(result.target), before))
-        read = replace(result, tag=replace(result.tag, id=TAG), verdict=verdict)
+        read = replace(result, tag=replace(result.tag, id=TAG))
         (key,) = self.made.store.append(build_result_row(capture, encoded(read), 400.0))
         if visit != self.visit:
             self.made.store.append(Decision(capture, Action.ACCEPT))
@@ -47,13 +43,9 @@ class Revisited:
     @property
     def state(self) -> WalkState:
         view = VisitView(self.made.store, self.visit)
-        shown = view.get_displayed(TAG, view.get_route())
-        return replace(view.build_state(), tag_id=TAG, shown=shown, free_bytes=72_000_000_000)
-
-    def look_back(self, before: LastVisit | None = None) -> LastVisit:
-        found = load_cluster_context(self.made.store.database, self.state, before).last
-        assert found is not None
-        return found
+        shown, listed = view.get_displayed(TAG, view.get_route()), view.get_list(TAG)
+        state = replace(view.build_state(), tag_id=TAG, free_bytes=72_000_000_000)
+        return replace(state, shown=shown and shown.with_numbers(listed.numbers), fruitlets=listed)
 
 
 @contextmanager
