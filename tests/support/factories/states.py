@@ -8,16 +8,16 @@ from typing import Literal
 
 import numpy as np
 
-from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
-from fieldcam.types import Presence, FruitletRef
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.types import (
     Action,
     AnalysisResult,
     CaptureRecord,
     ClusterState,
+    FruitletRef,
     FruitletSummary,
     PixelFormat,
+    Presence,
     Progress,
     ReasonCode,
     ResultSummary,
@@ -26,6 +26,7 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.commands import Command, Refresh, StartPreview, StopPreview
+from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import DisplayedCapture, WalkState
 from support.walks.live import make_walk_result
 from support.walks.stored import small_store

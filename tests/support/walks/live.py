@@ -34,8 +34,8 @@ from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewResult, WalkState
 from support.factories.cues import make_preview, seen
-from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
-from support.walks.stored import StoredWalk, raw_pair, small_store
+from support.factories.results import encoded, made_fruitlet, make_analysis_result
+from support.walks.stored import NEAR_TAG, NEIGHBOR_PX, StoredWalk, raw_pair, small_store
 
 PATIENCE_S = 60.0
 _Event = TypeVar("_Event", bound=LiveEvent)
@@ -248,11 +248,11 @@ def make_walk_result(
     """Make a result with a target cluster and a neighboring cluster of three."""
     target = [made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n) for n in range(fruitlets)]
     others = [
-        made_fruitlet(fruitlets + n, (300.0, 100.0), None, in_target=False, cluster=1)
+        made_fruitlet(fruitlets + n, NEIGHBOR_PX, None, in_target=False, cluster=1)
         for n in range(3)
     ]
     reasons = () if code is None else (Reason(code, f"It is {code}."),)
-    tag = replace(TAG, id=tag_id)
+    tag = replace(NEAR_TAG, id=tag_id)
     return make_analysis_result([*target, *others], verdict=Verdict(status, reasons), tag=tag)
 
 

@@ -21,6 +21,14 @@ from support.factories.results import TAG, encoded, made_fruitlet, make_analysis
 
 START = datetime(2026, 5, 21, 9, 0, 0, tzinfo=UTC)
 FIRST_DAY = date(2026, 5, 21)
+NEAR_TAG = replace(
+    TAG,
+    center_px=(150.0, 160.0),
+    corners_px=((130.0, 180.0), (170.0, 180.0), (170.0, 140.0), (130.0, 140.0)),
+    translation_mm=(-98.0, -46.0, 440.0),
+)
+NEIGHBOR_PX = (560.0, 100.0)
+"""The tag hangs under the target and far from the other cluster, so a scan chooses the target."""
 
 
 def _make_old_sidecar(
@@ -94,10 +102,10 @@ class StoredWalk:
             made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n, cluster=0) for n in range(fruitlets)
         ]
         others = [
-            made_fruitlet(fruitlets + n, (300.0, 100.0), other_mm, in_target=False, cluster=1)
+            made_fruitlet(fruitlets + n, NEIGHBOR_PX, other_mm, in_target=False, cluster=1)
             for n in range(3)
         ]
-        result = make_analysis_result([*target, *others], tag=replace(TAG, id=tag_read))
+        result = make_analysis_result([*target, *others], tag=replace(NEAR_TAG, id=tag_read))
         return self.store.append(build_result_row(capture, encoded(result), 400.0))[0]
 
     def accepted(self, capture: EntryId) -> Decision:
