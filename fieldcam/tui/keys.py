@@ -126,6 +126,8 @@ _ALIASES = {
     **{"esc": "escape", "pgup": "pageup", "pgdn": "pagedown", "return": "enter"},
 }
 """Key aliases. For example, terminals send Enter for Ctrl+M."""
+_RENAMED_COMMANDS = {"accept": "finish"}
+"""The current names of commands that a `keys.toml` written for version 0.3.0 may use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +186,7 @@ def _parse_line(line: str, number: int) -> dict[str, object]:
     except tomllib.TOMLDecodeError:
         found = {line: {}}
     if any(isinstance(value, dict) for value in found.values()):
-        raise InputError(f'Line {number} must look like accept = "f5".')
+        raise InputError(f'Line {number} must look like finish = "f5".')
     return found
 
 
@@ -195,7 +197,8 @@ def _to_command_id(description: str) -> str:
 def _resolve_command(name: str, screens: BindingGroups) -> str:
     """Return the binding ID for a command name in keys.toml, or raise InputError."""
     known = {binding.id: None for screen in screens for binding in screen if binding.id}
-    if (found := _to_command_id(name)) in known:
+    found = _to_command_id(name)
+    if (found := _RENAMED_COMMANDS.get(found, found)) in known:
         return found
     near = get_close_matches(found, known, 1)
     hint = f"Did you mean {near[0]}?" if near else f"The commands are {', '.join(known)}."

@@ -9,8 +9,8 @@ from support.screens import SMALL, AppDriver, drive
 from fieldcam.tui.app import BINDING_GROUPS
 from fieldcam.tui.keys import CustomKeys, read_keys
 from fieldcam.tui.text.notices import format_refusal
-from fieldcam.types import ReasonCode, Status
-from fieldcam.types.commands import Accept, Retake, Shoot
+from fieldcam.types import Status
+from fieldcam.types.commands import FinishScan, Retake, Shoot
 from fieldcam.types.events import Alternative, Refused
 
 
@@ -24,26 +24,26 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
     assert read_keys(tmp_path / "keys.toml", BINDING_GROUPS) == CustomKeys()
     found = read(
         tmp_path,
-        'accept = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
+        'finish = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
     )
     assert found.problems == (
         "keys.toml: next_tree keeps its default key because PgDn is used for Capture.",
     )
-    assert found.keymap == {"accept": "f5", "help": "f1", "note": "r", "retake": "n"}
+    assert found.keymap == {"finish": "f5", "help": "f1", "note": "r", "retake": "n"}
 
 
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ('acept = "f5"', "There is no command 'acept'. Did you mean accept?"),
+        ('finsh = "f5"', "There is no command 'finsh'. Did you mean finish?"),
         (
             'xyzzy = "f5"',
-            "There is no command 'xyzzy'. The commands are aim, zoom, calipers, accept, retake, ",
+            "There is no command 'xyzzy'. The commands are aim, zoom, calipers, finish, retake, ",
         ),
-        ('accept = "r"', "accept keeps its default key because R is used for Retake."),
+        ('finish = "r"', "finish keeps its default key because R is used for Retake."),
         (
-            'accept = "f5"\nretake = "f5"',
-            "retake keeps its default key because F5 is used for Accept.",
+            'finish = "f5"\nretake = "f5"',
+            "retake keeps its default key because F5 is used for Finish.",
         ),
         ('note = "q"', "note keeps its default key because Q is used for Quit."),
         ('retake = "esc"', "retake keeps its default key because Esc is used for Back."),
@@ -54,23 +54,23 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
             'capture = "f5"\nskip = "space"',
             "skip keeps its default key because Space is used for Capture.",
         ),
-        ('accept = "retrun"', "accept keeps its default key because there is no key 'retrun'."),
-        ('accept = "camera"', "there is no key 'camera'"),
-        ('accept = "full stop"', "there is no key 'full stop'"),
-        ('accept = ""', "there is no key ''"),
-        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Accept."),
-        ("accept = 5", 'accept needs a key in quotes, such as accept = "f5".'),
-        ("accept = []", "accept needs a key in quotes"),
+        ('finish = "retrun"', "finish keeps its default key because there is no key 'retrun'."),
+        ('finish = "camera"', "there is no key 'camera'"),
+        ('finish = "full stop"', "there is no key 'full stop'"),
+        ('finish = ""', "there is no key ''"),
+        ('note = "ctrl+m"', "note keeps its default key because Enter is used for Finish."),
+        ("finish = 5", 'finish needs a key in quotes, such as finish = "f5".'),
+        ("finish = []", "finish needs a key in quotes"),
         ('quit = "f10"', "There is no command 'quit'."),
         (
             'note = "ctrl+p"',
             "note keeps its default key because Ctrl+P is used for Search for commands.",
         ),
         ('note = "ctrl+c"', "note keeps its default key because Ctrl+C is used for How to quit."),
-        ("\n\naccept = ", 'keys.toml: Line 3 must look like accept = "f5".'),
+        ("\n\nfinish = ", 'keys.toml: Line 3 must look like finish = "f5".'),
         ("[keys]", "Line 1 must look like"),
-        ('accept.key = "f5"', "Line 1 must look like"),
-        ("accept = true", 'accept needs a key in quotes, such as accept = "f5".'),
+        ('finish.key = "f5"', "Line 1 must look like"),
+        ("finish = true", 'finish needs a key in quotes, such as finish = "f5".'),
     ],
 )
 def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str, why: str) -> None:
@@ -81,11 +81,11 @@ def test_invalid_line_is_reported_and_changes_nothing(tmp_path: Path, text: str,
 
 
 def test_invalid_line_does_not_affect_others(tmp_path: Path) -> None:
-    found = read(tmp_path, '\ufeffaccept = "f5"\r\naccept = "f6"\nretake\nnote = "f7" # ours\n')
-    assert found.keymap == {"accept": "f5", "note": "f7"}
+    found = read(tmp_path, '\ufefffinish = "f5"\r\nfinish = "f6"\nretake\nnote = "f7" # ours\n')
+    assert found.keymap == {"finish": "f5", "note": "f7"}
     assert found.problems == (
-        "keys.toml: accept already has a key, so line 2 is ignored.",
-        'keys.toml: Line 3 must look like accept = "f5".',
+        "keys.toml: finish already has a key, so line 2 is ignored.",
+        'keys.toml: Line 3 must look like finish = "f5".',
     )
 
 
@@ -101,13 +101,13 @@ def test_unrelated_file_gives_few_errors(tmp_path: Path, content: bytes) -> None
 
 def test_line_depending_on_invalid_one_is_ignored(tmp_path: Path) -> None:
     """Retake's default key stays reserved unless Retake is validly remapped."""
-    found = read(tmp_path, 'accept = "r"\nretake = "q"\n')
+    found = read(tmp_path, 'finish = "r"\nretake = "q"\n')
     assert len(found.problems) == 2 and not found.keymap
 
 
 @pytest.mark.integration
 def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
-    found = read(tmp_path, 'accept = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
+    found = read(tmp_path, 'finish = "f5"\nretake = "j"\nskip = "f6"\ncapture = "f7"\n')
     assert found.problems == ()
 
     async def script(driven: AppDriver) -> None:
@@ -116,23 +116,27 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
         assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
         await driven.press("r", "enter", "j", "f5", "f7")
         await driven.press("question_mark")
-        assert "J      Retake" in driven.text and "F5     Accept the photo" in driven.text
+        assert "J      Reject" in driven.text and "F5     Finish the scan" in driven.text
 
-    assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [Retake(), Accept(), Shoot()]
+    assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [
+        Retake(),
+        FinishScan(),
+        Shoot(),
+    ]
 
 
 def test_messages_name_custom_keys(tmp_path: Path) -> None:
-    found = read(tmp_path, 'two_days = "f2"\nfallen = "f3"\nundo = "f4"\n')
+    found = read(tmp_path, 'one_more = "f2"\nfallen = "f3"\n')
 
     async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 4))
-        assert "Press F2 to compare the days" in driven.text
-        await driven.send(Refused("Decide first.", Alternative.ANSWER_OR_RETAKE))
-        assert "Decide first. Press F3 if they fell, H if they are hidden" in driven.text
-        await driven.send(Refused("It was accepted.", Alternative.UNDO_DECISION))
-        assert "Press F4 on the Walk screen to undo that." in driven.text
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
+        assert "fallen (F3), or is it hidden (H)?" in driven.text
+        await driven.send(Refused("None is missing.", Alternative.ADD_FRUITLET))
+        assert "press F2." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)
-    assert format_refusal("Decide first.", Alternative.ANSWER_OR_RETAKE).startswith(
-        "Decide first. Press F if they fell"
-    )
+    assert format_refusal("None is missing.", Alternative.ADD_FRUITLET).endswith("press +.")
+
+
+def test_key_for_accepting_now_finishes_the_scan(tmp_path: Path) -> None:
+    assert read(tmp_path, 'accept = "f5"').keymap == {"finish": "f5"}
