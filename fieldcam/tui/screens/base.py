@@ -279,7 +279,7 @@ class CapturePage(RoutePage):
 
     def format_skip_hint(self) -> str:
         """Explain how to record that all fruitlets fell."""
-        return f"press {get_key_label('F')} once for each fruitlet instead."
+        return f"take a photo instead, then press {get_key_label('F')} for each missing fruitlet."
 
 
 class ClusterPage(Page):
