@@ -92,7 +92,7 @@ def test_later_visit_moves_on_after_the_last_known_fruitlet(made: StoredWalk) ->
     enter(view, [Answer.HIDDEN])
     assert view.get_current_tag() == 12
     assert [row.number for row in load_sheet(made, 8).rows if row.is_open] == [1, 3]
-    assert open_day(made, 8).get_expectation(11).fruitlets == 2
+    assert open_day(made, 8).get_list(11).count_before == 2
 
 
 def test_undo_reopens_the_cluster_at_its_last_fruitlet(made: StoredWalk) -> None:

@@ -16,7 +16,7 @@ from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.types.commands import Accept, Shoot, StartPreview
+from fieldcam.types.commands import FinishScan, Shoot, StartPreview
 from fieldcam.types.events import CameraReady, Previewed, Saved
 from fieldcam.types.state import CameraState
 
@@ -45,7 +45,7 @@ def test_capture_records_active_calibration(tmp_path: Path) -> None:
         walk.start(LatestCalibration(walk.store))
         assert capture_and_get_calibration(walk) == first
         second = calibrate(walk, "made while the app runs")
-        walk.live.submit(Accept())
+        walk.live.submit(FinishScan())
         assert capture_and_get_calibration(walk) == second
         assert len(fetch_rows(walk.store.database, "SELECT file FROM object_file")) == 2
 

@@ -18,11 +18,10 @@ from fieldcam.types.commands import (
     AddByHand,
     MatchFruit,
     NameFruit,
-    SecondView,
     UndoLast,
     WriteCommand,
 )
-from fieldcam.types.events import ConfirmationRequested, Done, Refused, VerdictReady
+from fieldcam.types.events import ConfirmationRequested, Done, Refused
 from fieldcam.types.state import DisplayedCapture
 
 
@@ -41,8 +40,7 @@ def shoot(walk: WalkHarness, tag_id: int = 11) -> tuple[DisplayedCapture, EntryI
 
 
 def second_view(walk: WalkHarness) -> tuple[DisplayedCapture, EntryId]:
-    walk.analysis.outcomes.append(make_walk_result(11, 3))
-    shown = walk.after(SecondView(), VerdictReady)[1].shown
+    shown = walk.shoot(make_walk_result(11, 4)).shown
     assert shown is not None and shown.record.result is not None
     return shown, shown.record.result.id
 
@@ -121,7 +119,7 @@ def test_size_far_from_camera_size_is_confirmed_once(
     shown, _ = shoot(walk)
     summary = shown.record.result
     assert summary is not None
-    camera_mm = summary.target[0].diameter_mm
+    camera_mm = summary.fruitlets[0].diameter_mm
     assert camera_mm is not None
     entered_mm = camera_mm + off_mm
     command = NameFruit(shown.id, 0, "fl1", entered_mm)

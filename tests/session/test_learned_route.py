@@ -11,7 +11,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.store.rows.orchard import Cluster, Route
 from fieldcam.types import AnalysisResult, ReasonCode, Status
-from fieldcam.types.commands import Accept, CorrectTag, GoTo, NextTree, Retake, Shoot, UndoLast
+from fieldcam.types.commands import CorrectTag, FinishScan, GoTo, NextTree, Retake, UndoLast
 from fieldcam.types.events import Alternative, ConfirmationRequested, Done, Refused, VerdictReady
 from fieldcam.types.state import WalkState
 
@@ -40,7 +40,7 @@ def list_stops(state: WalkState) -> list[tuple[str, int]]:
 def take(walk: WalkHarness, tag_id: int) -> WalkState:
     """Take and accept a capture that shows the given tag."""
     walk.shoot(make_walk_result(tag_id))
-    return walk.after(Accept(), Done)[1]
+    return walk.after(FinishScan(), Done)[1]
 
 
 def test_each_new_tag_joins_current_tree(walk: WalkHarness) -> None:
@@ -73,13 +73,13 @@ def test_new_tag_gets_a_normal_verdict_and_decision(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot()
     assert state.tag_id is None and state.shown is not None
-    refused, _ = walk.after(Accept(), Refused)
+    refused, _ = walk.after(FinishScan(), Refused)
     sentence = "This photo's tag is not known yet."
     assert refused == Refused(sentence, Alternative.SET_TAG_OR_RETAKE)
     walk.analysis.waiting[0].set_result(encoded(make_walk_result(7)))
     assert walk.listener.next(VerdictReady).tag_id == 7
-    done, state = walk.after(Accept(), Done)
-    assert done.message == "Tag 7 accepted."
+    done, state = walk.after(FinishScan(), Done)
+    assert done.message.startswith("Tag 7 is finished")
 
 
 def test_late_result_joins_tree_where_captured(walk: WalkHarness) -> None:
@@ -99,7 +99,7 @@ def test_revisited_tree_keeps_its_tags_together(walk: WalkHarness) -> None:
     walk.after(NextTree(), Done)
     take(walk, 8)
     walk.after(GoTo(5), Done)
-    take_again(walk, make_walk_result(6, status=RETAKE, code=ReasonCode.WRONG_TAG))
+    walk.shoot(make_walk_result(6, status=RETAKE, code=ReasonCode.WRONG_TAG))
     walk.analysis.outcomes.append(make_walk_result(6))
     _, state = walk.after(CorrectTag(6), VerdictReady)
     assert list_stops(state) == [("1", 5), ("1", 6), ("2", 8)]
@@ -147,14 +147,7 @@ def take_planned(walk: WalkHarness) -> None:
     take(walk, 6)
     walk.store.append(Route(walk.made.block, (5, 6)))
     walk.after(GoTo(5), Done)
-    take_again(walk, make_walk_result(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
-
-
-def take_again(walk: WalkHarness, result: AnalysisResult) -> None:
-    """Take another capture at a cluster that is already done."""
-    doubt, _ = walk.after(Shoot(), ConfirmationRequested)
-    walk.analysis.outcomes.append(result)
-    walk.after(doubt.confirm, VerdictReady)
+    walk.shoot(make_walk_result(40, status=RETAKE, code=ReasonCode.WRONG_TAG))
 
 
 def test_a_learned_route_is_walked_again_in_its_order(walk: WalkHarness) -> None:

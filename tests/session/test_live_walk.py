@@ -16,37 +16,27 @@ from fieldcam.errors import (
     StorageFullError,
     WorkerStoppedError,
 )
-from fieldcam.session.actions.captures import MAX_FRUITLETS
 from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.history import list_cluster_captures, list_visit_captures
-from fieldcam.store.queries.measurements import list_cluster_visits
-from fieldcam.store.queries.walks import get_expectation, load_route
+from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.orchard import Route
 from fieldcam.types import (
-    Action,
-    Answer,
     ClusterState,
-    EntryId,
     Expectation,
-    FruitletRef,
     MarkKind,
     RawPair,
     ReasonCode,
 )
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.commands import (
-    Accept,
-    AcceptCapture,
     AddByHand,
-    AnswerQuestion,
     Command,
     CorrectTag,
-    ExplainMissing,
+    FinishScan,
     GoTo,
     MarkKing,
     RestartAnalysis,
     Retake,
-    SecondView,
     Shoot,
     SkipCluster,
     Step,
@@ -69,7 +59,7 @@ from fieldcam.types.events import (
 )
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, Stage, WalkState
 
-RETAKE, CONFIRM = VerdictStatus.RETAKE, VerdictStatus.CONFIRM
+RETAKE = VerdictStatus.RETAKE
 
 
 @pytest.fixture
@@ -130,8 +120,7 @@ def test_capture_is_saved_analyzed_and_accepted(walk: WalkHarness) -> None:
     state = walk.listener.next(Changed).state
     assert (verdict.tag_id, state.waiting) == (11, 0)
     assert state.shown is not None and state.shown.living == 5
-    done, state = walk.after(Accept(), Done)
-    assert done.message == "Tag 11 accepted."
+    _, state = walk.after(FinishScan(), Done)
     assert (state.tag_id, state.shown) == (12, None)
 
 
@@ -144,14 +133,6 @@ def test_ten_captures_do_not_wait_for_the_analysis(
         walk.after(Shoot(), Saved)
     note(f"ten captures were saved in {monotonic() - began:.2f} s, none analyzed")
     assert len(list_visit_captures(walk.store.database, walk.visit)) == 10
-
-
-def test_newer_capture_replaces_previous(walk: WalkHarness) -> None:
-    walk.start()
-    first = walk.shoot(make_walk_result(11)).shown
-    second = walk.shoot(make_walk_result(11)).shown
-    assert first is not None and second is not None
-    assert (second.record.retake_of, second.record.view) == (first.id, 1)
 
 
 def test_unplugged_camera_is_reported_and_reopened(walk: WalkHarness) -> None:
@@ -204,7 +185,7 @@ def test_failed_analysis_keeps_capture(walk: WalkHarness) -> None:
     assert state.shown is not None
     assert (state.shown.stage, state.shown.record.failure) == (Stage.FAILED, error.error.message)
     assert (state.waiting, state.failed) == (0, 1)
-    doubt, _ = walk.after(Accept(), ConfirmationRequested)
+    doubt, _ = walk.after(FinishScan(), ConfirmationRequested)
     _, state = walk.after(doubt.confirm, Done)
     assert state.tag_id == 12
 
@@ -257,7 +238,7 @@ def test_unanalyzed_captures_of_earlier_day_are_analyzed(later: WalkHarness) -> 
 def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(Accept(), Done)
+    walk.after(FinishScan(), Done)
     walk.shoot()
     walk.live.close()
     walk.analysis.asked.clear()
@@ -270,196 +251,25 @@ def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     assert state.shown is not None and state.shown.stage is Stage.ANALYZED
 
 
-def test_lower_fruitlet_count_prompts_once(later: WalkHarness) -> None:
-    assert later.start().previous_count == 5
-    state = later.shoot(
-        make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
-    )
-    assert state.missing == 2
-    refused, _ = later.after(Accept(), Refused)
-    assert refused == Refused(
-        "There are fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE
-    )
-    done, state = later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted, 2 hidden."
-    assert state.tag_id == 12
-    undone, state = later.after(UndoLast(), Done)
-    assert undone.message == "Undone: the decision and the mark on tag 11."
-    assert (state.tag_id, state.missing) == (11, 2)
-
-
-def test_repeated_key_does_not_mark_next_cluster(later: WalkHarness) -> None:
-    later.start()
-    later.shoot(
-        make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
-    )
-    later.after(AnswerQuestion(Answer.FALLEN), Done)
-    for bounce in (AnswerQuestion(Answer.FALLEN), AnswerQuestion(Answer.HIDDEN)):
-        refused, state = later.after(bounce, Refused)
-        assert refused.message == "This cluster has no photo yet."
-        assert (state.tag_id, state.marks) == (12, ())
-
-
-def test_visible_fruitlet_cannot_be_dropped_or_hidden(later: WalkHarness) -> None:
-    later.start()
-    before = later.shoot(make_walk_result(11, fruitlets=5))
-    for command in (AnswerQuestion(Answer.FALLEN), AnswerQuestion(Answer.HIDDEN)):
-        refused, state = later.after(command, Refused)
-        assert refused == Refused("No fruitlet is missing.", Alternative.MARK_UNSEEN)
-        assert snapshot_state(state) == snapshot_state(before)
-        assert state.shown is not None and state.shown.living == 5
-
-
-def test_nothing_can_have_dropped_on_first_visit(walk: WalkHarness) -> None:
-    walk.start()
-    walk.shoot(make_walk_result(11, 3))
-    refused, state = walk.after(AnswerQuestion(Answer.FALLEN), Refused)
-    assert "This cluster has no earlier visit, so" in refused.message and state.marks == ()
-
-
-def test_each_missing_fruitlet_is_answered_separately(later: WalkHarness) -> None:
-    later.start()
-    state = later.shoot(
-        make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
-    )
-    assert state.shown is not None
-    capture, earlier = state.shown.id, get_earlier_result(later)
-
-    def send(fruitlet: int, answer: Answer) -> ExplainMissing:
-        return ExplainMissing(capture, FruitletRef(earlier, fruitlet), answer)
-
-    done, state = later.after(send(3, Answer.FALLEN), Done)
-    assert done.message == "Marked as fallen, with 1 fruitlet left to mark."
-    assert (state.tag_id, state.missing, state.marked_count) == (11, 2, 1)
-    refused, _ = later.after(send(3, Answer.HIDDEN), Refused)
-    assert refused == Refused("That fruitlet is already marked.", Alternative.UNDO_ANSWER)
-    done, state = later.after(send(4, Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 was accepted because all missing fruitlets are marked."
-    assert state.tag_id == 12
-    refused, _ = later.after(send(2, Answer.HIDDEN), Refused)
-    assert refused == Refused(
-        "This photo has already been accepted or marked for retake.", Alternative.UNDO_DECISION
-    )
-    (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
-    assert (visit.fallen, visit.hidden) == (1, 1)
-    assert [(place.fruitlet, answer) for place, answer in visit.answers] == [
-        (3, Answer.FALLEN),
-        (4, Answer.HIDDEN),
-    ]
-    undone, state = later.after(UndoLast(), Done)
-    assert undone.message == "Undone: the decision and the answer and the mark on tag 11."
-    assert (state.tag_id, state.missing, state.marked_count) == (11, 2, 1)
-    assert get_expectation(later.store.database, later.made.visit(9), 11).fruitlets == 5
-
-
-def test_missing_fruitlet_without_position_is_reported(later: WalkHarness) -> None:
-    later.start()
-    state = later.shoot(
-        make_walk_result(11, fruitlets=4, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
-    )
-    assert state.shown is not None
-    capture = state.shown.id
-    done, state = later.after(ExplainMissing(capture, None, Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 was accepted because all missing fruitlets are marked."
-    (*_, visit) = list_cluster_visits(later.store.database, state.route.block, 11)
-    assert (visit.hidden, visit.answers) == (1, ())
-
-
-def test_captures_of_earlier_visits_can_be_decided(later: WalkHarness) -> None:
-    """As after an import, the walk is at another cluster on another day."""
-    made, block = later.made, later.made.block
-    visit = made.visit(1)
-    fewer, whole = made.take(visit, 11).key, made.take(visit, 12).key
-    made.read(fewer, 11, 4)
-    made.read(whole, 12, 5)
-    later.start()
-    refused, _ = later.after(AcceptCapture(fewer), Refused)
-    assert refused == Refused("You have 1 missing fruitlet to mark.", Alternative.COMPARE_DAYS)
-    place = FruitletRef(get_earlier_result(later), 4)
-    later.after(ExplainMissing(fewer, place, Answer.FALLEN), Done)
-    done, state = later.after(AcceptCapture(whole), Done)
-    assert (done.message, state.tag_id) == ("Tag 12 accepted.", 11)
-    history = list_cluster_captures(later.store.database, block, 12)
-    assert history[-1].action is Action.ACCEPT
-    (_, reported) = list_cluster_visits(later.store.database, block, 11)
-    assert (reported.fallen, [place.fruitlet for place, _ in reported.answers]) == (1, [4])
-
-
-def get_earlier_result(walk: WalkHarness) -> EntryId:
-    block = walk.made.block
-    first, *_ = list_cluster_captures(walk.store.database, block, 11)
-    assert first.result is not None
-    return first.result.id
-
-
-def test_fruitlet_can_be_removed_only_once(walk: WalkHarness) -> None:
+def test_only_a_listed_fruitlet_can_be_removed(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11, 3))
     walk.after(Strike(1), Done)
-    refused, state = walk.after(Strike(1), Refused)
-    assert refused.message == "Already excluded."
+    _, state = walk.after(Strike(9), Refused)
     assert state.shown is not None and state.shown.living == 2
-
-
-def test_missing_count_cannot_exceed_previous_count(later: WalkHarness) -> None:
-    assert later.start().previous_count == 5
-    later.shoot()
-    for _ in range(5):
-        later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    refused, state = later.after(AnswerQuestion(Answer.HIDDEN), Refused)
-    assert (
-        refused.message
-        == "Cannot mark any more, because 5 of the last visit's 5 are already seen or marked."
-    )
-    assert [mark.count for mark in state.marks] == [1] * 5
-
-
-def test_all_may_be_dropped_if_capture_shows_neighbor(later: WalkHarness) -> None:
-    later.start()
-    later.shoot(make_walk_result(11, 4))
-    later.after(Retake(), Done)
-    for _ in range(5):
-        _, state = later.after(AnswerQuestion(Answer.FALLEN), Done)
-    assert state.marked_count == 5
-
-
-def test_uncounted_cluster_also_has_limit(walk: WalkHarness) -> None:
-    walk.start()
-    walk.shoot()
-    for _ in range(MAX_FRUITLETS):
-        walk.live.submit(AnswerQuestion(Answer.HIDDEN))
-    refused, _ = walk.after(AnswerQuestion(Answer.HIDDEN), Refused)
-    assert f"{MAX_FRUITLETS} fruitlets are already seen or marked" in refused.message
-
-
-def test_the_same_fruitlets_are_not_counted_twice(later: WalkHarness) -> None:
-    """The next visit expects each hidden fruitlet once."""
-    fewer = make_walk_result(11, fruitlets=3, status=CONFIRM, code=ReasonCode.FEWER_THAN_BEFORE)
-    later.start()
-    later.shoot()
-    later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    later.shoot(fewer)
-    done, _ = later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted, 2 hidden (1 already marked)."
-    later.after(GoTo(11), Done)
-    later.after(Retake(), Done)
-    later.shoot(fewer)
-    done, _ = later.after(AnswerQuestion(Answer.HIDDEN), Done)
-    assert done.message == "Tag 11 accepted, 2 hidden (2 already marked)."
-    assert get_expectation(later.store.database, later.made.visit(9), 11).fruitlets == 5
 
 
 def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.shown is not None and state.shown.wrong_tag == 12
-    refused, _ = walk.after(Accept(), Refused)
+    refused, _ = walk.after(FinishScan(), Refused)
     assert refused == Refused("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG)
     walk.analysis.outcomes.append(make_walk_result(12))
     _, state = walk.after(CorrectTag(12), VerdictReady)
     assert walk.analysis.asked[-1][1] == Expectation(12)
     assert (state.tag_id, state.shown is not None) == (12, True)
-    walk.after(Accept(), Done)
+    walk.after(FinishScan(), Done)
     assert (state_of(walk, 11), state_of(walk, 12)) == (ClusterState.TODO, ClusterState.ACCEPTED)
 
 
@@ -480,60 +290,45 @@ def test_operator_overrides_misread_tag(walk: WalkHarness) -> None:
     # If 11 were still expected, the decoded tag would always be reported as wrong.
     assert walk.analysis.asked[-1][1].tag_id == 99
     assert (state.tag_id, state.warnings) == (11, ())
-    done, _ = walk.after(Accept(), Done)
-    assert done.message == "Tag 11 accepted."
+    walk.after(FinishScan(), Done)
+    assert state_of(walk, 11) is ClusterState.ACCEPTED
 
 
 def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(Accept(), Done)
+    walk.after(FinishScan(), Done)
     state = walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.warnings == ("Tag 11 is already done.",)
     doubt, _ = walk.after(CorrectTag(11), ConfirmationRequested)
     assert doubt.message.startswith("Tag 11 is already done")
     done, _ = walk.after(GoTo(11), Done)
     assert done.message == "At tag 11, which is already done."
-    doubt, _ = walk.after(Shoot(), ConfirmationRequested)
-    walk.after(doubt.confirm, Saved)
 
 
 def test_retake_verdict_is_accepted_only_by_override(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.BLURRED))
-    doubt, _ = walk.after(Accept(), ConfirmationRequested)
+    doubt, _ = walk.after(FinishScan(), ConfirmationRequested)
     _, state = walk.after(doubt.confirm, Done)
     assert state.tag_id == 12
 
 
-def test_second_view_is_added_to_first(walk: WalkHarness) -> None:
-    walk.start()
-    refused, _ = walk.after(SecondView(), Refused)
-    assert refused.message == "This cluster has no photo yet."
-    walk.shoot(make_walk_result(11))
-    _, state = walk.after(SecondView(), Saved)
-    assert state.shown is not None
-    assert (state.shown.record.view, state.shown.record.retake_of) == (2, None)
-
-
-def test_both_views_count_once_the_second_is_accepted(walk: WalkHarness) -> None:
+def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.analysis.outcomes.append(make_walk_result(11))
-    walk.after(SecondView(), VerdictReady)
-    _, state = walk.after(Accept(), Done)
-    block = state.route.block
-    (visit,) = list_cluster_visits(walk.store.database, block, 11)
-    assert len(visit.captures) == 2
-    walk.after(UndoLast(), Done)
-    assert list_cluster_visits(walk.store.database, block, 11) == ()
+    second = walk.shoot(make_walk_result(11)).shown
+    walk.after(Retake(), Done)
+    third = walk.shoot(make_walk_result(11)).shown
+    assert second is not None and third is not None
+    assert (second.record.view, second.record.retake_of) == (2, None)
+    assert (third.record.view, third.record.retake_of) == (2, second.id)
 
 
 DECISIONS: dict[str, tuple[Command, str]] = {
-    "accept": (Accept(), "the decision"),
+    "finish": (FinishScan(), "the decision"),
     "retake": (Retake(), "the decision"),
-    "hidden": (AnswerQuestion(Answer.HIDDEN), "the mark"),
-    "strike": (Strike(0), "the mark"),
+    "strike": (Strike(1), "the mark"),
     "target": (SwitchTarget(), "the target choice"),
     "note": (WriteNote("a leaf"), "the note"),
     "skip": (SkipCluster(), "the skip"),
@@ -591,7 +386,7 @@ def snapshot_state(state: WalkState) -> tuple[object, ...]:
     shown = state.shown
     if shown is None:
         return (state.tag_id, state.route)
-    return (state.tag_id, state.route, shown.record, state.marks)
+    return (state.tag_id, state.route, shown.record, state.fruitlets)
 
 
 def test_tag_correction_can_be_undone(walk: WalkHarness) -> None:
@@ -607,10 +402,11 @@ def test_tag_correction_can_be_undone(walk: WalkHarness) -> None:
 def test_undoing_adds_rows_and_removes_none(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(Accept(), Done)
+    walk.after(FinishScan(), Done)
     walk.after(UndoLast(), Done)
     kinds = [row["kind"] for row in fetch_rows(walk.store.database, "SELECT kind FROM entry")]
-    assert kinds.count("decision") == kinds.count("undo") == 1
+    assert kinds.count("decision") == 1
+    assert kinds.count("undo") == 1 + kinds.count("fruitlet_label")
 
 
 def test_stepping_wraps_around_route(walk: WalkHarness) -> None:
@@ -628,7 +424,7 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
         walk.after(SkipCluster(), Done)
     _, state = walk.after(SkipCluster(), Done)
     assert (state.tag_id, state.next_tag) == (None, None)
-    refused, _ = walk.after(Accept(), Refused)
+    refused, _ = walk.after(FinishScan(), Refused)
     assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")
     doubt, _ = walk.after(Shoot(), ConfirmationRequested)
     assert doubt.message == (

@@ -14,12 +14,12 @@ from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
 from fieldcam.io.coco import _annotations
 from fieldcam.store.captures import build_result_row
-from fieldcam.store.clusters import compute_tracks, load_cluster_rows, load_visits
+from fieldcam.store.clusters import load_cluster_rows, load_tracks
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.rows.fruit import ManualFruitlet
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Flag, Fruitlet
-from fieldcam.types.commands import Accept, MeasureAt, SwitchTarget, UndoFruit, UndoLast
+from fieldcam.types import EntryId, Flag, Fruitlet, ResultSummary
+from fieldcam.types.commands import FinishScan, MeasureAt, SwitchTarget, UndoFruit, UndoLast
 from fieldcam.types.events import Done, Refused
 from fieldcam.types.state import WalkState
 
@@ -47,6 +47,10 @@ def point(
     return walk.after(MeasureAt(capture, SPOT), outcome)[1]
 
 
+def list_sizes(result: ResultSummary) -> tuple[float, ...]:
+    return tuple(sorted(e.diameter_mm for e in result.target if e.living and e.diameter_mm))
+
+
 def get_sizes(store: Store, capture: EntryId) -> tuple[float, ...]:
     """Return the target's sizes, on which the SQL views and the full result must agree."""
     record = find_capture_record(store.database, capture)
@@ -56,7 +60,7 @@ def get_sizes(store: Store, capture: EntryId) -> tuple[float, ...]:
         each.id for each in record.result.fruitlets
     )
     assert record.result.living == len(result.target)
-    return record.result.sizes_mm
+    return list_sizes(record.result)
 
 
 def test_pointed_fruitlet_joins_the_cluster_and_can_be_undone(walk: WalkHarness) -> None:
@@ -73,9 +77,9 @@ def test_pointed_fruitlet_joins_the_cluster_and_can_be_undone(walk: WalkHarness)
 def test_pointed_fruitlet_is_tracked_and_exported_with_its_mask(walk: WalkHarness) -> None:
     capture, database = shoot(walk), walk.store.database
     point(walk, capture, POINTED, Done)
-    walk.after(Accept(), Done)
+    walk.after(FinishScan(), Done)
     rows = load_cluster_rows(database, walk.made.block, 11)
-    tracks = compute_tracks(rows, load_visits(database, rows))
+    tracks = load_tracks(database, rows)
     assert 8.25 in [track.visits[FIRST_DAY].sighting.diameter_mm for track in tracks]
     record = find_capture_record(database, capture)
     assert record is not None
@@ -104,7 +108,7 @@ def test_span_replaces_the_outline_at_its_center_and_can_be_undone(
     walk.analysis.outcomes.append(make_analysis_result([spanned]))
     shown = walk.after(MeasureAt(capture, (x_px - 9, 100, x_px + 9, 100)), Done)[1].shown
     assert shown is not None and shown.record.result is not None
-    assert shown.record.result.sizes_mm == sizes_mm
+    assert list_sizes(shown.record.result) == sizes_mm
     walk.after(UndoFruit(11), Done)
     assert get_sizes(walk.store, capture) == (9, 10, 11)
 

@@ -16,14 +16,13 @@ from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.store.rows.orchard import Block
 from fieldcam.types import Answer, CaptureRecord, ClusterState, RawPair
 from fieldcam.types.commands import (
-    Accept,
-    AnswerQuestion,
     Command,
     CorrectTag,
+    FinishScan,
     GoTo,
+    MarkMissing,
     NextTree,
     Retake,
-    SecondView,
     Shoot,
     SkipCluster,
     Step,
@@ -105,25 +104,24 @@ def test_presses_do_not_queue(walk: WalkHarness) -> None:
     """Pressing Space three times and Enter twice at tag 11 gives one capture, which is kept."""
     walk.start()
     with exposing(walk):
-        for press in (Shoot(), Shoot(), walk.camera.press, SecondView()):
+        for press in (Shoot(), Shoot(), walk.camera.press):
             assert walk.after(press, Refused)[0].message == BUSY
         walk.analysis.outcomes.append(make_walk_result(11))
     walk.listener.next(VerdictReady)
-    walk.after(Accept(), Done)
-    refused, state = walk.after(Accept(), Refused)
-    assert refused.message == "This cluster has no photo yet."
+    walk.after(FinishScan(), Done)
+    _, state = walk.after(FinishScan(), Refused)
     assert (state.tag_id, [record.tag_id for record in list_captures(walk)]) == (12, [11])
     stop = state.route.find_stop(11)
     assert stop is not None and stop.state is ClusterState.ACCEPTED
 
 
 DECISIONS: dict[str, Command] = {
-    "accept": Accept(),
+    "finish": FinishScan(),
     "retake": Retake(),
-    "fallen": AnswerQuestion(Answer.FALLEN),
-    "hidden": AnswerQuestion(Answer.HIDDEN),
+    "fallen": MarkMissing(Answer.FALLEN),
+    "hidden": MarkMissing(Answer.HIDDEN),
     "target": SwitchTarget(),
-    "strike": Strike(0),
+    "strike": Strike(1),
     "tag": CorrectTag(12),
 }
 
@@ -195,7 +193,7 @@ def test_new_tag_joins_tree_where_triggered(tmp_path: Path) -> None:
         walk.camera = SlowCamera()
         walk.start()
         walk.shoot(make_walk_result(5))
-        walk.after(Accept(), Done)
+        walk.after(FinishScan(), Done)
         with exposing(walk):
             done, _ = walk.after(NextTree(), Done)
             assert done.message.startswith("You are at tree 2")

@@ -10,29 +10,14 @@ from fieldcam.tui.text.notices import to_notice
 from fieldcam.types.events import Alternative, Refused
 
 SENTENCES = {
-    ("There are fewer fruitlets than on the last visit.", Alternative.ANSWER_OR_RETAKE): (
-        "There are fewer fruitlets than on the last visit. Press F if they fell, H if they are"
-        " hidden, or R to retake the photo."
-    ),
-    ("No fruitlet is missing.", Alternative.MARK_UNSEEN): (
-        "No fruitlet is missing. Use F and H only for fruitlets that are not in any photo."
-    ),
-    ("You have 2 missing fruitlets to mark.", Alternative.COMPARE_DAYS): (
-        "You have 2 missing fruitlets to mark."
-        " Press T to compare the days, then F (fallen) or H (hidden)."
+    ("No fruitlet is missing.", Alternative.ADD_FRUITLET): (
+        "No fruitlet is missing. If the list lacks one, press +."
     ),
     ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
         "This photo's tag is not known yet. Press T to set the tag or R to retake the photo."
     ),
     ("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG): (
         "Found tag 12 but expected 11. Press R to retake the photo or T to set the tag."
-    ),
-    ("That fruitlet is already marked.", Alternative.UNDO_ANSWER): (
-        "That fruitlet is already marked. Press U on the Walk screen to undo the last mark."
-    ),
-    ("This photo has already been accepted or marked for retake.", Alternative.UNDO_DECISION): (
-        "This photo has already been accepted or marked for retake."
-        " Press U on the Walk screen to undo that."
     ),
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
         "These tags are not assigned to trees."

@@ -13,8 +13,8 @@ from fieldcam.store.queries.walks import count_failed, load_route
 from fieldcam.store.rows.annotations import Decision, TagCorrection
 from fieldcam.store.rows.walk import AnalysisFailure
 from fieldcam.types import Action, EntryId, ReasonCode, Status
-from fieldcam.types.commands import Retake, SecondView, Shoot
-from fieldcam.types.events import Done, VerdictReady
+from fieldcam.types.commands import FinishScan, Retake
+from fieldcam.types.events import Done
 
 
 @pytest.fixture
@@ -36,17 +36,16 @@ def save(walk: WalkHarness, tag_id: int | None, retake_of: EntryId | None = None
 
 
 @pytest.mark.parametrize(
-    ("status", "presses_r", "command", "expected"),
+    ("status", "presses_r", "expected"),
     [
-        (Status.RETAKE, False, Shoot(), 1),
-        (Status.RETAKE, True, Shoot(), 1),
-        (Status.RETAKE, False, SecondView(), 1),
-        (Status.ACCEPT, False, Shoot(), 1),
-        (Status.ACCEPT, False, SecondView(), 0),
+        (Status.RETAKE, False, 1),
+        (Status.RETAKE, True, 1),
+        (Status.ACCEPT, True, 1),
+        (Status.ACCEPT, False, 0),
     ],
 )
-def test_second_capture_counts_as_a_retake(
-    walk: WalkHarness, status: Status, presses_r: bool, command: Shoot | SecondView, expected: int
+def test_rejected_or_unusable_view_counts_as_a_retake(
+    walk: WalkHarness, status: Status, presses_r: bool, expected: int
 ) -> None:
     walk.start()
     walk.shoot(
@@ -54,8 +53,8 @@ def test_second_capture_counts_as_a_retake(
     )
     if presses_r:
         walk.after(Retake(), Done)
-    walk.analysis.outcomes.append(make_walk_result(11))
-    walk.after(command, VerdictReady)
+    walk.shoot(make_walk_result(11, 4))
+    walk.after(FinishScan(), Done)
     assert count_retaken(walk) == expected
 
 
@@ -64,12 +63,6 @@ def test_accepted_capture_counts_only_if_retaken(walk: WalkHarness) -> None:
     other_crew = walk.made.accept(walk.visit, 11)
     assert count_retaken(walk) == 0
     save(walk, 11, retake_of=other_crew)
-    assert count_retaken(walk) == 1
-
-
-def test_a_capture_replaced_before_its_tag_was_decoded_counts(walk: WalkHarness) -> None:
-    for capture in (save(walk, None), save(walk, None)):
-        walk.made.read(capture, 11)
     assert count_retaken(walk) == 1
 
 

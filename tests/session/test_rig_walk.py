@@ -19,7 +19,7 @@ from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.walk import ObjectRole
 from fieldcam.store.store import Store
-from fieldcam.types.commands import Accept, RestartAnalysis, Shoot
+from fieldcam.types.commands import FinishScan, RestartAnalysis, Shoot
 from fieldcam.types.events import CameraFailed, CameraReady, Changed, Saved, VerdictReady
 
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
@@ -75,7 +75,7 @@ def test_captures_are_saved_with_calibration_and_analyzed(walk: RigWalk) -> None
         assert raw.trigger_ordinal == ordinal
         assert saved.calibration is not None and saved.calibration.read_text() == CALIBRATION
         walk.listener.next(VerdictReady)
-        walk.live.submit(Accept())
+        walk.live.submit(FinishScan())
     roles = fetch_rows(walk.store.database, "SELECT file, role FROM object_file")
     assert [row["role"] for row in roles] == [ObjectRole.CALIBRATION]
 

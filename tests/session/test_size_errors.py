@@ -7,17 +7,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from support.cli import Capture, run
-from support.factories.clusters import made_view, ring
+from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.history import load_cluster_days
-from fieldcam.tracking.tracks import SizeRule, combine_views
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.calipers import list_caliper_sizes
@@ -66,7 +63,7 @@ def test_result_keeps_sd_for_screens(walk: StoredWalk) -> None:
     )
 
 
-def test_more_precise_size_is_compared_with_calipers(walk: StoredWalk) -> None:
+def test_mean_size_is_compared_with_calipers(walk: StoredWalk) -> None:
     visit = walk.visit()
     for sizes in ([(9.0, 0.11), (8.0, None)], [(8.0, 0.09), (7.0, 0.3)]):
         _, result = read(walk, visit, sizes)
@@ -77,7 +74,7 @@ def test_more_precise_size_is_compared_with_calipers(walk: StoredWalk) -> None:
     named = list_named_fruitlets(database, walk.block)
     assert [each.sd_mm for each in named] == [0.11, None, 0.09, 0.3]
     both = pair_measurements(list_caliper_sizes(database, walk.block), named)
-    assert [each.camera_mm for each in both] == [8.0, 7.0]
+    assert [each.camera_mm for each in both] == pytest.approx([8.4, 7.5], abs=0.01)
 
 
 def test_old_database_has_unknown_sds(walk: StoredWalk, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -95,12 +92,12 @@ def test_old_database_has_unknown_sds(walk: StoredWalk, monkeypatch: pytest.Monk
     assert count == {"capture": capture, "living": 2}
 
 
-SECOND_VIEW = ((11.6, 0.05), (9.3, 0.3), (9.1, None), (None, None))
+SECOND_VIEW = ((11.8, 0.1), (9.2, 0.1), (9.5, 0.1), (None, None))
 """A second view of fruitlets first sized as 12.0, 9.0, 9.5 and 8.9 mm, each ±0.1."""
-COUNT = [(11.6, 0.05), (9.0, 0.1), (9.5, 0.1), (8.9, 0.1)]
+MEANS_MM = [8.9, 9.1, 9.5, 11.9]
 
 
-def test_growth_and_screens_use_the_same_view(capsys: Capture, tmp_path: Path) -> None:
+def test_growth_and_screens_use_the_same_mean_size(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "field", sd_mm=0.1)
     with small_store(field) as store:
         walk = StoredWalk(store)
@@ -108,7 +105,7 @@ def test_growth_and_screens_use_the_same_view(capsys: Capture, tmp_path: Path) -
             replace(sphere, sd_mm=sd)
             for sphere, (_, sd) in zip(ring(mm for mm, _ in SECOND_VIEW), SECOND_VIEW, strict=True)
         ]
-        result = made_view("", spheres).result
+        result = made_view("", spheres, Pose(orbit_deg=30)).result
         assert result.tag is not None
         result = replace(result, tag=replace(result.tag, id=11))
         capture = walk.take(walk.visit(LATER_DAYS), 11).key
@@ -116,19 +113,19 @@ def test_growth_and_screens_use_the_same_view(capsys: Capture, tmp_path: Path) -
             build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
         )
         day = load_cluster_days(store.database, walk.block, 11)[1]
-        assert sorted(day.sizes_mm) == sorted(mm for mm, _ in COUNT)
+        assert day.sizes_mm == pytest.approx(MEANS_MM)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     of_cluster = [each for each in json.loads(out)["fruitlets"] if each["tag"] == 11]
     end = str(DAYS[1])
     found = [(each["sizes_mm"][end], each["sds_mm"][end]) for each in of_cluster]
-    assert sorted(found) == sorted(COUNT)
+    assert sorted(mm for mm, _ in found) == pytest.approx(MEANS_MM)
     page = tmp_path / "north.html"
     run(capsys, "growth", "--data", field, "--report", page)
     text = extract_page_text(page.read_text())
-    assert "9.00 ±0.10 → 11.60 ±0.05 will set" in text
+    assert f"9.00 ±0.10 → 11.90 ±{max(found)[1]:.2f} will set" in text
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--associate", "paper")
     sizes = [each["sizes_mm"].get(end) for each in json.loads(out)["fruitlets"]]
-    assert 12.0 in sizes and 9.3 in sizes
+    assert 12.0 in sizes and 9.2 in sizes
 
 
 def test_unknown_sds_are_omitted(capsys: Capture, tmp_path: Path) -> None:
@@ -136,30 +133,3 @@ def test_unknown_sds_are_omitted(capsys: Capture, tmp_path: Path) -> None:
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--report", page)
     assert all(each["sds_mm"] == {} for each in json.loads(out)["fruitlets"])
     assert "9.0 → 12.0 will set" in extract_page_text(page.read_text())
-
-
-VIEWS = st.lists(
-    st.tuples(
-        st.none() | st.floats(3.0, 25.0),
-        st.none() | st.floats(0.01, 0.5),
-    ),
-    max_size=6,
-)
-
-
-@given(VIEWS)
-def test_chosen_size_is_one_of_the_views(views: list[Known]) -> None:
-    fruitlets = [make_sized_fruitlet(n, known) for n, known in enumerate(views)]
-    sized = [each for each in fruitlets if each.diameter_mm is not None]
-    known = [each.sd_mm for each in sized if each.sd_mm is not None]
-    for rule in SizeRule:
-        chosen = rule.choose(fruitlets)
-        assert (chosen is None) is (not sized)
-        counts = combine_views(fruitlets, rule)
-        assert chosen is None or chosen in sized
-        assert counts.diameter_mm == (None if chosen is None else chosen.diameter_mm)
-        assert counts.sd_mm == (None if chosen is None else chosen.sd_mm)
-    better, larger = (rule.choose(fruitlets) for rule in SizeRule)
-    if better is not None and larger is not None:
-        assert better.sd_mm == min(known, default=None)
-        assert larger.diameter_mm == max(each.diameter_mm or 0.0 for each in sized)

@@ -19,7 +19,7 @@ from fieldcam.dataset.importer import ImportOptions, import_pairs
 from fieldcam.errors import ExitCode
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import with_block_tag_size
-from fieldcam.store.clusters import load_cluster_rows, load_visits
+from fieldcam.store.clusters import load_cluster_rows, load_records
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_settings, get_tag_size_mm
 from fieldcam.store.read_only import open_read_only
@@ -92,7 +92,7 @@ def test_tracking_uses_corrected_tag_size(store: Store) -> None:
     after = load_cluster_rows(store.database, walk.block, 11)
     assert after != before, "the cluster is tracked again"
     near, far = (
-        load_visits(store.database, each)[0].views[0].result.tag for each in (before, after)
+        load_records(store.database, each).visits[0].views[0].result.tag for each in (before, after)
     )
     assert near is not None and far is not None
     assert near.range_mm is not None and far.range_mm == 2 * near.range_mm

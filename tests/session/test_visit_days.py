@@ -14,6 +14,7 @@ from fieldcam.dataset.forecast import load_block_record, track_clusters
 from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.growth.visits import group_visits
 from fieldcam.session.setup import WalkSetup
+from fieldcam.session.view import WalkView
 from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import find_block, get_day_corrections, list_visits
@@ -22,7 +23,7 @@ from fieldcam.store.queries.measurements import (
     list_named_fruitlets,
     pair_measurements,
 )
-from fieldcam.store.queries.walks import get_expectation, load_resume_state
+from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.rows.fruit import CaliperSize
 from fieldcam.store.store import Store
 
@@ -98,7 +99,7 @@ def test_corrected_date_applies_everywhere(store: Store, setup: WalkSetup) -> No
     record = load_block_record(database, block(setup), known)
     assert [each.first for each in group_visits(record)] == days
     assert sorted({each.day for each in list_named_fruitlets(database, block(setup))}) == days
-    assert get_expectation(database, visit, 11).fruitlets == len(START[11])
+    assert WalkView(store, visit).get_list(11).count_before == len(START[11])
     assert store.ensure_visit(block(setup), RIGHT) == visit
     assert store.ensure_visit(block(setup), WRONG) != visit
     assert list_visits(database, block(setup))[-1].day == RIGHT

@@ -16,7 +16,7 @@ from random import Random
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.session.walk import LiveWalk
-from fieldcam.types.commands import Accept, Command, GoTo, Shoot, SkipCluster
+from fieldcam.types.commands import Command, FinishScan, GoTo, Shoot, SkipCluster
 from fieldcam.types.events import (
     ConfirmationRequested,
     Done,
@@ -82,7 +82,7 @@ def _round(data: Path, ballast: Ballast, chance: Random, found: FullDiskReport) 
         walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, listener.put)
         for step in range(STEPS):
             analysis.outcomes = [make_walk_result(10 + step)]
-            commands: list[Command] = [Shoot(), Shoot(), Accept(), SkipCluster()]
+            commands: list[Command] = [Shoot(), Shoot(), FinishScan(), SkipCluster()]
             walk.submit(chance.choice(commands))
             message = _outcome(listener)
             name = type(message).__name__

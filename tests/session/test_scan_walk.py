@@ -1,0 +1,248 @@
+"""A walk asks for views until a cluster's fruitlet list is complete, and can always be ended."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring
+from support.factories.results import encoded, make_analysis_result
+from support.walks.live import WalkHarness, open_walk_harness
+from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
+
+from fieldcam.session.view import TYPICAL_CAPTURE_BYTES, VIEWS_PER_SCAN
+from fieldcam.store.clusters import load_cluster_rows, load_tracks
+from fieldcam.store.folder import DiskSpace
+from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.tui.text.walk import build_banner
+from fieldcam.types import (
+    Action,
+    AnalysisResult,
+    Answer,
+    ClusterState,
+    Flag,
+    Presence,
+    Reason,
+    ReasonCode,
+    Status,
+    Verdict,
+)
+from fieldcam.types import commands as c
+from fieldcam.types.events import (
+    Alternative,
+    Changed,
+    ConfirmationRequested,
+    Done,
+    Refused,
+    Saved,
+    VerdictReady,
+)
+from fieldcam.types.scans import MAX_VIEWS, NextStep
+from fieldcam.types.state import WalkState
+
+MOVES = (NextStep.LEFT, NextStep.RIGHT)
+ALL, NUMBER = later(ring()), 3
+"""The fruitlets of the second visit, and the number of the one that `without` leaves out."""
+
+
+def view(spheres: Sequence[Sphere], angle_deg: float = 0, tag_id: int = TAG) -> AnalysisResult:
+    """Make a view from an angle to the right. It has no depth map, so no spot looks empty."""
+    result = made_view("", spheres, Pose(orbit_deg=angle_deg)).result
+    assert result.tag is not None
+    tag = replace(result.tag, id=tag_id)
+    return replace(result, tag=tag, tags_seen=(tag_id,), window=None)
+
+
+def flawed(result: AnalysisResult, code: ReasonCode) -> AnalysisResult:
+    return replace(result, verdict=Verdict(Status.RETAKE, (Reason(code, ""),)))
+
+
+@pytest.fixture
+def first(tmp_path: Path) -> Iterator[WalkHarness]:
+    with open_walk_harness(tmp_path) as walk:
+        walk.start()
+        yield walk
+
+
+@pytest.fixture
+def second(tmp_path: Path) -> Iterator[WalkHarness]:
+    """A walk after a visit on which the first cluster had six fruitlets."""
+    with open_walk_harness(tmp_path, DAYS) as walk:
+        Revisited(walk.made, "", walk.visit).photograph(walk.made.visit(), ring(), Pose())
+        assert walk.start().fruitlets.count_before == 6
+        yield walk
+
+
+def list_finished(walk: WalkHarness) -> dict[int, Presence]:
+    """Return each fruitlet's state on the last visit that the forecast would use."""
+    database = walk.store.database
+    tracks = load_tracks(database, load_cluster_rows(database, walk.made.block, TAG))
+    return {each.number: each.visits[max(each.visits)].sighting.presence for each in tracks}
+
+
+def list_actions(walk: WalkHarness) -> list[Action | None]:
+    return [each.action for each in list_visit_captures(walk.store.database, walk.visit)]
+
+
+def list_unsettled(state: WalkState) -> list[int]:
+    return [each.number for each in state.fruitlets.unsettled]
+
+
+def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
+    listed, angle_deg = first.shoot(view(without(ring()))).fruitlets, 0
+    for _ in range(2):
+        assert listed.next_step in MOVES
+        angle_deg += listed.turn_deg * (1 if listed.next_step is NextStep.RIGHT else -1)
+        listed = first.shoot(view(ring(), angle_deg)).fruitlets
+    assert (listed.next_step, len(listed.used)) == (NextStep.DONE, 3)
+    assert [each.diameter_mm for each in listed.fruitlets] == [9, 8.5, 7.5, 7, 6.5, 8]
+    steps = [e.next_step for e in first.listener.events if isinstance(e, VerdictReady)]
+    assert [step in MOVES for step in steps] == [True, True, False]
+    # Only the later views know where to search.
+    assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, False]
+    assert first.after(c.FinishScan(), Done)[1].tag_id == 12
+    assert list_actions(first) == [Action.ACCEPT] * 3
+
+
+def test_views_from_one_angle_do_not_complete_a_first_visit(first: WalkHarness) -> None:
+    assert all(first.shoot(view(ring(), each)).fruitlets.next_step in MOVES for each in range(3))
+
+
+def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> None:
+    listed = second.shoot(view(ALL)).fruitlets
+    assert listed.next_step is NextStep.DONE
+    assert [each.rate_mm_per_day for each in listed.fruitlets] == pytest.approx([GROWN / DAYS] * 6)
+    second.after(c.FinishScan(), Done)
+    second.after(c.GoTo(TAG), Done)
+    second.after(second.after(c.Shoot(), ConfirmationRequested)[0].confirm, Saved)
+
+
+@pytest.mark.parametrize(
+    ("answer", "presence"), [(Answer.FALLEN, Presence.FALLEN), (Answer.HIDDEN, Presence.NOT_SEEN)]
+)
+def test_five_views_end_in_a_question_about_one_fruitlet(
+    second: WalkHarness, answer: Answer, presence: Presence
+) -> None:
+    *before, state = (second.shoot(view(without(ALL), a)) for a in (0, 20, -20, 40, -40))
+    assert all(each.fruitlets.next_step in MOVES for each in before)
+    assert (len(state.fruitlets.used), state.fruitlets.next_step) == (MAX_VIEWS, NextStep.CONFIRM)
+    assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_banner(state).message
+    _, state = second.after(c.MarkMissing(answer), Done)
+    assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
+    # A key that bounces marks nothing else.
+    assert second.after(c.MarkMissing(answer), Refused)[0].alternative is Alternative.ADD_FRUITLET
+    assert list_unsettled(second.after(c.UndoLast(), Done)[1]) == [NUMBER]
+    second.after(c.MarkMissing(answer, NUMBER), Done)
+    second.after(c.FinishScan(), Done)
+    assert list_finished(second)[NUMBER] is presence
+
+
+def test_sized_or_unknown_fruitlet_cannot_be_marked_missing(second: WalkHarness) -> None:
+    before = second.shoot(view(without(ALL))).fruitlets
+    for number in (1, 9):
+        for answer in Answer:
+            assert second.after(c.MarkMissing(answer, number), Refused)[1].fruitlets == before
+
+
+def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) -> None:
+    second.shoot(flawed(view([]), ReasonCode.NO_FRUITLETS))
+    for _ in range(6):
+        _, state = second.after(c.MarkMissing(Answer.FALLEN), Done)
+    assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
+    assert build_banner(state).headline == "DONE"
+    _, state = second.after(c.FinishScan(), Done)
+    assert state.tag_id == 12 and state.route.stops[0].state is ClusterState.ACCEPTED
+    assert set(list_finished(second).values()) == {Presence.FALLEN}
+
+
+def test_finishing_early_keeps_the_usable_views_and_can_be_undone(first: WalkHarness) -> None:
+    first.shoot(view(ring()))
+    before = first.shoot(flawed(view(ring(), 30), ReasonCode.BLURRED))
+    assert before.fruitlets.next_step is NextStep.RETAKE and list_finished(first) == {}
+    assert first.after(c.FinishScan(), Done)[1].tag_id == 12
+    assert list_actions(first) == [Action.ACCEPT, Action.RETAKE]
+    assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
+    _, state = first.after(c.UndoLast(), Done)
+    assert (state.tag_id, state.route, state.fruitlets) == (TAG, before.route, before.fruitlets)
+    assert list_actions(first) == [None, None] and list_finished(first) == {}
+
+
+def test_one_more_fruitlet_keeps_the_scan_going_until_a_view_finds_it(first: WalkHarness) -> None:
+    *_, state = (first.shoot(view(without(ring()), each)) for each in (0, 30, -30))
+    assert state.shown is not None and state.fruitlets.next_step is NextStep.DONE
+    _, state = first.after(c.AddByHand(state.shown.id), Done)
+    assert state.fruitlets.next_step in MOVES and list_unsettled(state) == [6]
+    listed = first.shoot(view(ring(), 50)).fruitlets
+    assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
+    assert (listed.fruitlets[-1].number, listed.fruitlets[-1].diameter_mm) == (6, 8.0)
+
+
+@pytest.mark.parametrize("move", [c.Step(1), c.GoTo(21), c.NextTree()], ids=repr)
+@pytest.mark.parametrize("is_pending", [False, True])
+def test_walking_on_finishes_the_scan(
+    second: WalkHarness, move: c.Command, is_pending: bool
+) -> None:
+    second.shoot(None if is_pending else view(without(ALL)))
+    _, state = second.after(move, Done)
+    if is_pending:
+        assert list_actions(second) == [None]
+        second.analysis.waiting[0].set_result(encoded(view(without(ALL))))
+        assert second.listener.next(VerdictReady).next_step is None
+        state = second.listener.next(Changed).state
+    assert state.tag_id != TAG and state.route.stops[0].state is ClusterState.ACCEPTED
+    assert list_finished(second)[NUMBER] is Presence.NOT_SEEN
+
+
+def test_scan_continues_after_a_restart(second: WalkHarness) -> None:
+    before = second.shoot(view(without(ALL))).fruitlets
+    second.live.close()
+    second.listener = type(second.listener)()
+    state = second.start()
+    assert (state.tag_id, state.fruitlets) == (TAG, before)
+    state = second.shoot(view(without(ALL, 4), 30))
+    assert state.shown is not None and state.shown.record.view == 2
+    assert (state.fruitlets.next_step, len(state.fruitlets.used)) == (NextStep.DONE, 2)
+
+
+def test_photo_of_another_tag_adds_nothing(first: WalkHarness) -> None:
+    before = first.shoot(view(without(ring()))).fruitlets
+    listed = first.shoot(flawed(view(ring(), 30, tag_id=12), ReasonCode.WRONG_TAG)).fruitlets
+    assert (listed.next_step, listed.used) == (NextStep.RETAKE, before.used)
+    assert listed.numbers == before.numbers
+    first.after(c.FinishScan(), Done)
+    assert list_actions(first) == [Action.ACCEPT, Action.RETAKE] and len(list_finished(first)) == 5
+
+
+def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHarness) -> None:
+    state = second.shoot(view(without(ALL)))
+    assert state.shown is not None and list_unsettled(state) == [NUMBER]
+    found = replace(view(ALL).fruitlets[GONE], cluster=None, flags=(Flag.MANUAL,))
+    second.analysis.outcomes.append(make_analysis_result([found]))
+    listed = second.after(c.MeasureAt(state.shown.id, found.center_px), Done)[1].fruitlets
+    assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
+    assert listed.fruitlets[NUMBER - 1].rate_mm_per_day == pytest.approx(GROWN / DAYS)
+
+
+def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -> None:
+    """As after an import, the walk is on another day."""
+    with open_walk_harness(tmp_path, DAYS + 2) as walk:
+        cluster = Revisited(walk.made, "", walk.made.visit(DAYS))
+        cluster.photograph(walk.made.visit(), ring(), Pose())
+        cluster.photograph(cluster.visit, without(ALL), Pose(leaf_mm={"from": 8, "to": 40}))
+        (record,) = list_visit_captures(walk.store.database, cluster.visit)
+        walk.start()
+        walk.after(c.MarkMissing(Answer.FALLEN, NUMBER, record.id), Done)
+        _, state = walk.after(c.FinishScan(record.id), Done)
+        assert (state.tag_id, state.fruitlets.count_before) == (TAG, 5)
+
+
+@pytest.mark.parametrize(("clusters", "is_short"), [(2, True), (5, False)])
+def test_operator_is_warned_if_the_route_will_not_fit_on_the_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, clusters: int, is_short: bool
+) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        free_bytes = int(clusters * VIEWS_PER_SCAN * TYPICAL_CAPTURE_BYTES)
+        monkeypatch.setattr(DiskSpace, "free_bytes", free_bytes)
+        state = walk.start()
+    assert bool(state.space_warning) is is_short
+    assert state.space_warning in build_banner(state).message
