@@ -16,8 +16,6 @@ from support.factories.cues import make_preview
 from support.screens import AppDriver, drive
 from support.tutorial import TUTORIAL, load_state, regenerate_tutorial
 
-from fieldcam.types.scans import FruitletList, ListedFruitlet
-from fieldcam.types import Presence
 from fieldcam import cli
 from fieldcam.camera.virtual import APPROACH_S, simulate_approach
 from fieldcam.dataset.demo_season import write_season
@@ -31,9 +29,10 @@ from fieldcam.store.store import open_store
 from fieldcam.tui.appearance import CONSOLE, Appearance, ImageStyle
 from fieldcam.tui.widgets.capture_view import CaptureView
 from fieldcam.tui.widgets.sketch import burn_in_labels
-from fieldcam.types import Answer, Expectation
+from fieldcam.types import Answer, Expectation, Presence
 from fieldcam.types.commands import UndoLast
 from fieldcam.types.events import Previewed
+from fieldcam.types.scans import FruitletList, ListedFruitlet
 from fieldcam.types.state import CameraState, WalkState, WorkerConfig, compute_cue
 from fieldcam.vision.model_registry import find_models
 from fieldcam.worker.analyzer import VisionBackend

@@ -10,14 +10,15 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
 
 from fieldcam.growth.agreement import Agreement
+from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.view import WalkView
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.text.history import format_agreement
 from fieldcam.tui.widgets.capture_view import CaptureView
-from fieldcam.tui.widgets.sizes import SizesView
+from fieldcam.tui.widgets.sizes import FruitletListView, SizesView
 from fieldcam.tui.widgets.sketch import CaptureSketch
-from fieldcam.types.commands import NameFruit
+from fieldcam.types.commands import GoTo, NameFruit
 from fieldcam.types.events import Done
 from fieldcam.types.state import WalkState
 
@@ -39,14 +40,16 @@ def at_tag(tmp_path: Path) -> Iterator[AtTag]:
         visit = made.visit()
         capture = made.accept(visit, 11)
         view = WalkView(store, visit)
-        state = replace(
-            view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route())
-        )
+        apply_command(view, GoTo(11))
+        state = view.build_state()
         found = next(store.database.query("SELECT id FROM result WHERE capture = ?", [capture]))
         yield AtTag(made, state, capture, found["id"])
 
 
 def chosen(driven: AppDriver) -> int | None:
+    """Return the ID of the selected detection."""
+    for listed in driven.app.screen.query(FruitletListView):
+        return listed.chosen.refs[-1].fruitlet if listed.chosen else None
     return driven.app.screen.query_one(SizesView).chosen
 
 

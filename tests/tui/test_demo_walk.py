@@ -25,7 +25,7 @@ from fieldcam.errors import (
     StorageFullError,
     WorkerStoppedError,
 )
-from fieldcam.simulator import BlockPlan, Faults
+from fieldcam.simulator import BlockPlan
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DATABASE_NAME, DiskSpace, Objects
 from fieldcam.types import (
@@ -45,7 +45,7 @@ pytestmark = pytest.mark.integration
 
 
 def fake_capture(
-    block: BlockPlan, cluster_index: int, day: int, view: int = 0, faults: Faults | None = None
+    block: BlockPlan, cluster_index: int, day: int, view: int = 0, *_: object, **__: object
 ) -> SimpleNamespace:
     """Return a gray pair with two target fruitlets that grow by 0.5 mm a day."""
     image = np.full((4, 6, 3), 10 * cluster_index + day, np.uint8)
@@ -168,11 +168,10 @@ def test_json_has_each_stop_with_ground_truth(
     assert document["summary"]["bias_mm"] == pytest.approx((0.1 - 0.9) / 2)
 
 
-def test_second_visit_expects_count_of_first(tmp_path: Path, pipeline: FlakyPipeline) -> None:
+def test_each_visit_expects_each_tag(tmp_path: Path, pipeline: FlakyPipeline) -> None:
     main([*WALK, "--data", str(tmp_path)])
     tags = [cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters]
-    expected = [Expectation(tag) for tag in tags] + [Expectation(tag, 1) for tag in tags]
-    assert [asked.expectation for asked in pipeline.asked] == expected
+    assert [asked.expectation for asked in pipeline.asked] == [*map(Expectation, tags)] * 2
 
 
 def test_demo_runs_headless_without_terminal(

@@ -3,28 +3,28 @@
 import asyncio
 import re
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
-from support.factories.tracks import tracked_by_id
+from support.factories.tracks import track_with, tracked_by_id
 from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import OptionList
 
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.report import GrowthReport
-from fieldcam.tracking.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.report.growth_text import HEADLINES, Gauge
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import build_result_row
-from fieldcam.store.clusters import ClusterRows, load_block_rows
+from fieldcam.store.clusters import load_block_rows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
+from fieldcam.tracking.tracks import ClusterRecords, Track
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.screens import growth_screen
 from fieldcam.tui.text.glyphs import render_to_fit
@@ -57,14 +57,14 @@ def grow(made: StoredWalk, tag_id: int, day: int) -> None:
     )
 
 
-def track_by_id(rows: ClusterRows, visits: Sequence[ClusterVisit], *_: object) -> tuple[Track, ...]:
-    return tracked_by_id(rows, visits)
+def get_tag(records: ClusterRecords) -> int:
+    return records.visits[0].views[0].result.tags_seen[0]
 
 
 @pytest.fixture
 def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", track_by_id)
+    track_with(monkeypatch, tracked_by_id)
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
         for day in DAYS:
@@ -190,16 +190,11 @@ def test_only_changed_clusters_are_tracked_again(
 ) -> None:
     followed: list[int] = []
 
-    def counting(
-        rows: ClusterRows,
-        visits: Sequence[ClusterVisit],
-        method: Association,
-        size_rule: SizeRule | None,
-    ) -> tuple[Track, ...]:
-        followed.append(rows.tag_id)
-        return tracked_by_id(rows, visits)
+    def counting(records: ClusterRecords) -> tuple[Track, ...]:
+        followed.append(get_tag(records))
+        return tracked_by_id(records)
 
-    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", counting)
+    track_with(monkeypatch, counting)
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -241,18 +236,13 @@ def test_listed_cluster_can_be_opened(grown: Grown) -> None:
 def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
     reached, go_on = threading.Event(), threading.Event()
 
-    def waiting(
-        rows: ClusterRows,
-        visits: Sequence[ClusterVisit],
-        method: Association,
-        size_rule: SizeRule | None,
-    ) -> tuple[Track, ...]:
-        if rows.tag_id == 21:
+    def waiting(records: ClusterRecords) -> tuple[Track, ...]:
+        if get_tag(records) == 21:
             reached.set()
             assert go_on.wait(60)
-        return tracked_by_id(rows, visits)
+        return tracked_by_id(records)
 
-    monkeypatch.setattr("fieldcam.dataset.forecast.compute_tracks", waiting)
+    track_with(monkeypatch, waiting)
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -313,8 +303,7 @@ def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, in
     drive(size, script)
 
 
-def test_uncertain_match_opens_its_two_days(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
+def test_uncertain_match_opens_its_two_days(grown: Grown) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -379,7 +368,8 @@ def test_block_growth_is_computed_from_store(grown: Grown) -> None:
         FIRST_DAY + timedelta(4),
         FIRST_DAY + timedelta(8),
     )
-    assert growth.forecast.counts.initial == 24 and growth.forecast.counts.not_seen == 0
+    # Each cluster has one uncertain match, which gives no rate.
+    assert growth.forecast.counts.initial == 24 and growth.forecast.counts.not_seen == 4
     assert len(growth.trend) == 2 and len(growth.forecast.by_tag) == 4
     assert set(growth.forecast.block.tree_of.values()) == {"tree 1", "tree 2"}
 

@@ -16,10 +16,10 @@ from fieldcam.tui.appearance import (
     save_chosen_theme,
 )
 from fieldcam.tui.screens.base import MIN_SIZE
-from fieldcam.types.commands import Accept, SkipCluster, UndoLast
+from fieldcam.types.commands import FinishScan, SkipCluster, UndoLast
 
 OPENED = {
-    "Walk": ("R      Retake", "Enter  Accept the photo", "Q      Quit"),
+    "Walk": ("R      Reject", "Enter  Finish the scan", "Q      Quit"),
     "Aim": ("G      Toggle automatic", "K      Skip", "Esc    Back to the walk"),
     "Route": ("Esc    Back to the walk", "U      Undo the last decision"),
     "Cluster": (
@@ -61,19 +61,19 @@ def test_help_describes_the_current_screen(title: str) -> None:
         for reported in OPENED[title]:
             assert reported in driven.text
         assert "Press any key to close this page." in driven.text
-        assert ("S      Add a second view" in driven.text) is (title == "Walk")
+        assert ("+      There is one more fruitlet" in driven.text) is (title == "Walk")
         assert len(lines) <= MIN_SIZE[1]
 
     drive(SMALL, script)
 
 
 PLAIN = (
-    "Accept the photo",
+    "Finish the scan and go on",
     "Undo the last decision",
     "Skip this cluster today",
     "Quit",
     "Theme: day or night",
-    "Retake the photo",
+    "Reject the last photo",
     "Add a note to the photo",
     "Two days",
 )
@@ -94,19 +94,19 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
             await driven.settle()
         await driven.press("enter")
 
-    assert drive(SMALL, script).walk.asked == [Accept(), UndoLast(), SkipCluster()]
+    assert drive(SMALL, script).walk.asked == [FinishScan(), UndoLast(), SkipCluster()]
 
 
 @pytest.mark.integration
 def test_a_command_is_found_by_its_name() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await driven.press("ctrl+p", *"accept")
+        await driven.press("ctrl+p", *"finish")
         await driven.pilot.pause(0.5)
         await driven.press("enter")
         await driven.settle()
 
-    assert drive(SMALL, script).walk.asked == [Accept()]
+    assert drive(SMALL, script).walk.asked == [FinishScan()]
 
 
 @pytest.mark.parametrize(

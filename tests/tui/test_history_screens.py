@@ -7,8 +7,9 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive, until
+from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive, until
 from support.walks.stored import StoredWalk, small_store
+from textual.color import Color
 from textual.widgets import Input
 
 from fieldcam.calibration.drift import TagSizes
@@ -16,9 +17,11 @@ from fieldcam.dataset.history import load_cluster_days
 from fieldcam.session.device_status import Battery, Disk
 from fieldcam.session.view import WalkView
 from fieldcam.store.folder import DiskSpace
+from fieldcam.store.queries.history import list_cluster_captures
 from fieldcam.store.rows.annotations import Decision, FruitletMark, Note, Skip
 from fieldcam.tui.screens import device_screen
 from fieldcam.tui.screens.block_screen import format_duration
+from fieldcam.tui.screens.cluster_screen import ALREADY_DECIDED
 from fieldcam.tui.text.device import (
     describe_battery,
     describe_calibration,
@@ -26,12 +29,13 @@ from fieldcam.tui.text.device import (
     describe_disk,
     describe_worker,
 )
-from fieldcam.tui.text.glyphs import render_histogram
-from fieldcam.tui.text.history import format_caption, format_days
+from fieldcam.tui.text.glyphs import BLOCK, render_histogram
+from fieldcam.tui.text.history import UNDECIDED, format_caption, format_days
+from fieldcam.tui.widgets.sizes import SizesView
 from fieldcam.types import Action, ClusterState, MarkKind
 from fieldcam.types.commands import (
-    AcceptCapture,
     AddByHand,
+    FinishScan,
     GoTo,
     MarkKing,
     RestartAnalysis,
@@ -64,7 +68,7 @@ def past(tmp_path: Path) -> Iterator[Past]:
         made.read(images[0], 11, 3)
         store.append(Decision(images[0], Action.RETAKE))
         images += [made.accept(first, 11, 5), made.accept(second, 11, 4)]
-        store.append(FruitletMark.on_cluster(MarkKind.FALLEN, second, 11))
+        store.append(FruitletMark(MarkKind.FALLEN, visit=second, tag_id=11))
         store.append(Note("A leaf before it.", images[2]))
         made.accept(first, 12, 6)
         store.append(Skip(second, 21))
@@ -145,9 +149,9 @@ def test_undecided_capture_is_decided_on_walk_screen(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(past.state)
         await driven.press("v", "enter")
-        assert "This photo has already been accepted" in driven.text
+        assert ALREADY_DECIDED in driven.text
         await driven.send(replace(past.state, tag_id=22))
-        assert "undecided (press Enter to decide)" in driven.text
+        assert UNDECIDED in driven.text
         await driven.press("enter")
         assert driven.text.startswith(" Walk")
         earlier = replace(past.state.route, visit="another")
@@ -157,7 +161,7 @@ def test_undecided_capture_is_decided_on_walk_screen(past: Past) -> None:
         await driven.press("x", "enter", "y")
 
     asked = drive(SMALL, script).walk.asked
-    assert [type(each) for each in asked] == [GoTo, AcceptCapture]
+    assert [type(each) for each in asked] == [GoTo, FinishScan]
 
 
 @pytest.mark.parametrize("view", [1, 12])
@@ -166,7 +170,7 @@ def test_key_information_fits_in_80_columns(past: Past, view: int) -> None:
     assert record is not None
     longest = replace(record, view=view, retake_of="another", action=None)
     line = format_caption(longest, 12, 12)
-    assert "undecided (press Enter to decide)" in line[:79]
+    assert UNDECIDED in line[:79]
 
 
 def test_annotations_are_shown(past: Past) -> None:
@@ -363,8 +367,8 @@ def test_growth_is_shown_with_available_precision(
     assert list(format_days([leaf, back]))[3] == (
         "22 May  5: 11.00 mm, ~+0.50/day (implausibly fast)"
     )
-    unseen = replace(second, counted=(), sizes_mm=(), marks=())
-    assert list(format_days([first, unseen]))[3:] == ["23 May  no accepted photo"]
+    unseen = replace(second, fruitlets=None)
+    assert list(format_days([first, unseen]))[3:] == ["23 May  not finished"]
 
 
 def test_durations_are_formatted_with_units() -> None:
@@ -404,3 +408,24 @@ def test_items_that_need_attention_are_marked() -> None:
         good[5].text
         == "OK: -0.5% off; -0.5% is normal because the tag's white areas bleed into the black"
     )
+
+
+def test_bars_are_aligned_and_use_theme_colors_immediately(past: Past) -> None:
+    result = list_cluster_captures(past.made.store.database, past.made.block, 11)[-1].result
+    assert result is not None
+    past.made.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result.id, 3))
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(past.state)
+        await driven.press("v")
+        sizes = driven.app.screen.query_one(SizesView)
+        for _ in range(2):
+            await driven.press("d")
+            lines = [sizes.render_line(y) for y in range(sizes.size.height)]
+            assert len({line.text.index(BLOCK) for line in lines if BLOCK in line.text}) == 1
+            bars = (each.style for line in lines for each in line if BLOCK in each.text)
+            drawn = {Color.from_rich_color(style.color).hex for style in bars if style}
+            assert Color.parse(driven.app.current_theme.foreground or "").hex in drawn
+            assert Color.parse(driven.app.current_theme.background or "").hex not in drawn
+
+    drive(LARGE, script)

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
 import pytest
+from support.factories.clusters import later, ring
 from support.factories.cues import good_cue
 from support.factories.states import AIM, shown_with, verdict
-from support.screens import check_golden, settled, text_of
-from support.walks.live import make_walk_result
+from support.screens import check_golden, settled, text_of, walk_text
+from support.walks.revisited import LEAF, TURNED, revisited, without
 from textual.pilot import Pilot
 
 from fieldcam.session.monitor import MonitorUpdate, NoWalk
 from fieldcam.tui.monitor_app import MonitorApp
 from fieldcam.tui.screens.monitor_screens import MonitorScreen
+from fieldcam.tui.text.walk import format_fruitlet_count
 from fieldcam.types import Action, ReasonCode, Status
 from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import Cue
@@ -84,8 +87,8 @@ def render_updates(size: tuple[int, int], *preview_tags: MonitorUpdate) -> list[
 
 def test_phone_layout(tmp_path: Path) -> None:
     preview_tags: dict[str, MonitorUpdate] = {
-        "accept": verdict(tmp_path, Status.ACCEPT),
-        "confirm": verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3),
+        "done": verdict(tmp_path, Status.ACCEPT),
+        "confirm": verdict(tmp_path, Status.ACCEPT, fruitlets=3),
         "retake": verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED),
         "unseen": NoWalk("There is no data folder at /data. Choose another folder with --data."),
     }
@@ -124,7 +127,7 @@ def test_page_switches_when_aiming_starts_and_ends() -> None:
 
 def test_monitor_works_in_terminal(tmp_path: Path) -> None:
     (text,) = render_updates(TERMINAL, verdict(tmp_path, Status.ACCEPT))
-    check_golden(f"monitor-accept-{TERMINAL[0]}x{TERMINAL[1]}", text)
+    check_golden(f"monitor-done-{TERMINAL[0]}x{TERMINAL[1]}", text)
 
 
 WORDS: dict[str, MonitorUpdate] = {
@@ -140,9 +143,7 @@ def test_messages_without_verdict(size: tuple[int, int], tmp_path: Path) -> None
     phrase = {
         **WORDS,
         "saved and is being analyzed": replace(AIM, shown=shown_with(tmp_path)),
-        "Tag 12 was accepted.": replace(
-            AIM, shown=shown_with(tmp_path, make_walk_result(12), action=Action.ACCEPT)
-        ),
+        "Tag 12 is finished.": replace(AIM, shown=shown_with(tmp_path, action=Action.ACCEPT)),
     }
     for expected, text in zip(phrase, render_updates(size, *phrase.values()), strict=True):
         assert expected in " ".join(text.split())
@@ -187,3 +188,23 @@ def test_monitor_exits_with_its_parent(monkeypatch: pytest.MonkeyPatch) -> None:
             await watching.pilot.pause(0.01)
 
     assert watch(PHONE, script).closed
+
+
+def test_count_in_the_banner_agrees_with_the_rows(tmp_path: Path) -> None:
+    """The Walk screen and the phone page count the scan's fruitlets, not the last photo's."""
+    spheres = later(ring())
+    unsized = [replace(each, diameter_mm=None) if each.id == 4 else each for each in spheres]
+    views = {
+        "4/6": (without(unsized), LEAF),
+        "5/6": (without(without(spheres), 0), replace(LEAF, center_mm=(3.0, 0.0, 440.0))),
+        "6/6": (without(spheres, 2), replace(TURNED, orbit_deg=30)),
+    }
+    with revisited(tmp_path) as cluster:
+        for count, (seen, pose) in views.items():
+            cluster.photograph(cluster.visit, seen, pose)
+            state = cluster.state
+            assert format_fruitlet_count(state) == count
+            for text in (walk_text(TERMINAL, state), *render_updates(PHONE, state)):
+                rows = re.findall(r"(?m)[ >] +\d  ( ?\d+\.\d\d mm|not seen|seen)", text)
+                assert f"{sum('mm' in row for row in rows)}/{len(rows)}" == count
+                assert f"{count.replace('/', ' of ')} sized" in text

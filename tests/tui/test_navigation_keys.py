@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.tracks import tracked_by_id
+from support.factories.tracks import track_with, tracked_by_id
 from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
@@ -18,7 +18,7 @@ from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.keys import RESERVED_KEYS, read_keys
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.types.commands import Accept, GoTo, MatchFruit, Shoot, Step
+from fieldcam.types.commands import FinishScan, GoTo, MatchFruit, Shoot, Step
 from fieldcam.types.events import Saved
 from fieldcam.types.state import WalkState
 
@@ -36,7 +36,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
 @pytest.fixture
 def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
     """Return a second visit that stands at an undecided photo with missing fruitlets."""
-    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
+    track_with(monkeypatch, tracked_by_id)
     made = StoredWalk(store)
     made.accept(made.visit(), 11)
     visit = made.visit(2)
@@ -116,7 +116,7 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         await driven.send(saved)
         await driven.press("space")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert take_changes(driven) == [Shoot(), Accept(), Shoot(), Shoot()]
+        assert take_changes(driven) == [Shoot(), FinishScan(), Shoot(), Shoot()]
 
     drive(SMALL, script, NO_IMAGES)
 

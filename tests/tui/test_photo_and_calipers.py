@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from support.factories.results import made_fruitlet
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
-from support.walks.stored import StoredWalk, small_store
+from support.walks.stored import NEIGHBOR_PX, StoredWalk, small_store
 
 from fieldcam.session.view import WalkView
 from fieldcam.tui.widgets.basic import KeyButton
@@ -54,8 +54,8 @@ def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> N
     moved, weak, clicked, undo = drive(SMALL, script).walk.asked
     assert state.shown is not None
     assert moved == MeasureAt(state.shown.id, (232.5, 112.5))
-    assert weak == MeasureAt(state.shown.id, (300.0, 100.0))
-    assert isinstance(clicked, MeasureAt) and clicked.at_px == pytest.approx((300, 100), abs=4)
+    assert weak == MeasureAt(state.shown.id, NEIGHBOR_PX)
+    assert isinstance(clicked, MeasureAt) and clicked.at_px == pytest.approx(NEIGHBOR_PX, abs=4)
     assert undo == UndoFruit(11)
 
 
@@ -142,7 +142,7 @@ def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> Non
 
 def test_only_the_suggested_button_is_colored(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        for shown, expected in ((state.shown, "do-accept"), (None, "do-shoot")):
+        for shown, expected in ((state.shown, "do-finish"), (None, "do-shoot")):
             await driven.send(replace(state, shown=shown))
             buttons = driven.app.screen.query(KeyButton)
             colored = [b.id for b in buttons if b.classes & {"-good", "-bad", "-ask", "-busy"}]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from support.factories.states import AIM, shown_with
+from support.factories.states import AIM, LAST_VISIT, shown_with
 from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
@@ -19,7 +19,7 @@ from fieldcam.tui import appearance
 from fieldcam.tui.runner import iter_variable_warnings
 from fieldcam.tui.sound import Bell, Player, Silence, Sound, Tune, choose_sound, synthesize
 from fieldcam.tui.text.glyphs import HEIGHT, render_large, render_shape
-from fieldcam.tui.text.walk import build_banner, format_sizes_heading, get_lights
+from fieldcam.tui.text.walk import build_banner, format_list_heading, get_lights
 from fieldcam.tui.widgets.capture_view import render_full_cells, render_half_blocks
 from fieldcam.tui.widgets.sketch import (
     EXCLUDED,
@@ -43,6 +43,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.images import BAYER_CELLS, to_bayer
+from fieldcam.types.scans import FruitletList
 
 MIN_CONTRAST = 7.0
 
@@ -60,15 +61,10 @@ def test_bars_are_readable_in_sunlight(theme: Theme) -> None:
     assert contrast(key, ground) >= MIN_CONTRAST
 
 
-def test_count_of_one_uses_singular(tmp_path: Path) -> None:
-    one = replace(AIM, previous_count=1)
+def test_count_of_one_uses_singular() -> None:
+    one = replace(AIM, fruitlets=FruitletList(LAST_VISIT[:1]))
     assert build_banner(one).message.endswith("It had 1 fruitlet on the last visit.")
-    assert format_sizes_heading(
-        replace(one, shown=shown_with(tmp_path, make_walk_result(12, 1)))
-    ).startswith("1 fruitlet, last visit 1")
-    assert format_sizes_heading(
-        replace(AIM, shown=shown_with(tmp_path, make_walk_result(12, 2)))
-    ).startswith("2 fruitlets, last visit 5")
+    assert format_list_heading(one.fruitlets) == "1 fruitlet expected"
 
 
 def test_indicator_is_unknown_if_not_measured(tmp_path: Path) -> None:
@@ -107,7 +103,7 @@ def luminance(color: Color) -> float:
     return float(linear @ [0.2126, 0.7152, 0.0722])
 
 
-WORDS = ["ACCEPT", "CONFIRM", "RETAKE", "SAVED", "TAKING", "AIM", "DONE", "AGAIN", "CAMERA"]
+WORDS = ["LEFT", "RIGHT", "CONFIRM", "RETAKE", "SAVED", "TAKING", "AIM", "DONE", "CAMERA"]
 
 
 @pytest.mark.parametrize("word", [*WORDS, "NOT SAVED", "NO SIZES", "ALL DONE", "0123456789/"])
@@ -236,7 +232,7 @@ def test_image_is_rendered_as_half_blocks() -> None:
 
 
 def test_no_two_verdicts_sound_alike() -> None:
-    for rings, tune in enumerate(Tune, start=1):
+    for rings, tune in enumerate((Tune.MORE, Tune.GOOD, Tune.ASK, Tune.BAD)):
         rung: list[float] = []
 
         def later(after_s: float, _: object, rung: list[float] = rung) -> None:

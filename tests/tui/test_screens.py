@@ -7,36 +7,31 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM, ROUTE, shown_with, verdict
-from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
-from support.walks.live import make_walk_result
-from textual.color import Color
+from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive
 from textual.widgets import Input
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.glyphs import BLOCK
 from fieldcam.tui.text.notices import to_notice
 from fieldcam.tui.widgets.basic import BigButton, PlainText
-from fieldcam.tui.widgets.sizes import SizesView
 from fieldcam.types import (
     Action,
     Answer,
     ClusterState,
-    MarkKind,
     ReasonCode,
     SavedCapture,
     Status,
     Verdict,
 )
 from fieldcam.types.commands import (
-    Accept,
-    AnswerQuestion,
+    AddByHand,
     CorrectTag,
+    FinishScan,
     GoTo,
+    MarkMissing,
     NextTree,
     Retake,
-    SecondView,
     Shoot,
     SkipCluster,
     Step,
@@ -55,6 +50,7 @@ from fieldcam.types.events import (
     StorageFailed,
     VerdictReady,
 )
+from fieldcam.types.scans import NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
 
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
@@ -89,8 +85,8 @@ def screen_of(size: tuple[int, int], *reported: LiveEvent | WalkState, keys: str
 @at_both_sizes
 def test_walk_screen(size: tuple[int, int], tmp_path: Path) -> None:
     states = {
-        "accept": verdict(tmp_path, Status.ACCEPT),
-        "confirm": verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3),
+        "done": verdict(tmp_path, Status.ACCEPT),
+        "confirm": verdict(tmp_path, Status.ACCEPT, fruitlets=3),
         "retake": verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED),
     }
     for name, text in zip(states, screens_of(size, *states.values()), strict=True):
@@ -139,8 +135,8 @@ def test_states_without_a_verdict(size: tuple[int, int], tmp_path: Path) -> None
         "Analysis failed: It hung. Press I, then R to try again.": replace(
             AIM, shown=shown_with(tmp_path, failure="It hung.")
         ),
-        "Tag 12 was accepted.": decided(tmp_path, Action.ACCEPT),
-        "Press Space to retake tag 12": decided(tmp_path, Action.RETAKE),
+        "Tag 12 is finished.": decided(tmp_path, Action.ACCEPT),
+        "Press Space to take the photo again": decided(tmp_path, Action.RETAKE),
     }
     for expected, text in zip(phrase, screens_of(size, *phrase.values()), strict=True):
         assert expected in text
@@ -169,38 +165,12 @@ def test_all_done_only_if_nothing_was_skipped(size: tuple[int, int]) -> None:
     )
     assert "No cluster is left on this route." in kept and "4/4 taken" in kept
     assert "skipped" not in kept
-    assert "Skipped: tags 11, 21. Undecided: tag 12." in not_decided
+    assert "Skipped: tags 11, 21. Unfinished: tag 12." in not_decided
     assert "2/4 taken, 2 skipped" in not_decided
 
 
-def test_previous_sizes_are_cleared_during_capture(tmp_path: Path) -> None:
-    state = replace(verdict(tmp_path, Status.ACCEPT), camera=CameraState.EXPOSING)
-    assert "fruitlets" not in screen_of(SMALL, state)
-
-
 def decided(folder: Path, action: Action) -> WalkState:
-    return replace(AIM, shown=shown_with(folder, make_walk_result(12), action=action))
-
-
-def test_removed_fruitlet_is_marked(tmp_path: Path) -> None:
-    state = replace(AIM, shown=shown_with(tmp_path, make_walk_result(12), struck=(1,)))
-    text = screen_of(SMALL, state)
-    assert "  struck out" in text and "4 fruitlets, last visit 5" in text
-
-
-def test_bars_are_left_aligned(tmp_path: Path) -> None:
-    shown = shown_with(tmp_path, make_walk_result(12, 7))
-    result = shown.record.result
-    assert result is not None
-    king, known, *others = result.fruitlets
-    crowned = (replace(king, marks=(MarkKind.KING,)), replace(known, sd_mm=0.114), *others)
-    record = replace(shown.record, result=replace(result, fruitlets=crowned))
-    text = screen_of(LARGE, replace(AIM, shown=replace(shown, record=record)))
-    bars = [line for line in text.splitlines() if " mm " in line and BLOCK in line]
-    assert len(bars) == 7 and "king" in bars[0] and " 10.00 mm ±0.11 " in bars[1]
-    assert sum("±" in line for line in bars) == 1
-    assert len({line.index(BLOCK, line.index(" mm ")) for line in bars}) == 1
-    assert "7 fruitlets, 2 more than on the last visit" in text
+    return replace(AIM, shown=shown_with(folder, action=action))
 
 
 def test_tag_warnings_are_shown(tmp_path: Path) -> None:
@@ -277,14 +247,14 @@ def test_keys_are_ignored_while_window_is_too_small(
 
 KEYS = {
     "space": Shoot(),
-    "enter": Accept(),
+    "enter": FinishScan(),
     "r": Retake(),
     "backspace": Retake(),
-    "s": SecondView(),
-    "f": AnswerQuestion(Answer.FALLEN),
-    "h": AnswerQuestion(Answer.HIDDEN),
+    "plus": AddByHand("capture"),
+    "f": MarkMissing(Answer.FALLEN),
+    "h": MarkMissing(Answer.HIDDEN),
     "c": SwitchTarget(),
-    "x": Strike(0),
+    "x": Strike(1),
     "k enter": SkipCluster(),
     "u": UndoLast(),
     "left": Step(-1),
@@ -308,7 +278,7 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
         await driven.press("down", "down", "x", "up", "x", "up", "up", "x")
 
     asked = drive(SMALL, script).walk.asked
-    assert asked == [Strike(2), Strike(1), Strike(4)]
+    assert asked == [Strike(3), Strike(2), Strike(5)]
 
 
 @pytest.mark.integration
@@ -356,17 +326,17 @@ def test_big_buttons_send_the_same_commands_as_their_keys(
 ) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
-        for action in ("shoot", "accept", "retake"):
+        for action in ("shoot", "finish", "retake"):
             button = driven.app.screen.query_one(f"#do-{action}")
             assert button.size.height == 3
             await driven.pilot.click(f"#do-{action}")
-        fewer = verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3)
+        fewer = verdict(tmp_path, Status.ACCEPT, fruitlets=3)
         await driven.send(fewer)
         await driven.pilot.click("#do-hidden")
         await driven.settle()
 
     asked = drive(size, script).walk.asked
-    assert asked == [Shoot(), Accept(), Retake(), AnswerQuestion(Answer.HIDDEN)]
+    assert asked == [Shoot(), FinishScan(), Retake(), MarkMissing(Answer.HIDDEN, 4)]
 
 
 @pytest.mark.integration
@@ -434,10 +404,10 @@ def test_verdict_of_earlier_capture_is_labeled(tmp_path: Path) -> None:
     found = Verdict(Status.RETAKE)
 
     def describe(of: SavedCapture) -> str:
-        notice = to_notice(VerdictReady(of, 12, found, 6400.0), state)
+        notice = to_notice(VerdictReady(of, 12, found, 6400.0, NextStep.RETAKE), state)
         return "" if notice is None else notice.text
 
-    assert describe(earlier) == "An earlier photo of tag 12: RETAKE (6.4 s)."
+    assert describe(earlier) == "An earlier photo of tag 12: photo RETAKE (6.4 s)."
     assert describe(SAVED) == "Tag 12: RETAKE (6.4 s)."
 
 
@@ -473,7 +443,7 @@ def test_last_verdict_is_shown_with_key_response(answer: LiveEvent) -> None:
     async def script(driven: AppDriver) -> None:
         verdicts = (VerdictReady(SAVED, tag, Verdict(Status.RETAKE), 400.0) for tag in (10, 11))
         await driven.send(AIM, answer, *verdicts, AIM)
-        assert "Shown earlier. Tag 11: RETAKE (0.4 s)." in driven.text
+        assert "Shown earlier. Tag 11: photo RETAKE (0.4 s)." in driven.text
 
     drive(SMALL, script)
 
@@ -513,7 +483,7 @@ def test_one_key_toggles_day_and_night_themes() -> None:
 def test_sizes_are_shown_without_image(tmp_path: Path) -> None:
     state = verdict(tmp_path, Status.ACCEPT)
     (tmp_path / "left.pgm").unlink()
-    assert "5 fruitlets, last visit 5" in screen_of(SMALL, state)
+    assert "5 of 5 sized" in screen_of(SMALL, state)
 
 
 @pytest.mark.parametrize("keys", [("question_mark", "z", "z"), ("question_mark", "z", "z", "z")])
@@ -577,35 +547,12 @@ def test_letter_keys_work_with_caps_lock() -> None:
         await driven.send(AIM)
         await driven.press("F", "H", "U")
         assert driven.walk.asked == [
-            AnswerQuestion(Answer.FALLEN),
-            AnswerQuestion(Answer.HIDDEN),
+            MarkMissing(Answer.FALLEN, 1),
+            MarkMissing(Answer.HIDDEN, 1),
             UndoLast(),
         ]
 
     drive(SMALL, script)
-
-
-def test_bars_use_theme_colors_immediately(tmp_path: Path) -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.ACCEPT))
-        for _ in range(2):
-            await driven.press("d")
-            theme = driven.app.current_theme
-            drawn = get_bar_colors(driven.app.screen.query_one(SizesView))
-            assert Color.parse(theme.foreground or "").hex in drawn
-            assert Color.parse(theme.background or "").hex not in drawn
-
-    drive(SMALL, script)
-
-
-def get_bar_colors(sizes: SizesView) -> set[str]:
-    """Return the colors of the displayed bars as #RRGGBB."""
-    segments = (each for y in range(sizes.size.height) for each in sizes.render_line(y))
-    return {
-        Color.from_rich_color(each.style.color).hex
-        for each in segments
-        if BLOCK in each.text and each.style is not None
-    }
 
 
 @pytest.mark.integration

@@ -13,6 +13,7 @@ from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, wit
 
 from fieldcam.tui.widgets.capture_view import project_last_crop
 from fieldcam.types.events import Previewed
+from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import CameraState
 
 
@@ -61,7 +62,7 @@ def test_last_visit_sizes_are_hidden_after_capture(cluster: Revisited) -> None:
         cluster.photograph(cluster.visit, later(ring()), TURNED)
         await driven.send(cluster.state)
         assert "LAST VISIT" not in driven.text and "+0.23/day" in driven.text
-        await driven.send(replace(cluster.state, tag_id=12, shown=None))
+        await driven.send(replace(cluster.state, tag_id=12, shown=None, fruitlets=FruitletList()))
         assert "LAST VISIT" not in driven.text and "/day" not in driven.text
 
     assert drive(SMALL, script).walk.asked == []

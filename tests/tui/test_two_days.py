@@ -1,6 +1,6 @@
 """The Two days screen shows how a cluster's fruitlets are matched and lets users correct it."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import date, timedelta
 from functools import partial
@@ -9,17 +9,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 from support.factories.states import shown_with
-from support.factories.tracks import tracked_by_id
+from support.factories.tracks import track_with, tracked_by_id
 from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.dataset.comparison import ClusterContext, pair_captures
-from fieldcam.tracking.tracks import ClusterVisit, Track, TrackedVisit
+from fieldcam.dataset.comparison import pair_captures
 from fieldcam.session.view import WalkView
-from fieldcam.store.clusters import ClusterRows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.fruit import ManualMatch
+from fieldcam.tracking.tracks import ClusterRecords, Track, TrackedVisit
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.screens.matches import (
     PairRow,
@@ -54,7 +53,7 @@ class Walked:
 @pytest.fixture
 def walked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walked]:
     monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
-    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", tracked_by_id)
+    track_with(monkeypatch, tracked_by_id)
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
         first, second = made.visit(), made.visit(2)
@@ -114,21 +113,17 @@ def test_manual_match_is_shown_without_tracking_twice(
 ) -> None:
     followed: list[int] = []
 
-    def counting(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
-        followed.append(len(rows.matches))
-        return tracked_by_id(rows, visits)
+    def counting(records: ClusterRecords) -> tuple[Track, ...]:
+        followed.append(len(records.matches))
+        return tracked_by_id(records)
 
-    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", counting)
-    # The Walk screen's comparison with the last visit would be counted too.
-    monkeypatch.setattr(
-        "fieldcam.tui.screens.base.load_cluster_context", lambda *_, **__: ClusterContext()
-    )
+    track_with(monkeypatch, counting)
     word = MatchAnnotation(FruitletRef(walked.one, 2), FruitletRef(walked.other, 2))
 
     async def script(driven: AppDriver) -> None:
         await driven.send(walked.state)
         await driven.press("v", "t", "down", "down")
-        assert ">  3      11.00      11.00   +0.00    ? 60% sure" in driven.text
+        assert ">  3      11.00      11.00            ? 60% sure" in driven.text
         await driven.send(walked.state)
         assert followed == [0]
         walked.made.store.append(ManualMatch.from_annotation(word))
@@ -148,11 +143,11 @@ def test_manual_match_is_shown_without_tracking_twice(
     drive(SMALL, script)
 
 
-def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
+def matched(records: ClusterRecords) -> tuple[Track, ...]:
     """Match by ID, unless A is matched by hand, which shifts the others and leaves E unmatched."""
-    if not rows.matches:
-        return tracked_by_id(rows, visits)
-    first, second = visits
+    if not records.matches:
+        return tracked_by_id(records)
+    first, second = records.visits
     (one,), (other,) = first.views, second.views
     partners = ((0, 1), (1, 2), (2, None), (3, 3), (4, None), (None, 0))
     tracks = []
@@ -173,7 +168,7 @@ def matched(rows: ClusterRows, visits: Sequence[ClusterVisit]) -> tuple[Track, .
 def test_side_effects_of_manual_match_are_reported(
     walked: Walked, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.dataset.comparison.compute_tracks", matched)
+    track_with(monkeypatch, matched)
     word = MatchAnnotation(FruitletRef(walked.one, 0), FruitletRef(walked.other, 1))
 
     async def script(driven: AppDriver) -> None:
@@ -272,7 +267,7 @@ def test_fewer_than_two_captures_is_reported(walked: Walked, tag_id: int) -> Non
         await driven.send(replace(walked.state, tag_id=tag_id))
         await driven.press("v", "t", "left", "s", "down", "1", "0")
         assert f"Tag {tag_id}" in driven.text
-        assert "This cluster does not have two accepted photos" in driven.text
+        assert "This cluster does not have two photos" in driven.text
         route = replace(walked.state.route, block="another", stops=())
         await driven.send(replace(walked.state, tag_id=None, route=route))
         assert "This block has no clusters yet." in driven.text
@@ -405,10 +400,7 @@ def test_clusters_with_captures_are_reachable_without_route(walked: Walked) -> N
         await driven.press("t", "2")
         assert "Tag 11   21 May and 23 May" in driven.text
         await driven.press("n")
-        assert (
-            "Tag 12" in driven.text
-            and "This cluster does not have two accepted photos" in driven.text
-        )
+        assert "Tag 12" in driven.text and "This cluster does not have two photos" in driven.text
         await driven.press("escape")
         assert "Tag 12   1 day, 1 photo" in driven.text
         await driven.press("escape", "v")

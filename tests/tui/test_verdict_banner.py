@@ -1,41 +1,32 @@
-"""The Walk screen shows the stored verdict and never alters it."""
+"""The banner shows the scan's next step, and the buttons that answer it."""
 
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.states import AIM, shown_with, verdict
-from support.walks.live import make_walk_result
+from support.factories.states import verdict
 
-from fieldcam.tui.text.walk import build_banner
+from fieldcam.tui.text.walk import build_banner, suggest_actions
 from fieldcam.types import ReasonCode, Status
+from fieldcam.types.scans import NextStep
 
 
-@pytest.mark.parametrize("fruitlets", [3, 5, 7], ids=["fewer", "same", "more"])
 @pytest.mark.parametrize(
-    ("status", "code"),
+    ("step", "actions"),
     [
-        (Status.ACCEPT, None),
-        (Status.CONFIRM, ReasonCode.OTHER_CLUSTER),
-        (Status.CONFIRM, ReasonCode.CALIBRATION_DRIFT),
-        (Status.RETAKE, ReasonCode.BLURRED),
+        (NextStep.LEFT, ("shoot",)),
+        (NextStep.RIGHT, ("shoot",)),
+        (NextStep.RETAKE, ("shoot",)),
+        (NextStep.CONFIRM, ("fallen", "hidden")),
+        (NextStep.DONE, ("finish",)),
     ],
 )
-def test_banner_shows_the_stored_verdict_at_any_count(
-    tmp_path: Path, status: Status, code: ReasonCode | None, fruitlets: int
+def test_banner_shows_the_next_step_and_keeps_warnings(
+    tmp_path: Path, step: NextStep, actions: tuple[str, ...]
 ) -> None:
-    state = verdict(tmp_path, status, code, fruitlets)
-    assert state.shown is not None and state.shown.result is not None
-    shown = build_banner(state)
-    assert shown.headline == status.upper()
-    assert all(reason.text in shown.message for reason in state.shown.result.verdict.reasons)
-
-
-def test_banner_keeps_tag_warnings_when_fruitlets_are_missing(tmp_path: Path) -> None:
-    state = verdict(tmp_path, Status.CONFIRM, ReasonCode.FEWER_THAN_BEFORE, 3)
-    assert "A warning." in build_banner(replace(state, warnings=("A warning.",))).message
-
-
-def test_removing_fruitlet_asks_without_changing_verdict(tmp_path: Path) -> None:
-    state = replace(AIM, shown=shown_with(tmp_path, make_walk_result(12, 5), struck=(1,)))
-    assert (build_banner(state).headline, state.missing) == ("ACCEPT", 1)
+    state = verdict(tmp_path, Status.CONFIRM, ReasonCode.CALIBRATION_DRIFT, 4)
+    listed = replace(state.fruitlets, next_step=step)
+    state = replace(state, fruitlets=listed, warnings=("A warning.",))
+    banner = build_banner(state)
+    assert (banner.headline, suggest_actions(state)) == (step.upper(), actions)
+    assert ReasonCode.CALIBRATION_DRIFT in banner.message and "A warning." in banner.message

@@ -9,12 +9,12 @@ from support.screens import at_both_sizes, walk_text
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.session.view import WalkView
-from fieldcam.store.rows.annotations import Decision, FruitletMark, Skip
+from fieldcam.store.rows.annotations import Decision, Skip
 from fieldcam.tui.text.walk import build_done_banner, format_next_step, format_summary
-from fieldcam.types import Action, ClusterState, MarkKind
+from fieldcam.types import Action, ClusterState
 from fieldcam.types.state import WalkSummary
 
-SUMMARY = WalkSummary(8, 1, 2, 3, 1, (9, 10), True)
+SUMMARY = WalkSummary(8, 1, 2, (9, 10), True)
 
 
 def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
@@ -32,17 +32,13 @@ def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
         store.append(
             Decision(unread, Action.ACCEPT),
             Skip(visit, 22),
-            FruitletMark.on_cluster(MarkKind.FALLEN, visit, 11, 2),
-            FruitletMark.on_cluster(MarkKind.HIDDEN, visit, 12),
-            FruitletMark.on_cluster(MarkKind.FALLEN, first, 12),
         )
-        assert view.build_state().summary == WalkSummary(3, 1, 1, 2, 1, (21,), True)
+        assert view.build_state().summary == WalkSummary(3, 1, 1, (21,), True)
 
 
 def test_summary_lists_all_counts() -> None:
     assert format_summary(SUMMARY) == (
-        "Taken 8, retaken 1, skipped 2; missing: 3 fallen, 1 hidden;"
-        " kept despite the verdict: tags 9, 10."
+        "Taken 8, retaken 1, skipped 2; kept despite the verdict: tags 9, 10."
     )
     assert format_summary(replace(SUMMARY, overridden_tags=())).endswith("no verdicts overridden.")
     assert "to see the fruit set" in format_next_step(SUMMARY)

@@ -1,31 +1,48 @@
 """Tracks built from fruitlet IDs, for screens that show tracking."""
 
-from collections.abc import Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import date
 
-from fieldcam.store.clusters import ClusterRows
-from fieldcam.tracking.tracks import Association, ClusterVisit, Track, TrackedVisit, combine_views
+import pytest
+
+from fieldcam.store.clusters import load_records
+from fieldcam.tracking.tracker import Tracking
+from fieldcam.tracking.tracks import (
+    ClusterRecords,
+    Track,
+    TrackedVisit,
+    combine_views,
+)
 from fieldcam.types import FruitletRef, Presence, Sighting
 
 SURE_OF = {2: 0.6}
 """Match confidence by fruitlet ID; all others have 1."""
 
 
-def tracked_by_id(
-    rows: ClusterRows,
-    cluster: Sequence[ClusterVisit],
-    method: Association = Association.GEOMETRY,
-) -> tuple[Track, ...]:
+def track_with(
+    monkeypatch: pytest.MonkeyPatch, track: Callable[[ClusterRecords], tuple[Track, ...]]
+) -> None:
+    """Replace the tracker for the Two days and Growth screens."""
+    monkeypatch.setattr(
+        "fieldcam.dataset.comparison.load_tracks",
+        lambda database, rows: track(load_records(database, rows)),
+    )
+    monkeypatch.setattr(
+        "fieldcam.dataset.forecast.track_records", lambda records, *_: Tracking(track(records))
+    )
+
+
+def tracked_by_id(records: ClusterRecords) -> tuple[Track, ...]:
     """Match fruitlets with equal IDs across days, and treat missing ones as fallen."""
-    numbers = {f.id for visit in cluster for view in visit.views for f in view.result.target}
+    numbers = {f.id for visit in records.visits for view in visit.views for f in view.result.target}
     reported = {
-        place for annotation in rows.matches for place in (annotation.one, annotation.other)
+        place for annotation in records.matches for place in (annotation.one, annotation.other)
     }
     tracks = []
     for number in sorted(numbers):
         visits: dict[date, TrackedVisit] = {}
-        for visit in cluster:
+        for visit in records.visits:
             found = [
                 (FruitletRef(view.id, f.id), f)
                 for view in visit.views
@@ -33,7 +50,7 @@ def tracked_by_id(
                 if f.id == number
             ]
             places = tuple(place for place, _ in found)
-            sighting = combine_views([f for _, f in found], method.size_rule)
+            sighting = combine_views([f for _, f in found])
             if sighting.presence is Presence.SIZED:
                 confidence = SURE_OF.get(number, 1.0) if visits else 1.0
                 sighting = replace(sighting, confidence=confidence)
