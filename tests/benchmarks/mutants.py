@@ -33,7 +33,7 @@ TOPICS = {
     "sizing": ("sizing",),
     "verdict": ("verdict",),
 }
-TESTS = "tests/growth", "tests/vision"
+TESTS = "tests/growth", "tests/tracking", "tests/vision"
 OUTPUT = ROOT / "build" / "mutants"
 TIMEOUT_S = 150
 """A mutant whose tests take longer has an endless loop."""
@@ -140,7 +140,7 @@ def main() -> int:
     topics = {
         path.relative_to(ROOT): topic
         for topic, modules in TOPICS.items()
-        for package in ("growth", "vision")
+        for package in ("growth", "tracking", "vision")
         for module in modules
         if (path := ROOT / "fieldcam" / package / f"{module}.py").exists()
     }

@@ -31,7 +31,8 @@ from fieldcam.types import (
 )
 from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewResult, WorkerConfig
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.pipeline import AnalysisTask, Pipeline
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.tags import detect_tags
 from fieldcam.worker.analyzer import VisionBackend
 from fieldcam.worker.protocol import AnalyzePreview, decode_reply, encode_reply

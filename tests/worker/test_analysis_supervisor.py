@@ -23,7 +23,7 @@ from support.recorded_pairs import write_pairs
 from support.supervisor import HASTY, LONG_S, PATIENT, TESTS, Watch, pair, scripted
 from support.walks.stored import small_store
 
-from fieldcam.dataset.importer import import_pairs
+from fieldcam.dataset.importer import ImportOutcome, import_pairs
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -302,10 +302,11 @@ def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:
     captures = read_capture_folder(folder).captures
     with small_store(tmp_path / "data") as store:
         outcomes = [*import_pairs(store, Block("North"), Keyed(), captures)]
-    assert [(each.file.tag_id, each.analysis_failed) for each in outcomes] == [
+    pairs = [each for each in outcomes if isinstance(each, ImportOutcome)]
+    assert [(each.file.tag_id, each.analysis_failed) for each in pairs] == [
         (17, False),
-        (19, False),
         (18, True),
+        (19, False),
     ]
 
 
