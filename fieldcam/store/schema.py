@@ -37,8 +37,8 @@ from fieldcam.store.rows.walk import ResultRow
 _LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """Selects the highest logical time, then the later wall-clock time, then the ID."""
 SCHEMA_VERSION = 12
-_RELEASES = {9: "0.1.0", 10: "0.2.0", 11: "0.3.0"}
-"""The release that wrote each earlier schema version."""
+_RELEASES = {9: "0.1.0", 10: "0.2.0.dev0", 11: "0.3.0"}
+"""The last version that wrote each earlier schema. Version 0.2.0 wrote schema 11 too."""
 _ADDED_COLUMNS = {"entry": ("vector_clock", "checksum", "signature"), "local_device": ("origin",)}
 """The text columns that older versions of these tables lack."""
 
@@ -350,11 +350,14 @@ def build_views() -> dict[str, str]:
         for kind in KINDS
         if kind.undo_label or kind.key
     }
+    # PostgreSQL needs each view to come after those that it reads.
+    answers = of_kinds.pop("current_missing_fruitlet")
     selects = {
         "active_entry": _ACTIVE,
         **of_kinds,
         "current_block": _BLOCK,
         "current_visit": _VISIT,
+        "current_missing_fruitlet": answers,
         "current_capture": _CAPTURE,
         "tag_candidate": _TAG_CANDIDATE,
         "detected_fruitlet": _DETECTED_FRUITLET,
