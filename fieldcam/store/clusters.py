@@ -79,6 +79,7 @@ class ClusterRows:
 
 _views: dict[tuple[StoredView, float], View] = {}
 _tracks: dict[ClusterRows, tuple[Track, ...]] = {}
+_labels: dict[ClusterRows, tuple[Label, ...]] = {}
 _lists: dict[tuple[ClusterRows, date], FruitletList] = {}
 
 
@@ -95,8 +96,13 @@ def load_rows_with_unfinished(database: Database, block: EntryId, tag_id: int) -
 def load_scan_rows(database: Database, block: EntryId, tag_id: int, day: date) -> ClusterRows:
     """Load a cluster's rows as of its scan on a day, which may be open or not have begun."""
     rows = _load_rows(database, block, tag_id, lambda v: v.is_finished or v.day == day)
+    labels = rows.labels
+    if any(visit.day > day for visit in rows.visits):
+        # A day that is imported late takes the numbers that its fruitlets have on later ones.
+        labels += _load_new_labels(database, rows)
     return replace(
         rows,
+        labels=labels,
         visits=tuple(visit for visit in rows.visits if visit.day <= day),
         calipers=tuple(visit for visit in rows.calipers if visit.day <= day),
     )
@@ -169,8 +175,11 @@ def load_numbers(database: Database, block: EntryId, tag_id: int | None) -> Frui
 
 def build_label_rows(database: Database, rows: ClusterRows) -> list[FruitletLabel]:
     """Return the rows that would store all of a cluster's numbers that are not stored yet."""
-    new = track_records(load_records(database, rows)).new_labels
-    return list_unstored_labels(database, (*rows.labels, *new))
+    return list_unstored_labels(database, rows.labels + _load_new_labels(database, rows))
+
+
+def _load_new_labels(database: Database, rows: ClusterRows) -> tuple[Label, ...]:
+    return _cache(_labels, rows, lambda: track_records(load_records(database, rows)).new_labels)
 
 
 def _cache(
