@@ -129,6 +129,9 @@ class Salvage:
     def copy_all(self) -> None:
         """Copy all intact rows."""
         self.copy(sorted(_iter_entries(self.source), key=lambda entry: entry["logical_time"]))
+        with suppress(sqlite3.DatabaseError):  # These numbers are not in the journal.
+            for row in self.source.query("SELECT * FROM inherited_number"):
+                insert(self.target, "inherited_number", row)
 
     def copy(self, entries: Iterable[RawRow]) -> None:
         """Copy the entries that are intact and whose references exist."""
