@@ -40,6 +40,10 @@ class Numbering:
         self._owners: dict[Key, int] = {}
         self._keys: dict[int, list[Key]] = {}
 
+    def has_number(self, refs: Iterable[FruitletRef]) -> bool:
+        """Return whether any of these detections has a label in the series that gives numbers."""
+        return any(series == self._series for series, _ in self._get_keys(refs))
+
     def compare(self, refs: Iterable[FruitletRef], track: int) -> int:
         """Return 1 if labels put detections in a track, -1 if they rule it out, or else 0."""
         keys = self._get_keys(refs)
@@ -68,7 +72,7 @@ class Numbering:
         return tuple(
             Label(ref, self._series, number)
             for ref, number in get_numbers(tracks).items()
-            if all(series != self._series for series, _ in self._labels.get(ref, ()))
+            if not self.has_number([ref])
         )
 
     def _get_keys(self, refs: Iterable[FruitletRef]) -> list[Key]:

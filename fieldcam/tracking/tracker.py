@@ -24,6 +24,7 @@ from fieldcam.tracking.missing import (
 )
 from fieldcam.tracking.numbering import SIZE_RANK_CONFIDENCE, Numbering, apply_operator_numbers
 from fieldcam.tracking.tracks import (
+    F64,
     Association,
     ClusterRecords,
     ClusterVisit,
@@ -85,6 +86,7 @@ class _Trail:
     where: Whereabouts | None = None
     """Its position in the latest survey, or None if no view has shown it."""
     fall_probability: float = 0.0
+    appearance: F64 | None = None
 
     @property
     def refs(self) -> tuple[FruitletRef, ...]:
@@ -96,7 +98,8 @@ class _Trail:
         unsized = today, Sighting(Presence.SEEN)
         day, size = next((each for each in sightings if each[1].diameter_mm), unsized)
         place = self.where.center_mm, self.where.covariance_mm2
-        return Known(self.refs, *place, size, (today - day).days, self.fall_probability)
+        days = (today - day).days
+        return Known(self.refs, *place, size, days, self.fall_probability, self.appearance)
 
 
 @dataclass(slots=True, eq=False)
@@ -109,10 +112,15 @@ class _Tracker:
     placed: tuple[date, Survey] | None = None
     """The latest survey that has a usable view, in whose frame the trails are."""
 
+    @property
+    def is_corrected(self) -> bool:
+        """Whether the operator chose the cluster in one of today's views."""
+        return any(view.cluster is not None for view, _ in self.survey.poses)
+
     def add(self, visit: ClusterVisit) -> None:
         self.survey = survey = fuse_views(visit.views, self.records.matches)
         located = [trail for trail in self.trails if trail.where is not None]
-        cluster, matched = survey.chosen, {}
+        cluster, matched = self._find_first_cluster(), {}
         if located and survey.poses and self.placed is not None:
             matched = self._follow(located, visit, *self.placed)
             cluster = self._find_cluster(located, matched)
@@ -161,15 +169,28 @@ class _Tracker:
         scores = (
             match.matching.probabilities - MIN_MATCH_PROBABILITY + STORED_BONUS * np.array(stored)
         )
+        if self.is_corrected:
+            scores[:, [spot not in self.survey.chosen for spot in self.survey.spots]] = 0
         scores[match.log_odds == MANUAL_LOG_ODDS] = MANUAL_BONUS
         scores[np.isneginf(match.log_odds)] = 0
         pairs = zip(*linear_sum_assignment(scores.clip(min=0), maximize=True), strict=True)
         return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
 
+    def _find_first_cluster(self) -> list[Spot]:
+        """Return the spots of the cluster, which only the operator changes once it is accepted."""
+        survey = self.survey
+        if self.is_corrected:
+            return survey.chosen
+        numbered = [spot for spot in survey.spots if self.numbering.has_number(spot.refs)]
+        # Early versions stored no numbers, but the operator accepted one photo's choice.
+        target = next((view.target for view, _ in survey.poses if view.is_kept), [])
+        accepted = [s for s in survey.spots if any(d.fruitlet in target for d in s.detections)]
+        return survey.complete(numbered or accepted) if numbered or accepted else survey.chosen
+
     def _find_cluster(self, trails: Sequence[_Trail], matched: Mapping[Spot, _Trail]) -> list[Spot]:
         """Return today's spots of the cluster that the trails are in."""
         survey = self.survey
-        if any(view.cluster is not None for view, _ in survey.poses):
+        if self.is_corrected:
             return survey.chosen
         center_mm = np.mean([trail.where.center_mm for trail in trails if trail.where], axis=0)
         near = [
@@ -189,6 +210,7 @@ class _Tracker:
         trail.where = Whereabouts(
             spot.center_mm, spot.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
         )
+        trail.appearance = spot.appearance
         self.numbering.note(spot.refs, self.trails.index(trail))
 
     def _miss(self, trail: _Trail, day: date, pose: Pose, match_probability: float) -> None:
@@ -210,7 +232,7 @@ class _Tracker:
         order = [view for view, _ in self.survey.poses].index(first.view)
         if spot.is_manual and first.fruitlet.cluster is None:
             return len(self.survey.poses), False, self.survey.spots.index(spot)
-        is_late = all(each is not first.fruitlet for each in first.view.target)
+        is_late = all(each.id != first.fruitlet.id for each in first.view.target)
         return order, is_late, -(first.fruitlet.diameter_mm or 0.0)
 
     def _start_trails(self, new: Sequence[Spot], day: date) -> None:
