@@ -286,7 +286,7 @@ class Scan:
         tag: The cluster's tag ID. By default it is that of `previous`, or else the first one read.
 
     Raises:
-        InputError: If an argument is invalid, or `previous` is not from an earlier day.
+        InputError: If an argument is invalid, or `previous` is not an earlier scan of this tag.
 
     Examples:
         >>> import fieldcam
@@ -321,6 +321,11 @@ class Scan:
                 raise InputError(
                     f"The previous scan ({previous.day}) is not earlier than {self.day}.",
                     "Add the views of one day to one Scan, and create the scans in date order.",
+                )
+            if None not in (self.tag, previous.tag) and self.tag != previous.tag:
+                raise InputError(
+                    f"The previous scan is of tag {previous.tag}, not of tag {self.tag}.",
+                    "Pass the same cluster's scan from the visit before.",
                 )
             self._earlier = previous.visits
             self.tag = previous.tag if self.tag is None else self.tag
