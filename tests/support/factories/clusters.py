@@ -8,7 +8,8 @@ import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
-from fieldcam.tracking.tracks import ClusterVisit, Track, View
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, Track, View
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -17,6 +18,7 @@ from fieldcam.types import (
     Flag,
     Fruitlet,
     Mask,
+    MatchAnnotation,
     Region,
     Settings,
     Status,
@@ -68,9 +70,11 @@ class Pose:
         return np.asarray(Rotation.from_euler("y", self.orbit_deg, degrees=True).as_matrix())
 
 
-def ring(sizes_mm: Iterable[float | None] = (9.0, 8.0, 7.5, 8.5, 6.5, 7.0)) -> list[Sphere]:
-    """Return one fruitlet for each size, up to six."""
-    return [Sphere(k, RING[k], size) for k, size in enumerate(sizes_mm)]
+def ring(
+    sizes_mm: Iterable[float | None] = (9.0, 8.0, 7.5, 8.5, 6.5, 7.0), without: int | None = None
+) -> list[Sphere]:
+    """Return one fruitlet for each size, up to six, except the one with the ID `without`."""
+    return [Sphere(k, RING[k], size) for k, size in enumerate(sizes_mm) if k != without]
 
 
 def later(spheres: Sequence[Sphere], spread: float = 1.09) -> list[Sphere]:
@@ -176,3 +180,7 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
 def list_track_ids(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
     """Return the fruitlet IDs of each track, capture by capture."""
     return [tuple(p.fruitlet for v in t.visits.values() for p in v.refs) for t in tracks]
+
+
+def track(*visits: ClusterVisit, matches: Sequence[MatchAnnotation] = ()) -> tuple[Track, ...]:
+    return track_fruitlets(ClusterRecords(visits, tuple(matches))).tracks

@@ -4,6 +4,7 @@ from dataclasses import replace
 from datetime import date
 
 import pytest
+from support.factories.clusters import track
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.tracking.evaluation import (
@@ -17,7 +18,6 @@ from fieldcam.tracking.evaluation import (
     score_results,
     summarize_times,
 )
-from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, Track, TrackedVisit
 from fieldcam.types import BlockRecord, FruitletRef, MatchAnnotation, Presence, Sighting
 
@@ -170,7 +170,7 @@ def test_operator_annotations_are_applied() -> None:
     turned = NamedCluster(17, GROWN.visits, GROWN.names, phrase)
     message = score_results("raft", [turned], caliper_block([]), lambda _: None)
     assert message.tracking[0].association.right < 4
-    assert score_association(GROWN, track_fruitlets(GROWN.visits)).right == 4
+    assert score_association(GROWN, track(*GROWN.visits)).right == 4
 
 
 def test_differences_need_both_forecasts() -> None:

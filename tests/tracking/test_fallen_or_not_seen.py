@@ -8,19 +8,20 @@ from support.factories.clusters import (
     Sphere,
     later,
     list_track_ids,
+    made_scan,
     made_view,
     made_visit,
     ring,
+    track,
 )
 
-from fieldcam.tracking.missing import compute_fall_probabilities
-from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.missing import update_fall_probability
 from fieldcam.tracking.tracks import ClusterVisit, Track
-from fieldcam.types import FruitletRef, Presence
+from fieldcam.types import Answer, FruitletRef, Presence
 
 GONE = 1
 """This fruitlet is on the right of the cluster, where no other fruitlet occludes it."""
-LEAF = Pose(leaf_mm={"from": 8.0, "to": 40.0})
+LEAF = Pose(leaf_mm={"from": 0.0, "to": 60.0})
 
 
 def remaining(spheres: list[Sphere]) -> list[Sphere]:
@@ -32,14 +33,17 @@ def of_gone(tracks: tuple[Track, ...]) -> Track:
 
 
 def presences(visits: list[ClusterVisit]) -> list[Presence]:
-    return [v.sighting.presence for v in of_gone(track_fruitlets(visits)).visits.values()]
+    return [v.sighting.presence for v in of_gone(track(*visits)).visits.values()]
 
 
 def missing_at(day: int, pose: Pose | None = None, times: int = 1) -> ClusterVisit:
     spheres = ring()
     for _ in range(times):
         spheres = later(spheres)
-    return made_visit(day, made_view(f"day{day}", remaining(spheres), pose))
+    poses = (replace(pose or Pose(), orbit_deg=each) for each in (0, 10, -10))
+    return made_visit(
+        day, *(made_view(f"{day}/{p.orbit_deg}", remaining(spheres), p) for p in poses)
+    )
 
 
 START = made_visit(0, made_view("a", ring()))
@@ -53,11 +57,9 @@ def test_position_behind_a_leaf_means_not_seen() -> None:
     assert presences([START, missing_at(2, LEAF)]) == [Presence.SIZED, Presence.NOT_SEEN]
 
 
-def test_second_view_past_the_leaf_shows_that_it_fell() -> None:
-    both = replace(
-        missing_at(2, LEAF),
-        views=(*missing_at(2, LEAF).views, made_view("c", remaining(later(ring())))),
-    )
+def test_views_past_the_leaf_show_that_it_fell() -> None:
+    past = made_scan(2, remaining(later(ring())), 20, 30, 40)
+    both = made_visit(2, *missing_at(2, LEAF).views, *past.views)
     assert presences([START, both]) == [Presence.SIZED, Presence.FALLEN]
 
 
@@ -70,9 +72,9 @@ def test_weak_detection_at_its_position_may_be_the_fruitlet(
     whole = made_view("whole", later(ring())).result
     x, y = next(f.center_px for f in whole.fruitlets if f.id == GONE)
     visit = missing_at(2)
-    (view,) = visit.views
-    faint = replace(view, result=replace(view.result, faint_px=((x + aside_px, y),)))
-    assert presences([START, replace(visit, views=(faint,))])[1] is expected
+    faint_px = ((x + aside_px, y),)
+    faint = (replace(each, result=replace(each.result, faint_px=faint_px)) for each in visit.views)
+    assert presences([START, made_visit(2, *faint)])[1] is expected
 
 
 def with_leftover(deeper_mm: float | None, struck_out: bool = False) -> ClusterVisit:
@@ -84,15 +86,15 @@ def with_leftover(deeper_mm: float | None, struck_out: bool = False) -> ClusterV
     assert own.range_mm is not None
     range_mm = None if deeper_mm is None else own.range_mm + deeper_mm
     leftover = replace(own, in_target=False, cluster=None, range_mm=range_mm)
-    (view,) = missing_at(2).views
+    view, *others = missing_at(2).views
     result = replace(view.result, fruitlets=(*view.result.fruitlets, leftover))
     marked = frozenset({GONE} if struck_out else ())
-    return made_visit(2, replace(view, result=result, struck_out=marked))
+    return made_visit(2, replace(view, result=result, struck_out=marked), *others)
 
 
 @pytest.mark.parametrize(
     ("deeper_mm", "expected"),
-    [(0.0, Presence.NOT_SEEN), (None, Presence.NOT_SEEN), (80.0, Presence.FALLEN)],
+    [(0.0, Presence.SIZED), (None, Presence.SIZED), (80.0, Presence.FALLEN)],
 )
 def test_detection_outside_the_cluster_may_be_the_fruitlet(
     deeper_mm: float | None, expected: Presence
@@ -103,12 +105,6 @@ def test_detection_outside_the_cluster_may_be_the_fruitlet(
 @pytest.mark.parametrize("deeper_mm", [0.0, None])
 def test_detection_marked_as_not_a_fruitlet_is_not_the_fruitlet(deeper_mm: float | None) -> None:
     assert presences([START, with_leftover(deeper_mm, struck_out=True)])[1] is Presence.FALLEN
-
-
-def test_one_clear_view_outweighs_two_uncertain_ones() -> None:
-    leaf = missing_at(2, LEAF)
-    twice = replace(leaf, views=(*leaf.views, replace(leaf.views[0], id="again")))
-    assert presences([START, twice])[1] is Presence.NOT_SEEN
 
 
 def test_fruitlet_that_reappears_had_not_fallen() -> None:
@@ -129,15 +125,23 @@ def test_visit_without_a_capture_decides_nothing() -> None:
 
 
 @pytest.mark.parametrize(
-    ("fallen", "hidden", "pose", "expected"),
-    [(1, 0, LEAF, Presence.FALLEN), (0, 1, None, Presence.NOT_SEEN)],
-    ids=["fallen", "hidden"],
+    ("answer", "pose", "expected"),
+    [(Answer.FALLEN, LEAF, Presence.FALLEN), (Answer.HIDDEN, None, Presence.NOT_SEEN)],
 )
-def test_operator_annotation_takes_precedence(
-    fallen: int, hidden: int, pose: Pose | None, expected: Presence
+def test_answer_or_old_count_mark_overrides_the_views(
+    answer: Answer, pose: Pose | None, expected: Presence
 ) -> None:
-    marked = replace(missing_at(2, pose), fallen=fallen, hidden=hidden)
-    assert presences([START, marked])[1] is expected
+    visit = missing_at(2, pose)
+    answered = replace(visit, answers={FruitletRef("a", GONE): answer})
+    assert presences([START, answered])[1] is expected
+    assert presences([START, replace(visit, counts={answer: 1})])[1] is expected
+
+
+def test_old_count_marks_go_to_the_fruitlets_that_they_fit_best() -> None:
+    view = made_view("b", [each for each in later(ring()) if each.id not in (GONE, 4)], LEAF)
+    marked = replace(made_visit(2, view), counts=dict.fromkeys(Answer, 1))
+    answers = {t.refs[0].fruitlet: t.visits[marked.day].answer for t in track(START, marked)}
+    assert (answers[GONE], answers[4]) == (Answer.HIDDEN, Answer.FALLEN)
 
 
 @pytest.mark.parametrize("fell", [0, 1])
@@ -149,16 +153,11 @@ def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     view = replace(made_view("b", later(ring())), result=replace(whole, fruitlets=left))
     marked = replace(
         made_visit(2, view),
-        fallen=1,
-        hidden=1,
-        marked_fallen=frozenset({FruitletRef("a", gone[fell])}),
-        marked_hidden=frozenset({FruitletRef("a", gone[1 - fell])}),
+        answers={FruitletRef("a", gone[fell]): Answer.FALLEN},
+        counts=dict.fromkeys(Answer, 1),
     )
-    tracks = track_fruitlets([START, marked])
-    fates = {
-        track.visits[START.day].refs[0].fruitlet: track.visits[marked.day].sighting.presence
-        for track in tracks
-    }
+    tracks = track(START, marked)
+    fates = {each.refs[0].fruitlet: each.visits[marked.day].sighting.presence for each in tracks}
     assert fates[gone[fell]] is Presence.FALLEN
     assert fates[gone[1 - fell]] is Presence.NOT_SEEN
 
@@ -169,8 +168,5 @@ def test_fruitlet_marked_in_a_capture_fell_that_day() -> None:
 
 
 def test_fall_probability_rises_with_each_clear_visit() -> None:
-    once, twice = compute_fall_probabilities([0.9]), compute_fall_probabilities([0.9, 0.9])
-    assert twice[0] > once[0]
-    assert twice[1] > twice[0]
-    assert compute_fall_probabilities([0.0])[0] == pytest.approx(0.1)
-    assert compute_fall_probabilities([]) == []
+    hidden, once = update_fall_probability(0.0, 1.0), update_fall_probability(0.0, 0.1)
+    assert 0 < hidden < once < update_fall_probability(once, 0.1) < 1

@@ -1,0 +1,122 @@
+"""A visit's views are fused into one fruitlet for each that is on the tree."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from support.factories.clusters import (
+    FIRST_DAY,
+    Pose,
+    Sphere,
+    list_track_ids,
+    made_scan,
+    made_view,
+    made_visit,
+    ring,
+    track,
+)
+
+from fieldcam.tracking.fusion import fuse_views
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import Association, ClusterRecords, SizeRule, View, combine_views
+from fieldcam.types import Presence, Reason, ReasonCode, Sighting, Status, Verdict
+
+FRONT = made_view("front", ring())
+OTHER_CLUSTER = [Sphere(k, np.array([28.0 * k - 42, 0, 0]), 13.0 + k) for k in range(4)]
+
+
+def list_used(*views: View) -> list[str]:
+    return [view.id for view, _ in fuse_views(views).poses]
+
+
+def with_flaw(view: View, code: ReasonCode) -> View:
+    verdict = Verdict(Status.RETAKE, (Reason(code, ""),))
+    return replace(view, result=replace(view.result, verdict=verdict))
+
+
+@pytest.mark.parametrize("is_tag_read", [True, False])
+def test_views_from_several_angles_complement_each_other(is_tag_read: bool) -> None:
+    views = [
+        made_view(str(angle), ring(without=hidden), Pose(orbit_deg=angle, tagged=is_tagged))
+        for hidden, angle, is_tagged in ((0, 0, True), (1, 40, is_tag_read), (2, -40, True))
+    ]
+    found = sorted(list_track_ids(track(made_visit(0, *views))))
+    assert found == [(0, 0), (1, 1), (2, 2), (3, 3, 3), (4, 4, 4), (5, 5, 5)]
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+@pytest.mark.parametrize(("spheres", "is_used"), [(ring(), True), (OTHER_CLUSTER, False)])
+def test_view_without_a_tag_or_target_counts_only_if_it_fits(
+    spheres: list[Sphere], is_used: bool, is_first: bool
+) -> None:
+    result = made_view("", spheres, Pose(orbit_deg=40, tagged=False)).result
+    fruitlets = tuple(replace(each, in_target=False) for each in result.fruitlets)
+    side = with_flaw(View("side", replace(result, fruitlets=fruitlets)), ReasonCode.NO_TAG)
+    views = (side, FRONT) if is_first else (FRONT, side)
+    assert list_used(*views) == ["front"] + ["side"] * is_used
+    assert len(track(made_visit(0, *views))) == 6
+    assert list_used(side) == []
+
+
+def test_repeated_pair_counts_once() -> None:
+    assert list_used(FRONT, replace(FRONT, id="again")) == ["front"]
+
+
+@pytest.mark.parametrize(
+    ("code", "fraction", "is_used"),
+    [
+        (ReasonCode.TOO_NEAR, 0.95, True),
+        (ReasonCode.TOO_NEAR, 0.4, False),
+        (ReasonCode.BLURRED, 1.2, False),
+        (ReasonCode.WRONG_TAG, 1.2, False),
+    ],
+)
+def test_flawed_view_counts_if_its_sizes_are_sound_or_it_was_kept(
+    code: ReasonCode, fraction: float, is_used: bool
+) -> None:
+    range_mm = fraction * FRONT.result.calibration.working_range.near_mm
+    view = with_flaw(made_view("a", ring(), Pose(center_mm=(0, 0, range_mm))), code)
+    assert list_used(view) == ["a"] * is_used
+    assert list_used(replace(view, is_kept=True)) == ["a"]
+
+
+def combine(*sizes: tuple[float | None, float | None]) -> Sighting:
+    return combine_views(Sphere(0, np.zeros(3), *each) for each in sizes)
+
+
+@pytest.mark.parametrize(
+    ("sizes", "mean_mm"),
+    [
+        ([(8.0, 0.1), (8.5, 0.2)], 8.1),
+        ([(8.0, 0.1), (None, None)], 8.0),
+        ([(8.0, None), (8.2, 0.1)], 8.1),
+        ([(8.0, 0.1), (8.1, 0.1), (11.0, 0.1)], 8.05),
+        ([(8.0, 0.1), (11.0, 0.1)], 9.5),
+    ],
+    ids=["weighted", "unsized", "unknown error", "outvoted", "no majority"],
+)
+def test_size_is_the_weighted_mean(sizes: list[tuple[float, float]], mean_mm: float) -> None:
+    assert combine(*sizes).diameter_mm == pytest.approx(mean_mm)
+
+
+def test_standard_deviation_allows_for_shared_error_and_disagreement() -> None:
+    assert 0.2 / np.sqrt(3) < (combine(*[(8.0, 0.2)] * 3).sd_mm or 0) < 0.2
+    assert (combine((8.0, 0.2), (9.0, 0.2)).sd_mm or 0) > 0.4
+    assert combine((None, None)) == Sighting(Presence.SEEN)
+
+
+@pytest.mark.parametrize(
+    ("method", "rule", "size_mm"),
+    [
+        (Association.GEOMETRY, None, 8.1),
+        (Association.GEOMETRY, SizeRule.LARGER, 8.2),
+        (Association.PAPER, None, 8.2),
+        (Association.PAPER, SizeRule.MEAN, 8.1),
+    ],
+)
+def test_size_rule_defaults_to_that_of_the_method(
+    method: Association, rule: SizeRule | None, size_mm: float
+) -> None:
+    views = made_scan(0, ring([8.0]), 0).views + made_scan(0, ring([8.2]), 20).views
+    (found,) = track_fruitlets(ClusterRecords((made_visit(0, *views),)), method, rule).tracks
+    assert found.visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(size_mm)

@@ -1,0 +1,129 @@
+"""The fruitlet list of a scan, and its next step."""
+
+from dataclasses import replace
+from math import dist
+
+import numpy as np
+import pytest
+from support.factories.clusters import (
+    GROWN,
+    Pose,
+    Sphere,
+    later,
+    made_scan,
+    made_view,
+    made_visit,
+    ring,
+)
+
+from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import AddedFruitlet, ClusterRecords, ClusterVisit
+from fieldcam.types import Answer, Presence
+from fieldcam.types.scans import MAX_VIEWS, FruitletList, NextStep
+
+FIRST = made_scan(0, ring())
+MOVES = (NextStep.LEFT, NextStep.RIGHT)
+HIDDEN, HIDDEN_NUMBER = 1, 3
+
+
+def list_last(*visits: ClusterVisit) -> FruitletList:
+    records = ClusterRecords(visits)
+    return list_fruitlets(records, track_fruitlets(records), visits[-1].day)
+
+
+def scan_past_leaf(*orbits_deg: float, leaf_to_mm: float = 60.0) -> ClusterVisit:
+    """Build a later visit on which a leaf hides one fruitlet from every angle."""
+    poses = (Pose(leaf_mm={"from": 0, "to": leaf_to_mm}, orbit_deg=each) for each in orbits_deg)
+    spheres = later(ring(without=HIDDEN))
+    return made_visit(2, *(made_view(f"2/{each.orbit_deg}", spheres, each) for each in poses))
+
+
+@pytest.mark.parametrize(
+    ("orbits_deg", "steps"),
+    [
+        ((0,), MOVES),
+        ((0, 40), [NextStep.LEFT]),
+        ((0, -40), [NextStep.RIGHT]),
+        ((0, 2, 4), MOVES),
+        ((0, 40, -40), [NextStep.DONE]),
+    ],
+)
+def test_first_visit_takes_three_separate_angles(
+    orbits_deg: tuple[float, ...], steps: list[NextStep]
+) -> None:
+    listed = list_last(made_scan(0, ring(), *orbits_deg))
+    assert listed.next_step in steps
+    assert (listed.turn_deg > 0) == (listed.next_step in MOVES)
+    assert (listed.count(Presence.SIZED), listed.count_before) == (6, None)
+
+
+def test_cluster_is_located_in_the_frame_of_its_tag() -> None:
+    cluster_mm = list_last(made_scan(0, ring(), 40)).cluster_mm
+    assert cluster_mm is not None
+    assert dist(cluster_mm, np.negative(Pose().tag_from_center_mm)) < 6
+
+
+def test_later_visit_is_done_once_every_fruitlet_is_sized() -> None:
+    waiting = list_last(FIRST, made_visit(2))
+    assert (waiting.next_step, len(waiting.unsettled)) == (NextStep.RETAKE, 6)
+    assert [each.last_mm for each in waiting.fruitlets] == [9.0, 8.5, 8.0, 7.5, 7.0, 6.5]
+    listed = list_last(FIRST, made_scan(2, later(ring()), 0))
+    assert (listed.next_step, listed.count_before) == (NextStep.DONE, 6)
+    assert [each.rate_mm_per_day for each in listed.fruitlets] == pytest.approx([GROWN / 2] * 6)
+
+
+def test_fallen_fruitlet_is_settled() -> None:
+    listed = list_last(FIRST, made_scan(2, later(ring(without=HIDDEN))))
+    assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 5)
+
+
+def test_hidden_fruitlet_is_outlined_where_it_should_be() -> None:
+    listed = list_last(FIRST, scan_past_leaf(0))
+    (missing,) = listed.unsettled
+    hangs = made_view("", later(ring())).result.fruitlets[HIDDEN]
+    assert listed.next_step in MOVES
+    assert missing.number == HIDDEN_NUMBER and missing.expected is not None
+    assert dist(missing.expected.center_px, hangs.center_px) < missing.expected.major_px / 2
+
+
+@pytest.mark.parametrize(
+    ("leaf_mm", "step"), [((-60, 23), NextStep.RIGHT), ((14, 60), NextStep.LEFT)]
+)
+def test_direction_is_toward_the_open_side_of_a_hidden_fruitlet(
+    leaf_mm: tuple[float, float], step: NextStep
+) -> None:
+    pose = Pose(leaf_mm={"from": leaf_mm[0], "to": leaf_mm[1]})
+    visit = made_visit(2, made_view("b", later(ring(without=HIDDEN)), pose))
+    assert list_last(FIRST, visit).next_step is step
+
+
+@pytest.mark.parametrize("answer", list(Answer))
+def test_operator_is_asked_after_the_last_view(answer: Answer) -> None:
+    visit = scan_past_leaf(*range(MAX_VIEWS))
+    assert list_last(FIRST, visit).next_step is NextStep.CONFIRM
+    listed = list_last(FIRST, replace(visit, answers={HIDDEN_NUMBER: answer}))
+    assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6 - (answer is Answer.FALLEN))
+
+
+def test_repeated_view_asks_for_a_retake() -> None:
+    view = FIRST.views[0]
+    listed = list_last(made_visit(0, view, replace(view, id="again")))
+    assert (listed.next_step, listed.used) == (NextStep.RETAKE, (view.id,))
+
+
+def test_uncertain_match_gives_no_rate_and_asks_for_another_view() -> None:
+    twins = [Sphere(k, np.array([0.0, y_mm, 0]), 8.0) for k, y_mm in enumerate((4.2, -4.2))]
+    turned = made_view("b", later(twins), Pose((0.0, 0.0, np.pi / 2)))
+    listed = list_last(made_scan(0, twins), made_visit(2, turned))
+    assert [(e.is_uncertain, e.rate_mm_per_day) for e in listed.fruitlets] == [(True, None)] * 2
+    assert listed.next_step in MOVES
+
+
+def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
+    before, whole = made_scan(0, ring(without=HIDDEN)).views, made_view("whole", ring())
+    visit = replace(made_visit(0, *before), added=(AddedFruitlet(before[-1].id),))
+    listed = list_last(visit)
+    assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
+    found = list_last(replace(visit, views=(*before, whole)))
+    assert (found.next_step, found.count(Presence.SIZED), found.on_tree) == (NextStep.DONE, 6, 6)
