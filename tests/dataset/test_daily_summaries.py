@@ -38,25 +38,16 @@ def retake(walk: StoredWalk, visit: str, first: SavedCapture) -> str:
     return again
 
 
-def test_daily_sizes_come_from_accepted_captures(walk: StoredWalk) -> None:
+def test_daily_sizes_come_from_finished_scans(walk: StoredWalk) -> None:
     visit, later = walk.visit(), walk.visit(2)
-    walk.read(walk.take(visit, 11).key, 11, 7)
-    few, many = walk.accept(visit, 11, 3), walk.accept(visit, 11, 5)
+    for fruitlets in (3, 5):
+        walk.accept(visit, 11, fruitlets)
     walk.accept(visit, 12, 6)
-    walk.take(later, 11)
+    walk.read(walk.take(later, 11).key, 11)
     first, second = load_cluster_days(walk.store.database, walk.block, 11)
-    assert (first.day, len(first.captures), len(second.captures)) == (FIRST_DAY, 3, 1)
-    assert [image.id for image in first.counted] == [few, many]
+    assert (first.day, len(first.captures), len(second.captures)) == (FIRST_DAY, 2, 1)
     assert first.sizes_mm == (9.0, 10.0, 11.0, 12.0, 13.0)
-    assert (second.counted, second.sizes_mm) == ((), ())
-
-
-def test_last_two_of_equal_captures_count(walk: StoredWalk) -> None:
-    visit = walk.visit()
-    walk.accept(visit, 11)
-    last = [walk.accept(visit, 11) for _ in range(2)]
-    (day,) = load_cluster_days(walk.store.database, walk.block, 11)
-    assert [image.id for image in day.counted] == last
+    assert (second.fruitlets, second.sizes_mm) == (None, ())
 
 
 def test_removed_fruitlet_has_no_size_and_added_has_one(walk: StoredWalk) -> None:
@@ -72,10 +63,10 @@ def test_removed_fruitlet_has_no_size_and_added_has_one(walk: StoredWalk) -> Non
     )
     (day,) = load_cluster_days(walk.store.database, walk.block, 11)
     assert day.sizes_mm == (9.5, 10.0, 11.0)
-    (image,) = day.counted
+    (image,) = day.captures
     assert image.result is not None
     assert image.result.by_hand_mm == (9.5, None, None)
-    assert image.result.living == day.fruitlets == 5
+    assert image.result.living == len(day.fruitlets or ()) == 5
 
 
 def test_latest_king_mark_applies_until_undone(walk: StoredWalk) -> None:
@@ -109,7 +100,7 @@ def test_a_block_is_counted_by_day(walk: StoredWalk) -> None:
     replaced = walk.take(visit, 12).key
     walk.store.save(raw_pair(99), visit=visit, tag_expected=12, retake_of=replaced)
     day, second = load_block_days(walk.store.database, walk.block)
-    assert (day.accepted, day.retaken, day.skipped, day.unanalyzed) == (2, 3, 1, 3)
+    assert (day.accepted, day.retaken, day.skipped, day.unanalyzed) == (2, 2, 1, 3)
     assert day.sizes_mm == (9.0, 9.0, 10.0, 10.0, 11.0, 12.0)
     assert (second.accepted, second.sizes_mm) == (1, (9.0,))
     assert day.times.duration_s is not None and day.times.duration_s > 0
@@ -123,7 +114,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     result = walk.read(capture, 11)
     sayings = (
         Decision(capture, Action.ACCEPT, Answer.FALLEN),
-        FruitletMark.on_cluster(MarkKind.FALLEN, visit, 11, 2),
+        FruitletMark(MarkKind.FALLEN, visit=visit, tag_id=11, count=2),
         FruitletMark.on_fruitlet(MarkKind.KING, result, 1),
         TagCorrection(capture, 11),
         TargetCorrection(result, 1),

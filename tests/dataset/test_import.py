@@ -26,7 +26,13 @@ from support.recorded_pairs import (
 )
 from support.walks.stored import raw_pair, small_store
 
-from fieldcam.dataset.importer import ImportOptions, ImportOutcome, StorageOutcome, import_pairs
+from fieldcam.dataset.importer import (
+    ImportedScan,
+    ImportOptions,
+    ImportOutcome,
+    StorageOutcome,
+    import_pairs,
+)
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -34,7 +40,7 @@ from fieldcam.errors import (
     StorageError,
     WorkerStoppedError,
 )
-from fieldcam.io.capture_folders import read_capture_folder
+from fieldcam.io.capture_folders import CaptureFolder, read_capture_folder
 from fieldcam.io.images import read_image
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.blocks import list_blocks, list_visits
@@ -60,6 +66,7 @@ from fieldcam.types import (
     Status,
     StereoPair,
 )
+from fieldcam.types.scans import NextStep
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
@@ -70,8 +77,19 @@ THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
 def run(
     store: Store, folder: Path, analyst: FakeAnalyst | Encoding, block: str = "North"
 ) -> list[ImportOutcome]:
-    found = read_capture_folder(folder).captures
-    return list(import_pairs(store, Block(block), ImmediateAnalyzer(analyst), found))
+    return import_found(store, read_capture_folder(folder), analyst, block)
+
+
+def import_found(
+    store: Store, found: CaptureFolder, analyst: FakeAnalyst | Encoding, block: str = "North"
+) -> list[ImportOutcome]:
+    reader, options = ImmediateAnalyzer(analyst), ImportOptions(found.checksums)
+    every = import_pairs(store, Block(block), reader, found.captures, options)
+    return [each for each in every if isinstance(each, ImportOutcome)]
+
+
+def get_statuses(outcomes: list[ImportOutcome]) -> set[Status | None]:
+    return {outcome.verdict and outcome.verdict.status for outcome in outcomes}
 
 
 def count_outcomes(outcomes: list[ImportOutcome]) -> Counter[str]:
@@ -96,16 +114,29 @@ def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: P
     analyst = FakeAnalyst()
     outcomes = run(store, folder, analyst)
     assert count_outcomes(outcomes) == {"added": 3}
-    assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
+    assert get_statuses(outcomes) == {Status.ACCEPT}
     (block,) = list_blocks(store.database)
     assert (block.name, block.clusters, block.visits) == ("North", 2, 2)
     first, second = list_cluster_captures(store.database, block.id, 17)
     assert [first.day, second.day] == [date(2026, 5, 21), date(2026, 5, 25)]
     assert (first.tag_expected, first.view, first.action) == (17, 1, Action.ACCEPT)
-    assert analyst.asked[2][1] == Expectation(17, 3)
+    assert analyst.asked[2][1] == Expectation(17)
     assert [visit.accepted for visit in list_visits(store.database, block.id)] == [2, 1]
     names = {row["name"] for row in fetch_rows(store.database, "SELECT name FROM operator")}
     assert names == {"import"}
+
+
+def test_views_of_one_tag_are_one_finished_scan(store: Store, tmp_path: Path) -> None:
+    stems = [f"2026-05-{day}/17_{view}" for day in (21, 25) for view in (1, 2, 3)]
+    found, analyst = read_capture_folder(write_pairs(tmp_path / "scans", stems)), FakeAnalyst()
+    every = import_pairs(store, Block("North"), ImmediateAnalyzer(analyst), found.captures)
+    first, second = (each for each in every if isinstance(each, ImportedScan))
+    for scan in (first, second):
+        assert scan.is_finished and scan.fruitlets.next_step is NextStep.DONE
+        assert [len(each.refs) for each in scan.fruitlets.fruitlets] == [3] * 3
+    assert [each.rate_mm_per_day for each in second.fruitlets.fruitlets] == [0.0] * 3
+    assert [each.cluster_mm is not None for _, each in analyst.asked] == [False, True, True] * 2
+    assert len(fetch_rows(store.database, "SELECT id FROM fruitlet_label")) == 18
 
 
 def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path) -> None:
@@ -146,7 +177,7 @@ def test_unanalyzed_pair_is_analyzed_on_next_run(store: Store, folder: Path) -> 
     before = entries(store)
     run(store, folder, failing)
     assert entries(store) == before
-    assert {outcome.status for outcome in run(store, folder, FakeAnalyst())} == {Status.ACCEPT}
+    assert get_statuses(run(store, folder, FakeAnalyst())) == {Status.ACCEPT}
     assert list_pending_captures(store.database) == ()
 
 
@@ -220,9 +251,9 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
 def test_only_invalid_pairs_are_skipped(
     store: Store, folder: Path, spoil: Spoil, phrase: str
 ) -> None:
-    found = read_capture_folder(folder).captures
+    found = read_capture_folder(folder)
     spoil(folder / "2026-05-21")
-    bad, *good = import_pairs(store, Block("North"), ImmediateAnalyzer(FakeAnalyst()), found)
+    bad, *good = import_found(store, found, FakeAnalyst())
     assert bad.storage is StorageOutcome.SKIPPED and phrase in bad.problem
     assert count_outcomes(good) == {"added": 2}
     assert len(captures(store)) == 2
@@ -390,15 +421,7 @@ def test_file_with_wrong_checksum_is_skipped(
     assert [problem.text for problem in found.problems] == [
         f"18_1_{side}.png is listed in {name} but is missing." for side in ("left", "right")
     ]
-    outcomes = list(
-        import_pairs(
-            store,
-            Block("North"),
-            ImmediateAnalyzer(FakeAnalyst()),
-            found.captures,
-            ImportOptions(found.checksums),
-        )
-    )
+    outcomes = import_found(store, found, FakeAnalyst())
     assert count_outcomes(outcomes) == {"added": 1, "skipped": 1}
     assert outcomes[0].problem.startswith(
         f"17_1_left.png is corrupted: it does not match its checksum in {name}"
@@ -436,9 +459,9 @@ class BusyAnalyst(FakeAnalyst):
 
 
 def test_timed_out_analysis_is_retried(store: Store, folder: Path) -> None:
-    outcomes = run(store, folder, BusyAnalyst(2))
-    assert [outcome.file.tag_id for outcome in outcomes] == [17, 17, 18]
-    assert {outcome.status for outcome in outcomes} == {Status.ACCEPT}
+    outcomes = run(store, folder, BusyAnalyst(1))
+    assert [outcome.file.tag_id for outcome in outcomes] == [17, 18, 17]
+    assert get_statuses(outcomes) == {Status.ACCEPT}
     assert fetch_rows(store.database, "SELECT * FROM analysis_failure") == []
 
 

@@ -13,7 +13,7 @@ from fieldcam.dataset.forecast import build_block_report, track_clusters
 from fieldcam.dataset.reprocess import ReprocessOutcome, activate_results, reprocess_captures
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import ForecastWarning, WarningCode
-from fieldcam.store.clusters import compute_tracks, load_block_rows, load_visits
+from fieldcam.store.clusters import load_block_rows, load_tracks
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.blocks import list_blocks
@@ -50,7 +50,7 @@ def sizes(store: Store) -> dict[int, list[float]]:
     (block,) = list_blocks(store.database)
     found = {}
     for each in load_block_rows(store.database, block.id):
-        tracks = compute_tracks(each, load_visits(store.database, each))
+        tracks = load_tracks(store.database, each)
         first = [t.visits[DAYS[0]].sighting.diameter_mm for t in tracks if DAYS[0] in t.visits]
         found[each.tag_id] = sorted(size for size in first if size is not None)
     return found
@@ -201,9 +201,7 @@ def test_expectations_do_not_depend_on_order(store: Store) -> None:
 
     reprocess_all(store, read)
     of_captures = [expected[each.id] for each in list_captures_by_config(store.database, NEW)]
-    assert of_captures == [
-        Expectation(11), Expectation(12), Expectation(11, 4), Expectation(12, 4)
-    ]  # fmt: skip
+    assert of_captures == [Expectation(11), Expectation(12)] * 2
 
 
 def test_block_with_mixed_configurations_gives_warning(store: Store) -> None:

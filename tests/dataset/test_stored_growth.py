@@ -66,7 +66,7 @@ SECOND_VIEWS = {
 def test_block_and_cluster_have_the_sizes_behind_the_forecast(
     capsys: Capture, field: Path, name: str
 ) -> None:
-    """With two captures in one visit, screens and growth both use each fruitlet's larger size."""
+    """With two captures in one visit, screens and growth both use each fruitlet's mean size."""
     with small_store(field) as store:
         walk = StoredWalk(store)
         photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])
@@ -80,8 +80,8 @@ def test_block_and_cluster_have_the_sizes_behind_the_forecast(
     assert list(block.sizes_mm) == pytest.approx(sizes, abs=0.005)
     shown = sorted(size for each in of_clusters for size in each.sizes_mm)
     assert shown == list(block.sizes_mm)
-    assert [len(each.counted) for each in of_clusters] == [2, 1]
-    assert of_clusters[0].fruitlets == len(of_clusters[0].sizes_mm)
+    assert [len(each.captures) for each in of_clusters] == [2, 1]
+    assert len(of_clusters[0].fruitlets or ()) == len(of_clusters[0].sizes_mm)
 
 
 def test_default_is_newest_block_with_two_visits(capsys: Capture, field: Path) -> None:
@@ -137,7 +137,7 @@ def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
         store.append(Decision(turned_down, Action.DISCARD))
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
-    assert document["undecided_captures"].startswith("Photos of 2 clusters were never accepted")
+    assert "2 clusters" in document["undecided_captures"]
 
 
 def test_report_shows_each_cluster_with_its_photo(

@@ -1,12 +1,12 @@
 """Tracking is slow, so its results are cached between app starts."""
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.tracks import tracked_by_id
+from sqlite_utils import Database
 from support.walks.grown import GROWN, LATER_DAYS, grown_field, photograph
 from support.walks.stored import StoredWalk, small_store
 
@@ -14,10 +14,10 @@ from fieldcam.dataset import forecast
 from fieldcam.dataset.forecast import CachedCluster, ForecastOutcome, forecast_block_cached
 from fieldcam.dataset.precompute import Precomputer
 from fieldcam.growth.report import GrowthReport
-from fieldcam.tracking.tracks import Association, ClusterVisit, SizeRule, Track
 from fieldcam.session.view import VisitView
-from fieldcam.store.clusters import ClusterRows
+from fieldcam.store.clusters import ClusterRows, load_records
 from fieldcam.store.store import Store
+from fieldcam.tracking.tracks import ClusterRecords
 from fieldcam.types import ClusterState
 from fieldcam.types.events import Changed
 
@@ -27,16 +27,11 @@ def followed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """The tags of the clusters that were tracked."""
     found: list[int] = []
 
-    def tracks_of(
-        rows: ClusterRows,
-        visits: Sequence[ClusterVisit],
-        method: Association,
-        size_rule: SizeRule | None,
-    ) -> tuple[Track, ...]:
+    def load(database: Database, rows: ClusterRows) -> ClusterRecords:
         found.append(rows.tag_id)
-        return tracked_by_id(rows, visits, method)
+        return load_records(database, rows)
 
-    monkeypatch.setattr(forecast, "compute_tracks", tracks_of)
+    monkeypatch.setattr(forecast, "load_records", load)
     return found
 
 
@@ -111,6 +106,6 @@ def test_changed_sources_invalidate_cache(
 ) -> None:
     with small_store(grown_field(tmp_path)) as store:
         request_growth(store)
-        monkeypatch.setattr(forecast, "_hash_growth_source", lambda: "other")
+        monkeypatch.setattr(forecast, "_hash_tracking_source", lambda: "other")
         request_growth(store)
         assert len(followed) == 4

@@ -22,7 +22,7 @@ from fieldcam.store.queries.walks import list_pending_captures
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.walk import CHECKSUM_COLUMNS, compute_checksum
-from fieldcam.types.commands import Accept, GoTo
+from fieldcam.types.commands import FinishScan, GoTo
 from fieldcam.types.events import CorruptionFound, Done
 from fieldcam.types.state import Stage
 
@@ -97,7 +97,7 @@ def test_corruption_during_walk_stops_no_screen(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path) as walk:
         walk.start()
         walk.shoot(make_walk_result(11))
-        walk.after(Accept(), Done)
+        walk.after(FinishScan(), Done)
         walk.shoot(make_walk_result(12))
         damage(tmp_path, "document = '{}'")
         walk.live.submit(GoTo(11))

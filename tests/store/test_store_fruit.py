@@ -2,18 +2,15 @@
 
 import sqlite3
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from support.factories.results import TAG, disc_mask, encoded, made_fruitlet, make_analysis_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.clusters import load_block_rows, load_cluster_rows, load_visits
+from fieldcam.store.clusters import load_block_rows, load_cluster_rows, load_records
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.journal import identify, insert
 from fieldcam.store.queries.calipers import list_caliper_sizes
@@ -28,7 +25,8 @@ from fieldcam.store.queries.measurements import (
 )
 from fieldcam.store.rows.annotations import Decision, FruitletMark, TargetCorrection
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualMatch
-from fieldcam.types import Action, EntryId, FruitletRef, MarkKind
+from fieldcam.tracking.tracks import AddedFruitlet
+from fieldcam.types import Action, Answer, EntryId, FruitletRef, MarkKind
 from fieldcam.types import MatchAnnotation as Match
 
 
@@ -141,7 +139,7 @@ def test_fruit_is_compared_by_name_and_day(walk: StoredWalk) -> None:
         (12, "fl1", 4, 13.0),
     ]
     assert pair_measurements(list_caliper_sizes(store.database, walk.block), named) == (
-        PairedMeasurement(11, FIRST_DAY, "fl1", 9.9, 10.0),
+        PairedMeasurement(11, FIRST_DAY, "fl1", 9.9, 9.5),
         PairedMeasurement(12, FIRST_DAY, "fl1", 13.1, 13.0),
     )
 
@@ -223,8 +221,8 @@ def test_active_captures_of_each_visit(walk: StoredWalk) -> None:
         FruitletMark.on_fruitlet(MarkKind.FALLEN, result, 3),
         FruitletMark.on_fruitlet(MarkKind.KING, result, 0),
         FruitletMark(MarkKind.ADDED_BY_HAND, result=result, diameter_mm=9.0),
-        FruitletMark.on_cluster(MarkKind.HIDDEN, second, 11, 2),
-        FruitletMark.on_cluster(MarkKind.FALLEN, third, 11, 3),
+        FruitletMark(MarkKind.HIDDEN, visit=second, tag_id=11, count=2),
+        FruitletMark(MarkKind.FALLEN, visit=third, tag_id=11, count=3),
     )
     walk.accept(first, 12)
     visits = list_cluster_visits(store.database, walk.block, 11)
@@ -235,41 +233,16 @@ def test_active_captures_of_each_visit(walk: StoredWalk) -> None:
         11,
         12,
     ]
-    # With cluster 1 as its target, the later capture shows three fruitlets, like the first.
-    assert [[p.capture for p in visit.captures] for visit in visits] == [[early, late], [later], []]
-    assert fewest not in {p.capture for p in visits[0].captures}
-    assert [p.cluster for p in visits[0].captures] == [None, 1]
+    assert [[p.capture for p in visit.captures] for visit in visits] == [
+        [fewest, early, late],
+        [later],
+        [],
+    ]
+    assert [p.cluster for p in visits[0].captures] == [None, None, 1]
     (shown,) = visits[1].captures
     assert (sorted(shown.struck_out), sorted(shown.fallen)) == ([2], [3])
-    assert [(visit.fallen, visit.hidden) for visit in visits] == [(0, 0), (0, 3), (3, 0)]
-
-
-def test_two_robot_views_with_largest_target_area_count(
-    walk: StoredWalk,
-) -> None:
-    visit = walk.visit()
-    captures = [accept_discs(walk, visit, sides_px) for sides_px in ROBOT_VIEWS_PX]
-    (counted,) = list_cluster_visits(walk.store.database, walk.block, 11)
-    assert [image.capture for image in counted.captures] == [captures[1], captures[3]]
-
-
-ROBOT_VIEWS_PX = ((18.0,) * 5, (30.0, 30.0), (12.0,) * 6, (24.0,) * 3, (25.0,))
-"""Diameters of the target's masks. The view with the most fruitlets is not the largest by area."""
-
-
-def accept_discs(walk: StoredWalk, visit: EntryId, sides_px: tuple[float, ...]) -> EntryId:
-    target = [
-        replace(made_fruitlet(n, (100.0 + 40 * n, 100.0)), mask=disc_mask(100 + 40 * n, 100, side))
-        for n, side in enumerate(sides_px)
-    ]
-    near = made_fruitlet(9, (400.0, 300.0), in_target=False, cluster=1)
-    other = replace(near, mask=disc_mask(400, 300, 80))
-    capture = walk.take(visit, 11).key
-    result = make_analysis_result([*target, other], tag=replace(TAG, id=11))
-    walk.store.append(
-        build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
-    )
-    return capture
+    assert [dict(visit.counts) for visit in visits] == [{}, {Answer.HIDDEN: 2}, {Answer.FALLEN: 3}]
+    assert visits[1].added == (AddedFruitlet(result, 9.0),)
 
 
 def test_cluster_is_tracked_with_its_annotations(walk: StoredWalk) -> None:
@@ -280,7 +253,7 @@ def test_cluster_is_tracked_with_its_annotations(walk: StoredWalk) -> None:
     walk.store.append(*(ManualMatch.from_annotation(annotation) for annotation in annotations))
     database = walk.store.database
     rows_11 = load_cluster_rows(database, walk.block, 11)
-    visits = load_visits(database, rows_11)
+    visits = load_records(database, rows_11).visits
     assert rows_11.matches == annotations
     assert [[view.id for view in visit.views] for visit in visits] == [[a], [b]]
     assert len(visits[1].views[0].result.target) == 4

@@ -1,4 +1,4 @@
-"""The queries behind the screens: route, next tag, previous count and resume point."""
+"""The queries behind the screens: route, next tag, history and resume point."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.results import TAG, encoded, make_analysis_result
+from support.scans import get_scan
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.store.captures import build_result_row, fetch_result
@@ -15,11 +16,9 @@ from fieldcam.store.queries.captures import CaptureResults
 from fieldcam.store.queries.history import (
     find_capture_record,
     list_cluster_captures,
-    list_cluster_marks,
 )
 from fieldcam.store.queries.walks import (
     compute_visit_times,
-    get_expectation,
     list_pending_captures,
     load_resume_state,
     load_route,
@@ -40,7 +39,6 @@ from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     Action,
     ClusterState,
-    Expectation,
     MarkKind,
     Progress,
     Setting,
@@ -171,14 +169,22 @@ def test_next_tag_wraps_around_and_ends(walk: StoredWalk) -> None:
     assert load_route(walk.store.database, visit).next_tag(after=11) is None
 
 
+def count_before(walk: StoredWalk, day: int) -> int | None:
+    return get_scan(walk, day).load_list().count_before
+
+
 MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], int]] = [
     ("struck out", lambda r, v: FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, r, 0), 4),
     ("fallen", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 1), 4),
     ("king", lambda r, v: FruitletMark.on_fruitlet(MarkKind.KING, r, 1), 5),
     ("not in the target", lambda r, v: FruitletMark.on_fruitlet(MarkKind.FALLEN, r, 6), 5),
     ("added", lambda r, v: FruitletMark(MarkKind.ADDED_BY_HAND, result=r, x_px=1.0, y_px=1.0), 6),
-    ("hidden behind a leaf", lambda r, v: FruitletMark.on_cluster(MarkKind.HIDDEN, v, 11, 2), 7),
-    ("missing, so fallen", lambda r, v: FruitletMark.on_cluster(MarkKind.FALLEN, v, 11), 5),
+    (
+        "hidden behind a leaf",
+        lambda r, v: FruitletMark(MarkKind.HIDDEN, visit=v, tag_id=11, count=2),
+        7,
+    ),
+    ("missing, so fallen", lambda r, v: FruitletMark(MarkKind.FALLEN, visit=v, tag_id=11), 5),
     ("other cluster", lambda r, v: TargetCorrection(r, 1), 3),
 ]
 
@@ -186,31 +192,27 @@ MARKS: list[tuple[str, Callable[[str, str], FruitletMark | TargetCorrection], in
 @pytest.mark.parametrize(
     ("mark", "expected"), [case[1:] for case in MARKS], ids=[c[0] for c in MARKS]
 )
-def test_cluster_expectation(
+def test_count_of_the_last_visit_includes_corrections(
     walk: StoredWalk,
     mark: Callable[[str, str], FruitletMark | TargetCorrection],
     expected: int,
 ) -> None:
-    first, second = walk.visit(), walk.visit(3)
+    first = walk.visit()
     record = find_capture_record(walk.store.database, walk.accept(first, 11))
-    assert record is not None
-    assert record.result is not None
+    assert record is not None and record.result is not None
     (entry,) = walk.store.append(mark(record.result.id, first))
-    assert get_expectation(walk.store.database, second, 11) == Expectation(11, expected)
+    assert count_before(walk, 3) == expected
     walk.store.undo(entry)
-    assert get_expectation(walk.store.database, second, 11) == Expectation(11, 5)
+    assert count_before(walk, 3) == 5
 
 
-def test_expectation_uses_only_earlier_accepted_captures(walk: StoredWalk) -> None:
-    first, second, third = (walk.visit(days) for days in (0, 3, 7))
-    walk.accept(first, 11, fruitlets=6)
-    walk.read(walk.take(second, 11).key, 11, fruitlets=2)
-    assert get_expectation(walk.store.database, first, 11) == Expectation(11, None)
-    assert get_expectation(walk.store.database, third, 11) == Expectation(11, 6)
-    assert get_expectation(walk.store.database, third, 12) == Expectation(12, None)
-    walk.accept(second, 11, fruitlets=4)
-    walk.accept(second, 11, fruitlets=5)
-    assert get_expectation(walk.store.database, third, 11) == Expectation(11, 5)
+def test_count_of_the_last_visit_uses_only_earlier_finished_scans(walk: StoredWalk) -> None:
+    walk.accept(walk.visit(), 11, fruitlets=3)
+    capture = walk.take(walk.visit(3), 11).key
+    walk.read(capture, 11, fruitlets=4)
+    assert (count_before(walk, 0), count_before(walk, 7)) == (None, 3)
+    walk.store.append(walk.accepted(capture))
+    assert count_before(walk, 7) == 4
 
 
 def test_cluster_history(walk: StoredWalk) -> None:
@@ -219,7 +221,6 @@ def test_cluster_history(walk: StoredWalk) -> None:
     late = walk.take(second, 11).key
     result = walk.read(late, 11, fruitlets=4)
     walk.store.append(FruitletMark.on_fruitlet(MarkKind.KING, result, 2), Note("leaf", late))
-    walk.store.append(FruitletMark.on_cluster(MarkKind.FALLEN, second, 11))
     records = list_cluster_captures(walk.store.database, walk.block, 11)
     assert [(r.id, r.action) for r in records] == [(early, Action.ACCEPT), (late, None)]
     assert records[0].day == FIRST_DAY
@@ -230,8 +231,6 @@ def test_cluster_history(walk: StoredWalk) -> None:
     assert [f.marks for f in summary.fruitlets if f.marks] == [(MarkKind.KING,)]
     assert [f.diameter_mm for f in summary.fruitlets if f.in_target] == [9.0, 10.0, 11.0, 12.0]
     assert len(fetch_result(walk.store.database, summary.id).target) == 4
-    marks = list_cluster_marks(walk.store.database, walk.block, 11)
-    assert [(m.mark, m.count) for m in marks] == [(MarkKind.FALLEN, 1)]
 
 
 def test_latest_result_of_capture_counts(walk: StoredWalk) -> None:

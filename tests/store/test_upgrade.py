@@ -100,7 +100,11 @@ def test_annotations_and_reasons_survive(old: Path, capsys: Capture) -> None:
     )
     # A fruitlet's letter in one photo has become its number and the ID of its detection.
     at = FRUITLET_COLUMNS.index("fruitlet")
-    assert [row[:at] + row[at + 2 :] for row in after] == [r[:at] + r[at + 1 :] for r in before]
+    end, marks, capture = map(FRUITLET_COLUMNS.index, ("state", "marks", "capture"))
+    photographed = [row[:at] + row[at + 2 : end] for row in after if row[capture]]
+    assert photographed == [row[:at] + row[at + 1 :] for row in before[:-1]]
+    # The last row was a count of one hidden fruitlet. Each missing fruitlet now has a row.
+    assert sorted(row[marks] for row in after if not row[capture]) == ["", "", "hidden"]
 
 
 def test_a_failed_upgrade_changes_nothing(old: Path) -> None:

@@ -88,7 +88,7 @@ WARNING = "The calibration may have drifted."
 
 @dataclass
 class FakeAnalyst:
-    """A fake analyzer that finds three fruitlets and the expected tag, from three angles in turn."""
+    """A fake analyzer that finds three fruitlets and the expected tag, from varying angles."""
 
     asked: list[tuple[SavedCapture, Expectation]] = field(default_factory=list)
     status: Status = Status.ACCEPT

@@ -67,7 +67,7 @@ class Crew:
             "fruit": str(n + 1),
             "fruitlet": n,
             "name": Setting.BLOOM_CLUSTERS_PER_TREE,
-            "place": earlier,
+            "number": n + 1,
             "route": PlannedRoute(tuple(stops), ()),
             "spray": next((each.id for each in state.sprays), last["id"]),
             "tag_id": 11 + n,

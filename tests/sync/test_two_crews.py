@@ -32,8 +32,8 @@ pytestmark = pytest.mark.integration
 
 Correction = Callable[[dict[str, Any]], Row]
 CORRECTIONS: dict[str, Correction] = {
-    "hidden": lambda at: FruitletMark.on_cluster(MarkKind.HIDDEN, at["visit"], at["tag_id"]),
-    "fallen": lambda at: FruitletMark.on_cluster(MarkKind.FALLEN, at["visit"], at["tag_id"]),
+    "hidden": lambda at: FruitletMark(MarkKind.HIDDEN, visit=at["visit"], tag_id=at["tag_id"]),
+    "fallen": lambda at: FruitletMark(MarkKind.FALLEN, visit=at["visit"], tag_id=at["tag_id"]),
     "added": lambda at: FruitletMark(MarkKind.ADDED_BY_HAND, at["result"]),
     "excluded": lambda at: FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, at["result"], 1),
     "spray": lambda at: Spray(at["block"], DAYS[0], "NAA"),
