@@ -59,6 +59,10 @@ MISPAIRED_SIZE = 0.08
 MIN_MATCHES = 6
 MIN_FOUND = 0.4
 """If a smaller fraction of patches is matched, the two images show different scenes."""
+ALIGNED_ROWS_PX, MIN_ALIGNED, MIN_ALIGNED_FRACTION = 1.0, 2, 0.2
+"""The images belong together if this many of the near matches are on the same row."""
+NEAR_FACTOR = 1.5
+"""A match is near within this multiple of the working range. Motion hardly shifts the others."""
 SWAPPED_FRACTION = 0.7
 MISPAIRED_SPREAD_PX = 4.0
 DRIFT_TEXT = "The cameras have shifted. Recalibrate with `fieldcam calibrate`."
@@ -224,7 +228,13 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
 
 def _judge_stereo_by_patches(evidence: Evidence) -> Iterator[Finding]:
     """Yield findings of swapped, mismatched or misaligned images, from matched patches."""
-    matches = evidence.quality.matches
+    matches, camera = evidence.quality.matches, evidence.calibration
+    # Close up, leaves look so different to the two cameras that most patches match wrongly or not
+    # at all. A few that match on their own row, at the cluster's distance, cannot be chance.
+    near = matches.shifts_px[:, 0] > camera.disparity_px(NEAR_FACTOR * camera.working_range.far_mm)
+    aligned = np.abs(matches.shifts_px[near, 1]) < ALIGNED_ROWS_PX
+    if aligned.sum() >= max(MIN_ALIGNED, MIN_ALIGNED_FRACTION * len(aligned)):
+        return
     if (out_of_order := judge_pairing(matches)) is not None:
         yield out_of_order
     elif (
