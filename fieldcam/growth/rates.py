@@ -33,7 +33,7 @@ PLAUSIBLE_MM_PER_DAY = (0.3, 1.5)
 """The range of reference rates, from a cold week to a hot one."""
 CUTOFF_MARGIN_SD = 2.0
 """A rate within this many standard deviations of the cutoff could be on either side."""
-MIN_MATCH_CONFIDENCE = 0.9
+MIN_MATCH_CONFIDENCE = 0.7
 """A match with a lower confidence is flagged, and gives no growth rate."""
 MAX_MM_PER_DAY = 2.5
 """A faster rate means that a size is wrong or that two fruitlets were confused."""

@@ -1,13 +1,13 @@
 """Matching a visit's survey to the fruitlets of earlier visits.
 
 Between visits, stalks bend, the spur turns, the card swings and every fruitlet grows, stalls or
-shrivels. The match is by arrangement and plausible growth. All spots of the survey compete, so the
-cluster that matches is chosen even if a neighbor is nearer to the tag.
+shrivels. The match is by arrangement, plausible growth and appearance. All spots of the survey
+compete, so the cluster that matches is chosen even if a neighbor is nearer to the tag.
 """
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -19,12 +19,13 @@ from fieldcam.tracking.alignment import (
     compute_t_log_density,
     match_points,
 )
-from fieldcam.tracking.fusion import Spot, Survey, list_sizes_mm
+from fieldcam.tracking.fusion import Spot, Survey, compare_appearance, list_sizes_mm
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import FruitletRef, MatchAnnotation, Sighting, TagPose
 
 BENT_SD_MM = 3.3
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
+BETWEEN_VISITS = Motion((0,), 0.35, 0.25, 0.4, 12.0)
 SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.028, 0.02
 """The relative daily growth of the distances between fruitlet centers."""
 GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
@@ -51,6 +52,7 @@ class Known:
     days: int
     """The age of that size."""
     fall_probability: float
+    appearance: F64 | None
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -95,11 +97,12 @@ def match_visit(
     log_odds = _compute_growth_log_odds(known, spots) + np.log(
         np.outer(seen / (1 - seen), 1 / densities)
     )
+    log_odds += compare_appearance(known, known, spots, survey.chosen)
     refs = [each.refs for each in known], [spot.refs for spot in spots]
     log_odds = apply_annotations(log_odds, *refs, annotations)
     # The limit keeps a mistyped year from overflowing the scale.
     spread, spread_sd = (min(each * days, 0.7) for each in (SPREAD_PER_DAY, SPREAD_SD_PER_DAY))
-    motion = Motion((0,), 0.35, 0.25, 0.4, 12.0, spread, 0.01 + spread_sd)
+    motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.01 + spread_sd)
     return VisitMatch(match_points(before, now, log_odds, motion), log_odds)
 
 

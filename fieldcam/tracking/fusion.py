@@ -6,9 +6,11 @@ match, or become new spots. The survey's frame is the camera frame of its first 
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
+from itertools import product
+from typing import Protocol
 
 import numpy as np
 
@@ -54,16 +56,33 @@ NEW_PER_MM3, CLUSTER_PER_MM3 = 6e-6, 4e-5
 SIZE_SPREAD_MM = 4.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
-MIN_FIT_LOG_ODDS = 6.0
+APPEARANCE_WEIGHT, NEUTRAL_COSINE = 6.0, 0.1
+"""The log odds per unit of cosine similarity, and the similarity that says nothing.
+
+On rendered tuning clusters the slope was 8 to 12. It is lowered because it rests on renders.
+"""
+MIN_FIT_LOG_ODDS = 2.0
 """The evidence that a view without a tag needs to count as one of this cluster."""
 MIN_FUSED_PROBABILITY = 0.7
 """A detection whose best explanation is less probable is left out rather than misplaced."""
+ON_SIGHT_MM, MAX_DEPTH_ERROR_MM, SAME_WIDTH = 3.0, 70.0, 0.15
+"""A detection with a wrong depth is this near its fruitlet across and along its line of sight, and
+its width in the image is right to this fraction.
+"""
 REACH_MM = 30.0
 """A fruitlet this near the center of a cluster belongs to it, even if no view said so."""
 MAX_REACH_MM = 48.0
 HANGING_MM, AIM_WEIGHT = 10.0, 0.7
 """How far above a tag its cluster tends to be, and the weight of the aim relative to the tag."""
 MAX_TAG_MM = 150.0
+
+
+class Described(Protocol):
+    """Anything that stands for one fruitlet and may know what it looks like."""
+
+    @property
+    def appearance(self) -> F64 | None:
+        """The (C,) features of the detector's backbone, or None if they are unknown."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -79,6 +98,12 @@ class Detection:
     def ref(self) -> FruitletRef:
         """The reference to the fruitlet in its result."""
         return FruitletRef(self.view.id, self.fruitlet.id)
+
+    @property
+    def appearance(self) -> F64 | None:
+        """The backbone's (C,) features, or None if the result has none."""
+        packed = self.fruitlet.appearance
+        return np.frombuffer(packed, "<f2").astype(np.float64) if packed else None
 
 
 @dataclass(frozen=True, eq=False)
@@ -98,6 +123,12 @@ class Spot:
     def sighting(self) -> Sighting:
         """Its size from all views."""
         return combine_views(each.fruitlet for each in self.detections)
+
+    @cached_property
+    def appearance(self) -> F64 | None:
+        """The mean of its detections' (C,) features, or None if they have none."""
+        known = [each.appearance for each in self.detections if each.appearance is not None]
+        return np.mean(known, axis=0) if known else None
 
     @property
     def is_manual(self) -> bool:
@@ -258,7 +289,44 @@ def _fuse(views: tuple[View, ...], annotations: tuple[MatchAnnotation, ...]) -> 
             spots.append(spot)
         else:
             spots[partner] = _merge_spots(spots[partner], spot)
-    return Survey((*survey.poses, (view, matching.pose)), tuple(spots))
+    poses = (*survey.poses, (view, matching.pose))
+    return Survey(poses, _repair_depths(spots, dict(poses)))
+
+
+def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[Spot, ...]:
+    """Merge each lone detection into a spot of other views that lies on its line of sight.
+
+    Stereo matching sometimes gives a fruitlet the depth of the leaf beside it, which would split
+    its track. Its size is off by the same factor as its depth, and is dropped.
+    """
+    repaired = list(spots)
+    for lone in spots:
+        if len(lone.detections) > 1 or lone not in repaired or lone.is_manual:
+            continue
+        (seen,) = lone.detections
+        others = (
+            each for each in repaired if all(d.view is not seen.view for d in each.detections)
+        )
+        misses_mm = {each: _measure_miss_mm(seen, each, poses[seen.view]) for each in others}
+        best = min(misses_mm, key=misses_mm.__getitem__, default=None)
+        if best is not None and misses_mm[best] < ON_SIGHT_MM:
+            unsized = replace(seen, fruitlet=replace(seen.fruitlet, diameter_mm=None, sd_mm=None))
+            order = list(poses).index
+            detections = tuple(sorted((*best.detections, unsized), key=lambda d: order(d.view)))
+            repaired[repaired.index(best)] = replace(best, detections=detections)
+            repaired.remove(lone)
+    return tuple(repaired)
+
+
+def _measure_miss_mm(seen: Detection, spot: Spot, pose: Pose) -> float:
+    """Return a spot's distance from a detection's line of sight, or infinity if they differ."""
+    center_mm = pose.apply(spot.center_mm)
+    ratio = float(center_mm[2] / seen.center_mm[2])
+    own_mm, other_mm = seen.fruitlet.diameter_mm, spot.sighting.diameter_mm
+    is_other_size = own_mm and other_mm and abs(ratio * own_mm / other_mm - 1) > SAME_WIDTH
+    if is_other_size or abs(center_mm[2] - seen.center_mm[2]) > MAX_DEPTH_ERROR_MM:
+        return math.inf
+    return math.dist(ratio * seen.center_mm, center_mm)
 
 
 def _start_survey(empty: Survey, view: View, found: Sequence[Detection]) -> Survey:
@@ -317,7 +385,7 @@ def _match_view(
     unrelated_per_mm3: float,
     annotations: Sequence[MatchAnnotation] = (),
 ) -> Matching:
-    """Match a view's detections to some of a survey's spots, by arrangement and size."""
+    """Match a view's detections to some of a survey's spots, by arrangement, size and look."""
     sway = [0.0 if spot in survey.chosen else NEIGHBOR_SWAY_MM**2 for spot in spots]
     known = PointSet(
         np.array([spot.center_mm for spot in spots]),
@@ -336,6 +404,8 @@ def _match_view(
     by_size = compute_t_log_density(np.subtract.outer(before, now) ** 2 / variance, variance, 1)
     log_odds = np.nan_to_num(by_size + math.log(SIZE_SPREAD_MM))
     log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / unrelated_per_mm3)
+    own = [each for each in found if each.fruitlet in view.target] or found
+    log_odds += compare_appearance(spots, survey.chosen, found, own)
     refs = [spot.refs for spot in spots], [[each.ref] for each in found]
     return match_points(known, seen, apply_annotations(log_odds, *refs, annotations), BETWEEN_VIEWS)
 
@@ -354,3 +424,31 @@ def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
     return diameters_mm, np.array(
         [max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64
     )
+
+
+def compare_appearance(
+    first: Sequence[Described],
+    first_cluster: Sequence[Described],
+    second: Sequence[Described],
+    second_cluster: Sequence[Described],
+) -> F64:
+    """Return the (N, M) log odds of a match by appearance, which are 0 where that is unknown.
+
+    Light and viewpoint change all fruitlets alike, so each is described by how it differs from the
+    average of its cluster.
+    """
+    log_odds = np.zeros((len(first), len(second)))
+    one, other = _find_traits(first, first_cluster), _find_traits(second, second_cluster)
+    for (row, a), (column, b) in product(one.items(), other.items()):
+        log_odds[row, column] = APPEARANCE_WEIGHT * (a @ b - NEUTRAL_COSINE)
+    return log_odds
+
+
+def _find_traits(items: Sequence[Described], cluster: Sequence[Described]) -> dict[int, F64]:
+    """Return by index the unit vector from a cluster's mean features to each item's."""
+    known = [each.appearance for each in cluster if each.appearance is not None]
+    if len(known) < 2:
+        return {}
+    mean = np.mean(known, axis=0)
+    offsets = {k: e.appearance - mean for k, e in enumerate(items) if e.appearance is not None}
+    return {k: offset / np.linalg.norm(offset) for k, offset in offsets.items() if offset.any()}

@@ -142,6 +142,8 @@ class Instance:
     """
     is_detected: bool = True
     """False if the score is below the threshold, or if the fruitlet was added from a point."""
+    appearance: bytes = b""
+    """As in `Fruitlet`."""
 
 
 class Flag(StrEnum):
@@ -190,6 +192,8 @@ class Fruitlet:
     """(N, 3) visible surface, downsampled to a 1 mm grid. Empty if there is no depth."""
     sd_mm: float | None = None
     """The standard deviation of the diameter, or None if it is unavailable."""
+    appearance: bytes = b""
+    """The backbone's mean features over the mask as little-endian float16, or empty if unknown."""
 
 
 def get_center_px(at_px: PointPx | SpanPx) -> PointPx:

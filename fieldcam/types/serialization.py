@@ -296,6 +296,7 @@ class FruitletSchema(Schema, frozen=True, kw_only=True):
     cloud_points: int
     cloud: str
     """The output of `encode_cloud`."""
+    appearance: bytes = b""
 
     @classmethod
     def from_value(cls, fruitlet: Fruitlet) -> Self:

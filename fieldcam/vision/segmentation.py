@@ -119,12 +119,14 @@ class Segmenter:
         """Detect fruitlets in an (H, W, 3) or (H, W) image, or in a region of it."""
         height, width = image.shape[:2]
         region = region or Region.whole(width, height)
-        raw = self._run(self.make_inputs(image[region.slices], px_per_mm), region)
+        inputs = self.make_inputs(image[region.slices], px_per_mm)
+        raw = self._run(inputs, region)
         # Frozen DINOv2 features of a perfectly even area are noise, which can look like fruit.
         raw = replace(raw, scores=raw.scores * [_has_detail(image, box) for box in raw.boxes_px])
         found = decode_instances(
             raw, region, self._score_threshold, self._max_faint_width_sd, px_per_mm
         )
+        found = tuple(_describe(each, inputs, region) for each in found)
         return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
     def outline_at(
@@ -165,7 +167,7 @@ class Segmenter:
             and _covers(each, point_px)
         ]
         best = min(fruit, key=lambda each: each.width_sd or 0.0, default=None)
-        return best and replace(best, is_detected=False)
+        return best and _describe(replace(best, is_detected=False), inputs, region)
 
     def make_inputs(self, crop: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> Arrays:
         """Return the graph's inputs for an (H, W, 3) or (H, W) image."""
@@ -193,6 +195,19 @@ class Segmenter:
             seen_fractions=output.get("visible_fractions"),
             width_sds=output.get("width_sds"),
         )
+
+
+def _describe(instance: Instance, inputs: Arrays, region: Region) -> Instance:
+    """Add the mean of a region's backbone features over an instance's mask, if there are any."""
+    if (features := inputs.get(FEATURES)) is None:
+        return instance
+    rows, columns = np.nonzero(instance.visible.window)
+    _, height, width = features.shape
+    cells = (rows + instance.visible.y0 - region.y0) * height // region.height * width
+    cells += (columns + instance.visible.x0 - region.x0) * width // region.width
+    used, counts = np.unique(cells, return_counts=True)
+    mean = features.reshape(len(features), -1)[:, used] @ (counts / counts.sum())
+    return replace(instance, appearance=mean.astype("<f2").tobytes())
 
 
 def _has_detail(image: ImageU8, box_px: Floats) -> bool:

@@ -210,4 +210,5 @@ def make_fruitlet(
         centroid_mm=cloud.centroid_mm,
         cloud_mm=cloud.points_mm,
         sd_mm=None if size.diameter_mm is None else size.sd_mm,
+        appearance=instance.appearance,
     )
