@@ -5,7 +5,6 @@ captures and prints the tables of docs/explanation/forecast-accuracy.md. Caliper
 simulated by adding the paper's errors to the true sizes.
 """
 
-import argparse
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
@@ -14,33 +13,28 @@ from itertools import repeat
 from pathlib import Path
 from statistics import mean
 
-from export.evaluate.study_captures import CLUSTERS, DAYS, STUDY, VIEWS, StudySet
-from export.evaluate.study_data import (
-    StudyCluster,
-    StudyTruth,
-    add_operator_counts,
-    build_study_truth,
-    load_study_clusters,
-    to_study_date,
-)
+from export.evaluate.study_captures import DAYS, STUDY, Job, StudySet, make_parser, to_study_date
+from export.evaluate.study_data import build_study_truth, load_study_clusters
 from fieldcam.errors import InputError
-from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
+from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.report.evaluation_page import render_evaluation_page
 from fieldcam.tracking.evaluation import (
     NO_FATES,
     Evaluation,
-    ResultSetScore,
+    NamedCluster,
     TrackingScore,
     aapd,
     score_results,
 )
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import Association, Track
-from fieldcam.types import BlockRecord, FruitletRef, Presence
-
-ONLY_GEOMETRY = (Association.GEOMETRY,)
-OPERATOR = "RAFT and operator"
-"""The same results, plus the operator's count of dropped and occluded fruitlets at each tag."""
+from fieldcam.tracking.tracks import (
+    Association,
+    ClusterRecords,
+    Track,
+    build_block_record,
+    make_tracked_cluster,
+)
+from fieldcam.types import BlockRecord, FruitletRef, Matcher
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +46,12 @@ class SetResult:
     evaluation: Evaluation
     true_persist_pct: float
     """The growth model's prediction from the exact sizes."""
-    not_seen: Counter[FruitletState]
-    """The true states of the fruitlets that are left out because the last visit missed them."""
+    crop_error_pct: float
+    """The error of the crop load, relative to the model's prediction from the exact sizes."""
+    own_rate_pct: float
+    """The fruitlets on the tree at the end that got a growth rate from their own two sizes."""
+    wrong_rate_pct: float
+    """The other growth rates, as a percentage of all."""
 
 
 def compute_study_forecast(block: BlockRecord) -> Forecast:
@@ -70,55 +68,54 @@ def predict_set_pct(block: BlockRecord) -> float | None:
 
 
 def evaluate(study_set: StudySet, clusters: int, views: int) -> SetResult:
-    """Evaluate one study set with both stereo matchers."""
-    found = list(load_study_clusters(study_set, "raft", views, clusters))
-    truth = build_study_truth(study_set, [c.plan for c in found])
+    """Evaluate the scanned clusters of one study set with both stereo matchers."""
+    jobs = [job for k in range(clusters) if (job := Job(study_set, k, views)).path.exists()]
+    found, sgbm = (
+        list(load_study_clusters(jobs, Matcher.RAFT)),
+        load_study_clusters(jobs, Matcher.SGBM),
+    )
+    plans = [study_set.plan_block().clusters[job.cluster] for job in jobs]
+    truth = build_study_truth(study_set, plans)
+    scores = (
+        score_results("RAFT", found, truth.calipers, predict_set_pct),
+        score_results("SGBM", sgbm, truth.calipers, predict_set_pct, [Association.GEOMETRY]),
+    )
+    tracked = [
+        make_tracked_cluster(c.tag_id, c.visits, track_fruitlets(ClusterRecords(c.visits)).tracks)
+        for c in found
+    ]
     exact = compute_study_forecast(truth.exact)
-    assert exact.set_pct is not None  # every simulated block grows
-    measured = (
-        _score_clusters("RAFT", found, truth, tuple(Association)),
-        _score_clusters(OPERATOR, map(add_operator_counts, found), truth, ONLY_GEOMETRY),
-        _score_clusters(
-            "SGBM", load_study_clusters(study_set, "sgbm", views, clusters), truth, ONLY_GEOMETRY
-        ),
-    )
-    evaluation = Evaluation(
-        study_set.name, predict_set_pct(truth.calipers), measured, simulated=True
-    )
-    captures = sum(len(v.views) for c in found for v in c.visits)
-    return SetResult(len(found), captures, evaluation, exact.set_pct, _count_not_seen(found, exact))
-
-
-def find_not_seen_ids(tracks: Iterable[Track], identities: Mapping[FruitletRef, int]) -> set[int]:
-    """Return the true IDs of one cluster's fruitlets that the last visit reports as not seen.
-
-    A track has the ID of its first detection. False detections have none and are omitted.
-    """
-    first_refs = (
-        track.visits[min(track.visits)].refs[0]
-        for track in tracks
-        if track.visits[max(track.visits)].sighting.presence is Presence.NOT_SEEN
-    )
-    return {identities[ref] for ref in first_refs if ref in identities}
-
-
-def _count_not_seen(clusters: Iterable[StudyCluster], exact: Forecast) -> Counter[FruitletState]:
-    states = {(f.fruitlet.tag_id, int(f.fruitlet.fruitlet)): f.state for f in exact.fruitlets}
-    return Counter(
-        states[cluster.plan.tag_id, true_id]
-        for cluster in clusters
-        for true_id in find_not_seen_ids(track_fruitlets(cluster.visits), cluster.identities)
+    forecast = compute_study_forecast(build_block_record(study_set.name, tracked))
+    assert exact.set_pct and exact.persisting and forecast.persisting  # Every block grows.
+    own = sum(count_own_rates(c, t.tracks, forecast) for c, t in zip(found, tracked, strict=True))
+    return SetResult(
+        len(found),
+        sum(len(visit.views) for cluster in found for visit in cluster.visits),
+        Evaluation(study_set.name, predict_set_pct(truth.calipers), scores, simulated=True),
+        exact.set_pct,
+        crop_error_pct=100 * (forecast.persisting / exact.persisting - 1),
+        own_rate_pct=100 * own / len(exact.growth),
+        wrong_rate_pct=100 * (1 - own / len(forecast.growth)),
     )
 
 
-def _score_clusters(
-    name: str,
-    clusters: Iterable[StudyCluster],
-    truth: StudyTruth,
-    methods: Sequence[Association],
-) -> ResultSetScore:
-    named = (cluster.named for cluster in clusters)
-    return score_results(name, named, truth.calipers, predict_set_pct, methods)
+def count_own_rates(cluster: NamedCluster, tracks: Iterable[Track], forecast: Forecast) -> int:
+    """Count a cluster's true fruitlets whose rate in a forecast comes from their own two sizes."""
+    by_number, own = {str(track.number): track for track in tracks}, set()
+    for each in forecast.by_tag[cluster.tag_id]:
+        visits = by_number[each.fruitlet.fruitlet].visits.values()
+        sized = [visit.refs for visit in visits if visit.sighting.diameter_mm]
+        if each.growth is not None and len(sized) > 1:
+            first, last = (
+                find_majority_name(refs, cluster.names) for refs in (sized[0], sized[-1])
+            )
+            own.add(first if first == last else None)
+    return len(own - {None})
+
+
+def find_majority_name(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> str | None:
+    """Return the name that most of some detections have, or None if most have none."""
+    return Counter(map(names.get, refs)).most_common(1)[0][0]
 
 
 def format_sizing_table(results: Sequence[SetResult]) -> Iterator[str]:
@@ -126,7 +123,7 @@ def format_sizing_table(results: Sequence[SetResult]) -> Iterator[str]:
     yield "| set | day | MAE mm | MAPE % | % sized | R2 | bias mm | limits of agreement mm |"
     yield "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |"
     for result in results:
-        for measured in (r for r in result.evaluation.result_sets if r.name != OPERATOR):
+        for measured in result.evaluation.result_sets:
             scores = [(f"{d:%d}", s) for d, s in measured.by_day.items()]
             days = [(str(DAYS[k] + 1), s) for k, (_, s) in enumerate(scores)]
             for day, score in [*days, ("all", measured.all_days)]:
@@ -153,16 +150,16 @@ def format_forecast_table(results: Sequence[SetResult]) -> Iterator[str]:
     yield _format_row(
         "persist %, calipers", [_format_number(r.evaluation.persist_pct, ".1f") for r in results]
     )
-    for state in (FruitletState.PERSIST, FruitletState.ABSCISE, FruitletState.FALLEN):
-        counts = [r.not_seen[state] for r in results]
-        yield _format_row(f"RAFT: not seen, true state {state}", map(str, counts), str(sum(counts)))
+    errors_pct = [r.crop_error_pct for r in results]
+    yield _format_metric_row("crop load error %", errors_pct)
+    yield _format_metric_row("crop load absolute error %", [abs(each) for each in errors_pct])
+    yield _format_metric_row("fruitlets with their own rate %", [r.own_rate_pct for r in results])
+    yield _format_metric_row("wrong rates %", [r.wrong_rate_pct for r in results])
     for k, measured in enumerate(results[0].evaluation.result_sets):
-        if measured.name != OPERATOR:
-            yield from _format_known_rows(results, k, measured.name)
+        yield from _format_known_rows(results, k, measured.name)
         for n, run in enumerate(measured.tracking):
             name = f"{measured.name}, {run.method}"
-            if measured.name != OPERATOR:
-                yield from _format_association_rows(results, k, n, name)
+            yield from _format_association_rows(results, k, n, name)
             if run.method is Association.GEOMETRY:
                 yield from _format_fate_rows(results, k, n, name)
             yield from _format_end_to_end_rows(results, k, n, name)
@@ -235,14 +232,13 @@ def _format_number(value: float | None, spec: str) -> str:
 
 def main() -> None:
     """Evaluate all study sets and print the tables."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--clusters", type=int, default=CLUSTERS)
-    parser.add_argument("--views", type=int, default=VIEWS)
-    parser.add_argument("--processes", type=int, default=2)
+    parser = make_parser(__doc__)
     parser.add_argument("--report", type=Path)
     arguments = parser.parse_args()
     with ProcessPoolExecutor(arguments.processes) as pool:
-        found = pool.map(evaluate, STUDY, repeat(arguments.clusters), repeat(arguments.views))
+        found = pool.map(
+            evaluate, STUDY[: arguments.sets], repeat(arguments.clusters), repeat(arguments.views)
+        )
         results = list(found)
     print("\n".join([*format_forecast_table(results), "", *format_sizing_table(results)]))
     if arguments.report is not None:

@@ -51,7 +51,7 @@ class ScoredCapture:
 
 def score_capture(result: AnalysisResult, truth: Truth) -> ScoredCapture:
     """Match a capture's target cluster detections to the simulator's true fruitlets."""
-    partners = _match_to_truth(result.target, truth.fruitlets)
+    partners = match_to_truth(result.target, truth.fruitlets)
     targets = sorted(truth.target, key=lambda t: t.id)
     taken = {id(t): f for f, t in partners if t is not None}
     scored = [Scored(taken.get(id(t)), t) for t in targets]
@@ -86,7 +86,7 @@ def summarize_scores(captures: Iterable[ScoredCapture]) -> dict[str, Any]:
     }
 
 
-def _match_to_truth(
+def match_to_truth(
     detections: Sequence[Fruitlet], truths: Sequence[TrueFruitlet]
 ) -> list[tuple[Fruitlet, TrueFruitlet | None]]:
     """Match detections one-to-one to true fruitlets, highest IoU first."""

@@ -58,9 +58,6 @@ class NamedCluster:
     """
     annotations: tuple[MatchAnnotation, ...] = ()
     """The operator's manual matches across days."""
-    out_of_sight: frozenset[tuple[str, date]] = frozenset()
-    """Fallen fruit whose position is outside every capture of that day. Known only in simulations.
-    """
 
     @property
     def unnamed(self) -> int:
@@ -184,12 +181,11 @@ def score_fates(
 ) -> FateScore:
     """Score how often missing fruitlets were correctly classified as fallen or hidden.
 
-    Only absences whose fruit name and true state are known count. Positions outside every capture
-    are skipped. If a capture does show the fruit, the mistake is counted as an association error
-    instead.
+    Only absences whose fruit name and true state are known count. If a capture does show the fruit,
+    the mistake is counted as an association error instead.
     """
     days = {visit.day for visit in cluster.visits}
-    skipped = {(name, day) for day in days for name in cluster.seen_on(day)} | cluster.out_of_sight
+    skipped = {(name, day) for day in days for name in cluster.seen_on(day)}
     return sum((_score_fate(track, cluster.names, truth, skipped) for track in tracks), NO_FATES)
 
 

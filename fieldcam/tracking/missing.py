@@ -27,6 +27,9 @@ FALL_PER_VISIT = 0.12
 """The prior probability that a fruitlet falls between two visits."""
 MIN_FALLEN_PROBABILITY = 0.7
 """The probability at which a fruitlet has clearly fallen."""
+_SUNFLOWER = np.sqrt(np.linspace(0.02, 0.98, 24)) * np.exp(2.4j * np.arange(24))
+_DISK = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag], axis=1)
+"""(24, 2) points that are spread evenly over the unit disk."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -93,16 +96,6 @@ def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
     inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
     found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
     return np.where(inside, found, np.inf)
-
-
-def disk_points(count: int) -> F64:
-    """Return (count, 2) points spread evenly over the unit disk."""
-    k = np.arange(count)
-    radius, angle = np.sqrt((k + 0.5) / count), k * np.pi * (3 - np.sqrt(5))
-    return np.stack([radius * np.cos(angle), radius * np.sin(angle)], axis=1)
-
-
-_DISK = disk_points(24)
 
 
 def update_fall_probability(before: float, miss_probability: float) -> float:

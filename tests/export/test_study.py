@@ -1,34 +1,45 @@
-"""The study's account of the fruitlets that a forecast leaves out."""
+"""The study's count of the fruitlets that get their own growth rate."""
 
 import pytest
 
-from export.evaluate.study import find_not_seen_ids
-from export.evaluate.study_data import to_study_date
-from fieldcam.tracking.tracks import Track, TrackedVisit
+from export.evaluate.study import compute_study_forecast, count_own_rates
+from export.evaluate.study_captures import DAYS, to_study_date
+from fieldcam.tracking.evaluation import NamedCluster
+from fieldcam.tracking.tracks import Track, TrackedVisit, build_block_record, make_tracked_cluster
 from fieldcam.types import FruitletRef, Presence, Sighting
 
 pytestmark = pytest.mark.export
+FIRST, LAST = DAYS[0], DAYS[-1]
 
 
-def make_track(number: int, *presences: Presence) -> Track:
-    """Build a track whose detections have its number as their ID."""
+def make_track(number: int, confidence: float) -> Track:
+    """Build a track that grows by 2 mm, and whose detections have its number as their ID."""
     visits = {
         to_study_date(day): TrackedVisit(
-            Sighting(presence),
-            (FruitletRef(f"day {day}", number),) if presence is Presence.SEEN else (),
+            Sighting(Presence.SIZED, 8 + day / 2, confidence=confidence if day else 1.0),
+            (FruitletRef(str(day), number),),
         )
-        for day, presence in enumerate(presences)
+        for day in (FIRST, LAST)
     }
     return Track(number, visits)
 
 
-def test_only_true_fruitlets_missed_on_the_last_visit_are_listed() -> None:
-    seen, missed = Presence.SEEN, Presence.NOT_SEEN
-    tracks = [
-        make_track(1, seen, seen, missed),
-        make_track(2, seen, missed, seen),
-        make_track(3, seen, missed, Presence.FALLEN),
-        make_track(4, seen, missed, missed),  # a false detection
-    ]
-    identities = {FruitletRef("day 0", number): 10 + number for number in (1, 2, 3)}
-    assert find_not_seen_ids(tracks, identities) == {11}
+@pytest.mark.parametrize(
+    ("first", "last", "confidence", "own"),
+    [
+        pytest.param("b", "b", 1.0, 2, id="the same fruitlet"),
+        pytest.param("b", "c", 1.0, 1, id="two fruitlets"),
+        pytest.param("a", "a", 1.0, 1, id="a fruitlet that another track has"),
+        pytest.param(None, None, 1.0, 1, id="a leaf"),
+        pytest.param("b", "b", 0.5, 1, id="an uncertain match"),
+    ],
+)
+def test_only_a_rate_from_one_fruitlet_is_its_own(
+    first: str | None, last: str | None, confidence: float, own: int
+) -> None:
+    tracks = [make_track(1, 1.0), make_track(2, confidence)]
+    labels = {(FIRST, 1): "a", (LAST, 1): "a", (FIRST, 2): first, (LAST, 2): last}
+    names = {FruitletRef(str(day), id_): name for (day, id_), name in labels.items() if name}
+    block = build_block_record("Gala", [make_tracked_cluster(17, (), tracks)])
+    forecast = compute_study_forecast(block)
+    assert count_own_rates(NamedCluster(17, (), names), tracks, forecast) == own

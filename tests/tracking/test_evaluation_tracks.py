@@ -1,6 +1,5 @@
 """Association, fates and forecasts are scored against named fruitlets."""
 
-from dataclasses import replace
 from datetime import date
 
 import pytest
@@ -121,18 +120,9 @@ def test_fates_without_ground_truth_are_not_scored() -> None:
     assert score_fates(GONE, [track_], {"a": caliper_fruit(17, "a", {0: 9.0})}).cases == 0
 
 
-@pytest.mark.parametrize(
-    "cluster",
-    [
-        pytest.param(GROWN, id="a capture shows it, so that it was only matched wrongly"),
-        pytest.param(
-            replace(GONE, out_of_sight=frozenset({("a", day(4))})), id="no capture shows its place"
-        ),
-    ],
-)
-def test_only_observable_fates_are_scored(cluster: NamedCluster) -> None:
+def test_fruitlet_that_was_only_matched_wrongly_has_no_fate() -> None:
     truth = {"a": caliper_fruit(17, "a", {0: 9.0, 4: None})}
-    assert score_fates(cluster, [LOST[Presence.NOT_SEEN]], truth).cases == 0
+    assert score_fates(GROWN, [LOST[Presence.NOT_SEEN]], truth).cases == 0
 
 
 def test_results_are_scored_from_captures_to_forecasts() -> None:
