@@ -38,10 +38,11 @@ COMMANDS = {
         "evaluate.verdict",
         "measure how often the verdict is correct on simulated faults",
     ),
+    "evaluate-crowding": ("evaluate.crowding", "count the scans that follow the right cluster"),
     "evaluate-ablation": ("evaluate.ablation", "measure the effect of each sizing correction"),
     "capture-study": (
         "evaluate.study_captures",
-        "render and analyze the captures of the simulated growth study",
+        "scan the clusters of the simulated growth study",
     ),
     "evaluate-study": (
         "evaluate.study",
