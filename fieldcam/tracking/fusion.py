@@ -166,7 +166,11 @@ class Survey:
             return self.complete(cores[-1])
         manual = [spot for spot in self.spots if spot.is_manual]
         candidates = (self.complete(core) for core in self._iter_photo_clusters())
-        costs = {tuple(each): self._compute_distance_mm(each) for each in candidates if each}
+        costs = {
+            tuple(each): self._compute_distance_mm(each)
+            for each in candidates
+            if any(spot.is_fruit for spot in each)
+        }
         best = min(costs, key=costs.__getitem__, default=())
         return self.complete(best if costs.get(best, math.inf) < MAX_TAG_MM else manual)
 

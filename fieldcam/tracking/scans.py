@@ -29,9 +29,9 @@ MAX_CARD_DEG = 60.0
 OPEN_SIDE_DEG = 15.0
 """The separation that is worth giving up to look from the open side of a missing fruitlet."""
 MAX_DOUBTFUL_VIEWS = 4
-"""A doubtful spot or size prolongs a scan up to this many views, and never leads to a question."""
-DOUBTFUL_SD_MM = 0.25
-"""A size with a larger standard deviation is worth another view."""
+"""A doubtful spot or match prolongs a scan up to this many views, and never leads to a question."""
+DOUBTFUL_SD_MM = 0.3
+"""A size with a larger standard deviation is worth as many views as a first visit takes."""
 
 
 def list_fruitlets(records: ClusterRecords, tracking: Tracking, day: date) -> FruitletList:
@@ -124,7 +124,8 @@ def _choose_step(
     is_open = any(row.before is None for row in rows)
     is_covered = not is_open or _count_angles(survey, list(places.values())) >= FIRST_VISIT_VIEWS
     is_doubtful = taken < MAX_DOUBTFUL_VIEWS and _has_doubts(rows, survey, places)
-    if is_complete and is_covered and not is_doubtful:
+    is_rough = taken < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > DOUBTFUL_SD_MM for r in rows)
+    if is_complete and is_covered and not (is_doubtful or is_rough):
         return NextStep.DONE
     return None if views[-1] in dict(survey.poses) else NextStep.RETAKE
 
@@ -132,8 +133,8 @@ def _choose_step(
 def _has_doubts(
     rows: Sequence[ListedFruitlet], survey: Survey, places: dict[int, Whereabouts]
 ) -> bool:
-    """Return whether another view could settle a match, a size, or a spot that may be fruit."""
-    if any(row.is_uncertain or (row.sd_mm or 0) > DOUBTFUL_SD_MM for row in rows):
+    """Return whether another view could settle a match, or a spot that may be fruit."""
+    if any(row.is_uncertain for row in rows):
         return True
     listed = {ref for row in rows for ref in row.refs}
     center_mm = _find_center_mm(survey, list(places.values()))
