@@ -19,7 +19,7 @@ from fieldcam.report.drawing import (
     place_labels,
     to_point,
 )
-from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, ReasonCode, Status
+from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, Status
 from fieldcam.types.images import as_rgb, brighten
 from fieldcam.vision.outline import trace_pixel_outline
 
@@ -177,9 +177,7 @@ class _Overlay:
         self._canvas.polyline(outline, styled.color, self._px(2), closed=True)
 
     def _paint_uncertain(self) -> None:
-        """Mark possibly unmeasured fruit with a question mark if the verdict asks about it."""
-        if all(r.code is not ReasonCode.UNCERTAIN_FRUIT for r in self._result.verdict.reasons):
-            return
+        """Mark possibly unmeasured fruit with a question mark."""
         face, radius = self._face(17, bold=True), self._px(13)
         for placement in self._result.unsure_px:
             x, y = _to_canvas(placement, self._zoom)

@@ -52,16 +52,11 @@ def test_target_outlines_are_drawn_and_the_rest_is_dimmed() -> None:
     assert overlay(make_analysis_result())[200, 1300].max() == 90
 
 
-@pytest.mark.parametrize(
-    ("code", "drawn"), [(ReasonCode.UNCERTAIN_FRUIT, True), (ReasonCode.FEWER_THAN_BEFORE, False)]
-)
-def test_locations_to_confirm_are_circled(code: ReasonCode, drawn: bool) -> None:
-    verdict = Verdict(Status.CONFIRM, (Reason(code, "2 places may be fruit."),))
-    plain = make_analysis_result(CLUSTER, verdict)
-    asked = replace(plain, unsure_px=((480.0, 300.0),))
-    changed = (overlay(asked) != overlay(plain)).any(axis=-1)
+def test_possibly_unmeasured_fruit_is_circled() -> None:
+    plain = make_analysis_result(CLUSTER)
+    changed = (overlay(replace(plain, unsure_px=((480.0, 300.0),))) != overlay(plain)).any(axis=-1)
     x, y = round(480.5 * ZOOM), round(300.5 * ZOOM)
-    assert changed[y - 20 : y + 21, x - 20 : x + 21].any() == drawn
+    assert changed[y - 20 : y + 21, x - 20 : x + 21].any()
     assert changed.sum() < 2000
 
 
