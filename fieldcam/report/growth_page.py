@@ -255,7 +255,7 @@ def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
     """
     if each.state is not FruitletState.NOT_SEEN or not is_present(ended):
         return STATE_LABELS[each.state]
-    if GrowthFlag.GROWTH in each.flags:
+    if GrowthFlag.GROWTH in each.flags or GrowthFlag.MATCH in each.flags:
         return "excluded"
     sized = ended is not None and ended[1].diameter_mm is not None
     return "no earlier size" if sized else "no later size"

@@ -95,7 +95,7 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
     text = extract_page_text(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
-    assert f"2: 8.0 → 11.0 will set (check: 53% sure on {day_date(0)}; 53% sure" in text
+    assert f"2: 8.0 → 11.0 excluded (check: 53% sure on {day_date(0)}; 53% sure" in text
     assert "24.0 excluded (check: grew an implausible 4.0 mm/day up to" in text
     assert "1: 8.0 → 10.0 will set" in text and "10.0 will set (" not in text
 
