@@ -51,8 +51,8 @@ def test_fruitlets_stay_within_field_ranges(seed: int, day: float) -> None:
     for cluster in BlockPlan.plan(seed, 2).clusters:
         assert 3 <= len(cluster.fruitlets) <= 7
         for one in cluster.fruitlets:
-            assert one.diameter_mm(day + 1) >= one.diameter_mm(day) >= 4.0
-            assert one.diameter_mm(day + 1) - one.diameter_mm(day) <= 1.2 + 1e-9
+            grown_mm = one.diameter_mm(day + 1) - one.diameter_mm(day)
+            assert (0.0 if one.persists else -0.21) <= grown_mm <= 1.21 and one.diameter_mm(day) > 2
             assert not (one.persists and np.isfinite(one.falls_on_day))
 
 

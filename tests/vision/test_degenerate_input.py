@@ -16,7 +16,7 @@ from fieldcam.vision.clustering import (
     find_inliers,
 )
 from fieldcam.vision.outline import Observation, build_observations
-from fieldcam.vision.pipeline import get_tag_region
+from fieldcam.vision.search import get_tag_region
 from fieldcam.vision.sizing import Corrections, size_by_paper, size_fruitlet
 from fieldcam.vision.tags import detect_other_family, find_in_right, predict_right_region
 from fieldcam.vision.verdict import find_uncertain_spots

@@ -33,8 +33,10 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.results import SpanPx
-from fieldcam.vision.pipeline import Pipeline, compute_search_radius_px, get_tag_region
+from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.search import compute_search_radius_px, get_tag_region
 from fieldcam.vision.segmentation import Detections
+from fieldcam.vision.stages import Parameters
 from fieldcam.vision.stereo import RaftMatcher, match_region
 
 tag_pose = partial(make_tag, camera=CAMERA)
@@ -74,13 +76,13 @@ def _shifted(tag: TagPose, x0: int, y0: int) -> TagPose:
 
 @dataclass
 class FakeSegmenter:
-    """A segmenter that returns the synthetic masks and records the requested region."""
+    """A segmenter that returns the synthetic masks and records the requested regions."""
 
     drawn: SyntheticScene
-    region: Region | None = None
+    regions: list[Region] = field(default_factory=list)
 
     def segment(self, image: ImageU8, region: Region, px_per_mm: float) -> Detections:
-        self.region = region
+        self.regions.append(region)
         inside = []
         for instance in self.drawn.instances:
             box = instance.visible.region
@@ -294,9 +296,18 @@ def test_search_expands_if_the_region_cuts_the_cluster(
     )
 
 
-def test_fewer_fruitlets_than_before_require_confirmation() -> None:
-    result = analyze_scene(NEAR, expectation=Expectation(17, 6))
-    assert ReasonCode.FEWER_THAN_BEFORE in {r.code for r in result.verdict.reasons}
+@pytest.mark.parametrize(("cluster_x_mm", "passes"), [(52.0, 1), (-70.0, 2)])
+def test_later_view_is_searched_around_its_cluster_and_else_around_the_tag(
+    cluster_x_mm: float, passes: int
+) -> None:
+    drawn = draw(NEAR)
+    (pipeline, _), segmenter = opened(drawn), FakeSegmenter(drawn)
+    pipeline.stages = replace(pipeline.stages, segmenter=segmenter)
+    expectation = Expectation(17, cluster_mm=(cluster_x_mm, 0.0, 0.0))
+    assert len(pipeline.analyze(coordinate_pair(), CAMERA, expectation).target) == 4
+    (known, *retried), usual = segmenter.regions, get_tag_region(tag_pose(), CAMERA, 1440, 1080)
+    assert known.width * known.height < 0.5 * usual.width * usual.height
+    assert retried == [usual] * (passes - 1)
 
 
 def test_expected_tag_is_chosen_among_several() -> None:
@@ -323,7 +334,7 @@ def test_detection_without_a_reliable_outline_joins_no_cluster(
     drawn = draw(NEAR)
     first, *others = drawn.instances
     pipeline, _ = opened(replace(drawn, instances=(replace(first, width_sd=width_sd), *others)))
-    pipeline.parameters = replace(pipeline.parameters, max_width_sd=0.1)
+    pipeline.stages = replace(pipeline.stages, parameters=Parameters(max_width_sd=0.1))
     result = pipeline.analyze(coordinate_pair(), CAMERA)
     assert sum(each.in_target for each in result.fruitlets) == in_target
     assert len(result.unsure_px) == len(NEAR) - in_target

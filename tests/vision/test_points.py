@@ -23,6 +23,7 @@ from fieldcam.types.serialization import dump_result, load_result, parse_result
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.segmentation import Segmenter
+from fieldcam.vision.stages import Stages
 from fieldcam.vision.verdict import SWAPPED
 
 pytestmark = pytest.mark.integration
@@ -74,10 +75,15 @@ def test_certain_outlines_are_sized_although_all_scores_are_low(capture: Simulat
     )
 
 
+def make_strict(stages: Stages) -> Stages:
+    """Return stages for which every outline without a detection is too uncertain."""
+    sizing = replace(stages.parameters.sizing, max_undetected_sd_fraction=0.001)
+    return replace(stages, parameters=replace(stages.parameters, sizing=sizing))
+
+
 def test_paper_method_does_not_size_an_uncertain_faint_detection(capture: SimulatedCapture) -> None:
     strict = open_with_low_scores()
-    sizing = replace(strict.parameters.sizing, max_undetected_sd_fraction=0.001)
-    strict.parameters = replace(strict.parameters, sizing=sizing)
+    strict.stages = make_strict(strict.stages)
     settings = Settings(Method.PAPER, Matcher.SGBM)
     result = strict.analyze(capture.pair, capture.calibration, Expectation(9), settings)
     assert result.fruitlets and all(each.diameter_mm is None for each in result.fruitlets)
@@ -131,8 +137,7 @@ def test_detected_fruit_is_not_duplicated(pipeline: Pipeline, capture: Simulated
 def test_uncertain_outline_is_counted_without_a_size(
     blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sizing = replace(blind.parameters.sizing, max_undetected_sd_fraction=0.001)
-    monkeypatch.setattr(blind, "parameters", replace(blind.parameters, sizing=sizing))
+    monkeypatch.setattr(blind, "stages", make_strict(blind.stages))
     (fruitlet,) = analyze(blind, capture, [capture.truth.target[0].center_px]).target
     assert fruitlet.diameter_mm is None
     assert fruitlet.flags == (Flag.UNCERTAIN, Flag.MANUAL)
@@ -141,8 +146,7 @@ def test_uncertain_outline_is_counted_without_a_size(
 def test_papers_method_does_not_size_an_uncertain_point(
     blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sizing = replace(blind.parameters.sizing, max_undetected_sd_fraction=0.001)
-    monkeypatch.setattr(blind, "parameters", replace(blind.parameters, sizing=sizing))
+    monkeypatch.setattr(blind, "stages", make_strict(blind.stages))
     paper, points = (
         Settings(method=Method.PAPER, stereo=Matcher.SGBM),
         [capture.truth.target[0].center_px],
@@ -154,9 +158,7 @@ def test_papers_method_does_not_size_an_uncertain_point(
 def test_point_far_from_the_tag_is_measured_without_searching_the_whole_image(
     blind: Pipeline, capture: SimulatedCapture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(
-        "fieldcam.vision.pipeline.get_tag_region", lambda *_: Region(0, 0, 300, 300)
-    )
+    monkeypatch.setattr("fieldcam.vision.search.get_tag_region", lambda *_: Region(0, 0, 300, 300))
     fruit = capture.truth.target[0]
     result = analyze(blind, capture, [fruit.center_px])
     assert [each.diameter_mm for each in result.target] == pytest.approx(

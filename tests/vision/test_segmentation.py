@@ -188,6 +188,11 @@ def test_other_faint_detections_are_not_fruitlets(made: RawInstances) -> None:
     assert decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04) == ()
 
 
+def test_faint_17_mm_fruit_close_up_is_not_taken_for_a_leaf() -> None:
+    made = with_certainty(raw((90, 80, 65, 0.6)))
+    assert len(decode_instances(made, IMAGE, 0.8, 0.04, px_per_mm=130 / 17)) == 1
+
+
 def test_faint_outline_around_a_fruitlet_is_not_a_second_one() -> None:
     made = with_certainty(raw((60, 60, 15, 0.9), (66, 60, 28, 0.6)))
     (found,) = decode_instances(made, IMAGE, 0.8, max_faint_width_sd=0.04)

@@ -76,8 +76,6 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
     ("another camera", {"other_camera": True}, Status.CONFIRM, {"other_camera"}),
     ("near", {"tag": make_tag(z_mm=250.0)}, Status.RETAKE, {"too_near"}),
     ("far", {"tag": make_tag(z_mm=700.0)}, Status.RETAKE, {"too_far"}),
-    ("fewer", {"expectation": Expectation(17, 5)}, Status.CONFIRM, {"fewer_than_before"}),
-    ("more", {"expectation": Expectation(17, 2)}, Status.CONFIRM, {"more_than_before"}),
     ("no fruit", {"fruitlets": (), "fruit_brightness": None}, Status.RETAKE, {"no_fruitlets"}),
     (
         "fruit without depth",
@@ -90,7 +88,7 @@ CASES: list[tuple[str, dict[str, Any], Status, set[str]]] = [
             "fruitlets": (make_fruitlet(flags=(Flag.NO_DEPTH,)),),
             "expectation": Expectation(17),
         },
-        Status.RETAKE, {"no_depth", "unsure_fruit"},
+        Status.RETAKE, {"no_depth"},
     ),
 ]  # fmt: skip
 
@@ -177,7 +175,8 @@ def test_row_offset_that_grows_with_disparity_means_mispairing() -> None:
         (spots(rows_px=3.0), {"calibration_drift"}),
         (spots(rows_px=1.5), {"calibration_drift"}),
         (spots(rows_px=0.8), set()),
-        (spots(found=3), {"mispaired"}),
+        (spots(found=3), set()),
+        (spots(rows_px=3.0, found=3), {"mispaired"}),
         (PatchMatches(2, np.zeros((0, 2))), set()),
     ],
 )
@@ -233,9 +232,7 @@ def test_distant_fruitlet_without_depth_is_not_in_the_cluster() -> None:
     assert codes(evidence(fruitlets=(far_off,), depth_fraction=0.0)) == {"no_fruitlets"}
 
 
-@pytest.mark.parametrize(
-    ("lost", "wanted"), [(1, {"unsure_fruit"}), (2, {"no_depth", "unsure_fruit"})]
-)
+@pytest.mark.parametrize(("lost", "wanted"), [(1, set()), (2, {"no_depth"})])
 def test_fruitlets_near_the_tag_without_depth_require_a_retake(lost: int, wanted: set[str]) -> None:
     measured = (make_fruitlet(), make_fruitlet((870, 580)))
     blind = (make_fruitlet((800 + 40 * i, 600), (Flag.NO_DEPTH,), False) for i in range(lost))
@@ -248,7 +245,7 @@ def test_fruitlets_near_the_tag_without_depth_require_a_retake(lost: int, wanted
     [
         ({"fruitlets": ()}, Status.RETAKE, "no_fruitlets"),
         ({"fruitlets": (make_fruitlet(flags=(Flag.NO_DEPTH,)),)}, Status.RETAKE, "no_depth"),
-        ({"faint_px": ((880.0, 610.0), (850.0, 500.0))}, Status.CONFIRM, "unsure_fruit"),
+        ({"other_camera": True}, Status.CONFIRM, "other_camera"),
     ],
 )
 def test_calibration_drift_hides_no_other_reason(

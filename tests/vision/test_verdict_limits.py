@@ -27,7 +27,6 @@ Changes = dict[str, Any]
 PX_PER_MM = CAMERA.px_per_mm(440)
 TARGET = evidence().fruitlets
 NO_FRUIT: Changes = {"fruitlets": (), "fruit_brightness": None}
-ANY_COUNT: Changes = {"expectation": Expectation(17)}
 UNTAGGED: Changes = UNREAD | {"expectation": Expectation(FIRST_UNTAGGED_ID)}
 
 
@@ -48,14 +47,7 @@ def neighbor(x_px: float, range_mm: float | None = 440.0, y_px: float = 540.0) -
 
 
 def at_border(x_px: float, y_px: float) -> Changes:
-    return ANY_COUNT | {"fruitlets": (make_fruitlet((x_px, y_px)),)}
-
-
-def with_other_cluster(distance_mm: float) -> Changes:
-    """Put the target 40 mm and another cluster `distance_mm` from the card's top edge."""
-    own = [replace(each, centroid_mm=(40.0, -20.0, 440.0)) for each in TARGET]
-    other = replace(neighbor(300), cluster=1, centroid_mm=(-distance_mm, -20.0, 440.0))
-    return {"fruitlets": (*own, other, other, other)}
+    return {"fruitlets": (make_fruitlet((x_px, y_px)),)}
 
 
 LIMITS: list[tuple[str, Changes, Changes]] = [
@@ -85,8 +77,9 @@ LIMITS: list[tuple[str, Changes, Changes]] = [
     ("calibration_drift", patches([1.2], [200] * 9), patches([1.25], [200] * 9)),
     ("calibration_drift", patches([3], [200] * 5, 5), patches([3], [200] * 6, 6)),
     ("mispaired", patches([8], [200] * 9), patches([8.1], [200] * 9)),
-    ("mispaired", patches([-4, 0, 4] * 3, [200]), patches([-4.1, 0, 4.1] * 3, [200])),
-    ("mispaired", patches([0], [200] * 4), patches([0], [200] * 3)),
+    ("mispaired", patches([-4, 0, 4] * 3, [20]), patches([-4.1, 0, 4.1] * 3, [20])),
+    ("mispaired", patches([0], [20] * 4), patches([0], [20] * 3)),
+    ("mispaired", patches([0], [200] * 2), patches([0], [200])),
     ("mispaired", patches([0], [200], 5), patches([0], [200], 6)),
     ("mispaired", {"right_tag": None, "matches": spots(3.0)},
      {"right_tag": None, "matches": spots(slope=0.015)}),
@@ -102,10 +95,6 @@ LIMITS: list[tuple[str, Changes, Changes]] = [
     ("cut_by_border", {"tag": make_tag(y_mm=117.8)}, {"tag": make_tag(y_mm=118.7)}),
     ("cut_by_border", NO_FRUIT | {"tag": make_tag(y_mm=92.8)},
      NO_FRUIT | {"tag": make_tag(y_mm=93.7)}),
-    ("other_cluster", with_other_cluster(51), with_other_cluster(49)),
-    ("unsure_fruit", {"faint_px": ((880, 610),)}, {"faint_px": ((880, 610), (850, 500))}),
-    ("fewer_than_before", {}, {"expectation": Expectation(17, 4)}),
-    ("more_than_before", {}, {"expectation": Expectation(17, 2)}),
     ("no_fruitlets", UNTAGGED, UNTAGGED | NO_FRUIT),
     ("no_fruitlets", UNTAGGED | {"fruitlets": (*TARGET, make_fruitlet(flags=(Flag.HIDDEN,)))},
      UNTAGGED | {"fruitlets": (make_fruitlet(flags=(Flag.HIDDEN,)),)}),
@@ -177,7 +166,6 @@ def test_faint_detection_in_the_background_is_ignored() -> None:
         ({"clipped_fraction": 0.5}, "Shade the cluster"),
         ({"torn": ("right",)}, "The right image is"),
         ({"torn": ("left", "right")}, "Both images are"),
-        ({"faint_px": ((880, 610), (850, 500))}, "2 spots near the tag"),
     ],
 )  # fmt: skip
 def test_wording_fits_the_evidence(changes: Changes, phrase: str) -> None:
