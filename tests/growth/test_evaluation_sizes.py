@@ -31,7 +31,7 @@ def pairs_of(sizes: list[tuple[float | None, float | None]]) -> list[SizePair]:
     ]
 
 
-def test_known_association_uses_names_and_the_larger_size() -> None:
+def test_known_association_uses_names_and_the_mean_size() -> None:
     calipers = caliper_block(
         [
             caliper_fruit(17, "a", {0: 9.0, 4: 11.0}),
@@ -42,7 +42,7 @@ def test_known_association_uses_names_and_the_larger_size() -> None:
     cluster = named_cluster(17, {0: [[9.1, 8.1, None], [9.4, 8.0, NAN]], 4: [[11.2, NAN, NAN]]})
     found = build_ground_truth_records(cluster, get_caliper_fruit(calipers, 17))
     seen = {(f.fruitlet, on): s for f in found for on, s in f.sightings.items()}
-    assert [seen["a", day(k)].diameter_mm for k in (0, 4)] == [9.4, 11.2]
+    assert [seen["a", day(k)].diameter_mm for k in (0, 4)] == [9.25, 11.2]
     assert seen["b", day(4)].presence is Presence.FALLEN
     assert seen["c", day(0)].presence is Presence.SEEN
     assert seen["c", day(4)].presence is Presence.NOT_SEEN

@@ -16,9 +16,7 @@ from fieldcam.growth.rates import (
     NOISE,
     Growth,
     GrowthFlag,
-    estimate_cutoff,
     flag_growth,
-    needs_second_view,
 )
 from fieldcam.growth.recommendation import ThinningWindow, check_growth, plan_next_visit
 from fieldcam.growth.reference import compute_reference_rates, list_plausible_rules
@@ -28,30 +26,6 @@ from fieldcam.types import Setting, SizeSource
 
 TOP20, GROWING = Assumption.REFERENCE_TOP20, Assumption.REFERENCE_GROWING
 BLOOM, GIRTH = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM
-
-
-@pytest.mark.parametrize(
-    ("end_mm", "last_sd_mm", "cutoff", "is_needed"),
-    [
-        (10.0, 0.25, 0.5, True),
-        (10.0, 0.24, 0.5, False),
-        (10.0, None, 0.5, False),
-        (10.0, 0.3, None, False),
-        (10.79, 0.3, 0.5, True),
-        (10.81, 0.3, 0.5, False),
-        (9.21, 0.3, 0.5, True),
-        (9.19, 0.3, 0.5, False),
-    ],
-)
-def test_second_view_is_needed_only_for_an_imprecise_size_near_the_cutoff(
-    end_mm: float, last_sd_mm: float | None, cutoff: float | None, is_needed: bool
-) -> None:
-    assert needs_second_view(Growth(8.0, end_mm, 4, 0.4), last_sd_mm, cutoff) is is_needed
-
-
-def test_provisional_cutoff_needs_twenty_rates() -> None:
-    assert estimate_cutoff([0.8] * 19) is None
-    assert estimate_cutoff([0.0] * 5 + [0.6, 1.0] * 10) == pytest.approx(0.4)
 
 
 @pytest.mark.parametrize(

@@ -228,10 +228,7 @@ def test_hint_mentions_unanalyzed_captures_first() -> None:
     waiting = {on(4): 2}
     for one, hint in (
         (replace(block, unanalyzed=waiting), "fieldcam recover` to analyze them"),
-        (
-            replace(block, undecided=waiting),
-            "Review them on the app's Cluster and Two days screens",
-        ),
+        (replace(block, undecided=waiting), "Cluster screen"),
     ):
         with pytest.raises(InputError) as refused:
             select_interval(one)

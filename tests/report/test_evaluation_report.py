@@ -12,9 +12,9 @@ from support.factories.evaluation import caliper_block, day, named_cluster
 from support.html import extract_page_text
 
 from fieldcam.cli.evaluation_text import format_evaluation
-from fieldcam.tracking.evaluation import Evaluation, FateScore, score_results
 from fieldcam.report.documents.evaluation import CSV_COLUMNS, evaluation_csv, evaluation_report
 from fieldcam.report.evaluation_page import render_evaluation_page
+from fieldcam.tracking.evaluation import Evaluation, FateScore, score_results
 
 pytestmark = pytest.mark.integration
 

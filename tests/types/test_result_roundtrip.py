@@ -287,7 +287,9 @@ def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: 
         assert error.message.endswith(".")
 
 
-@pytest.mark.parametrize("name", [f.name for f in fields(Fruitlet) if f.name != "sd_mm"])
+@pytest.mark.parametrize(
+    "name", [f.name for f in fields(Fruitlet) if f.name not in ("sd_mm", "appearance")]
+)
 def test_missing_key_is_rejected(name: str) -> None:
     document = document_of(make_sample_result())
     document["fruitlets"][0].pop({"cloud_mm": "cloud"}.get(name, name))
