@@ -14,8 +14,8 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.cli.evaluation_text import format_fates
 from fieldcam.dataset import evaluation
 from fieldcam.errors import ExitCode
-from fieldcam.tracking.evaluation import FateScore
 from fieldcam.store.rows.fruit import CaliperSize
+from fieldcam.tracking.evaluation import FateScore
 
 pytestmark = pytest.mark.integration
 

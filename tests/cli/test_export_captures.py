@@ -40,11 +40,13 @@ def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> No
     ]  # fmt: skip
     assert first["1"]["marks"] == "not_a_fruitlet"
     assert (first["2"]["diameter_mm"], first["2"]["measured_by"]) == ("", "")
-    assert first[""]["marks"] == "added_by_hand" and first[""]["measured_by"] == "calipers"
+    assert [first["0"][name] for name in ("state", "scan_diameter_mm")] == ["sized", "9.0"]
     assert {row["notes"] for row in first.values()} == {"'=windy"}
-    hidden = read_rows(out, cluster="11", marks="hidden")
-    assert len(hidden) == 2 and {row["capture"] for row in hidden} == {""}
-    assert {row["tree"] for row in hidden} == {"tree 1"}
+    # On a first visit, an old mark of two hidden fruitlets adds two.
+    added = read_rows(out, cluster="11", marks="added_by_hand", capture="", tree="tree 1")
+    assert [(row["state"], row["measured_by"]) for row in added] == [
+        ("sized", "calipers"), ("seen", ""), ("seen", ""),
+    ]  # fmt: skip
     moved = read_rows(out, cluster="12", in_target="True")
     assert [(row["detection"], row["corrected"]) for row in moved] == [("3", "target")]
     (unread,) = read_rows(out, cluster="21")
@@ -64,7 +66,7 @@ def test_pycocotools_reads_export(capsys: Capture, field: Path, tmp_path: Path) 
     assert image[7, 40, ::-1].tolist()[:2] == [WINDOW.x0 + 40, WINDOW.y0 + 7]
     kept = data.loadAnns(data.getAnnIds(first["id"]))
     # Fruitlet 1 was marked as a false positive.
-    assert [each["attributes"]["fruitlet"] for each in kept] == [3, None, None]
+    assert [each["attributes"]["fruitlet"] for each in kept] == [3, 2, None]
     assert kept[0]["attributes"]["fruit"] == "fl3" and first["attributes"]["without_mask"] == 1
     disc = disc_mask(TARGET[0][0] - WINDOW.x0, TARGET[0][1] - WINDOW.y0, 18)
     shown = np.asarray(data.annToMask(kept[0]), np.bool_)

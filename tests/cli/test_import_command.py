@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 import pytest
 from support.recorded_pairs import (
-    QUESTION,
+    WARNING,
     FakeAnalyst,
     ImmediateAnalyzer,
     write_image,
@@ -81,9 +81,11 @@ def test_json_has_counts_and_second_run_adds_nothing(
         "skipped": 0,
         "unpaired": 0,
         "analyzed": 3,
-        "accepted": 3,
+        "scans": 3,
+        "finished": 3,
         "retakes": 0,
         "to_confirm": [],
+        "unsized": [],
         "to_retake": [],
         "problems": [],
         "unread": 0,
@@ -185,9 +187,9 @@ def test_confirm_verdict_is_not_accepted_automatically(
 ) -> None:
     analyst.status = Status.CONFIRM
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "0 accepted, 3 undecided, 0 to retake" in out
-    assert get_section_lines(out, "Need a decision") == [f"{s}_left.png: {QUESTION}" for s in THREE]
-    assert "Two days" in out and "--accept-confirm" in out
+    assert code == ExitCode.OK and "0 finished, 3 undecided" in out
+    assert get_section_lines(out, "Need a decision") == [f"{s}_left.png: {WARNING}" for s in THREE]
+    assert "--accept-confirm" in out
     assert accepted(tmp_path) == 0
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm")
     assert code == ExitCode.OK and "0 added, 3 already stored" in out
@@ -208,7 +210,7 @@ def test_confirm_verdict_is_accepted_on_request(
     analyst.status = status
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm", "--json")
     found = json.loads(out)
-    assert (code, found["accepted"], found["to_confirm"]) == (ExitCode.OK, expected, [])
+    assert (code, found["finished"], found["to_confirm"]) == (ExitCode.OK, expected, [])
     assert accepted(tmp_path) == expected
 
 
@@ -222,11 +224,11 @@ def test_captures_that_need_retake_are_listed(
 ) -> None:
     analyst.status = Status.RETAKE
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "0 undecided, 3 to retake." in out
+    assert code == ExitCode.OK and "0 finished, 0 undecided" in out
     assert get_section_lines(out, "Need a retake") == [
         f"{stem}_left.png: The image is blurred." for stem in THREE
     ]
-    assert run(capsys, folder, "--block", "North")[1].count("retake") == 1
+    assert document(capsys, folder)["retakes"] == 3
 
 
 def test_folder_with_only_invalid_pairs_is_an_input_error(

@@ -88,8 +88,9 @@ def import_found(
     return [each for each in every if isinstance(each, ImportOutcome)]
 
 
-def get_statuses(outcomes: list[ImportOutcome]) -> set[Status | None]:
-    return {outcome.verdict and outcome.verdict.status for outcome in outcomes}
+def get_statuses(outcomes: list[ImportOutcome]) -> set[Status]:
+    assert all(outcome.verdict for outcome in outcomes)
+    return {outcome.verdict.status for outcome in outcomes if outcome.verdict}
 
 
 def count_outcomes(outcomes: list[ImportOutcome]) -> Counter[str]:
