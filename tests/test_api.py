@@ -80,6 +80,7 @@ def test_doctests() -> None:
     ("script", "printed"),
     [
         ("size_pair", "Fruitlet"),
+        ("scan_cluster", "3 views"),
         ("forecast_from_calipers", "fruit/tree"),
         ("season_data_frame", "2026-05-29"),
     ],
