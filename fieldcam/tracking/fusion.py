@@ -71,7 +71,8 @@ its width in the image is right to this fraction.
 """
 REACH_MM = 30.0
 """A fruitlet this near the center of a cluster belongs to it, even if no view said so."""
-MAX_REACH_MM = 48.0
+MAX_GAP_MM = 52.0
+"""The widest gap between two fruitlets of one cluster, which is the length of two stalks."""
 HANGING_MM, AIM_WEIGHT = 10.0, 0.7
 """How far above a tag its cluster tends to be, and the weight of the aim relative to the tag."""
 MAX_TAG_MM = 150.0
@@ -177,7 +178,8 @@ class Survey:
     def complete(self, core: Collection[Spot]) -> list[Spot]:
         """Return the cluster that some spots are part of, in order of appearance.
 
-        Another spot joins if most views that show it cluster it with them, or if it is among them.
+        Another spot joins if it is among them, or if most views that show it cluster it with them
+        and the cluster does not become too wide.
         """
         if not core:
             return [spot for spot in self.spots if spot.is_manual]
@@ -192,11 +194,13 @@ class Survey:
         voted = [spot for spot in self.spots if spot in core or _count_votes(spot, best) > 0]
         center_mm = np.median([spot.center_mm for spot in voted], axis=0)
 
-        def belongs(spot: Spot) -> bool:
-            reach_mm = MAX_REACH_MM if spot in voted else REACH_MM
-            return spot.is_fruit and math.dist(spot.center_mm, center_mm) < reach_mm
-
-        return [spot for spot in self.spots if spot in core or spot.is_manual or belongs(spot)]
+        members = list(core)
+        for spot in sorted(self.spots, key=lambda spot: math.dist(spot.center_mm, center_mm)):
+            is_near = math.dist(spot.center_mm, center_mm) < REACH_MM
+            is_voted = spot in voted and _measure_excess_mm([spot], members) == 0
+            if spot.is_fruit and (is_near or is_voted):
+                members.append(spot)
+        return [spot for spot in self.spots if spot in members or spot.is_manual]
 
     def _iter_photo_clusters(self) -> Iterator[list[Spot]]:
         for view, _ in self.poses:
@@ -222,7 +226,15 @@ class Survey:
             from_tag_mm = (nearest_mm + math.dist(center_mm, anchor_mm)) / 2
         distance_mm = (from_tag_mm + AIM_WEIGHT * np.mean(distances_mm)) / (1 + AIM_WEIGHT)
         # A lone fruitlet is more often a stray than a whole cluster.
-        return float(distance_mm * (1 + 0.4 / len(cluster) ** 2))
+        distance_mm *= 1 + 0.4 / len(cluster) ** 2
+        return float(distance_mm + _measure_excess_mm(cluster, cluster))
+
+
+def _measure_excess_mm(some: Sequence[Spot], others: Sequence[Spot]) -> float:
+    """Return by how much two spots are farther apart than fruitlets of one cluster can be."""
+    apart_mm = max(math.dist(a.center_mm, b.center_mm) for a, b in product(some, others))
+    diameter_mm = max(spot.sighting.diameter_mm or 0.0 for spot in (*some, *others))
+    return max(apart_mm - MAX_GAP_MM - diameter_mm, 0.0)
 
 
 def _count_votes(spot: Spot, clusters: dict[View, int]) -> float:

@@ -15,7 +15,7 @@ from scipy.optimize import linear_sum_assignment
 from fieldcam.tracking.alignment import MANUAL_LOG_ODDS, Pose
 from fieldcam.tracking.association import BENT_SD_MM, Known, VisitMatch, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
-from fieldcam.tracking.fusion import MAX_REACH_MM, TYPICAL_DIAMETER_MM, Spot, Survey, fuse_views
+from fieldcam.tracking.fusion import MAX_GAP_MM, TYPICAL_DIAMETER_MM, Spot, Survey, fuse_views
 from fieldcam.tracking.missing import (
     Whereabouts,
     estimate_miss_probability,
@@ -193,9 +193,7 @@ class _Tracker:
         if self.is_corrected:
             return survey.chosen
         center_mm = np.mean([trail.where.center_mm for trail in trails if trail.where], axis=0)
-        near = [
-            spot for spot in survey.chosen if math.dist(spot.center_mm, center_mm) < MAX_REACH_MM
-        ]
+        near = [spot for spot in survey.chosen if math.dist(spot.center_mm, center_mm) < MAX_GAP_MM]
         return survey.complete(matched or near)
 
     def _see(

@@ -120,3 +120,44 @@ def test_size_rule_defaults_to_that_of_the_method(
     views = made_scan(0, ring([8.0]), 0).views + made_scan(0, ring([8.2]), 20).views
     (found,) = track_fruitlets(ClusterRecords((made_visit(0, *views),)), method, rule).tracks
     assert found.visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(size_mm)
+
+
+def test_detection_with_a_grossly_wrong_depth_joins_its_fruitlet_without_a_size() -> None:
+    side = made_view("side", ring(), Pose(orbit_deg=40))
+    sound, *others = side.result.fruitlets
+    assert sound.range_mm and sound.diameter_mm
+    wrong = replace(sound, range_mm=0.92 * sound.range_mm, diameter_mm=0.92 * sound.diameter_mm)
+    side = replace(side, result=replace(side.result, fruitlets=(wrong, *others)))
+    tracks = track(made_visit(0, FRONT, side))
+    assert sorted(list_track_ids(tracks)) == [(k, k) for k in range(6)]
+    assert tracks[0].visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(sound.diameter_mm)
+
+
+@pytest.mark.parametrize(("x_mm", "listed"), [(-38.0, 3), (-46.0, 2)])
+def test_neighbor_that_one_view_merges_with_the_cluster_must_be_within_two_stalks(
+    x_mm: float, listed: int
+) -> None:
+    spheres = [Sphere(k, np.array([x, 6.0 * k, 0])) for k, x in enumerate((18.0, -2.0, x_mm))]
+    front = made_view("front", spheres[:2])
+    side = made_view("side", spheres, Pose(orbit_deg=30))
+    assert len(track(made_visit(0, front, side))) == listed
+
+
+def with_looks(view: View, looks: list[int]) -> View:
+    """Give each fruitlet features that only those with the same look share."""
+    features = (np.eye(8, dtype="<f2")[look].tobytes() for look in looks)
+    fruitlets = zip(view.result.fruitlets, features, strict=True)
+    described = tuple(replace(each, appearance=packed) for each, packed in fruitlets)
+    return replace(view, result=replace(view.result, fruitlets=described))
+
+
+@pytest.mark.parametrize("looks", [[0, 1, 2, 3], [0, 1, 3, 2]])
+def test_appearance_tells_apart_twins_that_the_arrangement_cannot(looks: list[int]) -> None:
+    def view(name: str, twins_mm: tuple[float, float], grown_mm: float) -> View:
+        x, y = twins_mm
+        centers_mm = np.array([(-20, -14, 0), (20, -14, 0), (x, 10 + y, 0), (-x, 10 - y, 0)], float)
+        return made_view(name, [Sphere(k, c, 7 + grown_mm) for k, c in enumerate(centers_mm)])
+
+    before = made_visit(0, with_looks(view("before", (4, 0), 0), [0, 1, 2, 3]))
+    after = made_visit(4, with_looks(view("after", (0, 4), 2), looks))
+    assert sorted(list_track_ids(track(before, after))) == [(k, looks.index(k)) for k in range(4)]
