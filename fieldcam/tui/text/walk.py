@@ -278,7 +278,8 @@ def _build_scan_banner(state: WalkState, shown: DisplayedCapture, result: Analys
     if listed.next_step is NextStep.CONFIRM:
         return Banner("CONFIRM", "query", Tone.ASK, format_question(listed) + warning)
     numbers = ", ".join(str(each.number) for each in listed.unsettled)
-    purpose = f" to find fruitlet {numbers}" if numbers else ""
+    noun = "fruitlets" if len(listed.unsettled) > 1 else "fruitlet"
+    purpose = f" to find {noun} {numbers}" if numbers else ""
     move = f"Move {listed.turn_deg} degrees {listed.next_step}{purpose} and press Space"
     message = f"{move}, or {enter} to finish now. {flaws}".rstrip()
     return Banner(listed.next_step.upper(), "none", Tone.BUSY, message)
