@@ -31,8 +31,6 @@ CUTOFF_FRACTION = 0.5
 """The cutoff as a fraction of the reference rate."""
 PLAUSIBLE_MM_PER_DAY = (0.3, 1.5)
 """The range of reference rates, from a cold week to a hot one."""
-CUTOFF_MARGIN_SD = 2.0
-"""A rate within this many standard deviations of the cutoff could be on either side."""
 MIN_MATCH_CONFIDENCE = 0.7
 """A match with a lower confidence is flagged, and gives no growth rate."""
 MAX_MM_PER_DAY = 2.5
@@ -144,14 +142,6 @@ NOISE = {
 }
 
 
-def is_near_cutoff(growth: Growth, cutoff_mm_per_day: float, noise: SizingNoise) -> bool:
-    """Return whether a growth rate is within measurement error of the cutoff.
-
-    `noise` applies to sizes that have no standard deviation of their own.
-    """
-    sd_mm = growth.sd_mm or noise.growth_sd_mm(growth.start_mm, growth.end_mm)
-    off = abs(growth.rate_mm_per_day - cutoff_mm_per_day)
-    return off < CUTOFF_MARGIN_SD * sd_mm / growth.days
 
 
 class GrowthFlag(StrEnum):
