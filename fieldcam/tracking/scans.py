@@ -28,9 +28,9 @@ MAX_CARD_DEG = 60.0
 """A tag that is seen more obliquely is often unreadable."""
 OPEN_SIDE_DEG = 15.0
 """The separation that is worth giving up to look from the open side of a missing fruitlet."""
-MAX_DOUBTFUL_VIEWS = 4
-"""A doubtful spot or match prolongs a scan up to this many views, and never leads to a question."""
-DOUBTFUL_SD_MM = 0.3
+MAX_UNCERTAIN_VIEWS = 4
+"""An uncertain spot or match prolongs a scan up to this many views, but leads to no question."""
+ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
 
 
@@ -123,14 +123,14 @@ def _choose_step(
     # On a later visit, a fruitlet that was overlooked before suggests that others were too.
     is_open = any(row.before is None for row in rows)
     is_covered = not is_open or _count_angles(survey, list(places.values())) >= FIRST_VISIT_VIEWS
-    is_doubtful = taken < MAX_DOUBTFUL_VIEWS and _has_doubts(rows, survey, places)
-    is_rough = taken < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > DOUBTFUL_SD_MM for r in rows)
-    if is_complete and is_covered and not (is_doubtful or is_rough):
+    is_uncertain = taken < MAX_UNCERTAIN_VIEWS and _has_uncertainty(rows, survey, places)
+    is_rough = taken < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
+    if is_complete and is_covered and not (is_uncertain or is_rough):
         return NextStep.DONE
     return None if views[-1] in dict(survey.poses) else NextStep.RETAKE
 
 
-def _has_doubts(
+def _has_uncertainty(
     rows: Sequence[ListedFruitlet], survey: Survey, places: dict[int, Whereabouts]
 ) -> bool:
     """Return whether another view could settle a match, or a spot that may be fruit."""

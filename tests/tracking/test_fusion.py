@@ -143,21 +143,21 @@ def test_neighbor_that_one_view_merges_with_the_cluster_must_be_within_two_stalk
     assert len(track(made_visit(0, front, side))) == listed
 
 
-def with_looks(view: View, looks: list[int]) -> View:
-    """Give each fruitlet features that only those with the same look share."""
-    features = (np.eye(8, dtype="<f2")[look].tobytes() for look in looks)
+def with_appearance(view: View, kinds: list[int]) -> View:
+    """Give each fruitlet features that only those with the same kind share."""
+    features = (np.eye(8, dtype="<f2")[kind].tobytes() for kind in kinds)
     fruitlets = zip(view.result.fruitlets, features, strict=True)
     described = tuple(replace(each, appearance=packed) for each, packed in fruitlets)
     return replace(view, result=replace(view.result, fruitlets=described))
 
 
-@pytest.mark.parametrize("looks", [[0, 1, 2, 3], [0, 1, 3, 2]])
-def test_appearance_tells_apart_twins_that_the_arrangement_cannot(looks: list[int]) -> None:
+@pytest.mark.parametrize("kinds", [[0, 1, 2, 3], [0, 1, 3, 2]])
+def test_appearance_tells_apart_twins_that_the_arrangement_cannot(kinds: list[int]) -> None:
     def view(name: str, twins_mm: tuple[float, float], grown_mm: float) -> View:
         x, y = twins_mm
         centers_mm = np.array([(-20, -14, 0), (20, -14, 0), (x, 10 + y, 0), (-x, 10 - y, 0)], float)
         return made_view(name, [Sphere(k, c, 7 + grown_mm) for k, c in enumerate(centers_mm)])
 
-    before = made_visit(0, with_looks(view("before", (4, 0), 0), [0, 1, 2, 3]))
-    after = made_visit(4, with_looks(view("after", (0, 4), 2), looks))
-    assert sorted(list_track_ids(track(before, after))) == [(k, looks.index(k)) for k in range(4)]
+    before = made_visit(0, with_appearance(view("before", (4, 0), 0), [0, 1, 2, 3]))
+    after = made_visit(4, with_appearance(view("after", (0, 4), 2), kinds))
+    assert sorted(list_track_ids(track(before, after))) == [(k, kinds.index(k)) for k in range(4)]
