@@ -1,7 +1,7 @@
 """Tracking a cluster's fruitlets across visits (paper, "Growth Rate Tracking").
 
-Visits are processed in date order, and each is matched only to those before it. A new visit therefore
-never changes who was who on an earlier one.
+Visits are processed in date order, and each is matched only to those before it. A new visit
+therefore never changes who was who on an earlier one.
 """
 
 import math
