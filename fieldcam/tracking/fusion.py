@@ -258,12 +258,16 @@ def is_sound(view: View) -> bool:
 
 
 def list_distinct(views: Sequence[View]) -> list[View]:
-    """Return the views without those that repeat an earlier one's pair of images."""
+    """Return the views without those that repeat an earlier one's pair of images.
+
+    No two photos have the same subpixel tag corners. The detections of one pair can differ, because
+    later views are searched only around the cluster.
+    """
     distinct: dict[object, View] = {}
     for view in views:
         result = view.result
         found = tuple(f.center_px for f in result.fruitlets if Flag.MANUAL not in f.flags)
-        distinct.setdefault((result.tag, found), view)
+        distinct.setdefault(result.tag or found, view)
     return list(distinct.values())
 
 
@@ -287,7 +291,7 @@ def _fuse(views: tuple[View, ...], annotations: tuple[MatchAnnotation, ...]) -> 
         return Survey()
     survey, view = _fuse(views[:-1], annotations), views[-1]
     found = locate_detections(view)
-    is_identified = view.result.tag is not None or bool(view.target)
+    is_identified = view.result.tag is not None or (bool(view.target) and survey.tag is None)
     if not survey.spots:
         return _start_survey(survey, view, found) if is_identified else survey
     if not is_identified and not _fits(survey, view, found):

@@ -59,7 +59,8 @@ def test_view_without_a_tag_or_target_counts_only_if_it_fits(
 
 
 def test_repeated_pair_counts_once() -> None:
-    assert list_used(FRONT, replace(FRONT, id="again")) == ["front"]
+    narrower = replace(FRONT.result, fruitlets=FRONT.result.fruitlets[1:])
+    assert list_used(FRONT, replace(FRONT, id="again", result=narrower)) == ["front"]
 
 
 @pytest.mark.parametrize(

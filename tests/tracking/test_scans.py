@@ -121,7 +121,8 @@ def test_uncertain_match_gives_no_rate_and_asks_for_another_view() -> None:
 
 
 def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
-    before, whole = made_scan(0, ring(without=HIDDEN)).views, made_view("whole", ring())
+    before = made_scan(0, ring(without=HIDDEN)).views
+    whole = made_view("whole", ring(), Pose(orbit_deg=10))
     visit = replace(made_visit(0, *before), added=(AddedFruitlet(before[-1].id),))
     listed = list_last(visit)
     assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
