@@ -352,13 +352,17 @@ class Scan:
             The result of this view alone.
 
         Raises:
-            InputError: As for `size`. The scan is then unchanged.
+            InputError: As for `size`, or if `tag` is not this scan's. The scan is then unchanged.
         """
-        defaults = {
-            "calibration": self.calibration,
-            "tag": None if options.get("untagged") else self.tag,
-        }
-        result = size(left, right, **defaults | options, cluster_mm=self._listed.cluster_mm)
+        if self.tag is not None and options.get("tag") not in (None, self.tag):
+            raise InputError(
+                f"This scan is of tag {self.tag}, not of tag {options['tag']}.",
+                "Create one Scan for each cluster.",
+            )
+        options = {"calibration": self.calibration, "cluster_mm": self._listed.cluster_mm} | options
+        if self.tag is not None and not options.get("untagged"):
+            options["tag"] = self.tag
+        result = size(left, right, **options)
         view = View(f"{self.day} view {len(self._views) + 1}", result.analysis)
         self._views = (*self._views, view)
         self._listed = self._compute_list()

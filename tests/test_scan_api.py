@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring
 from support.fake_pipeline import FakePipeline
@@ -67,6 +68,18 @@ def test_unusable_view_changes_no_fruitlet(
     show(pipeline, ring(), orbit_deg, tag_id)
     scan.add(*pair[:2])
     assert (scan.to_records(), scan.next_step) == (expected, NextStep.RETAKE)
+
+
+def test_options_do_not_admit_another_cluster(
+    scan: fieldcam.Scan, pipeline: FakePipeline, pair: Pair
+) -> None:
+    before = [each["diameter_mm"] for each in scan.to_records()]
+    with pytest.raises(InputError):
+        scan.add(*pair[:2], tag=18)
+    others = [Sphere(k, np.array([14.0 * k - 14, 0, 0]), 13.0) for k in range(3)]
+    pipeline.answer = lambda _: replace(made_view("", others, Pose()).result, tag=None)
+    scan.add(*pair[:2], untagged=True, cluster_mm=None)
+    assert [each["diameter_mm"] for each in scan.to_records()] == before
 
 
 def test_missing_file_leaves_the_scan_unchanged(scan: fieldcam.Scan, pair: Pair) -> None:
