@@ -260,7 +260,10 @@ def run_replay(data: Path | None, folder: Path) -> None:
         store.sign_in("replay")
         day, visit = choose_visit(store, folder.resolve().name, days)
         setup = WorkerConfig(days[day][0].calibration, data=default_path)
-        camera = VirtualCamera(RecordedDay(process, days[day]))
+        taken = {
+            stop.tag_id: len(stop.captures) for stop in load_route(store.database, visit).stops
+        }
+        camera = VirtualCamera(RecordedDay(process, days[day]), taken)
         start = partial(start_virtual_walk, store, visit, camera, setup)
         run_app(
             start,
