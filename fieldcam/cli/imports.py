@@ -15,7 +15,7 @@ from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, a
 from fieldcam.cli.common import add_tag_size, load_verified_models
 from fieldcam.cli.console import emit, emit_json, narrate, show_progress
 from fieldcam.errors import InputError
-from fieldcam.types import Status
+from fieldcam.types import ReasonCode, Status
 
 if TYPE_CHECKING:
     from sqlite_utils import Database
@@ -55,9 +55,7 @@ def _run_import(arguments: argparse.Namespace) -> None:
         show_progress(_iter_outcomes(arguments, found, scans), len(found.captures), "capture")
     )
     problems = _collect_problems(found, outcomes)
-    unusable = {(scan.file.day, scan.file.tag_id) for scan in scans if not scan.fruitlets.used}
-    of_unusable = [each for each in outcomes if (each.file.day, each.file.tag_id) in unusable]
-    again, unsized = _filter_by_verdict(Status.RETAKE, of_unusable), _list_unsized(scans)
+    again, unsized = _list_unusable(scans, outcomes), _list_unsized(scans)
     questions = [] if arguments.accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
     counts = _count_outcomes(found, outcomes, scans)
     if arguments.json:
@@ -133,7 +131,13 @@ def _collect_problems(
     from fieldcam.io.capture_folders import FolderProblem
 
     of_pairs = (FolderProblem(each.file.left, each.problem) for each in outcomes if each.problem)
-    return tuple(sorted([*found.problems, *of_pairs]))
+    misfiled = (
+        FolderProblem(each.file.left, f"{reason.text} The pair is not used.")
+        for each in outcomes
+        for reason in (each.verdict.reasons if each.verdict else ())
+        if reason.code is ReasonCode.WRONG_TAG
+    )
+    return tuple(sorted([*found.problems, *of_pairs, *misfiled]))
 
 
 def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> list[FolderProblem]:
@@ -148,12 +152,30 @@ def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> lis
     ]
 
 
+def _list_unusable(
+    scans: Sequence[ImportedScan], outcomes: Sequence[ImportOutcome]
+) -> list[FolderProblem]:
+    """Return the pairs of the scans that have no usable view, with the reasons if they are new."""
+    from fieldcam.io.capture_folders import FolderProblem
+
+    found = []
+    for last in (scan.file for scan in scans if not scan.fruitlets.used):
+        own = [e for e in outcomes if (e.file.day, e.file.tag_id) == (last.day, last.tag_id)]
+        found += _filter_by_verdict(Status.RETAKE, own)
+        if not any(each.verdict or each.problem for each in own):
+            found.append(FolderProblem(last.left, f"Tag {last.tag_id} has no usable photo."))
+    return found
+
+
 def _list_unsized(scans: Sequence[ImportedScan]) -> list[FolderProblem]:
     """Return the finished scans that left a fruitlet unsettled, with those fruitlets' numbers."""
     from fieldcam.io.capture_folders import FolderProblem
 
     return [
-        FolderProblem(scan.file.left, f"No size for fruitlet {', '.join(numbers)}.")
+        FolderProblem(
+            scan.file.left.parent,
+            f"Tag {scan.file.tag_id} has no size for fruitlet {', '.join(numbers)}.",
+        )
         for scan in scans
         if scan.is_finished and (numbers := [str(each.number) for each in scan.fruitlets.unsettled])
     ]

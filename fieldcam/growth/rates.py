@@ -142,8 +142,6 @@ NOISE = {
 }
 
 
-
-
 class GrowthFlag(StrEnum):
     """A reason to distrust a fruitlet's growth between two visits."""
 

@@ -218,7 +218,8 @@ def _read_day(folder: Path, day: date, calibration: Path | None) -> Found:
             images += [((int(match[1]), int(match[2])), side, path) for side in sides]
         elif not _is_sidecar(path):
             yield FolderProblem(
-                path, f"{path.name} is not named <tag>_<n>_left or <tag>_<n>_right."
+                path,
+                f"{path.name} is not named <tag>_<n>_left or <tag>_<n>_right, with n from 1.",
             )
     pairs, problems = pair_images(images)
     yield from problems

@@ -369,9 +369,7 @@ def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
         yield retake(ReasonCode.NO_TAG, _explain_missing_tag(evidence, degraded))
         return
     if expected is not None and tag.id != expected:
-        yield retake(
-            ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}. Go to that tag."
-        )
+        yield retake(ReasonCode.WRONG_TAG, f"Found tag {tag.id} but expected {expected}.")
     ids = [t.id for t in evidence.tags_seen]
     if ids.count(tag.id) > 1 or (expected is None and len(set(ids)) > 1):
         yield confirm(

@@ -23,7 +23,7 @@ from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.io.images import write_png
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DiskSpace
-from fieldcam.types import Status
+from fieldcam.types import Reason, ReasonCode, Status
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
 
@@ -136,7 +136,8 @@ def test_bad_pairs_are_listed_at_end(capsys: Capture, folder: Path, analyst: Fak
     listed = [line.strip() for line in out.partition("Problems:\n")[2].splitlines()][:3]
     assert listed == [
         "2026-05-21/17_1_left.png is empty.",
-        "2026-05-25/9_0_left.png: 9_0_left.png is not named <tag>_<n>_left or <tag>_<n>_right.",
+        "2026-05-25/9_0_left.png: 9_0_left.png is not named <tag>_<n>_left or <tag>_<n>_right,"
+        " with n from 1.",
         "2026-05-25/9_1_left.png: 9_1_left.png has no matching image from the other camera.",
     ]
     assert err.splitlines() == [f"{n} of 3 captures" for n in (1, 2, 3)]
@@ -228,7 +229,13 @@ def test_captures_that_need_retake_are_listed(
     assert get_section_lines(out, "Need a retake") == [
         f"{stem}_left.png: The image is blurred." for stem in THREE
     ]
-    assert document(capsys, folder)["retakes"] == 3
+    repeated = document(capsys, folder)
+    assert (repeated["retakes"], len(repeated["to_retake"])) == (3, 3)
+
+
+def test_pair_of_another_tag_is_listed(capsys: Capture, folder: Path, analyst: FakeAnalyst) -> None:
+    analyst.status, analyst.flaw = Status.RETAKE, Reason(ReasonCode.WRONG_TAG, "Found tag 9.")
+    assert len(document(capsys, folder)["problems"]) == 3
 
 
 def test_folder_with_only_invalid_pairs_is_an_input_error(

@@ -83,6 +83,7 @@ class Encoding:
         return encoded(self._direct.analyze(saved, expectation))
 
 
+BLURRED = Reason(ReasonCode.BLURRED, "The image is blurred.")
 WARNING = "The calibration may have drifted."
 
 
@@ -92,6 +93,8 @@ class FakeAnalyst:
 
     asked: list[tuple[SavedCapture, Expectation]] = field(default_factory=list)
     status: Status = Status.ACCEPT
+    flaw: Reason = BLURRED
+    """The reason for a RETAKE."""
     error: FieldcamError | None = None
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
@@ -103,9 +106,8 @@ class FakeAnalyst:
         seen = made_view("", ring([9.0] * 3), pose).result
         assert seen.tag is not None
         tag = replace(seen.tag, id=expectation.tag_id)
-        blurred = Reason(ReasonCode.BLURRED, "The image is blurred.")
         drift = Reason(ReasonCode.CALIBRATION_DRIFT, WARNING)
-        reasons = {Status.RETAKE: (blurred,), Status.CONFIRM: (drift,)}.get(self.status, ())
+        reasons = {Status.RETAKE: (self.flaw,), Status.CONFIRM: (drift,)}.get(self.status, ())
         result = make_analysis_result(
             seen.fruitlets, Verdict(self.status, reasons), tag, expectation
         )
