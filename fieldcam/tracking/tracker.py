@@ -38,6 +38,7 @@ from fieldcam.types import Answer, FruitletRef, Presence, Sighting
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
+DOUBTED_FALL = 0.5
 STORED_BONUS, MANUAL_BONUS = 2.0, 10.0
 """Added to a match's probability, so that the operator outranks a stored number, and that geometry.
 """
@@ -92,6 +93,11 @@ class _Trail:
     def refs(self) -> tuple[FruitletRef, ...]:
         return tuple(ref for visit in self.visits.values() for ref in visit.refs)
 
+    def was_present(self, today: date) -> bool:
+        return next(
+            (e.is_present for day, e in reversed(self.visits.items()) if day < today), False
+        )
+
     def recall(self, today: date) -> Known:
         assert self.where is not None
         sightings = ((day, each.sighting) for day, each in reversed(self.visits.items()))
@@ -125,6 +131,8 @@ class _Tracker:
             matched = self._follow(located, visit, *self.placed)
             cluster = self._find_cluster(located, matched)
         new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
+        if new and survey.poses:
+            self._doubt_falls(located, visit.day)
         self._start_trails(new, visit.day)
         self._add_unseen(new, visit)
         for trail in self.trails:
@@ -223,6 +231,17 @@ class _Tracker:
         trail.fall_probability = fallen * max(1 - float(match_probability), 0.0)
         absent = Sighting(Presence.NOT_SEEN)
         trail.visits[day] = TrackedVisit(absent, fall_probability=trail.fall_probability)
+
+    def _doubt_falls(self, trails: Sequence[_Trail], day: date) -> None:
+        """Keep today's missing fruitlets from counting as fallen, because a new one has appeared.
+
+        That may be one of them, or a sign that the whole cluster was matched in a wrong pose.
+        """
+        for trail in trails:
+            today = trail.visits[day]
+            if not today.refs and trail.was_present(day):
+                trail.fall_probability = min(trail.fall_probability, DOUBTED_FALL)
+                trail.visits[day] = replace(today, fall_probability=trail.fall_probability)
 
     def _rank(self, spot: Spot) -> tuple[int, bool, float]:
         """Order new spots by the view that first showed them, and then by decreasing size."""

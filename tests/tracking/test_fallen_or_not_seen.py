@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import numpy as np
 import pytest
 from support.factories.clusters import (
     Pose,
@@ -16,7 +17,8 @@ from support.factories.clusters import (
 )
 
 from fieldcam.tracking.missing import update_fall_probability
-from fieldcam.tracking.tracks import ClusterVisit, Track
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, Track
 from fieldcam.types import Answer, FruitletRef, Presence
 
 GONE = 1
@@ -170,3 +172,14 @@ def test_fruitlet_marked_in_a_capture_fell_that_day() -> None:
 def test_fall_probability_rises_with_each_clear_visit() -> None:
     hidden, once = update_fall_probability(0.0, 1.0), update_fall_probability(0.0, 0.1)
     assert 0 < hidden < once < update_fall_probability(once, 0.1) < 1
+
+
+def test_new_fruitlet_keeps_a_missing_one_from_counting_as_fallen() -> None:
+    first, rest = made_scan(0, ring()), later(ring()[1:])
+    stranger = Sphere(9, np.array([0.0, 0.0, -12.0]), 14.0)
+    presences = []
+    for spheres in (rest, [*rest, stranger]):
+        second = made_scan(2, spheres)
+        tracks = track_fruitlets(ClusterRecords((first, second))).tracks
+        presences.append({track.visits[second.day].sighting.presence for track in tracks})
+    assert [Presence.FALLEN in each for each in presences] == [True, False]
