@@ -42,7 +42,9 @@ PATCH_PX, FINE_PATCH_PX = 19, 41
 REACH_X, REACH_Y = 110, 12
 """The coarse search radius in coarse pixels, or 440 by 48 px at full resolution."""
 FINE_REACH_PX = 6
-MAX_PATCHES = 24
+MAX_PATCHES, MAX_RETRY_PATCHES = 24, 96
+MIN_FOUND = 0.4
+"""If a smaller fraction of patches is matched, the two images may show different scenes."""
 MIN_SCORE, MIN_FINE_SCORE = 0.75, 0.8
 """The minimum normalized cross-correlation of a match."""
 MIN_PARALLAX_MATCHES = 8
@@ -129,21 +131,25 @@ class PatchMatches:
 def match_patches(left: ImageU8, right: ImageU8, region: Region) -> PatchMatches:
     """Find textured patches of the left image in the right one and measure their shifts.
 
-    Patches come from `region`. Both images are (H, W) grayscale.
+    Patches come from `region`. If few of them match, as when leaves are close, many more are taken
+    from the middle of the image. Both images are (H, W) grayscale.
     """
     size = (left.shape[1] // COARSE_FACTOR, left.shape[0] // COARSE_FACTOR)
     small = [
         np.asarray(cv2.resize(i, size, interpolation=cv2.INTER_AREA), np.uint8)
         for i in (left, right)
     ]
-    spots = _find_features(small[0], region)
-    found = [
-        s for s in (_match_feature(left, right, small, spot) for spot in spots) if s is not None
-    ]
+    middle = get_central_region(left.shape[1], left.shape[0])
+    for area, most in ((region, MAX_PATCHES), (middle, MAX_RETRY_PATCHES)):
+        spots = _find_features(small[0], area, most)
+        shifts = (_match_feature(left, right, small, spot) for spot in spots)
+        found = [each for each in shifts if each is not None]
+        if len(found) >= MIN_FOUND * len(spots):
+            break
     return PatchMatches(len(spots), np.array(found, np.float64).reshape(-1, 2))
 
 
-def _find_features(small: ImageU8, region: Region) -> list[tuple[int, int]]:
+def _find_features(small: ImageU8, region: Region, most: int) -> list[tuple[int, int]]:
     """Return textured locations in coarse pixels."""
     half = PATCH_PX // 2
     inside = np.zeros(small.shape, np.uint8)
@@ -152,7 +158,7 @@ def _find_features(small: ImageU8, region: Region) -> list[tuple[int, int]]:
     )
     inside[rows, columns] = 1
     inside[:half], inside[-half:], inside[:, :half], inside[:, -half:] = 0, 0, 0, 0
-    corners = cv2.goodFeaturesToTrack(small, MAX_PATCHES, 0.02, PATCH_PX * 0.6, mask=inside)
+    corners = cv2.goodFeaturesToTrack(small, most, 0.02, PATCH_PX * 0.6, mask=inside)
     return [] if corners is None else [(round(x), round(y)) for x, y in corners.reshape(-1, 2)]
 
 

@@ -37,7 +37,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
-from fieldcam.vision.quality import Evidence, PatchMatches, Quality
+from fieldcam.vision.quality import MIN_FOUND, Evidence, PatchMatches, Quality
 
 Finding = tuple[Status, Reason]
 REACH_MM = 45.0
@@ -57,9 +57,7 @@ MISPAIRED_ROWS_PX = 8.0
 """A quarter of a degree. A mount that shifted more than this would have come off."""
 MISPAIRED_SIZE = 0.08
 MIN_MATCHES = 6
-MIN_FOUND = 0.4
-"""If a smaller fraction of patches is matched, the two images show different scenes."""
-ALIGNED_ROWS_PX, MIN_ALIGNED, MIN_ALIGNED_FRACTION = 1.0, 2, 0.2
+ALIGNED_ROWS_PX, MIN_ALIGNED, MIN_ALIGNED_FRACTION = 1.0, 2, 0.15
 """The images belong together if this many of the near matches are on the same row."""
 NEAR_FACTOR = 1.5
 """A match is near within this multiple of the working range. Motion hardly shifts the others."""

@@ -184,3 +184,15 @@ def test_saturated_card_is_not_overexposure() -> None:
     gray[y - 75 : y + 220, x - 75 : x + 75] = 255
     region = Region(360, 100, 1080, 900)
     assert measure_pair_quality(StereoPair(gray, gray), region, tag).clipped_fraction == 0
+
+
+def test_patches_are_sought_again_if_a_leaf_fills_the_region() -> None:
+    scene, leaf = (
+        cv2.resize(np.random.default_rng(seed).integers(0, 255, (60, 80), np.uint8), (800, 600))
+        for seed in (1, 2)
+    )
+    right = np.roll(scene, -100, axis=1).astype(np.uint8)
+    left = scene.astype(np.uint8)
+    left[200:400, 300:500] = leaf[200:400, 300:500]
+    matches = match_patches(left, right, Region(320, 220, 480, 380))
+    assert matches.matched_fraction > 0.4 and matches.rows_px == pytest.approx(0, abs=0.5)
