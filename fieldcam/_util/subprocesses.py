@@ -33,9 +33,6 @@ PYTHON = (sys.executable, "-P")
 """The prefix of every command that runs Python. `-P` keeps the working directory off its path."""
 MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
-_INTERRUPTION = ...
-interrupted = threading.Event()
-"""In a subprocess, whether the parent has canceled the current request."""
 _LENGTH = struct.Struct(">I")
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9
@@ -155,16 +152,8 @@ class Subprocess:
         """The exit status, or None while the process is running."""
         return self._process.poll()
 
-    def request(
-        self,
-        request: object,
-        timeout_s: float | None = None,
-        should_interrupt: Callable[[], bool] = lambda: False,
-    ) -> bytes:
+    def request(self, request: object, timeout_s: float | None = None) -> bytes:
         """Send a picklable request and return the reply.
-
-        `should_interrupt` is checked at each wakeup. Once it is true, `interrupted` is set in the
-        subprocess, which may then cut its work short. It must reply in any case.
 
         Raises:
             TimeoutError: If there is no reply in time. The process must then be killed.
@@ -175,11 +164,7 @@ class Subprocess:
 
         self._send(request, timeout_s)
         with self._wakeup.changed:
-            self._wakeup.changed.wait_for(lambda: has_ended() or should_interrupt(), timeout_s)
-        if not has_ended() and should_interrupt():
-            self._send(_INTERRUPTION, timeout_s)
-            with self._wakeup.changed:
-                self._wakeup.changed.wait_for(has_ended, timeout_s)
+            self._wakeup.changed.wait_for(has_ended, timeout_s)
         if (reply := self._take_reply()) is None:
             raise TimeoutError
         return reply
@@ -355,11 +340,7 @@ def serve(answer: Callable[[Any], bytes]) -> None:
         status = 1
         try:
             for request in read_requests(requests):
-                if request is _INTERRUPTION:
-                    interrupted.set()
-                else:
-                    interrupted.clear()
-                    waiting.put(request)
+                waiting.put(request)
             status = 0
         except Exception:  # A request can fail to unpickle, and the parent must not wait for it.
             traceback.print_exc()

@@ -135,8 +135,8 @@ class Preview:
     """The downsampling factor of `left`, whose pixel 0 is pixel 0 of the full image."""
     flash_ready: bool | None
     """None if the camera has no flash."""
-    frame: RawPair | SideBySideFrame
-    """Both views at full resolution, because the detector misses fruitlets in smaller images."""
+    full_px: tuple[int, int]
+    """The width and height of the full image, which select the calibration."""
 
 
 def split_frame(
@@ -250,6 +250,12 @@ class Calibration:
             MIN_RANGE_BASELINES * self.baseline_mm,
         )
         return WorkingRange(min(near_mm, MAX_NEAR_FRACTION * far_mm), far_mm)
+
+    def subsample(self, step: int) -> Calibration:
+        """Return the calibration of an image of every `step`th pixel, starting at pixel 0."""
+        size_px = self.width_px // step, self.height_px // step
+        lengths_px = self.focal_px / step, self.cx_px / step, self.cy_px / step
+        return Calibration(*size_px, *lengths_px, self.baseline_mm)
 
     def range_mm(self, disparity_px: _Lengths) -> _Lengths:
         """Convert a disparity, or an array of them, to depth z."""

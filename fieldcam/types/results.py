@@ -246,7 +246,7 @@ class Expectation:
 
     tag_id: int | None = None
     fruitlets: int | None = None
-    """The number of fruitlets on the last visit, which only the aiming cues compare with."""
+    """The number of fruitlets that the caller of `size` expects."""
     cluster_mm: tuple[float, float, float] | None = None
     """The cluster's center in the tag's frame, if an earlier view of this scan located it."""
 

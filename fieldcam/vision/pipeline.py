@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import TYPE_CHECKING, Self
@@ -130,30 +130,6 @@ class Pipeline:
             first = self._run_stages(task, timer)
             retry = task.plan_second_pass(first)
             return first if retry is None else self._run_stages(retry, timer)
-
-    def find_target(
-        self, task: AnalysisTask, is_canceled: Callable[[], bool]
-    ) -> tuple[Fruitlet, ...] | None:
-        """Measure the target cluster as `analyze` does, but in one pass and without a verdict.
-
-        Returns:
-            The fruitlets, or None if the expected tag is not in view or if `is_canceled` became
-            true. It is called between the stages.
-        """
-        _check_calibration(task.pair, task.calibration)
-        stages, expected = self.stages, task.expectation
-        tag, _ = stages.find_tags(task)
-        is_in_view = expected.untagged or (tag is not None and expected.tag_id in (None, tag.id))
-        if not is_in_view or is_canceled():
-            return None
-        instances = stages.detect(task, tag).instances
-        if is_canceled():
-            return None
-        window = stages.match(task, tag, instances)
-        if is_canceled():
-            return None
-        fruitlets = stages.cluster(task, tag, instances, stages.measure(task, instances, window))
-        return tuple(each for each in fruitlets if each.in_target)
 
     def measure_at(
         self, pair: StereoPair, result: AnalysisResult, at_px: PointPx | SpanPx

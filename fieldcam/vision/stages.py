@@ -1,6 +1,6 @@
 """The stages that turn a rectified pair into measured fruitlets (paper Fig. 2a).
 
-Captures, previews and fruit that the operator points at all go through these stages.
+Captures and fruit that the operator points at both go through these stages.
 """
 
 from __future__ import annotations

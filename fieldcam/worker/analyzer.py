@@ -6,10 +6,8 @@ import functools
 from dataclasses import replace
 from pathlib import Path
 
-import cv2
 import numpy as np
 
-from fieldcam._util.subprocesses import interrupted
 from fieldcam.calibration.rectification import (
     CalibratedCamera,
     demosaic_pair,
@@ -17,7 +15,7 @@ from fieldcam.calibration.rectification import (
     load_calibrated_camera,
 )
 from fieldcam.errors import CalibrationError
-from fieldcam.io.images import decode_capture, decode_stored, find_damaged_sides
+from fieldcam.io.images import decode_stored, find_damaged_sides
 from fieldcam.store.captures import CaptureContent, read_capture
 from fieldcam.store.queries.captures import read_tag_size_mm
 from fieldcam.types import (
@@ -27,16 +25,15 @@ from fieldcam.types import (
     Fruitlet,
     PixelFormat,
     Preview,
-    RawPair,
     SavedCapture,
     Settings,
     StereoPair,
 )
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
-from fieldcam.types.state import PreviewFruitlet, PreviewResult, WorkerConfig, Zone, compute_cue
+from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.tags import detect_tags
 
 _WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
@@ -68,46 +65,18 @@ class VisionBackend:
         """Measure the fruit at a point or span of a capture, as `Pipeline.measure_at` does."""
         return self._pipeline.measure_at(self.analyzer.load_pair(saved), result, at_px)
 
-    def analyze_preview(
-        self, preview: Preview, expectation: Expectation, calibration: Path | None = None
-    ) -> PreviewResult:
-        """Detect the tags in a preview's small image, and the fruitlets if the aim is good.
+    def analyze_preview(self, preview: Preview, calibration: Path | None = None) -> PreviewResult:
+        """Detect the tags in a preview.
 
-        The tags are not corrected for lens distortion, which is close enough for aiming.
+        They are not corrected for lens distortion, which is close enough for aiming.
         """
-        source, step = calibration or self._setup.camera, preview.downsample
-        if source is None:
-            return PreviewResult(detect_tags(preview.left), None)
-        raw = decode_capture(preview.frame)
-        camera = load_cached_camera(source, (raw.left.shape[1], raw.left.shape[0]))
-        small = _downsample_calibration(camera.calibration, step)
-        tags = detect_tags(preview.left, small, self._setup.settings.tag_size_mm)
-        seen = PreviewResult(tags, camera.calibration.working_range)
-        if expectation.untagged or compute_cue(expectation, seen, None, None).zone is Zone.GOOD:
-            return replace(seen, fruitlets=self._find_fruitlets(raw, camera, expectation, step))
-        return seen
-
-    def _find_fruitlets(
-        self, raw: RawPair, camera: CalibratedCamera, expectation: Expectation, downsample: int
-    ) -> tuple[PreviewFruitlet, ...] | None:
-        """Return the target's fruitlets from left to right, in the pixels of a small raw image."""
-        pair, rectifier = demosaic_pair(raw), camera.rectifier
-        if rectifier is not None:
-            pair = rectifier.rectify(pair, cv2.INTER_LINEAR)
-        # The paper's method searches the whole image, which takes seconds.
-        settings = Settings(tag_size_mm=self._setup.settings.tag_size_mm)
-        task = AnalysisTask(pair, camera.calibration, expectation, settings)
-        if (target := self._pipeline.find_target(task, interrupted.is_set)) is None:
-            return None
-        found = []
-        for each in target:
-            x, y = each.center_px
-            if rectifier is not None:
-                x, y = rectifier.locate_in_first_view((x, y), each.disparity_px or 0.0)
-            width_px = max(each.box_px[2] - each.box_px[0], each.box_px[3] - each.box_px[1])
-            center_px = x / downsample, y / downsample
-            found.append(PreviewFruitlet(center_px, width_px / downsample, each.diameter_mm))
-        return tuple(sorted(found, key=lambda each: each.center_px))
+        if (source := calibration or self._setup.camera) is None:
+            return PreviewResult(detect_tags(preview.left))
+        camera = load_cached_camera(source, preview.full_px).calibration
+        small = camera.subsample(preview.downsample)
+        return PreviewResult(
+            detect_tags(preview.left, small, self._setup.settings.tag_size_mm), camera
+        )
 
     @functools.cached_property
     def _pipeline(self) -> Pipeline:
@@ -121,18 +90,6 @@ class VisionBackend:
     def analyzer(self) -> CaptureAnalyzer:
         """The analyzer, created on first use."""
         return CaptureAnalyzer(self._pipeline, self._setup.camera, self._setup.settings)
-
-
-def _downsample_calibration(camera: Calibration, factor: int) -> Calibration:
-    """Return the calibration of an image subsampled by `factor`, starting at pixel 0."""
-    return replace(
-        camera,
-        width_px=camera.width_px // factor,
-        height_px=camera.height_px // factor,
-        focal_px=camera.focal_px / factor,
-        cx_px=camera.cx_px / factor,
-        cy_px=camera.cy_px / factor,
-    )
 
 
 class CaptureAnalyzer:

@@ -18,12 +18,13 @@ from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
 from fieldcam.types import (
     AnalysisResult,
+    Calibration,
     Expectation,
     Fruitlet,
     Preview,
     SavedCapture,
-    WorkingRange,
 )
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import (
     EncodedResult,
@@ -32,7 +33,7 @@ from fieldcam.types.serialization import (
     dump_result,
     parse_result,
 )
-from fieldcam.types.state import PreviewFruitlet, PreviewResult, WorkerConfig
+from fieldcam.types.state import WorkerConfig
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,10 +65,9 @@ class MeasureManually:
 
 @dataclass(frozen=True, slots=True)
 class AnalyzePreview:
-    """A request to find the tags and the cluster's fruitlets in a preview."""
+    """A request to find the tags in a preview."""
 
     preview: Preview
-    expectation: Expectation
     calibration: Path | None = None
     """A calibration file that overrides the configured one."""
 
@@ -98,8 +98,7 @@ class _ResultReply(_Reply, tag="result", frozen=True):
 
 class _PreviewReply(_Reply, tag="preview", frozen=True):
     tags: tuple[TagSchema, ...]
-    working_range: WorkingRange | None
-    fruitlets: tuple[PreviewFruitlet, ...] | None
+    calibration: Calibration | None
 
 
 class _ErrorReply(_Reply, tag="error", frozen=True):
@@ -125,7 +124,7 @@ def encode_reply(answer: Answer) -> bytes:
             )
         case _:
             tags = tuple(map(TagSchema.from_value, answer.tags))
-            reply = _PreviewReply(tags, answer.working_range, answer.fruitlets)
+            reply = _PreviewReply(tags, answer.calibration)
     return dump_json(reply).encode("ascii")
 
 
@@ -135,10 +134,8 @@ def decode_reply(document: bytes) -> Reply:
         match _decode(document):
             case _ResultReply(result):
                 return parse_result(bytes(result).decode())
-            case _PreviewReply(tags, working_range, fruitlets):
-                return PreviewResult(
-                    tuple(tag.to_value() for tag in tags), working_range, fruitlets
-                )
+            case _PreviewReply(tags, calibration):
+                return PreviewResult(tuple(tag.to_value() for tag in tags), calibration)
             case _ErrorReply(name, message, hint):
                 return _error_class(name)(message, hint)
             case _:
@@ -173,10 +170,8 @@ class Backend(Protocol):
     ) -> Fruitlet | None:
         """Measure the fruit at a point or span of a capture, or return None if there is none."""
 
-    def analyze_preview(
-        self, preview: Preview, expectation: Expectation, calibration: Path | None
-    ) -> PreviewResult:
-        """Find the tags and the cluster's fruitlets in a preview."""
+    def analyze_preview(self, preview: Preview, calibration: Path | None) -> PreviewResult:
+        """Find the tags in a preview."""
 
 
 class Service:
@@ -213,8 +208,8 @@ class Service:
             case MeasureManually(saved, result, at_px):
                 found = self._get_backend().measure_at(saved, result, at_px)
                 return replace(result, fruitlets=() if found is None else (found,), window=None)
-            case AnalyzePreview(preview, expectation, calibration):
-                return self._get_backend().analyze_preview(preview, expectation, calibration)
+            case AnalyzePreview(preview, calibration):
+                return self._get_backend().analyze_preview(preview, calibration)
         return None
 
     def _get_backend(self) -> Backend:

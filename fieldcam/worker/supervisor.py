@@ -24,12 +24,12 @@ from fieldcam._util.subprocesses import (
 )
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.types import AnalysisResult, Expectation, Preview, SavedCapture
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import (
     AnalysisState,
     AnalysisStatus,
-    PreviewResult,
     WorkerConfig,
     WorkerLimits,
 )
@@ -94,7 +94,6 @@ class WorkQueue:
         self._waiting: deque[PairJob] = deque()
         self._current: PairJob | None = None
         self._preview: PreviewJob | None = None
-        self._wants_previews = False
         self._crashes: Counter[str] = Counter()
         self._status = self._reported = AnalysisStatus()
 
@@ -125,25 +124,12 @@ class WorkQueue:
         with self._lock:
             stopped, superseded = self._get_stopped_error(), self._preview
             if stopped is None:
-                self._preview, self._wants_previews = preview, True
+                self._preview = preview
                 self._wakeup.wake()
         if stopped is not None:
             preview.settle(stopped)
         elif superseded is not None:
             superseded.future.cancel()
-
-    def cancel_previews(self) -> None:
-        """Cancel the waiting preview, and ask for the running one to be cut short."""
-        with self._lock:
-            waiting, self._preview, self._wants_previews = self._preview, None, False
-        self._wakeup.wake()
-        if waiting is not None:
-            waiting.future.cancel()
-
-    def is_preview_in_the_way(self) -> bool:
-        """Return whether a running preview was canceled or would delay a pair."""
-        # Taking the queue's lock here could deadlock, because the caller may hold the wakeup's.
-        return bool(self._waiting) or not self._wants_previews
 
     def take(self) -> PairJob | None:
         """Return the current pair, first taking the next uncanceled one if there is none.
@@ -277,16 +263,11 @@ class WorkerProcess:
             message = f"Cannot start the analysis: {error.strerror}."
             raise AnalysisError(message, PHOTO_SAVED_HINT) from error
 
-    def ask(
-        self,
-        request: Request,
-        deadline_s: float,
-        should_interrupt: Callable[[], bool] = lambda: False,
-    ) -> Reply:
+    def ask(self, request: Request, deadline_s: float) -> Reply:
         """Send a request and return its reply. After a timeout, the process must be closed."""
         try:
             with _translate_errors(idle=False):
-                return decode_reply(self.subprocess.request(request, deadline_s, should_interrupt))
+                return decode_reply(self.subprocess.request(request, deadline_s))
         except TimeoutError as error:
             message = f"The analysis took longer than {deadline_s:g} s and was stopped."
             raise AnalysisTimeoutError(message, PHOTO_SAVED_HINT) from error
@@ -369,16 +350,12 @@ class Supervisor:
         return pair.future
 
     def analyze_preview(
-        self, preview: Preview, expectation: Expectation, calibration: Path | None = None
+        self, preview: Preview, calibration: Path | None = None
     ) -> Future[PreviewResult]:
         """Queue a preview behind all pairs. A newer preview cancels it unless it has started."""
-        job = PreviewJob(AnalyzePreview(preview, expectation, calibration))
+        job = PreviewJob(AnalyzePreview(preview, calibration))
         self._queue.submit_preview(job)
         return job.future
-
-    def cancel_previews(self) -> None:
-        """Cancel the waiting and the running preview, which frees the CPU for a capture."""
-        self._queue.cancel_previews()
 
     @property
     def status(self) -> AnalysisStatus:
@@ -475,16 +452,14 @@ class Supervisor:
                 process.ask(Ping(), self._limits.pair_s)
 
     def _run_preview(self, process: WorkerProcess, preview: PreviewJob, deadline_s: float) -> None:
-        """Have the process analyze a preview, unless a capture comes first."""
+        """Have the process analyze a preview."""
         try:
-            reply = process.ask(preview.request, deadline_s, self._queue.is_preview_in_the_way)
+            reply = process.ask(preview.request, deadline_s)
             if not isinstance(reply, PreviewResult | FieldcamError):
                 raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
         except AnalysisError as error:
             preview.settle(error)
             raise
-        if self._queue.is_preview_in_the_way():
-            preview.future.cancel()
         preview.settle(reply)
 
     def _run_pair(self, process: WorkerProcess, pair: PairJob, deadline_s: float) -> None:

@@ -251,8 +251,8 @@ class UsbStereoRig:
                 pair = self._expose(rig, ends_s)
                 self._adjust_preview_exposure(rig, pair)
                 left, step = make_preview_image(pair.left.image, pair.left.pixel_format)
-                frame = to_raw_pair(pair, datetime.now().astimezone(), self.serials, self._triggers)
-                return Preview(left, step, self._flash_is_ready(rig), frame)
+                height, width = pair.left.image.shape[:2]
+                return Preview(left, step, self._flash_is_ready(rig), (width, height))
             return None
 
     def check_connected(self) -> None:

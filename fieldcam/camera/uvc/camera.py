@@ -57,8 +57,8 @@ class UvcCamera:
     def preview(self, deadline_s: float) -> Preview | None:
         """Return the current view, or None if its frames were incomplete."""
         with suppress(IncompleteFrameError):
-            content, timestamp_s, left = self._call(deadline_s, _preview, monotonic())
-            return Preview(left, PREVIEW_DOWNSAMPLE, None, self._make_frame(content, timestamp_s))
+            left = self._call(deadline_s, _preview, monotonic())
+            return Preview(left, PREVIEW_DOWNSAMPLE, None, self.mode.view_px)
         return None
 
     def check_connected(self) -> None:
@@ -123,9 +123,8 @@ def _capture(after_s: float) -> tuple[bytes, float]:
     return frame.encode(), frame.timestamp_s
 
 
-def _preview(after_s: float) -> tuple[bytes, float, ImageU8]:
-    frame, left = _streams[0].preview(after_s)
-    return frame.encode(), frame.timestamp_s, left
+def _preview(after_s: float) -> ImageU8:
+    return _streams[0].preview(after_s)
 
 
 def _check_connected() -> None:

@@ -153,8 +153,8 @@ class Stream:
                 burst.append(next(frames))
         return max(burst, key=lambda frame: frame.sharpness)
 
-    def preview(self, after_s: float) -> tuple[Frame, ImageU8]:
-        """Return a frame that began after that time and its small first view in RGB.
+    def preview(self, after_s: float) -> ImageU8:
+        """Return the small first view, in RGB, of a frame that began after that time.
 
         This also adjusts the exposure.
         """
@@ -166,7 +166,7 @@ class Stream:
         else:
             rows = frame.data[::step, : 2 * width].reshape(-1, width, 2)
             image = cv2.cvtColor(rows, cv2.COLOR_YUV2RGB_YUYV)
-        return frame, np.ascontiguousarray(image[:, ::step], np.uint8)
+        return np.ascontiguousarray(image[:, ::step], np.uint8)
 
     def check_connected(self) -> None:
         """Raise if the camera is gone. OpenCV does not notice that, nor report why it fails."""
