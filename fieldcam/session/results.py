@@ -10,7 +10,7 @@ from typing import Protocol
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
 from fieldcam.session.actions.context import learn_cluster, require_result
 from fieldcam.session.actions.fruit import add_fruitlet, add_spanned_fruitlet
-from fieldcam.session.actions.scans import walk_on
+from fieldcam.session.actions.scans import finish_if_done, walk_on
 from fieldcam.session.aiming import PreviewAnalyzer
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError
@@ -284,11 +284,12 @@ class AnalysisQueue:
         self.notify(self._continue_scan(event) if isinstance(event, VerdictReady) else event)
 
     def _continue_scan(self, event: VerdictReady) -> VerdictReady:
-        """Add the next step to an event, or finish its scan if the operator has walked on."""
+        """Add the next step to an event, and finish its scan if that is done or was left."""
         record = find_capture_record(self.view.store.database, event.capture.key)
         if record is None or record.visit != self.view.visit:
             return event
         if record.tag_id == self.view.get_current_tag():
+            self.view.store.transact(finish_if_done, self.view, EntryReason.SCAN_DONE)
             return replace(event, next_step=self.view.get_list(record.tag_id).next_step)
         self.view.store.transact(walk_on, self.view, record.tag_id)
         return event

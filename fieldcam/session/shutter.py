@@ -38,8 +38,6 @@ from fieldcam.types.events import (
     WalkCrashed,
 )
 
-PREVIEW_EVERY_S = 0.4
-"""The time from the start of one preview to the start of the next."""
 PREVIEW_DEADLINE_S = 1.0
 REOPEN_EVERY_S = 2.0
 POLL_EVERY_S = 2.0
@@ -110,7 +108,6 @@ class Shutter:
         with self._lock:
             self._waiting = shot
         self._tasks.put(partial(self._take, shot))
-        self._aiming.give_way()
 
     def cancel(self) -> bool:
         """Cancel a capture that has not started, and return whether there was one."""
@@ -177,7 +174,9 @@ class Shutter:
         if self._camera is None:
             return self._reopen, REOPEN_EVERY_S
         if self._aiming.is_live:
-            return self._take_preview, max(self._previewed_s + PREVIEW_EVERY_S - perf_counter(), 0)
+            return self._take_preview, max(
+                self._previewed_s + self._aiming.frame_s - perf_counter(), 0
+            )
         return self._poll, POLL_EVERY_S
 
     def _open(self) -> StereoCamera:
@@ -219,10 +218,11 @@ class Shutter:
         assert self._camera is not None
         self._previewed_s = perf_counter()
         preview = self._camera.preview(PREVIEW_DEADLINE_S)
-        if preview is not None and self._waiting is None:
+        if preview is None:
+            self._poll()  # A rig without previews would otherwise hide a pulled cable.
+        elif self._waiting is None:
             self._last_error = ""
             self._aiming.show(preview)
-        self._aiming.stop_if_idle()
 
     def _report_error(self, error: FieldcamError) -> None:
         """Report an error unless it repeats, as with a camera that fails after every opening."""

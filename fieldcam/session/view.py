@@ -159,7 +159,7 @@ class VisitView:
         database, route, (tag_id, tree) = self.store.database, self.get_route(), self.get_location()
         visit = get_row(database, "current_visit", self.visit)
         shown, listed = self.get_displayed(tag_id, route), self.get_list(tag_id)
-        ended = tag_id is None and shown is None and bool(route.stops)
+        ended = bool(route.stops) and (route.is_complete or (tag_id is None and shown is None))
         return WalkState(
             block=get_row(database, "block", visit["block"])["name"],
             day=date.fromisoformat(visit["day"]),

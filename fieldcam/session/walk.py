@@ -1,9 +1,9 @@
 """The live walk, which any screen or test can drive, and its assembly from a camera and a worker.
 
 The camera thread takes and saves captures (`Shutter`), and the walk's thread handles everything
-else, so neither a slow exposure nor a slow analysis delays a decision. Commands return immediately.
-Their outcomes go to one listener, which is called from the walk's threads and must only forward
-them.
+else, so neither a slow exposure nor a slow analysis delays a decision. Commands come from the
+operator or from the `Pilot`, and return immediately. Their outcomes go to one listener, which is
+called from the walk's threads and must only forward them.
 """
 
 import threading
@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
+from time import monotonic
 
 from sqlite_utils import Database
 
@@ -20,11 +21,12 @@ from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import CorruptResultError, FieldcamError
 from fieldcam.session.actions.dispatch import apply_command
-from fieldcam.session.actions.navigation import plan_shot
+from fieldcam.session.actions.navigation import move_to_subject, plan_shot
 from fieldcam.session.aiming import Aiming, PreviewFile, get_preview_folder
 from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsTracker
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
+from fieldcam.session.pilot import Pilot
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import Shot, Shutter
@@ -33,8 +35,9 @@ from fieldcam.store.captures import CORRUPT_REASON
 from fieldcam.store.queries.blocks import get_tag_size_mm
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Expectation, events
+from fieldcam.types import EntryId, events
 from fieldcam.types import commands as c
+from fieldcam.types.aiming import Guide
 from fieldcam.types.events import DateChange, Listener
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
@@ -72,7 +75,10 @@ class LiveWalk:
         """
         self._store, self._notify, self._check_date = store, listener, another_day
         self._view = WalkView(store, visit)
-        self._inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._inbox: SimpleQueue[Callable[[], None] | events.Previewed | None] = SimpleQueue()
+        self._pilot = Pilot()
+        self._is_stale = False
+        """Whether a task has run since the state was last published."""
         self._camera = CameraState.OPENING
         self._in_flight: Shot | None = None
         """The requested capture, until it is saved or fails."""
@@ -86,7 +92,7 @@ class LiveWalk:
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
         file = PreviewFile(get_preview_folder(store.folder.path))
-        self._aiming = Aiming(file, self._analysis, listener, calibration)
+        self._aiming = Aiming(file, self._analysis, listener, self._inbox.put, calibration)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
@@ -107,7 +113,8 @@ class LiveWalk:
     def submit(self, command: c.Command) -> None:
         """Submit a command and return. All but preview commands run in the walk's thread."""
         match command:
-            case c.StartPreview():
+            case c.StartPreview(is_automatic):
+                self._pilot.is_automatic = is_automatic
                 self._shutter.start_preview()
             case c.StopPreview():
                 self._shutter.stop_preview()
@@ -151,7 +158,13 @@ class LiveWalk:
         match command:
             case c.Shoot():
                 self._check_shutter()
-                return self._fire(plan_shot(self._view, confirmed))
+                aimed = self._pilot.get_aimed_tag(monotonic())
+                if not confirmed:
+                    is_done = self._pilot.has_just_finished
+                    self._store.transact(move_to_subject, self._view, aimed, is_done)
+                is_meant = aimed is not None and aimed == self._view.get_current_tag()
+                self._fire(plan_shot(self._view, confirmed or is_meant))
+                return ""
             case c.MeasureAt(capture, at_px):
                 self._results.measure_at(capture, at_px)
                 return ""
@@ -175,7 +188,11 @@ class LiveWalk:
             self._check_shown()
         if isinstance(command, c.EnterCaliper) and (day := self._check_date()) is not None:
             raise DateChangedError(day)
+        before = self._view.get_current_tag()
         done = self._store.transact(self._apply, command, confirmed)
+        # An undo moves to the cluster that it applies to.
+        subject = self._view.get_current_tag() if isinstance(command, c.UndoLast) else before
+        self._pilot.note_command(command, subject)
         if isinstance(command, c.CorrectTag):
             self._results.reanalyze(command.tag_id)
         return done
@@ -215,14 +232,29 @@ class LiveWalk:
         """
         try:
             while (task := self._inbox.get()) is not None:
+                if isinstance(task, events.Previewed):
+                    task = partial(self._steer, task)
+                else:
+                    self._is_stale = True
                 try:
                     self._attempt(task)
                 except Exception as error:
                     self._notify(events.TaskFailed(as_fieldcam_error(error)))
-                if self._inbox.empty():
+                if self._is_stale and self._inbox.empty():
                     self._attempt(self._publish)
         except Exception as error:
             self._notify(events.WalkCrashed(as_fieldcam_error(error)))
+
+    def _steer(self, preview: events.Previewed) -> None:
+        """Let the pilot judge an analyzed preview, and run the command that it gives."""
+        if self._is_stale or not self._aiming.is_live:
+            return
+        guide, command = self._pilot.observe(preview.cue, monotonic())
+        guide = guide if command is None else Guide.NOTHING
+        self._aiming.publish(preview.image, replace(preview.cue, guide=guide))
+        if command is not None:
+            self._is_stale = True
+            self._handle(command)
 
     def _attempt(self, task: Callable[[], None]) -> None:
         """Run a task, reporting a FieldcamError as a storage failure instead of raising it.
@@ -245,10 +277,10 @@ class LiveWalk:
 
     def _publish(self) -> None:
         """Send the current walk state, with camera and analysis status, to the listener."""
-        state = self._view.build_state()
+        state, self._is_stale = self._view.build_state(), False
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        self._aiming.expected = Expectation(state.tag_id, state.fruitlets.count_before)
+        self._aiming.is_yielding = bool(self._results.in_progress)
         camera = CameraState.EXPOSING if self._in_flight else self._camera
         status = self._analysis.status
         published = replace(
@@ -261,6 +293,7 @@ class LiveWalk:
             uncalibrated=self._uncalibrated,
             gps=self._gps.poll_status(),
         )
+        self._pilot.note_state(published, monotonic())
         self._notify(events.Changed(published))
 
     @property
@@ -282,11 +315,11 @@ class LiveWalk:
         if (day := self._check_date()) is not None:
             raise DateChangedError(day)
 
-    def _fire(self, shot: Shot) -> str:
-        """Ask the camera thread to take a capture, and return a status message."""
+    def _fire(self, shot: Shot) -> None:
+        """Ask the camera thread to take a capture."""
         self._in_flight, self._shutter.moved_to = shot, None
+        self._pilot.note_photo(shot.expectation.tag_id)
         self._shutter.fire(shot)
-        return f"Photographing {shot.label}."
 
     def _report_sync(self, event: events.SyncEnded) -> None:
         """Queue a sync event so that it is reported after the message that the sync started."""

@@ -11,8 +11,8 @@ from sqlite_utils import Database
 
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.captures import get_row
-from fieldcam.store.rows.annotations import FruitletMark, Undo
-from fieldcam.store.rows.base import Row, select_block_members
+from fieldcam.store.rows.annotations import Decision, FruitletMark, Undo
+from fieldcam.store.rows.base import EntryReason, Row, select_block_members
 from fieldcam.store.rows.fruit import (
     CaliperAbsence,
     CaliperIdentity,
@@ -23,12 +23,13 @@ from fieldcam.store.rows.fruit import (
 )
 from fieldcam.store.rows.registry import ANNOTATION_KINDS, KIND_BY_TABLE, SETUP_KINDS
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, MarkKind
+from fieldcam.types import Action, EntryId, MarkKind
 
-MATCH_KINDS = (ManualMatch, MissingFruitlet)
-"""The annotations made on the Two days screen."""
-FRUIT_KINDS = (CaliperSize, CaliperAbsence, CaliperIdentity, FruitletMark, ManualFruitlet)
-"""The annotations made on the Cluster screen."""
+FRUIT_KINDS = (
+    *(ManualMatch, MissingFruitlet, ManualFruitlet, FruitletMark),
+    *(CaliperSize, CaliperAbsence, CaliperIdentity),
+)
+"""The annotations made on the Cluster and Photo screens."""
 _SAME_MOMENT = (
     "FROM (SELECT here.* FROM active_entry AS here JOIN entry AS last"
     " ON last.device = here.device AND last.boot = here.boot"
@@ -44,6 +45,8 @@ class Undoable:
 
     id: EntryId
     kind: type[Row]
+    logical_time: int
+    reason: str | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,19 +59,34 @@ class Undone:
     """The cluster that the command applied to."""
 
 
-def undo_last(store: Store, visit: EntryId) -> Undone | None:
-    """Undo the latest annotation since the visit began, or return None if there is none."""
-    return _undo(store, find_last_undoable(store.database, store.identity.device, visit))
+def undo_last(store: Store, visit: EntryId, tag_id: int | None = None) -> Undone | None:
+    """Undo the latest step since the visit began, or return None if there is none.
+
+    A step is an annotation, or a photo of the open scan of `tag_id`. Such a photo is rejected, and
+    never deleted. A scan that finished by itself is undone together with the photo that did it.
+    """
+    database, device = store.database, store.identity.device
+    last, reopened = find_last_undoable(database, device, visit), None
+    if last is not None and last.reason == EntryReason.SCAN_DONE:
+        reopened = _undo(store, last)
+        tag_id, last = _get_tag(database, last), find_last_undoable(database, device, visit)
+    sql = (
+        "SELECT id FROM current_capture JOIN entry USING (id) WHERE visit = ? AND tag_id = ?"
+        " AND action IS NULL AND device = ? AND entry.logical_time > ?"
+        " ORDER BY entry.logical_time DESC LIMIT 1"
+    )
+    if photos := fetch_rows(database, sql, visit, tag_id, device, last.logical_time if last else 0):
+        store.append(Decision(photos[0]["id"], Action.RETAKE), why=EntryReason.PHOTO_UNDONE)
+        return Undone("photo", tag_id)
+    return reopened or _undo(store, last)
 
 
-def undo_for_cluster(
-    store: Store, visit: EntryId, tag_id: int, kinds: Sequence[type[Row]]
-) -> Undone | None:
-    """Undo a cluster's latest annotation of these kinds, or return None if there is none.
+def undo_for_cluster(store: Store, visit: EntryId, tag_id: int) -> Undone | None:
+    """Undo a cluster's latest annotation of `FRUIT_KINDS`, or return None if there is none.
 
     Decisions made on the walk are ignored.
     """
-    candidates = _list_undoable(store.database, store.identity.device, visit, kinds)
+    candidates = _list_undoable(store.database, store.identity.device, visit, FRUIT_KINDS)
     fruit = (
         annotation
         for annotation in candidates
@@ -114,12 +132,17 @@ def _list_undoable(
     """Return this device's active annotations of these kinds since the visit, newest first."""
     placeholders = ", ".join("?" * len(kinds))
     sql = (
-        f"SELECT id, kind FROM active_entry WHERE device = ? AND kind IN ({placeholders})"
+        "SELECT id, kind, logical_time, reason FROM active_entry"
+        f" WHERE device = ? AND kind IN ({placeholders})"
         " AND logical_time > (SELECT logical_time FROM entry WHERE id = ?) ORDER BY"
         " logical_time DESC"
     )
     found = fetch_rows(database, sql, device, *(kind.table for kind in kinds), visit)
-    return tuple(Undoable(row["id"], KIND_BY_TABLE[row["kind"]]) for row in found)
+    return tuple(
+        Undoable(row["id"], KIND_BY_TABLE[row["kind"]], row["logical_time"], row["reason"])
+        for row in found
+        if row["reason"] != EntryReason.PHOTO_UNDONE
+    )
 
 
 def _is_fruit_mark(store: Store, mark: Undoable) -> bool:

@@ -5,6 +5,7 @@ The screens, the phone page, `import` and the Python API all show and act on thi
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import date
 
 import numpy as np
@@ -50,7 +51,10 @@ def list_fruitlets(records: ClusterRecords, tracking: Tracking, day: date) -> Fr
         if survey.poses and track.refs
     }
     rows = tuple(
-        _list_fruitlet(track, day, _project(places.get(track.number), survey, views))
+        replace(
+            _list_fruitlet(track, day, _project(places.get(track.number), survey, views)),
+            place_mm=_place_by_tag(places.get(track.number), survey),
+        )
         for track in tracking.tracks
     )
     used = [view for view in views if view in dict(survey.poses)]
@@ -104,6 +108,16 @@ def _project(
     x, y = camera.project(center_mm).tolist()
     width_px = where.diameter_mm * camera.px_per_mm(float(center_mm[2]))
     return views[-1].id, Ellipse((x, y), width_px, width_px, 0.0)
+
+
+def _place_by_tag(where: Whereabouts | None, survey: Survey) -> tuple[float, float, float] | None:
+    """Return a fruitlet's center in the frame of the last tag that was read, if both are known."""
+    for view, pose in reversed(survey.poses):
+        if where is not None and (tag := view.result.tag) is not None and tag.rotation is not None:
+            offset_mm = pose.apply(where.center_mm) - np.array(tag.translation_mm)
+            x, y, z = (offset_mm @ np.array(tag.rotation)).round(1).tolist()
+            return x, y, z
+    return None
 
 
 def _choose_step(

@@ -9,7 +9,10 @@ from fieldcam.types.results import PointPx, SpanPx
 
 @dataclass(frozen=True, slots=True)
 class StartPreview:
-    """Send a preview once or twice per second until stopped."""
+    """Send previews, and follow the operator from tag to tag, until stopped."""
+
+    is_automatic: bool = True
+    """Whether to take each photo as soon as the aim is good."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,19 +200,12 @@ class NextTree:
 
 @dataclass(frozen=True, slots=True)
 class UndoLast:
-    """Undo the most recent stored command."""
-
-
-@dataclass(frozen=True, slots=True)
-class UndoMatch:
-    """Undo the last manual match for this cluster."""
-
-    tag_id: int
+    """Undo the most recent stored command, or the current scan's last photo if that is newer."""
 
 
 @dataclass(frozen=True, slots=True)
 class UndoFruit:
-    """Undo the last name, size or king mark among this cluster's fruitlets."""
+    """Undo the last match, answer, name, size or mark among this cluster's fruitlets."""
 
     tag_id: int
 
@@ -229,7 +225,6 @@ WriteCommand = (
     | Step
     | NextTree
     | UndoLast
-    | UndoMatch
     | UndoFruit
 )
 """Commands whose only effect is to write database rows."""

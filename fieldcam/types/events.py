@@ -7,8 +7,9 @@ from enum import Enum, auto
 
 from fieldcam.errors import FieldcamError
 from fieldcam.types import ImageU8, SavedCapture, Verdict
+from fieldcam.types.aiming import Cue
 from fieldcam.types.scans import NextStep
-from fieldcam.types.state import Cue, WalkState
+from fieldcam.types.state import WalkState
 
 
 class Alternative(Enum):
@@ -183,11 +184,12 @@ class Previewed:
     image: ImageU8
     """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
     cue: Cue
+    """The latest analysis. If that is too old, it has neither tags nor a guide."""
 
 
 @dataclass(frozen=True, slots=True)
 class PreviewStopped:
-    """No more previews will come until the operator aims again."""
+    """The live view has ended."""
 
 
 @dataclass(frozen=True, slots=True)

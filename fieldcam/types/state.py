@@ -1,9 +1,8 @@
-"""Snapshots of a walk, the aiming preview and the analysis worker, as screens show them."""
+"""Snapshots of a walk and of the analysis worker, as screens show them."""
 
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
-from math import dist
 from pathlib import Path
 from typing import Self
 
@@ -11,22 +10,17 @@ from fieldcam.types import (
     AnalysisResult,
     Calibration,
     CaptureRecord,
+    ClusterState,
     EntryId,
-    Expectation,
     FruitletNumbers,
     FruitletSummary,
     GpsStatus,
     Progress,
     Settings,
     Status,
-    TagPose,
     WalkRoute,
-    WorkingRange,
 )
 from fieldcam.types.scans import FruitletList
-
-MAX_MOVED_MM = 8.0
-"""The limit between two previews 0.4 s apart. The flash freezes much faster motion."""
 
 
 class AnalysisState(StrEnum):
@@ -230,12 +224,8 @@ class WalkState:
     camera: CameraState = CameraState.READY
     camera_error: str = ""
     """The camera's error message if the connection is lost."""
-    completion_hint: str = ""
-    """A hint about what to do, other than ending the walk, once all clusters are done."""
     summary: WalkSummary | None = None
     """The totals, once no cluster is left."""
-    delay_notice: str = ""
-    """An explanation shown while waiting for a slow camera."""
     camera_notes: tuple[str, ...] = ()
     """Nonfatal warnings from opening the camera."""
     uncalibrated: str = ""
@@ -247,120 +237,13 @@ class WalkState:
     records_version: tuple[int, ...] | None = field(default=None, compare=False)
     """A token that changes with the stored records, or None if it is unknown."""
 
+    @property
+    def cluster_state(self) -> ClusterState | None:
+        """The current cluster's state on the route, or None if there is no such cluster."""
+        stop = None if self.tag_id is None else self.route.find_stop(self.tag_id)
+        return None if stop is None else stop.state
+
     def has_same_records(self, other: "WalkState | None") -> bool:
         """Return whether it is certain that no record was stored between two states."""
         version = self.records_version
         return other is not None and version is not None and other.records_version == version
-
-
-class Zone(StrEnum):
-    """The tag's distance relative to the working range."""
-
-    NEAR = "near"
-    GOOD = "good"
-    FAR = "far"
-
-
-@dataclass(frozen=True, slots=True)
-class PreviewFruitlet:
-    """A fruitlet of the target cluster, in the pixels of a preview's small image."""
-
-    center_px: tuple[float, float]
-    width_px: float
-    diameter_mm: float | None
-    """The provisional diameter, or None if it cannot be measured from this angle."""
-
-
-@dataclass(frozen=True, slots=True)
-class Cue:
-    """Aiming feedback from one preview frame."""
-
-    expected_tag: int | None
-    """The current cluster's tag, or None if a new tag is to be learned."""
-    visible_tags: tuple[int, ...] = ()
-    """All tags in view."""
-    position_mm: tuple[float, float, float] | None = None
-    """The expected tag's center in the camera frame. None unless it is visible exactly once."""
-    moved_mm: float | None = None
-    """The movement since the previous preview. None if either lacks the tag or its range."""
-    flash_ready: bool | None = None
-    """None if the camera has no flash."""
-    problem: str = ""
-    """The reason why tags could not be detected, or empty."""
-    working_range: WorkingRange | None = None
-    """None if the camera is not calibrated."""
-    fruitlets: tuple[PreviewFruitlet, ...] | None = None
-    """The cluster's fruitlets from left to right, or None if they were not searched for."""
-    previous_count: int | None = None
-    """The cluster's number of living fruitlets on the last visit, if it is known."""
-
-    @property
-    def lacks_fruitlets(self) -> bool:
-        """Whether fewer fruitlets are in view than on the last visit, or none at all."""
-        wanted = 1 if self.previous_count is None else self.previous_count
-        return self.fruitlets is not None and len(self.fruitlets) < wanted
-
-    @property
-    def range_mm(self) -> float | None:
-        """The distance to the expected tag, or None if it is unknown."""
-        return None if self.position_mm is None else self.position_mm[2]
-
-    @property
-    def in_view(self) -> bool:
-        """Whether the expected tag is visible once or, if none is expected, any single tag."""
-        return (
-            len(self.visible_tags) == 1
-            if self.expected_tag is None
-            else self.visible_tags.count(self.expected_tag) == 1
-        )
-
-    @property
-    def zone(self) -> Zone | None:
-        """The expected tag's distance zone, or None if its range is unknown."""
-        if self.range_mm is None or self.working_range is None:
-            return None
-        if self.range_mm < self.working_range.near_mm:
-            return Zone.NEAR
-        return Zone.FAR if self.range_mm > self.working_range.far_mm else Zone.GOOD
-
-    @property
-    def still(self) -> bool | None:
-        """Whether the camera is steady, or None if the movement is unknown."""
-        return None if self.moved_mm is None else self.moved_mm <= MAX_MOVED_MM
-
-    @property
-    def ready(self) -> bool:
-        """Whether the tag is in range, the camera is steady and any flash is ready."""
-        return self.zone is Zone.GOOD and self.still is True and self.flash_ready is not False
-
-
-@dataclass(frozen=True, slots=True)
-class PreviewResult:
-    """The tags and fruitlets in a preview, and the distances at which its camera can measure."""
-
-    tags: tuple[TagPose, ...]
-    """In the preview's own pixels."""
-    working_range: WorkingRange | None
-    """None if the camera is not calibrated."""
-    fruitlets: tuple[PreviewFruitlet, ...] | None = None
-    """As in `Cue`."""
-
-
-def compute_cue(
-    expected: Expectation, seen: PreviewResult, before: Cue | None, flash_ready: bool | None
-) -> Cue:
-    """Compute the aiming feedback for a preview. The cue `before` it reveals camera movement."""
-    due = expected.tag_id
-    poses = [tag for tag in seen.tags if due in (None, tag.id)]
-    position_mm = poses[0].translation_mm if len(poses) == 1 else None
-    last_mm = before.position_mm if before is not None and before.expected_tag == due else None
-    return Cue(
-        expected_tag=due,
-        visible_tags=tuple(sorted(tag.id for tag in seen.tags)),
-        position_mm=position_mm,
-        moved_mm=None if last_mm is None or position_mm is None else dist(last_mm, position_mm),
-        flash_ready=flash_ready,
-        working_range=seen.working_range,
-        fruitlets=seen.fruitlets,
-        previous_count=expected.fruitlets,
-    )

@@ -14,6 +14,13 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
         CommandRefusedError: If the command is not possible. Nothing is written.
         ConfirmationRequiredError: If it is probably a mistake and `confirmed` is false.
     """
+    message = _dispatch(view, command, confirmed)
+    if isinstance(command, c.MarkMissing | c.Strike | c.SwitchTarget):
+        scans.finish_if_done(view)
+    return message
+
+
+def _dispatch(view: WalkView, command: c.WriteCommand, confirmed: bool) -> str:
     match command:
         case c.FinishScan(capture):
             return scans.finish_scan(view, capture, confirmed)
@@ -53,8 +60,6 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
             return navigation.go_to_next_tree(view)
         case c.UndoLast():
             return navigation.undo_command(view)
-        case c.UndoMatch(tag_id):
-            return navigation.undo_match(view, tag_id)
         case c.UndoFruit(tag_id):
             return navigation.undo_fruit(view, tag_id)
     assert_never(command)

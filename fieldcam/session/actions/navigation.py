@@ -15,7 +15,7 @@ from fieldcam.session.view import WalkView
 from fieldcam.store.queries.blocks import get_trees
 from fieldcam.store.rows.annotations import Skip
 from fieldcam.store.rows.walk import Event, EventKind
-from fieldcam.store.undo import FRUIT_KINDS, MATCH_KINDS, Undone, undo_for_cluster, undo_last
+from fieldcam.store.undo import undo_for_cluster, undo_last
 from fieldcam.types import OPEN_STATES, Action, ClusterState, EntryId, Expectation, cluster_name
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import DisplayedCapture, Stage
@@ -79,6 +79,20 @@ def go_to_next_tree(view: WalkView) -> str:
     )
 
 
+def move_to_subject(view: WalkView, aimed: int | None, has_just_finished: bool) -> None:
+    """Move to the cluster that a press of the shutter means.
+
+    That is the one whose tag the camera points at. Without a live view, it is the next one if the
+    current scan `has_just_finished`.
+    """
+    route, current = view.get_route(), view.get_current_tag()
+    has_next = route.next_tag(current) is not None or is_learning_route(view)
+    if aimed is not None and aimed != current and route.find_stop(aimed) is not None:
+        go_to(view, aimed)
+    elif aimed is None and has_just_finished and has_next and current is not None:
+        advance(view, current)
+
+
 def plan_shot(view: WalkView, confirmed: bool = False) -> Shot:
     """Return the capture request for the operator's current position.
 
@@ -120,11 +134,11 @@ def _plan_unknown_tag(
 
 
 def undo_command(view: WalkView) -> str:
-    """Undo the latest command, move to its cluster and return a status message.
+    """Undo the latest command or photo, move to its cluster and return a status message.
 
     Raise CommandRefusedError if there is nothing to undo.
     """
-    undone = undo_last(view.store, view.visit)
+    undone = undo_last(view.store, view.visit, view.get_current_tag())
     if undone is None:
         raise CommandRefusedError("There is nothing to undo.")
     if undone.tag_id is None:
@@ -133,33 +147,13 @@ def undo_command(view: WalkView) -> str:
     return f"Undone: {undone.label} on {cluster_name(undone.tag_id)}."
 
 
-def undo_match(view: WalkView, tag_id: int) -> str:
-    """Undo a cluster's latest manual match on this visit and return a status message.
+def undo_fruit(view: WalkView, tag_id: int) -> str:
+    """Undo this visit's latest change to a cluster's fruitlets, and return a status message.
 
     Raise CommandRefusedError if there is none.
     """
-    return _format_undo(
-        undo_for_cluster(view.store, view.visit, tag_id, MATCH_KINDS), "match", tag_id
-    )
-
-
-def undo_fruit(view: WalkView, tag_id: int) -> str:
-    """Undo a cluster's latest fruit name, size or king mark; return a status message.
-
-    Only this visit is considered. Raise CommandRefusedError if there is nothing to undo.
-    """
-    undone = undo_for_cluster(view.store, view.visit, tag_id, FRUIT_KINDS)
-    return _format_undo(undone, "size, name or king", tag_id)
-
-
-def _format_undo(undone: Undone | None, what: str, tag_id: int) -> str:
-    """Return the status message for an undo, or raise CommandRefusedError for None.
-
-    `what` names the kind of annotation that was not found.
-    """
-    if undone is None:
+    if (undone := undo_for_cluster(view.store, view.visit, tag_id)) is None:
         raise CommandRefusedError(
-            f"There is no {what} to undo for {cluster_name(tag_id)}. To undo a decision, use the"
-            " Walk screen."
+            f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
         )
     return f"Undone: {undone.label} on {cluster_name(tag_id)}."

@@ -5,7 +5,13 @@ from dataclasses import dataclass
 from datetime import date
 
 from fieldcam._util.text import format_count
-from fieldcam.session.actions.context import advance, check_tag, require_capture, require_tag
+from fieldcam.session.actions.context import (
+    advance,
+    check_tag,
+    move_to,
+    require_capture,
+    require_tag,
+)
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.view import WalkView
 from fieldcam.store.clusters import build_label_rows, load_fruitlet_list, load_scan_rows
@@ -25,7 +31,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.commands import MarkMissing
 from fieldcam.types.events import Alternative
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import FruitletList, NextStep
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +58,7 @@ class StoredScan:
         records = list_cluster_captures(self.store.database, self.block, self.tag_id)
         return [each for each in records if each.day == self.day and each.action is None]
 
-    def finish(self, kept: Collection[EntryId] = ()) -> bool:
+    def finish(self, kept: Collection[EntryId] = (), why: str | None = None) -> bool:
         """Accept the views that count, reject the other analyzed ones, and store the numbers.
 
         `kept` holds the captures that the operator accepts although they are unusable or not
@@ -68,7 +74,7 @@ class StoredScan:
         if not decisions or not (used or kept):
             return False
         rows = load_scan_rows(database, self.block, self.tag_id, self.day)
-        self.store.append(*decisions, *build_label_rows(database, rows))
+        self.store.append(*decisions, *build_label_rows(database, rows), why=why)
         return True
 
 
@@ -103,6 +109,16 @@ def finish_scan(view: WalkView, capture: EntryId | None, confirmed: bool) -> str
     return f"{cluster_name(scan.tag_id).capitalize()} is finished" + (
         f": {sized}." if used else "."
     )
+
+
+def finish_if_done(view: WalkView, why: str | None = None) -> None:
+    """Finish the current scan if it needs nothing more, and stay so that it can be checked."""
+    if (tag_id := view.get_current_tag()) is None:
+        return
+    scan = StoredScan.at(view, tag_id)
+    is_analyzed = all(each.result is not None for each in scan.list_undecided())
+    if is_analyzed and scan.load_list().next_step is NextStep.DONE and scan.finish(why=why):
+        move_to(view, tag_id)
 
 
 def walk_on(view: WalkView, tag_id: int | None) -> None:

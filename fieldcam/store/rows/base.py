@@ -197,6 +197,8 @@ class EntryReason(StrEnum):
     TRANSFERRED = "transferred to the result that had replaced this one"
     COMPARISON = "comparison"
     """The capture was analyzed again, only to compare the results."""
+    SCAN_DONE = "the last photo completed the scan"
+    PHOTO_UNDONE = "the photo was undone"
 
 
 MIN_LOGICAL_TIME = 0
