@@ -17,8 +17,7 @@ from fieldcam._util.atomic import write_durably
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.io.images import encode_png
 from fieldcam.simulator import BlockPlan, Variety, get_calibration, render_capture
-from fieldcam.simulator.capture import SCAN_YAWS_DEG
-from fieldcam.types.cameras import CameraPreset
+from fieldcam.types.cameras import SCAN_YAWS_DEG, CameraPreset
 
 DAYS = (0, 4)
 YOUNG_FRUIT = Variety(7.2, 0.4, 1.08)

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
+from fieldcam.camera.virtual import CaptureProcess, CaptureRequest, Prepared
 from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.types import Calibration, PixelFormat, RawPair
 from fieldcam.types.images import REPLAY_SERIALS
@@ -33,10 +33,10 @@ class RecordedDay:
         """The recorded tags."""
         return tuple(self._views)
 
-    def make(self, request: CaptureRequest) -> RawPair:
+    def make(self, request: CaptureRequest) -> Prepared:
         """Load a recorded image pair of the requested tag, cycling through that tag's pairs."""
         views = self._views[request.tag_id]
-        return self._process.capture(read_recorded, views[request.view % len(views)])
+        return Prepared(self._process.capture(read_recorded, views[request.view % len(views)]))
 
 
 def read_recorded(capture: CaptureFile) -> RawPair:

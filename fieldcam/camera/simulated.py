@@ -1,29 +1,30 @@
 """The synthetic orchard behind the camera interface.
 
-The next capture is rendered while the current one is analyzed. `SimulatedCamera` follows a planned
-walk. `OrchardDay` renders any requested cluster in a subprocess, so that the UI process loads no
-rendering library.
+The next capture is rendered while the current one is analyzed. `SimulatedCamera` serves walks
+without a screen. `OrchardDay` renders in a subprocess, so that the UI process loads no rendering
+library.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from concurrent.futures import TimeoutError as FutureTimeout
 from dataclasses import dataclass, replace
 from datetime import date
 from typing import TYPE_CHECKING, Self
 
-from fieldcam.camera.virtual import CaptureProcess, CaptureRequest
-from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
+from fieldcam.camera.virtual import CaptureProcess, CaptureRequest, Prepared
+from fieldcam.errors import CaptureTimeoutError
 from fieldcam.types import Calibration, Preview, RawPair
-from fieldcam.types.cameras import CameraPreset
+from fieldcam.types.cameras import SCAN_YAWS_DEG, CameraPreset
 
 if TYPE_CHECKING:
     from fieldcam.simulator import BlockPlan, SimulatedCapture
+    from fieldcam.simulator.capture import FramedCluster
 
 SERIALS = ("simulated-left", "simulated-right")
+RENDER_THREADS = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,58 +39,45 @@ class SimulatedVisit:
 
 
 class SimulatedCamera:
-    """A camera that takes the captures of a planned walk in order."""
+    """A camera without a live view, which orbits one cluster after another and knows the truth."""
 
     notes: tuple[str, ...] = ()
+    serials = SERIALS
 
-    def __init__(self, block: BlockPlan, visits: Iterable[SimulatedVisit]) -> None:
-        from fieldcam.simulator import get_calibration
-
-        self._block = block
-        self._calibration = get_calibration(block)
-        self._planned = deque(visits)
-        self._renderer = ThreadPoolExecutor(1, thread_name_prefix="orchard")
-        self._rendering: Future[SimulatedCapture] | None = None
-        self._last: SimulatedCapture | None = None
-        self._render_ahead()
-
-    @property
-    def serials(self) -> tuple[str, str]:
-        """The simulated serial numbers."""
-        return SERIALS
-
-    @property
-    def calibration(self) -> Calibration | None:
-        """The block's calibration."""
-        return self._calibration
-
-    @property
-    def last(self) -> SimulatedCapture:
+    def __init__(self, block: BlockPlan) -> None:
+        self._block, self.calibration = block, describe_block(block).calibration
+        self._renderer = ThreadPoolExecutor(RENDER_THREADS, thread_name_prefix="orchard")
+        self._rendering: dict[SimulatedVisit, Future[SimulatedCapture]] = {}
+        self._next = SimulatedVisit(0, 0)
+        self.last: SimulatedCapture | None = None
         """The most recent capture, with its ground truth."""
-        if self._last is None:
-            raise CameraUnpluggedError("The simulated camera has not taken a photo yet.")
-        return self._last
+
+    def prepare(self, visit: SimulatedVisit) -> Future[SimulatedCapture]:
+        """Start rendering a capture that will probably be taken, and return its future."""
+        if visit not in self._rendering:
+            self._rendering[visit] = self._renderer.submit(
+                lambda: _render(_frame(self._block, visit), visit.fault)
+            )
+        return self._rendering[visit]
+
+    def aim(self, cluster_index: int, day: int) -> None:
+        """Point the camera at a cluster, of which each capture then takes the next view."""
+        self._next = SimulatedVisit(cluster_index, day)
 
     def capture(self, deadline_s: float) -> RawPair:
-        """Return the next planned simulated pair, and start rendering the one after it.
-
-        Raises:
-            CameraUnpluggedError: If no planned captures remain.
-            CaptureTimeoutError: If rendering takes longer than `deadline_s`.
-        """
-        if self._rendering is None:
-            raise CameraUnpluggedError("The simulated walk has no more photos.")
+        """Return the next view, or raise CaptureTimeoutError if it is not rendered in time."""
         try:
-            self._last = self._rendering.result(timeout=deadline_s)
+            self.last = self.prepare(self._next).result(timeout=deadline_s)
         except FutureTimeout as error:
             raise CaptureTimeoutError(
                 f"The simulator did not render a pair within {deadline_s:g} s."
             ) from error
-        self._render_ahead()
-        return self._last.raw
+        del self._rendering[self._next]
+        self._next = replace(self._next, view=self._next.view + 1)
+        return self.last.raw
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return None, because this camera is not aimed."""
+        """Return None, because nobody aims this camera."""
         return None
 
     def check_connected(self) -> None:
@@ -99,22 +87,13 @@ class SimulatedCamera:
         """Do nothing, because this camera has no shutter button."""
 
     def close(self) -> None:
-        """Stop rendering."""
-        self._rendering = None
-        self._renderer.shutdown(wait=True, cancel_futures=True)
+        """Do nothing, so that the next day's walk can use the captures that are prepared."""
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def _render_ahead(self) -> None:
-        """Start rendering the next planned capture in the background, if there is one."""
-        self._rendering = None
-        if self._planned:
-            visit = self._planned.popleft()
-            self._rendering = self._renderer.submit(_render, self._block, visit)
+        self._renderer.shutdown(wait=True, cancel_futures=True)
 
 
 def plan_block(
@@ -133,16 +112,20 @@ def plan_season() -> BlockPlan:
     return plan_demo_block()
 
 
-def _render(block: BlockPlan, visit: SimulatedVisit) -> SimulatedCapture:
-    """Render one simulated stereo capture of the cluster, day and fault that `visit` names."""
-    from fieldcam.simulator import FaultKind, Faults, render_capture
-    from fieldcam.simulator.capture import SCAN_YAWS_DEG
+def _frame(block: BlockPlan, visit: SimulatedVisit) -> FramedCluster:
+    from fieldcam.simulator import Faults
+    from fieldcam.simulator.capture import frame_cluster
 
-    faults = Faults(FaultKind(visit.fault))
     yaw_deg = SCAN_YAWS_DEG[visit.view % len(SCAN_YAWS_DEG)]
-    return render_capture(
-        block, visit.cluster_index, visit.day, visit.view, faults, yaw_deg=yaw_deg
-    )
+    return frame_cluster(block, visit.cluster_index, visit.day, visit.view, Faults(), yaw_deg)
+
+
+def _render(framed: FramedCluster, fault: str = "none") -> SimulatedCapture:
+    """Render a framed cluster with a fault of the exposure, sharp only where the analysis looks."""
+    from fieldcam.simulator import FaultKind, Faults
+    from fieldcam.simulator.capture import SHARP_MM, develop_capture, render_both_sides
+
+    return develop_capture(render_both_sides(framed, SHARP_MM), Faults(FaultKind(fault)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,8 +149,8 @@ class OrchardProcess(CaptureProcess):
             self.close()
             raise
 
-    def render(self, visit: SimulatedVisit) -> RawPair:
-        """Render one capture of the block, blocking until it is ready."""
+    def render(self, visit: SimulatedVisit) -> Prepared:
+        """Render one capture of the block and its live view, blocking until it is ready."""
         return self.capture(_render_process_block, visit)
 
 
@@ -193,7 +176,7 @@ class OrchardDay:
         """The block's tags in walking order."""
         return self.orchard.row.tag_ids
 
-    def make(self, request: CaptureRequest) -> RawPair:
+    def make(self, request: CaptureRequest) -> Prepared:
         """Render the requested capture."""
         index = self.tag_ids.index(request.tag_id)
         fault = "none" if request.fault is None else request.fault.value
@@ -210,9 +193,12 @@ def _plan_process_block(plan: Callable[[], BlockPlan]) -> SimulatedRow:
     return describe_block(_process_blocks[0])
 
 
-def _render_process_block(visit: SimulatedVisit) -> RawPair:
+def _render_process_block(visit: SimulatedVisit) -> Prepared:
     """Render one capture of the block that this subprocess planned."""
-    return _render(_process_blocks[0], visit).raw
+    from fieldcam.simulator.capture import render_preview
+
+    framed = _frame(_process_blocks[0], visit)
+    return Prepared(_render(framed, visit.fault).raw, *render_preview(framed))
 
 
 def describe_block(block: BlockPlan) -> SimulatedRow:

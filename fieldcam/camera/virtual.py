@@ -8,31 +8,20 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
-from time import monotonic
 from typing import Protocol, Self, TypeVar, TypeVarTuple
-
-import numpy as np
 
 from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError
-from fieldcam.types import Calibration, ImageU8, Preview, RawPair
+from fieldcam.types import Calibration, Floats, ImageU8, Preview, RawPair
+from fieldcam.types.state import WalkState
 
 SLOW_S = 5.0
 """A slow camera times out after this long, whatever the deadline."""
-FLASH_S = 0.8
-"""The flash's recharge time."""
-APPROACH_S, APPROACH_START_RATIO = 3.0, 1.7
-"""The duration of the simulated approach to a cluster, and its starting distance as a multiple."""
-PREVIEW_DOWNSAMPLE = 3
-"""At this downsampling, a tag at 60 cm is still 26 px wide, or three pixels per cell."""
-NICENESS = 5
-"""Prefetching yields to the UI but not to the analysis.
-
-The operator may be waiting for it, and its priority cannot be raised again.
-"""
+NICENESS = 12
+"""Prefetching yields to the UI and to the analysis."""
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
 
@@ -64,6 +53,17 @@ class CaptureRequest:
     fault: CameraFault | None = None
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class Prepared:
+    """A capture that is ready, and the live view from the same place if the source has one."""
+
+    pair: RawPair
+    live: ImageU8 | None = None
+    """(h, w, 3), without flash."""
+    behind_mm: Floats | None = None
+    """The (h, w) depth of `live` behind the point that the camera aims at."""
+
+
 class CaptureSource(Protocol):
     """A source of captures for a virtual camera."""
 
@@ -80,7 +80,7 @@ class CaptureSource(Protocol):
         """The tags of all clusters, in walking order."""
         ...
 
-    def make(self, request: CaptureRequest) -> RawPair:
+    def make(self, request: CaptureRequest) -> Prepared:
         """Produce a capture, blocking until it is ready."""
         ...
 
@@ -96,14 +96,12 @@ class VirtualCamera:
         self._source = source
         self._lock = threading.Lock()
         self._executor: ThreadPoolExecutor | None = None
-        self._prefetched: dict[CaptureRequest, Future[RawPair]] = {}
+        self._prefetched: dict[CaptureRequest, Future[Prepared]] = {}
         self._views: Counter[int] = Counter(taken)
         self._aim = source.tag_ids[0]
         self._fault: CameraFault | None = None
-        self._disconnected: Future[RawPair] = Future()
+        self._disconnected: Future[Prepared] = Future()
         self._pressed: Callable[[], None] | None = None
-        self._approached, self._approached_s = CaptureRequest(-1, 0), 0.0
-        self._flashed_s = float("-inf")
 
     notes: tuple[str, ...] = ()
 
@@ -127,7 +125,7 @@ class VirtualCamera:
         with self._lock:
             self._check_cable()
             self._executor = self._executor or ThreadPoolExecutor(1, thread_name_prefix="render")
-            self._prefetch(self._aim, self._next_tag)
+            self._prefetch()
         return self
 
     def aim(self, tag_id: int | None) -> None:
@@ -138,15 +136,11 @@ class VirtualCamera:
         with self._lock:
             if tag_id in self._source.tag_ids:
                 self._aim = tag_id
-            self._prefetch(self._aim, self._next_tag)
+            self._prefetch()
 
-    def prefetch_first(self, tag_id: int, deadline_s: float) -> None:
-        """Wait until the first capture is prepared, so that the shutter responds at once."""
-        self.aim(tag_id)
-        self.open()
-        with self._lock:
-            pending = self._prefetched[self._make_request(self._aim)]
-        wait((pending,), deadline_s)
+    def react(self, state: WalkState) -> None:
+        """Point at the walk's current cluster."""
+        self.aim(state.tag_id)
 
     def inject_fault(self, fault: CameraFault | None) -> None:
         """Set the fault to inject, or clear it with None."""
@@ -156,7 +150,7 @@ class VirtualCamera:
                 self._disconnected.set_exception(_make_unplugged_error())
             elif fault is not CameraFault.UNPLUGGED:
                 self._disconnected = Future()
-            self._prefetch(self._aim, self._next_tag)
+            self._prefetch()
 
     def press(self) -> None:
         """Simulate a press of the camera's shutter button."""
@@ -173,20 +167,8 @@ class VirtualCamera:
         self._pressed = pressed
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the next capture as seen on approach, or None while it is being prepared."""
-        with self._lock:
-            self._check_cable()
-            request = self._make_request(self._aim)
-            pending = self._prefetched.get(request)
-        if pending is None or not pending.done():
-            return None
-        if request != self._approached:
-            self._approached, self._approached_s = request, monotonic()
-        raw, is_charged = pending.result(), monotonic() - self._flashed_s > FLASH_S
-        seconds, step = monotonic() - self._approached_s, PREVIEW_DOWNSAMPLE
-        left, right = (simulate_approach(image, seconds) for image in (raw.left, raw.right))
-        frame = replace(raw, left=left, right=right)
-        return Preview(left[::step, ::step], step, is_charged if raw.has_flash else None, frame)
+        """Return None, like a rig that has only a shutter button."""
+        return None
 
     def capture(self, deadline_s: float) -> RawPair:
         """Return the next stereo pair of the current cluster, waiting up to `deadline_s`.
@@ -201,8 +183,7 @@ class VirtualCamera:
         if not done:
             message = f"The camera did not deliver a photo within {deadline_s:g} s."
             raise CaptureTimeoutError(message, "Retake the photo.")
-        self._flashed_s = monotonic()
-        return (disconnected if disconnected in done else pending).result()
+        return (disconnected if disconnected in done else pending).result().pair
 
     def close(self) -> None:
         """Stop prefetching. The source's owner is responsible for closing it."""
@@ -227,56 +208,51 @@ class VirtualCamera:
         if self._fault is CameraFault.UNPLUGGED:
             raise _make_unplugged_error()
 
-    def _fire(self) -> Future[RawPair]:
+    def _fire(self) -> Future[Prepared]:
         """Trigger a capture of the current cluster and return its future.
 
         This consumes the injected fault, advances the view number and prefetches the next captures.
         With the slow fault, it only returns a future that never completes.
         """
-        request, fault = self._make_request(self._aim), self._fault
+        request, fault = self._make_request(), self._fault
         self._fault = None
         if fault is CameraFault.SLOW:
             return Future()
-        pending = self._prefetched.pop(request, None) or self._make(request)
-        self._views[self._aim] += 1
-        # The operator will most likely take another view, and then move on.
-        self._prefetch(self._aim, self._next_tag)
+        pending = self._prefetched.get(request) or self._make(request)
+        self._count_photo()
+        self._prefetch()
         return pending
 
-    def _make(self, request: CaptureRequest) -> Future[RawPair]:
+    def _make(self, request: CaptureRequest) -> Future[Prepared]:
         if self._executor is None:
             raise CameraUnpluggedError("The camera was closed.")
         return self._executor.submit(self._source.make, request)
 
-    def _prefetch(self, *tag_ids: int) -> None:
-        """Prefetch these clusters in order, canceling captures that are no longer needed."""
+    def _prefetch(self) -> None:
+        """Prepare the likely captures, canceling those that are no longer needed."""
         if self._executor is None:
             return
-        request = [self._make_request(tag_id) for tag_id in dict.fromkeys(tag_ids)]
+        request = self._list_likely()
         for unwanted in [each for each in self._prefetched if each not in request]:
             self._prefetched.pop(unwanted).cancel()
         for each in request:
             if each not in self._prefetched:
                 self._prefetched[each] = self._make(each)
 
-    def _make_request(self, tag_id: int) -> CaptureRequest:
-        has_fault = tag_id == self._aim and self._fault not in (None, *CONNECTION_FAULTS)
-        return CaptureRequest(tag_id, self._views[tag_id], self._fault if has_fault else None)
+    def _make_request(self) -> CaptureRequest:
+        """Return the capture that the shutter would take now."""
+        fault = None if self._fault in CONNECTION_FAULTS else self._fault
+        return CaptureRequest(self._aim, self._get_view(), fault)
 
+    def _get_view(self) -> int:
+        return self._views[self._aim]
 
-def simulate_approach(image: ImageU8, seconds: float) -> ImageU8:
-    """Zoom an (H, W, ...) image out, as if the operator were still walking up to the cluster.
+    def _count_photo(self) -> None:
+        self._views[self._aim] += 1
 
-    It reaches its true framing when `seconds` reaches `APPROACH_S`. The border is repeated.
-    """
-    if seconds >= APPROACH_S:
-        return image
-    away = 1 + (APPROACH_START_RATIO - 1) * (1 - seconds / APPROACH_S)
-    for axis, length in enumerate(image.shape[:2]):
-        indices, center = np.arange(length), (length - 1) / 2
-        seen = np.clip(np.round(center + (indices - center) * away), 0, length - 1)
-        image = image.take(seen.astype(np.intp), axis)
-    return image
+    def _list_likely(self) -> list[CaptureRequest]:
+        """Return the captures that will probably be wanted, the most urgent first."""
+        return [self._make_request(), CaptureRequest(self._next_tag, self._views[self._next_tag])]
 
 
 def _make_unplugged_error() -> CameraUnpluggedError:
@@ -303,7 +279,7 @@ class CaptureProcess:
         except SubprocessExitedError as error:
             raise CameraUnpluggedError("The camera process has exited.") from error
 
-    def capture(self, make: Callable[[*Arguments], RawPair], *arguments: *Arguments) -> RawPair:
+    def capture(self, make: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
         """Produce a capture by calling `make`. Captures after the first run at lower priority."""
         pair = self.call(make, *arguments)
         if not self._has_captured:

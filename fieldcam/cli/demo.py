@@ -1,21 +1,21 @@
 """`fieldcam demo`: a walk along a simulated row.
 
-In a terminal it runs the app. Otherwise it walks without a screen and prints the measured and true
-sizes.
+In a terminal it runs the app. Otherwise it walks without a screen and prints a few scans and
+the recommendation.
 """
 
 from __future__ import annotations
 
 import argparse
 import sys
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING, Any
 
-from fieldcam._util.text import format_optional
+from fieldcam._util.text import format_count, format_optional
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -28,29 +28,18 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, format_table, is_terminal, narrate
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import InputError
-from fieldcam.types import Status
+from fieldcam.types import DataKind, FruitletRef, Presence
 from fieldcam.types.cameras import CameraPreset
 
 if TYPE_CHECKING:
-    from fieldcam.report.scoring import Scored, ScoredCapture
-    from fieldcam.simulator import BlockPlan
+    from fieldcam.report.scoring import ScoredCapture
+    from fieldcam.session.simulation import RowScan
 
 SIMULATED_NOTICE = "This orchard is simulated. All photos are rendered, and none shows real fruit."
 
 NO_SCREEN_NOTICE = (
     "Running without a screen because stdin or stderr is not a terminal, or TERM is not supported."
 )
-
-
-@dataclass(frozen=True, slots=True)
-class _Stop:
-    """One capture of the walk."""
-
-    tag_id: int
-    day: int
-    scored: ScoredCapture
-    duration_ms: float
-    """The time from saving the capture to having the result."""
 
 
 def register(commands: Subparsers[Parser]) -> None:
@@ -60,9 +49,18 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     demo.add_argument("--headless", action="store_true", help="run without a screen")
     demo.add_argument(
-        "--clusters", type=parse_positive_count, default=4, metavar="N", help="clusters in the row"
+        "--clusters", type=parse_positive_count, default=50, metavar="N", help="clusters in the row"
     )
-    demo.add_argument("--days", type=_parse_days, default=(0, 2, 4), metavar="0,2,4", help="when")
+    demo.add_argument(
+        "--scanned",
+        type=parse_positive_count,
+        default=2,
+        metavar="N",
+        help="clusters to render and scan without a screen; the others are sketched",
+    )
+    demo.add_argument(
+        "--days", type=_parse_days, default=(0, 4), metavar="0,4", help="the days of the visits"
+    )
     demo.add_argument(
         "--seed", type=parse_count, default=1, metavar="N", help="the orchard's random seed"
     )
@@ -112,33 +110,49 @@ def _run_in_app(arguments: argparse.Namespace) -> None:
 
 
 def _run_headless(arguments: argparse.Namespace) -> None:
-    """Walk a simulated row without the app and print measured against true sizes."""
-    from fieldcam.camera.simulated import plan_block
-    from fieldcam.report.scoring import summarize_scores
+    """Scan a few clusters without the app, and print their sizes and the row's recommendation."""
+    from fieldcam.camera.simulated import describe_block, plan_block
+    from fieldcam.dataset.demo_season import sketch_rest
+    from fieldcam.dataset.forecast import forecast_block
+    from fieldcam.dataset.numbers import open_numbered_store
+    from fieldcam.report.growth_text import format_recommendation
+    from fieldcam.report.scoring import score_capture, summarize_scores
+    from fieldcam.session.simulation import OPERATOR, ensure_tagged_block, walk_row
+    from fieldcam.store.folder import resolve_data_path
 
-    models = load_verified_models(arguments.data)
-    block = plan_block(arguments.seed, arguments.clusters, arguments.camera)
+    models, days = load_verified_models(arguments.data), arguments.days
+    plan = plan_block(arguments.seed, arguments.clusters, arguments.camera)
     if sys.stdout.isatty() and not (arguments.headless or arguments.json):
         emit(NO_SCREEN_NOTICE)
     narrate(SIMULATED_NOTICE)
-    stops = []
-    for stop in _walk(arguments, block):
-        stops.append(stop)
-        if not arguments.json:
-            emit("\n".join(_format_stop(stop)) + "\n")
-    undecided = [stop for stop in stops if stop.scored.result.verdict.status is Status.CONFIRM]
-    figures = {
-        "stored": len(block.clusters) * len(arguments.days),
-        "undecided": len(undecided),
-        **summarize_scores(stop.scored for stop in stops),
-    }
+    path, scans = resolve_data_path(arguments.data, DataKind.SIMULATED), []
+    with open_numbered_store(path, DataKind.SIMULATED) as store:
+        store.sign_in(OPERATOR)
+        block = ensure_tagged_block(store, plan.seed, describe_block(plan), days, ", headless")
+        scanned = replace(plan, clusters=plan.clusters[: arguments.scanned])
+        for scan in walk_row(
+            store, block, scanned, days, resolve_data_path(arguments.data), narrate
+        ):
+            scans.append((scan, [score_capture(each.result, each.truth) for each in scan.views]))
+            if not arguments.json:
+                emit("\n".join(_format_scan(_scan_to_dict(*scans[-1]))) + "\n")
+        sketch_rest(path, block, lambda: plan, days)
+        outcome = forecast_block(store.database, block, {}, None, lambda *_: True)
+    growth, sketched = outcome.growth, len(plan.clusters) - len(scanned.clusters)
+    advice = outcome.problem if growth is None else format_recommendation(growth, False)
+    figures = summarize_scores(each for _, scored in scans for each in scored)
     document = {
         "simulated": True,
         "note": models.notice,
-        "captures": [_stop_to_dict(stop) for stop in stops],
+        "scans": [_scan_to_dict(*each) for each in scans],
         "summary": figures,
+        "recommendation": {
+            "code": growth.recommendation.code if growth else "none",
+            "text": advice,
+        },
     }
-    lines = (*_format_summary(figures), "", SIMULATED_NOTICE, models.notice)
+    basis = f"With {format_count(sketched, 'more cluster')} of simulated sizes:" if sketched else ""
+    lines = (*_format_summary(figures), "", basis, advice, "", SIMULATED_NOTICE, models.notice)
     emit_either(arguments.json, document, lines)
 
 
@@ -178,104 +192,57 @@ def _run_season(arguments: argparse.Namespace) -> None:
     emit_either(arguments.json, {"simulated": True, "data": str(path)}, [line])
 
 
-def _walk(arguments: argparse.Namespace, block: BlockPlan) -> Iterator[_Stop]:
-    """Walk a simulated block and yield each capture scored against the true sizes."""
-    from fieldcam.dataset.numbers import open_numbered_store
-    from fieldcam.report.scoring import score_capture
-    from fieldcam.session.simulation import walk_row
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.types import DataKind
-
-    path, networks = (
-        resolve_data_path(arguments.data, DataKind.SIMULATED),
-        resolve_data_path(arguments.data),
-    )
-    with open_numbered_store(path, DataKind.SIMULATED) as store:
-        for analyzed in walk_row(store, block, arguments.days, networks, narrate):
-            truth = analyzed.capture.truth
-            scored = score_capture(analyzed.result, truth)
-            yield _Stop(truth.tag_id, analyzed.capture.day, scored, analyzed.duration_ms)
-
-
-def _format_stop(stop: _Stop) -> list[str]:
-    """Format one simulated capture as its verdict and a table of sizes and errors."""
-    verdict = stop.scored.result.verdict
-    lines = [
-        f"Tag {stop.tag_id}, day {stop.day}: {verdict.status.upper()}"
-        f"  ({stop.duration_ms / 1000:.2f} s)"
+def _scan_to_dict(scan: RowScan, scored: Sequence[ScoredCapture]) -> dict[str, Any]:
+    """Convert a scan's fruitlet list to a JSON object, with the true sizes."""
+    true_mm = {
+        FruitletRef(view.result_id, each.detection.id): each.truth.diameter_mm
+        for view, capture in zip(scan.views, scored, strict=True)
+        for each in capture.fruitlets
+        if each.detection is not None and each.truth is not None
+    }
+    fruitlets = [
+        {
+            "number": each.number,
+            "state": each.presence,
+            "diameter_mm": each.diameter_mm,
+            "true_diameter_mm": next(filter(None, map(true_mm.get, each.refs)), None),
+            "rate_mm_per_day": each.rate_mm_per_day,
+        }
+        for each in scan.fruitlets.fruitlets
     ]
-    lines += [f"  {reason.text}" for reason in verdict.reasons]
-    rows = [["fruitlet", "size mm", "true mm", "error mm", "visible", ""]]
-    rows += [_format_row(scored) for scored in stop.scored.fruitlets]
-    return [*lines, *(f"  {line}" for line in format_table(rows, ">>>>><"))]
-
-
-def _format_row(scored: Scored) -> list[str]:
-    """Return the table cells that compare one fruitlet's measured and true size."""
-    measured, truth, error = scored.detection, scored.truth, scored.error_mm
-    is_non_target = truth is None or not truth.in_target
-    size = None if measured is None else measured.diameter_mm
-    return [
-        "-" if truth is None or is_non_target else str(truth.id),
-        format_optional(size, ".2f"),
-        "-" if truth is None else f"{truth.diameter_mm:.2f}",
-        format_optional(error, "+.2f"),
-        "-" if truth is None else f"{truth.visible_fraction:.0%}",
-        "not in this cluster" if is_non_target else _format_note(scored),
-    ]
-
-
-def _format_note(scored: Scored) -> str:
-    """Return a fruitlet's flag labels, or "not found" if it was not detected."""
-    if scored.detection is None:
-        return "not found"
-    return ", ".join(flag.label for flag in scored.detection.flags)
-
-
-def _stop_to_dict(stop: _Stop) -> dict[str, Any]:
-    """Convert one scored simulated capture to a JSON object."""
-    verdict = stop.scored.result.verdict
     return {
-        "tag": stop.tag_id,
-        "day": stop.day,
-        "status": verdict.status,
-        "reasons": [reason.code for reason in verdict.reasons],
-        "analysis_ms": round(stop.duration_ms, 1),
-        "fruitlets": [_fruitlet_to_dict(scored) for scored in stop.scored.fruitlets],
+        "tag": scan.tag_id,
+        "day": scan.day,
+        "next_step": scan.fruitlets.next_step,
+        "analysis_ms": [round(view.duration_ms, 1) for view in scan.views],
+        "fruitlets": fruitlets,
     }
 
 
-def _fruitlet_to_dict(scored: Scored) -> dict[str, Any]:
-    """Convert one fruitlet's measured and true values to a JSON object."""
-    measured, truth = scored.detection, scored.truth
-    return {
-        "in_target": truth is not None and truth.in_target,
-        "found": measured is not None,
-        "diameter_mm": None if measured is None else measured.diameter_mm,
-        "flags": [] if measured is None else list(measured.flags),
-        "true_id": None if truth is None else truth.id,
-        "true_diameter_mm": None if truth is None else truth.diameter_mm,
-        "true_visible_fraction": None if truth is None else truth.visible_fraction,
-    }
+def _format_scan(scan: Mapping[str, Any]) -> list[str]:
+    """Format the result of `_scan_to_dict` as a heading and a table."""
+    rows = [["fruitlet", "size mm", "true mm", "mm/day", ""]]
+    rows += [
+        [
+            str(each["number"]),
+            format_optional(each["diameter_mm"], ".2f"),
+            format_optional(each["true_diameter_mm"], ".2f"),
+            format_optional(each["rate_mm_per_day"], "+.2f"),
+            "" if each["state"] is Presence.SIZED else each["state"].replace("_", " "),
+        ]
+        for each in scan["fruitlets"]
+    ]
+    views = format_count(len(scan["analysis_ms"]), "view")
+    heading = f"Tag {scan['tag']}, day {scan['day']}: {scan['next_step'].upper()} after {views}"
+    return [heading, *(f"  {line}" for line in format_table(rows, ">>>><"))]
 
 
 def _format_summary(figures: Mapping[str, Any]) -> list[str]:
-    """Format the demo's overall capture counts and size accuracy as lines of text."""
-    mean, bias = (
-        format_optional(figures["mae_mm"], ".2f", " mm"),
-        format_optional(figures["bias_mm"], "+.2f", " mm"),
-    )
-    seen, all_shown = figures["sized_fraction_well_visible"], figures["sized_fraction_all"]
-    return [
-        f"captures: {figures['stored']} stored, {figures['captures']} analyzed,"
-        f" {figures['retakes']} to retake, {figures['undecided']} undecided; sizes:"
-        f" {figures['sizes']}",
-        f"error: mean {mean}, bias {bias}, 95% within"
-        f" {format_optional(figures['p95_mm'], '.2f', ' mm')}",
-        f"sized: {format_optional(seen, '.1%')} of the fruitlets at least 60% visible,"
-        f" {format_optional(all_shown, '.1%')} of all in view",
-        f"false positives: {format_optional(figures['non_target_fraction'], '.1%')}",
-    ]
+    """Format the accuracy of the single photos as lines of text."""
+    mean = format_optional(figures["mae_mm"], ".2f", " mm")
+    bias = format_optional(figures["bias_mm"], "+.2f", " mm")
+    photos = format_count(figures["captures"], "photo")
+    return [f"{photos} gave {figures['sizes']} sizes. Mean error {mean}, bias {bias}."]
 
 
 def _parse_days(text: str) -> tuple[int, ...]:

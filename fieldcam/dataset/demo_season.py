@@ -1,9 +1,9 @@
-"""Generation of the tutorial season: captures, decisions, sprays, calipers and notes.
+"""Sketched data for the demo: the tutorial season, and the rest of a visit that is skipped.
 
 The UI process must not import this module, because rendering loads OpenCV.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -14,7 +14,7 @@ from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.numbers import update_fruitlet_numbers
 from fieldcam.growth.rates import NOISE
 from fieldcam.session.blocks import import_route
-from fieldcam.session.simulation import OPERATOR
+from fieldcam.session.simulation import CROP_PLAN, OPERATOR
 from fieldcam.simulator import plan as season
 from fieldcam.simulator.capture import FIRST_DAY, get_calibration
 from fieldcam.simulator.plan import BlockPlan
@@ -26,6 +26,7 @@ from fieldcam.simulator.sketch import (
 )
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.queries.blocks import get_trees
+from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.annotations import Decision, Note, TagCorrection
 from fieldcam.store.rows.base import Moment, Row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, MissingFruitlet
@@ -45,10 +46,6 @@ from fieldcam.types import (
 from fieldcam.types.serialization import parse_result
 
 BLOCK = Block("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
-NUMBERS = {
-    Setting.BLOOM_CLUSTERS_PER_TREE: 70,
-    Setting.TARGET_FRUIT_PER_TREE: 100,
-}
 GIRTHS_MM = (128, 141, 133, 126, 145, 138, 122, 130, 137, 119)
 """The trunk girth of each tree."""
 SPRAYS = (("ATS", "1.5 %"), ("6-BA", "150 ppm"))
@@ -81,6 +78,30 @@ def write_season(path: Path) -> None:
         store.sign_in(OPERATOR)
         _SeasonWriter(store, clock, season.plan_demo_block()).write()
         update_fruitlet_numbers(store)
+
+
+def sketch_rest(
+    path: Path, block: EntryId, make_plan: Callable[[], BlockPlan], days: Sequence[int]
+) -> None:
+    """Store a finished sketch of each cluster that has no photo yet on these days of a block."""
+    plan = make_plan()
+    with open_store(path, DataKind.SIMULATED) as store:
+        store.sign_in(OPERATOR)
+        small = downsample_calibration(get_calibration(plan))
+        camera = store.save_calibration(format_rectified_calibration(small))
+
+        def write(visit: EntryId, tag_id: int, sketch: ClusterSketch) -> None:
+            saved = store.save(sketch.raw, visit=visit, tag_expected=tag_id, calibration=camera)
+            store.append(build_result_row(saved.key, parse_result(sketch.text), 0.0))
+            store.append(Decision(saved.key, Action.ACCEPT))
+
+        for day in days:
+            visit = store.ensure_visit(block, (FIRST_DAY + timedelta(days=day)).date())
+            photographed = {s.tag_id for s in load_route(store.database, visit).stops if s.captures}
+            for index, cluster in enumerate(plan.clusters):
+                if cluster.tag_id not in photographed:
+                    (sketch,) = sketch_visits(plan, index, [SketchedVisit(day, cluster.tag_id)])
+                    store.transact(write, visit, cluster.tag_id, sketch)
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +143,7 @@ class _SeasonWriter:
         tags = [cluster.tag_id for cluster in self._plan.clusters]
         stops = (PlannedStop(_get_tree_label(at), tag_id) for at, tag_id in enumerate(tags))
         import_route(self._store, self._block, PlannedRoute(tuple(stops), ()))
-        self._store.append(*(BlockSetting(self._block, *each) for each in NUMBERS.items()))
+        self._store.append(*(BlockSetting(self._block, *each) for each in CROP_PLAN.items()))
         for tree, girth_mm in zip(
             get_trees(self._store.database, self._block), GIRTHS_MM, strict=True
         ):

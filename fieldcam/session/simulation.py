@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import timedelta
+from itertools import product
 from pathlib import Path
 from queue import SimpleQueue
 from threading import TIMEOUT_MAX
@@ -13,22 +14,24 @@ from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
 from fieldcam.camera.simulated import SimulatedCamera, SimulatedRow, SimulatedVisit, describe_block
+from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
 from fieldcam.session.blocks import import_route
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.captures import fetch_result
+from fieldcam.store.clusters import load_fruitlet_list
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.walks import is_planned
-from fieldcam.store.rows.orchard import Block
+from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
 from fieldcam.store.store import Store
 from fieldcam.types import (
     AnalysisResult,
     EntryId,
     PlannedRoute,
     PlannedStop,
-    Status,
+    Setting,
 )
-from fieldcam.types.commands import FinishScan, GoTo, RestartAnalysis, Shoot
+from fieldcam.types.commands import FinishScan, GoTo, Shoot
 from fieldcam.types.events import (
     AnalysisFailed,
     CameraFailed,
@@ -42,6 +45,7 @@ from fieldcam.types.events import (
     VerdictReady,
     WalkCrashed,
 )
+from fieldcam.types.scans import MAX_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
 
 if TYPE_CHECKING:
@@ -49,7 +53,8 @@ if TYPE_CHECKING:
     from fieldcam.simulator.truth import Truth
 
 OPERATOR = "demo"
-CLUSTERS_PER_TREE = 2
+CLUSTERS_PER_TREE = 5
+CROP_PLAN = {Setting.BLOOM_CLUSTERS_PER_TREE: 70, Setting.TARGET_FRUIT_PER_TREE: 100}
 RENDER_DEADLINE_S = TIMEOUT_MAX
 """No limit: rendering can take minutes on a busy machine, and a crash is reported anyway."""
 SIMULATION_LIMITS = WorkerLimits(pair_s=30.0)
@@ -57,127 +62,111 @@ SIMULATION_LIMITS = WorkerLimits(pair_s=30.0)
 Reporter = Callable[[str], None]
 
 
-def ensure_tagged_block(store: Store, seed: int, row: SimulatedRow, walked: str) -> EntryId:
-    """Return the block for a simulated row, creating it with its route if necessary.
+def ensure_tagged_block(
+    store: Store, seed: int, row: SimulatedRow, days: Sequence[int], suffix: str = ""
+) -> EntryId:
+    """Return a simulated row's block, creating it with all that a forecast needs if it is new.
 
-    `walked` describes the kind of walk and becomes part of the block's name.
+    `days` are those of its visits, and `suffix` ends its name.
     """
     clusters = format_count(len(row.tag_ids), "cluster")
-    block = store.ensure_block(Block(f"Row {seed}, {clusters}, walked {walked}"))
+    block = store.ensure_block(Block(f"Row {seed}, {clusters}{suffix}"))
     if not is_planned(store.database, block):
         trees = (str(index // CLUSTERS_PER_TREE + 1) for index in range(len(row.tag_ids)))
-        stops = tuple(map(PlannedStop, trees, row.tag_ids))
-        import_route(store, block, PlannedRoute(stops, notes=()))
+        import_route(store, block, PlannedRoute(tuple(map(PlannedStop, trees, row.tag_ids)), ()))
+        sprayed_on = row.first_day + timedelta(days=days[-1] - SPRAY_ACTS_AFTER_DAYS)
+        settings = (BlockSetting(block, *each) for each in CROP_PLAN.items())
+        store.append(*settings, Spray(block, sprayed_on, "6-BA", "150 ppm"))
     return block
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class RowCapture:
-    """A simulated capture with its ground truth."""
+class RowView:
+    """One analyzed view of a simulated scan, with its ground truth."""
 
-    day: int
-    truth: Truth
-
-    @property
-    def label(self) -> str:
-        """The tag and day, for messages."""
-        return f"Tag {self.truth.tag_id}, day {self.day}"
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class RowResult:
-    """The result of a simulated capture."""
-
-    capture: RowCapture
+    result_id: EntryId
     result: AnalysisResult
+    truth: Truth
     duration_ms: float
     """The time from saving the capture to having the result."""
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class RowScan:
+    """The scan of a simulated cluster."""
+
+    tag_id: int
+    day: int
+    views: tuple[RowView, ...]
+    fruitlets: FruitletList
+
+
 def walk_row(
     store: Store,
-    block: BlockPlan,
+    block: EntryId,
+    plan: BlockPlan,
     days: Sequence[int],
     networks: Path,
     report: Reporter,
-) -> Iterator[RowResult]:
-    """Capture each cluster of a simulated block once per day and yield the results.
+) -> Iterator[RowScan]:
+    """Scan each cluster of a plan on each day with the shutter button, and yield the scans.
 
     `report` receives messages about problems. `networks` is the data folder that may hold custom
     networks. Camera and storage errors are raised, because nothing more can be saved.
     """
-    store.sign_in(OPERATOR)
-    row = describe_block(block)
-    block_id = ensure_tagged_block(store, block.seed, row, "without a screen")
-    calibration, setup = (
-        store_fixed_calibration(store, row.calibration),
-        WorkerConfig(row.calibration, data=networks),
-    )
-    pending: dict[EntryId, RowCapture] = {}
-
-    def rig(camera: SimulatedCamera) -> WalkConfig:
-        return WalkConfig(lambda: camera, setup, SIMULATION_LIMITS, RENDER_DEADLINE_S, calibration)
-
-    for day in days:
-        visit = store.ensure_visit(block_id, row.first_day + timedelta(days=day))
-        planned = [SimulatedVisit(index, day) for index in range(len(row.tag_ids))]
-        events: SimpleQueue[LiveEvent] = SimpleQueue()
-        with (
-            SimulatedCamera(block, planned) as camera,
-            closing(rig(camera).start_walk(store, visit, events.put)) as walk,
-        ):
-            walked = _ScriptedWalk(store, day, camera, walk, events, pending, report)
-            for tag_id in row.tag_ids:
-                yield from walked.take(tag_id)
-            if day == days[-1]:
-                yield from walked.retry_failed()
+    row = describe_block(plan)
+    calibration = store_fixed_calibration(store, row.calibration)
+    analysis = WorkerConfig(row.calibration, data=networks)
+    stops = list(product(days, range(len(row.tag_ids))))
+    with SimulatedCamera(plan) as camera:
+        rig = WalkConfig(
+            lambda: camera, analysis, SIMULATION_LIMITS, RENDER_DEADLINE_S, calibration
+        )
+        for day in days:
+            visit = store.ensure_visit(block, row.first_day + timedelta(days=day))
+            events: SimpleQueue[LiveEvent] = SimpleQueue()
+            with closing(rig.start_walk(store, visit, events.put)) as walk:
+                for index, tag_id in enumerate(row.tag_ids):
+                    for on, ahead in stops[stops.index((day, index)) :][:2]:
+                        for view in range(3 if on == days[0] else 2):
+                            camera.prepare(SimulatedVisit(ahead, on, view))
+                    camera.aim(index, day)
+                    walk.submit(GoTo(tag_id))
+                    views = tuple(_take_views(store, walk, camera, events, report))
+                    listed = load_fruitlet_list(
+                        store.database, block, tag_id, row.first_day + timedelta(days=day)
+                    )
+                    yield RowScan(tag_id, day, views, listed)
 
 
-@dataclass(slots=True)
-class _ScriptedWalk:
-    """A scripted operator for one day's walk."""
-
-    store: Store
-    day: int
-    camera: SimulatedCamera
-    walk: LiveWalk
-    events: SimpleQueue[LiveEvent]
-    pending: dict[EntryId, RowCapture]
-    """The unanalyzed captures of this day and earlier ones."""
-    report: Reporter
-    stopped: bool = False
-    """Whether the worker has stopped permanently."""
-    _awaited: set[EntryId] = field(default_factory=set)
-    """The captures whose outcome is needed before continuing."""
-
-    def take(self, tag_id: int) -> Iterator[RowResult]:
-        """Capture the cluster with this tag, wait for the analysis and yield the results.
-
-        The cluster is captured even if it is already done.
-        """
-        self.walk.submit(GoTo(tag_id))
-        self.walk.submit(Shoot())
-        saved = False
-        while not saved or self._awaited:
-            event = self.events.get()
-            saved = saved or isinstance(event, Saved)
-            yield from self._handle(event, " It will be retried at the end.")
-
-    def retry_failed(self) -> Iterator[RowResult]:
-        """Retry the failed captures once, since the machine may have been busy."""
-        if self.stopped or not self.pending:
+def _take_views(
+    store: Store,
+    walk: LiveWalk,
+    camera: SimulatedCamera,
+    events: SimpleQueue[LiveEvent],
+    report: Reporter,
+) -> Iterator[RowView]:
+    """Press the shutter until the current scan needs no more views, and then finish it."""
+    for _ in range(MAX_VIEWS):
+        walk.submit(Shoot())
+        outcome = _wait_for_analysis(events, report)
+        if isinstance(outcome, str):
+            report(f"The photo is saved, but has no sizes: {outcome}")
             return
-        self._awaited = set(self.pending)
-        self.walk.submit(RestartAnalysis())
-        while self._awaited:
-            yield from self._handle(self.events.get())
+        assert camera.last is not None
+        found = get_row(store.database, "current_capture", outcome.capture.key)["result"]
+        result = fetch_result(store.database, found)
+        yield RowView(found, result, camera.last.truth, outcome.duration_ms)
+        if outcome.next_step in (NextStep.DONE, NextStep.CONFIRM):
+            break
+    walk.submit(FinishScan())
 
-    def _handle(self, event: LiveEvent, then: str = "") -> Iterator[RowResult]:
-        """Process one walk event, yielding any finished result and raising fatal errors.
 
-        `then` is text appended to the message about a failed analysis.
-        """
-        match event:
+def _wait_for_analysis(events: SimpleQueue[LiveEvent], report: Reporter) -> VerdictReady | str:
+    """Return the outcome of the photo that is being taken, or the reason why it has none."""
+    saved, stopped = None, ""
+    while saved is None or not stopped:
+        match event := events.get():
             case (
                 CameraFailed(error) | StorageFailed(error) | TaskFailed(error) | WalkCrashed(error)
             ):
@@ -185,34 +174,13 @@ class _ScriptedWalk:
             case ConfirmationRequested():
                 event.confirm()
             case CorruptionFound(message):
-                self.report(message)
-            case Saved():
-                row_capture = RowCapture(self.day, self.camera.last.truth)
-                self.pending[event.capture.key] = row_capture
-                self._awaited.add(event.capture.key)
-            case VerdictReady():
-                yield from self._handle_verdict(event)
-            case AnalysisFailed(capture, _, error) if capture.key in self.pending:
-                self._awaited.discard(capture.key)
-                self.report(f"{self.pending[capture.key].label}: {error}{then}")
+                report(message)
+            case Saved(capture):
+                saved = capture.key
+            case VerdictReady(capture) if capture.key == saved:
+                return event
+            case AnalysisFailed(capture, _, error) if capture.key == saved:
+                return str(error)
             case Changed(state) if state.analysis.state is AnalysisState.STOPPED:
-                self._stop_waiting(state.analysis.last_error)
-
-    def _handle_verdict(self, event: VerdictReady) -> Iterator[RowResult]:
-        key = event.capture.key
-        self._awaited.discard(key)
-        row_capture = self.pending.pop(key, None)
-        if row_capture is None:
-            return  # It is from an earlier, interrupted walk.
-        if event.verdict.status is Status.ACCEPT:
-            self.walk.submit(FinishScan(key))
-        found = get_row(self.store.database, "current_capture", key)["result"]
-        result = fetch_result(self.store.database, found)
-        yield RowResult(row_capture, result, event.duration_ms)
-
-    def _stop_waiting(self, message: str) -> None:
-        """Give up on the awaited analyses, reporting `message` for each one."""
-        for key in self._awaited:
-            self.stopped = True
-            self.report(f"{self.pending[key].label}: {message}")
-        self._awaited.clear()
+                stopped = state.analysis.last_error
+    return stopped

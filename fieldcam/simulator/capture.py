@@ -1,5 +1,6 @@
 """A simulated capture of a tagged cluster, with its ground truth."""
 
+from copy import copy
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
@@ -22,7 +23,7 @@ from fieldcam.simulator.scene import Scene, build_scene, occlude_tag
 from fieldcam.simulator.sensor import Sensor
 from fieldcam.simulator.truth import Truth, compute_truth
 from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
-from fieldcam.types.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
+from fieldcam.types.cameras import DAYLIGHT_CALIBRATIONS, PREVIEW_STEP, CameraPreset
 
 FIRST_DAY = datetime(2026, 5, 21, 9, 0, tzinfo=UTC)
 SERIALS = ("SIM-LEFT", "SIM-RIGHT")
@@ -37,10 +38,9 @@ CALIBRATIONS = (
 
 AIM_FRACTION = 0.3
 """The operator aims at this fraction of the way from the spur to its tag."""
-SCAN_YAWS_DEG = (0, -40, 40, -20, 20)
-"""The angle of each view of a scan, which is positive if the camera has moved to the right."""
 SHARP_MM = 85.0
 """A distance from the aiming point that includes the cluster and its card."""
+PREVIEW_LEVEL = 0.24
 FRAMING = {FaultKind.TOO_NEAR, FaultKind.TOO_FAR, FaultKind.CUT_BY_BORDER, FaultKind.TAG_HIDDEN}
 """The faults that change the framing. The others affect the exposure."""
 
@@ -122,6 +122,27 @@ def render_capture(
     faults = faults or Faults()
     framed = frame_cluster(block, cluster_index, day, view, faults, yaw_deg)
     return develop_capture(render_both_sides(framed, sharp_mm), faults)
+
+
+def render_preview(framed: FramedCluster) -> tuple[ImageU8, F32]:
+    """Render the left camera's live view, which has no flash and is `PREVIEW_STEP` times smaller.
+
+    Returns:
+        The (h, w, 3) image, and its smoothed (h, w) depth in mm behind the aiming point.
+    """
+    renderer, rng = copy(framed.renderer), np.random.default_rng([framed.plan.seed, 9])
+    shot = switch_to_daylight(framed.shot, rng)
+    renderer.calibration, renderer.light = renderer.calibration.subsample(PREVIEW_STEP), shot.light
+    view = _render_side(renderer, 0.0, 1.1 * SHARP_MM)
+    sensor = replace(shot.sensor, lens_blur_px=0.4, shake_px=0.0, jpeg_quality=None, bayer=False)
+    # Like the rig, expose for a mean level.
+    exposure = PREVIEW_LEVEL / float(view.radiance.mean())
+    sensor = replace(sensor, exposure=exposure, gamma=1.8, shot_noise=0.002)
+    height, width = view.depth_mm.shape
+    image = sensor.expose(view.radiance, view.depth_mm, (width / 2, height / 2))
+    aim_mm = renderer.pose.apply(AIM_FRACTION * renderer.scene.tag_center_mm)[2]
+    behind_mm = np.clip(view.depth_mm - aim_mm, -150, 200).astype(np.float32)
+    return image, np.asarray(cv2.blur(behind_mm, (width // 8, width // 8)), np.float32)
 
 
 def render_views(

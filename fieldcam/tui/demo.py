@@ -1,29 +1,34 @@
 """The app without camera hardware: the simulated row, the tutorial season and replays.
 
-The virtual camera follows the operator along the route and can simulate faults on command.
+A simulated hand holds the camera, which can also simulate faults on command.
 """
 
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from datetime import date, timedelta
 from functools import partial
 from itertools import groupby
 from pathlib import Path
 from shutil import rmtree
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from textual import work
+from textual.binding import Binding, BindingType
 
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam._util.subprocesses import run_task
-from fieldcam._util.text import format_count
 from fieldcam.camera.gps import GPS_VARIABLE
+from fieldcam.camera.hand import HandHeldCamera
 from fieldcam.camera.replay import RecordedDay
 from fieldcam.camera.simulated import OrchardDay, OrchardProcess, plan_block, plan_season
 from fieldcam.camera.virtual import CONNECTION_FAULTS, CameraFault, CaptureProcess, VirtualCamera
 from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import InputError
 from fieldcam.io.capture_folders import CaptureFile, read_capture_folder
+from fieldcam.session.actions.scans import walk_on
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.simulation import (
@@ -32,7 +37,7 @@ from fieldcam.session.simulation import (
     SIMULATION_LIMITS,
     ensure_tagged_block,
 )
-from fieldcam.session.view import VisitView
+from fieldcam.session.view import VisitView, WalkView
 from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.folder import find_database, resolve_data_path
 from fieldcam.store.queries.blocks import list_blocks, list_visits
@@ -40,13 +45,20 @@ from fieldcam.store.queries.walks import load_route
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.store import Store
+from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.runner import print_notice, run_app
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind, EntryId
 from fieldcam.types.cameras import CameraPreset
+from fieldcam.types.commands import Walk
 from fieldcam.types.events import Changed, Listener, LiveEvent
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models
+
+if TYPE_CHECKING:
+    from fieldcam.simulator import BlockPlan
 
 FAULT_TEXTS = {
     CameraFault.UNPLUGGED: (
@@ -73,9 +85,10 @@ FAULT_TEXTS = {
     ),
 }
 """The name, confirmation message and description of each simulated fault."""
-RENDERING_NOTICE = "Rendering the first demo photo, which takes a few seconds …"
-DELAY_NOTICE = "The demo is rendering the photo. A real camera is faster."
-NEXT_DAY_HINT = "Restart the demo to continue with the next day."
+PLAYING = "A simulated hand follows the cues. Any key pauses it."
+PAUSED = "Paused. The arrow keys move the camera, and Enter goes to the next tag."
+MOVES = {"left": (-1, 0), "right": (1, 0), "up": (0, 1), "down": (0, -1)}
+"""The steps by which each arrow key turns the camera, and brings it closer."""
 Days = dict[date, list[CaptureFile]]
 
 
@@ -95,59 +108,131 @@ def start_virtual_walk(
     setup: WorkerConfig,
     listener: Listener,
 ) -> LiveWalk:
-    """Start a walk in which the virtual camera is aimed at the current cluster."""
+    """Start a walk to whose states the virtual camera reacts."""
 
-    def aim_and_notify(event: LiveEvent) -> None:
+    def react_and_notify(event: LiveEvent) -> None:
         if isinstance(event, Changed):
-            camera.aim(event.state.tag_id)
+            camera.react(event.state)
         listener(event)
 
     calibration = store_fixed_calibration(store, setup.camera)
     rig = WalkConfig(camera.open, setup, SIMULATION_LIMITS, RENDER_DEADLINE_S, calibration)
-    return rig.start_walk(store, visit, aim_and_notify)
+    return rig.start_walk(store, visit, react_and_notify)
 
 
 def build_camera_commands(
-    camera: VirtualCamera, mishaps: Iterable[CameraFault]
+    get_camera: Callable[[], VirtualCamera], faults: Iterable[CameraFault]
 ) -> tuple[ExtraCommand, ...]:
     """Return the command palette entries that control the virtual camera."""
-    press = "Takes a photo, like the button on the camera"
+
+    def inject(fault: CameraFault | None, message: str) -> str:
+        get_camera().inject_fault(fault)
+        return message
+
+    def press() -> str:
+        get_camera().press()
+        return "The camera's shutter button was pressed."
+
+    texts = ((fault, *FAULT_TEXTS[fault]) for fault in faults)
+    plug_in = partial(inject, None, "The camera is plugged in and will reconnect in a moment.")
     return (
-        *(_build_fault_command(camera, mishap) for mishap in mishaps),
-        ExtraCommand("Camera: plug it in", "Reconnects in a moment", partial(_plug_in, camera)),
-        ExtraCommand("Camera: press its shutter", press, partial(_press, camera)),
+        *(
+            ExtraCommand(f"Camera: {name}", description, partial(inject, fault, message))
+            for fault, name, message, description in texts
+        ),
+        ExtraCommand("Camera: plug it in", "Reconnects in a moment", plug_in),
+        ExtraCommand("Camera: press its shutter", "Like the button on the camera", press),
     )
 
 
-def _build_fault_command(camera: VirtualCamera, mishap: CameraFault) -> ExtraCommand:
-    name, _, description = FAULT_TEXTS[mishap]
-    return ExtraCommand(f"Camera: {name}", description, partial(_inject_fault, camera, mishap))
+@dataclass(slots=True)
+class SimulatedRowWalk:
+    """The visits to a simulated row, of which one is being walked."""
 
-
-def _inject_fault(camera: VirtualCamera, mishap: CameraFault) -> str:
-    camera.inject_fault(mishap)
-    return FAULT_TEXTS[mishap][1]
-
-
-def _plug_in(camera: VirtualCamera) -> str:
-    camera.inject_fault(None)
-    return "The camera is plugged in and will reconnect in a moment."
-
-
-def _press(camera: VirtualCamera) -> str:
-    camera.press()
-    return "The camera's shutter button was pressed."
-
-
-@dataclass(frozen=True, slots=True)
-class OrchardWalk:
-    """A visit to a simulated orchard."""
-
+    store: Store
+    orchard: OrchardProcess
     block: EntryId
-    visit: EntryId
-    day: date
-    completion_hint: str = ""
-    """An extra hint shown when no cluster is due."""
+    days: Sequence[int]
+    """The offsets from the row's first day, beginning with the current visit's."""
+    sketch_rest: Callable[[Sequence[int]], None]
+    """Completes these days with simulated sizes. It must run in a subprocess."""
+    camera: HandHeldCamera = field(init=False)
+
+    @property
+    def today(self) -> date:
+        """The date of the current visit."""
+        return self.orchard.row.first_day + timedelta(days=self.days[0])
+
+    def start(self, networks: Path, listener: Listener) -> LiveWalk:
+        """Start walking the current visit with a new camera."""
+        visit = self.store.ensure_visit(self.block, self.today)
+        self.camera = HandHeldCamera(OrchardDay(self.orchard, self.days[0]))
+        self.camera.aim(VisitView(self.store, visit).get_current_tag())
+        analysis = WorkerConfig(self.orchard.row.calibration, data=networks)
+        return start_virtual_walk(self.store, visit, self.camera, analysis, listener)
+
+
+class DemoApp(FieldcamApp):
+    """The app on a simulated row, with keys for the hand that holds the camera."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("j", "jump", "Jump ahead", tooltip="Jump to a later day"),
+        Binding("p", "resume", "Play", tooltip="Demo: let the hand go on"),
+    ]
+
+    def __init__(self, row: SimulatedRowWalk, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
+        super().__init__(*arguments, **options)
+        self._row, self._is_jumping = row, False
+
+    def _begin_walk(self) -> None:
+        self._first_notice = None if self.opens_on_advice else Notice(PLAYING)
+        self._is_jumping = False
+        super()._begin_walk()
+
+    def intercept_key(self, key: str) -> bool:
+        """Pause the hand at any key on the Walk screen, and move it with the arrow keys."""
+        if not isinstance(self.screen, WalkScreen) or key.lower() in ("j", "p"):
+            return super().intercept_key(key)
+        camera = self._row.camera
+        if camera.follows_cues:
+            camera.follows_cues = False
+            self.screen.show_notice(Notice(PAUSED))
+            self.screen.refresh_bindings()
+        if key in MOVES:
+            camera.turn(MOVES[key][0])
+            camera.approach(MOVES[key][1])
+        return key in MOVES or super().intercept_key(key)
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer the demo's keys only on the Walk screen."""
+        if action not in ("jump", "resume"):
+            return super().check_action(action, parameters)
+        is_walking = bool(self.screen_stack) and isinstance(self.screen, WalkScreen)
+        return is_walking and (action == "jump" or not self._row.camera.follows_cues)
+
+    def action_resume(self) -> None:
+        """Let the hand follow the cues again."""
+        self._row.camera.follows_cues = True
+        self._announce(Notice(PLAYING))
+        self.screen.refresh_bindings()
+        self.back_to_walk()
+
+    def action_jump(self) -> None:
+        """Complete this visit with simulated sizes, and go to the next or else to the advice."""
+        if not self._is_jumping and self.walk is not None:
+            self._is_jumping = True
+            self._announce(Notice("Filling in the other clusters with simulated sizes …"))
+            self._jump(self.walk)
+
+    @work(thread=True, group="walk")
+    def _jump(self, walk: Walk) -> None:
+        walk.close()
+        self.walk, row = None, self._row
+        view = WalkView(row.store, row.store.ensure_visit(row.block, row.today))
+        row.store.transact(walk_on, view, view.get_current_tag())
+        run_task(row.sketch_rest, row.days[:1])
+        row.days, self.opens_on_advice = row.days[1:] or row.days, not row.days[1:]
+        self.call_later(self._open_visit, row.today)
 
 
 def run_simulated_row(
@@ -158,75 +243,35 @@ def run_simulated_row(
     camera: CameraPreset = CameraPreset.FLASH_RIG,
 ) -> None:
     """Run the app on a simulated row until the operator quits. `data` is the `--data` option."""
-    path = resolve_data_path(data, DataKind.SIMULATED)
+    path, plan = (
+        resolve_data_path(data, DataKind.SIMULATED),
+        partial(plan_block, seed, clusters, camera),
+    )
     with ExitStack() as stack:
         store = stack.enter_context(open_numbered_store(path, DataKind.SIMULATED))
-        orchard = stack.enter_context(
-            closing(OrchardProcess(partial(plan_block, seed, clusters, camera)))
-        )
-        block = ensure_tagged_block(store, seed, orchard.row, "by hand")
+        orchard = stack.enter_context(closing(OrchardProcess(plan)))
+        store.sign_in(OPERATOR)
+        block = ensure_tagged_block(store, seed, orchard.row, days)
         day, visit = find_due_visit(store, block, orchard.row.first_day, days)
-        last = _format_demo_end(path, days)
-        found = (last,) if load_route(store.database, visit).is_complete else ()
-        completion_hint = last if day == days[-1] else NEXT_DAY_HINT
-        of_day = orchard.row.first_day + timedelta(days=day)
-        run_simulated_visit(
-            store, orchard, OrchardWalk(block, visit, of_day, completion_hint), data, found
-        )
+        lines = []
+        if load_route(store.database, visit).is_complete:
+            lines = [f"The demo is over. To start again, delete {path} or use another --data."]
+        sketch = partial(_sketch_rest, path, block, plan)
+        row = SimulatedRowWalk(store, orchard, block, days[days.index(day) :], sketch)
+        run_simulated_visits(row, data, lines)
 
 
-def run_simulated_visit(
-    store: Store,
-    orchard: OrchardProcess,
-    walk: OrchardWalk,
-    data: Path | None,
-    lines: Sequence[str] = (),
+def run_simulated_visits(
+    row: SimulatedRowWalk, data: Path | None, lines: Sequence[str] = ()
 ) -> None:
-    """Run the app on a simulated visit until the operator quits.
-
-    `data` is the `--data` option, and `lines` holds extra messages to show at startup.
-    """
-    found = (*run_startup_check(store).messages, *iter_gps_notices(os.environ), *lines)
-    setup = WalkSetup(store, lambda: walk.day)
+    """Run the app until the operator quits. `lines` are extra messages to show at startup."""
+    found = (*run_startup_check(row.store).messages, *iter_gps_notices(os.environ), *lines)
+    setup, networks = WalkSetup(row.store, lambda: row.today), resolve_data_path(data)
     setup.sign_in(OPERATOR)
-    setup.block, setup.visit = walk.block, walk.visit
-    stops = load_route(store.database, walk.visit).stops
-    taken = {stop.tag_id: len(stop.captures) for stop in stops}
-    day = (walk.day - orchard.row.first_day).days
-    camera = VirtualCamera(OrchardDay(orchard, day), taken)
-    first = VisitView(store, walk.visit).get_current_tag()
-    if first is not None and not taken.get(first):
-        print_notice(RENDERING_NOTICE)
-        camera.prefetch_first(first, RENDER_DEADLINE_S)
-
-    def start(listener: Listener) -> LiveWalk:
-        analysis = WorkerConfig(orchard.row.calibration, data=resolve_data_path(data))
-
-        def notify(event: LiveEvent) -> None:
-            if isinstance(event, Changed):
-                state = replace(
-                    event.state, completion_hint=walk.completion_hint, delay_notice=DELAY_NOTICE
-                )
-                event = replace(event, state=state)
-            listener(event)
-
-        return start_virtual_walk(store, setup.visit or walk.visit, camera, analysis, notify)
-
-    run_app(
-        start,
-        found,
-        build_camera_commands(camera, CameraFault),
-        find_models(resolve_data_path(data)),
-        setup,
-    )
-
-
-def _format_demo_end(path: Path, days: Sequence[int]) -> str:
-    """Return the message that the demo has no more days and how to start over."""
-    return (
-        f"The demo ends after {format_count(len(days), 'day')}. To start over, delete {path}"
-        " or choose another folder with --data."
-    )
+    setup.block, setup.visit = row.block, row.store.ensure_visit(row.block, row.today)
+    commands = build_camera_commands(lambda: row.camera, CameraFault)
+    start, create = partial(row.start, networks), partial(DemoApp, row)
+    run_app(start, found, commands, find_models(networks), setup, create=create)
 
 
 def find_due_visit(
@@ -268,7 +313,7 @@ def run_replay(data: Path | None, folder: Path) -> None:
         run_app(
             start,
             found,
-            build_camera_commands(camera, CONNECTION_FAULTS),
+            build_camera_commands(lambda: camera, CONNECTION_FAULTS),
             find_models(default_path),
         )
 
@@ -332,7 +377,9 @@ def run_season(data: Path | None) -> None:
         store = stack.enter_context(open_numbered_store(path, DataKind.SIMULATED))
         block = list_blocks(store.database)[0]
         last = list_visits(store.database, block.id)[-1]
-        run_simulated_visit(store, orchard, OrchardWalk(block.id, last.id, last.day), data)
+        days = [(last.day - orchard.row.first_day).days]
+        sketch = partial(_sketch_rest, path, block.id, plan_season)
+        run_simulated_visits(SimulatedRowWalk(store, orchard, block.id, days, sketch), data)
 
 
 def _write_season(path: Path) -> None:
@@ -340,3 +387,12 @@ def _write_season(path: Path) -> None:
     from fieldcam.dataset.demo_season import write_season
 
     write_season(path)
+
+
+def _sketch_rest(
+    path: Path, block: EntryId, plan: Callable[[], "BlockPlan"], days: Sequence[int]
+) -> None:
+    """Complete visits with sketches, importing their writer lazily."""
+    from fieldcam.dataset.demo_season import sketch_rest
+
+    sketch_rest(path, block, plan, days)

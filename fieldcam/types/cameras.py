@@ -4,6 +4,11 @@ from enum import StrEnum
 
 from fieldcam.types.images import Calibration
 
+SCAN_YAWS_DEG = (0, -40, 40, -20, 20)
+"""The angles from which a simulated cluster is photographed. Positive is to the right."""
+PREVIEW_STEP = 2
+"""The downsampling factor of a simulated preview."""
+
 
 class CameraPreset(StrEnum):
     """A kind of stereo camera. All except the flash rig work in daylight."""
