@@ -12,16 +12,20 @@ from sqlite_utils import Database
 
 from fieldcam.dataset.forecast import load_block_tracks
 from fieldcam.growth.agreement import Agreement, compute_agreement
+from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.session.view import build_displayed_capture
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.clusters import (
     load_cluster_rows,
+    load_fruitlet_list,
     load_numbers,
+    load_scan_rows,
     load_tracks,
 )
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.history import (
+    find_capture_record,
     list_annotations,
     list_captured_tags,
     list_cluster_captures,
@@ -29,12 +33,13 @@ from fieldcam.store.queries.history import (
 )
 from fieldcam.store.queries.measurements import (
     NamedFruitlet,
+    StoredView,
     list_named_fruitlets,
     pair_measurements,
 )
 from fieldcam.store.queries.walks import compute_visit_times, find_retaken_captures, load_route
 from fieldcam.store.rows.fruit import CaliperSize
-from fieldcam.tracking.tracks import Track, TrackedVisit
+from fieldcam.tracking.tracks import Track, TrackedCluster, TrackedVisit
 from fieldcam.types import (
     Action,
     ActiveAnnotation,
@@ -44,6 +49,7 @@ from fieldcam.types import (
     Presence,
     VisitTimes,
 )
+from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import DisplayedCapture, WalkState
 
 
@@ -81,6 +87,8 @@ class BlockDay:
     unanalyzed: int
     """The number of captures without a result."""
     times: VisitTimes
+    questions: frozenset[int] = frozenset()
+    """The tags of finished scans that lost sight of a fruitlet, which nobody has explained."""
 
 
 def load_cluster_days(database: Database, block: EntryId, tag_id: int) -> tuple[ClusterDay, ...]:
@@ -109,20 +117,22 @@ def _list_fruitlets(tracks: Iterable[Track], day: date) -> tuple[TrackedVisit, .
 
 def load_block_days(database: Database, block: EntryId) -> tuple[BlockDay, ...]:
     """Return a block's visits that have captures or caliper sizes, in date order."""
-    tracks = [track for cluster in load_block_tracks(database, block) for track in cluster.tracks]
+    clusters = load_block_tracks(database, block)
     taken = (visit for visit in list_visits(database, block) if visit.captures or visit.calipered)
-    return tuple(_build_block_day(database, visit.id, visit.day, tracks) for visit in taken)
+    return tuple(_build_block_day(database, visit.id, visit.day, clusters) for visit in taken)
 
 
 def _build_block_day(
-    database: Database, visit: EntryId, day: date, tracks: Sequence[Track]
+    database: Database, visit: EntryId, day: date, clusters: Sequence[TrackedCluster]
 ) -> BlockDay:
     """Summarize one visit to a block: its fruitlet sizes and the states of its clusters."""
     captures = list_visit_captures(database, visit)
     stops = load_route(database, visit).stops
     calipered = {stop.tag_id for stop in stops if stop.is_calipered}
     accepted = {each.tag_id for each in captures if each.action is Action.ACCEPT} | calipered
-    sizes = filter(None, (each.sighting.diameter_mm for each in _list_fruitlets(tracks, day)))
+    seen = [(c.tag_id, each) for c in clusters for each in _list_fruitlets(c.tracks, day)]
+    sizes = filter(None, (each.sighting.diameter_mm for _, each in seen))
+    lost = (tag for tag, e in seen if e.sighting.presence is Presence.NOT_SEEN and not e.answer)
     return BlockDay(
         visit=visit,
         day=day,
@@ -132,6 +142,7 @@ def _build_block_day(
         skipped=sum(stop.state is ClusterState.SKIPPED for stop in stops),
         unanalyzed=sum(p.result is None and p.action is not Action.DISCARD for p in captures),
         times=compute_visit_times(database, visit),
+        questions=frozenset(lost) - calipered,
     )
 
 
@@ -158,6 +169,10 @@ class ClusterHistory:
     """The named fruitlets in the displayed capture, by ID."""
     agreement: Agreement | None = None
     """The agreement of camera and calipers over the whole block."""
+    fruitlets: FruitletList = field(default_factory=FruitletList)
+    """The fruitlet list on the day of the displayed capture."""
+    earlier: DisplayedCapture | None = None
+    """The fullest photo of the visit before that day."""
 
     @property
     def captures(self) -> tuple[CaptureRecord, ...]:
@@ -166,12 +181,12 @@ class ClusterHistory:
 
 
 def load_history(
-    database: Database, state: WalkState, requested: int | None, capture: EntryId | None
+    database: Database, state: WalkState, requested: int | None, capture: EntryId | date | None
 ) -> ClusterHistory:
     """Load one cluster's visits and captures, including the capture to display.
 
     `requested` is the tag ID; see `choose_tag` for the default. `capture` is the ID of the capture
-    to display, by default the last.
+    to display, or a day for its last capture. By default it is the last of all.
     """
     block, tags = state.route.block, list_block_tags(database, state)
     tag_id = choose_tag(requested, state, tags)
@@ -183,6 +198,12 @@ def load_history(
     sizes, named = list_caliper_sizes(database, block), list_named_fruitlets(database, block)
     result = None if shown is None else shown.record.result
     pairs = pair_measurements(sizes, named)
+    day = (shown and shown.record.day) or state.day
+    listed, earlier = (
+        load_fruitlet_list(database, block, tag_id, day),
+        load_last_photo(database, block, tag_id, day),
+    )
+    numbers = {**numbers, **listed.numbers}
     return ClusterHistory(
         tag_id,
         tags,
@@ -191,6 +212,8 @@ def load_history(
         shown and shown.with_numbers(numbers),
         {} if result is None else _collect_names(result.id, sizes, named),
         compute_agreement([p.camera_mm for p in pairs], [p.calipers_mm for p in pairs]),
+        listed,
+        earlier and earlier.with_numbers(numbers),
     )
 
 
@@ -209,13 +232,13 @@ def choose_tag(requested: int | None, state: WalkState, tags: tuple[int, ...]) -
 
 
 def _load_displayed(
-    database: Database, days: tuple[ClusterDay, ...], chosen: EntryId | None
+    database: Database, days: tuple[ClusterDay, ...], chosen: EntryId | date | None
 ) -> DisplayedCapture | None:
     """Load the chosen capture, or else the last one, with its full result."""
     captures = [capture for day in days for capture in day.captures]
     if not captures:
         return None
-    record = next((capture for capture in captures if capture.id == chosen), captures[-1])
+    record = next((each for each in captures[::-1] if chosen in (each.id, each.day)), captures[-1])
     result = None if record.result is None else fetch_result(database, record.result.id)
     return build_displayed_capture(database, record, result)
 
@@ -230,3 +253,38 @@ def _collect_names(
         for seen in named
         if seen.result == result
     }
+
+
+def load_numbered_capture(
+    database: Database, block: EntryId, capture: EntryId
+) -> DisplayedCapture | None:
+    """Load a capture for display with its fruitlets' numbers, or None if it does not exist."""
+    if (record := find_capture_record(database, capture)) is None:
+        return None
+    result = None if record.result is None else fetch_result(database, record.result.id)
+    record = record.with_numbers(load_numbers(database, block, record.tag_id))
+    return build_displayed_capture(database, record, result)
+
+
+def load_sheet_and_photo(
+    database: Database, block: EntryId, tag_id: int, day: date
+) -> tuple[CaliperSheet, DisplayedCapture | None]:
+    """Load a cluster's caliper sheet for a day, and the photo that shows its fruitlets, if any."""
+    sheet = load_caliper_sheet(database, block, tag_id, day)
+    photo = None if sheet.photo is None else load_numbered_capture(database, block, sheet.photo)
+    return sheet, photo
+
+
+def load_last_photo(
+    database: Database, block: EntryId, tag_id: int, day: date
+) -> DisplayedCapture | None:
+    """Load the fullest photo of a cluster's last finished scan before a day, if there is one."""
+    visits = load_scan_rows(database, block, tag_id, day).visits
+    earlier = [visit for visit in visits if visit.day < day and visit.captures]
+    return _load_view(database, earlier[-1].fullest) if earlier else None
+
+
+def _load_view(database: Database, view: StoredView) -> DisplayedCapture:
+    record = find_capture_record(database, view.capture)
+    assert record is not None  # It was just listed.
+    return build_displayed_capture(database, record, fetch_result(database, view.result))

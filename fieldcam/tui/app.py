@@ -3,15 +3,13 @@
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime
-from itertools import chain
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import ClassVar
 
 from textual import work
 from textual.app import App, SystemCommand
 from textual.binding import ActiveBinding, Binding, BindingType
 from textual.command import CommandPalette
-from textual.events import Key
 from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
@@ -19,11 +17,9 @@ from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messag
 from fieldcam.dataset.block_report import write_block_report
 from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS
-from fieldcam.session.aiming import AutoCapture, has_advanced
 from fieldcam.session.setup import WalkSetup
-from fieldcam.tui import appearance as themes
-from fieldcam.tui.appearance import Appearance
-from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.appearance import Appearance, Switch
+from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
 from fieldcam.tui.dialogs.setup import SetupDialogs, apply_change
 from fieldcam.tui.dialogs.walk import Confirmations, DatePrompts
@@ -37,21 +33,17 @@ from fieldcam.tui.keys import (
 )
 from fieldcam.tui.palette import ExtraCommand, iter_palette_commands
 from fieldcam.tui.reports import publish_report
-from fieldcam.tui.screens.aim_screen import AimScreen
-from fieldcam.tui.screens.base import CapturePage, FullScreen, Page
-from fieldcam.tui.screens.block_screen import BlockScreen
+from fieldcam.tui.screens.base import FullScreen, Page
 from fieldcam.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
 from fieldcam.tui.screens.growth_screen import GrowthMemory, GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.log_screen import LogScreen
-from fieldcam.tui.screens.photo_screen import PhotoScreen
 from fieldcam.tui.screens.route_screen import RouteScreen
 from fieldcam.tui.screens.setup_screen import SetUpScreen
-from fieldcam.tui.screens.two_days_screen import TwoDaysScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.tui.sound import Silence, Sound
+from fieldcam.tui.sound import Silence, Sound, Tune
 from fieldcam.tui.text.notices import Notice, to_notice
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.widgets.basic import PlainScrollBar
@@ -63,31 +55,19 @@ from fieldcam.vision.model_registry import Models
 LOG_LINES = 500
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
-WALK_ACTIONS = (
-    "route",
-    "aim",
-    "calipers",
-    "cluster",
-    "two_days",
-    "block",
-    "growth",
-    "device",
-    "log",
-    "restart_analysis",
-)
+WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "log", "restart_analysis")
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
-DEFAULT_APPEARANCE = Appearance()
 ScrollBar.renderer = PlainScrollBar
 
 
 class NavigationGuard:
     """A guard that asks before the key that opened a screen runs one of its `DATA_ACTIONS`.
 
-    Screens reuse keys: 2 opens the comparison and rematches a fruitlet there, and Enter goes from
-    the route to the Walk screen and accepts a photo there. Custom keys add more such pairs. A key
-    that bounces, or is pressed again to go back, must not change data unnoticed.
+    Screens reuse keys: Enter goes from the route to the Walk screen and finishes a scan there.
+    Custom keys add more such pairs. A key that bounces, or is pressed again to go back, must not
+    change data unnoticed.
     """
 
     def __init__(self, app: App[None]) -> None:
@@ -139,23 +119,20 @@ class NavigationApp(BaseApp[None]):
     """The base of the app, which opens screens over a walk that its subclass manages."""
 
     def __init__(self, appearance: Appearance, models: Models | None, lines: Iterable[str]) -> None:
-        # Without color, keep the terminal's own colors. Bold and reverse video still work.
-        super().__init__(ansi_color=None if appearance.color else True)
-        self._appearance, self._models = appearance, models
+        super().__init__(appearance)
+        self._models = models
         self.walk: Walk | None = None
         self.state: WalkState | None = None
-        self.automatic = AutoCapture()
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
         self._growth_memory = GrowthMemory()
-        self._left_growth_details = False
-        """Whether a cluster is being viewed from the Growth screen's list, to which G returns."""
         self.navigation_guard = NavigationGuard(self)
         self.base_page: Page | None = None
         """The screen under all others during a walk."""
 
     def intercept_key(self, key: str) -> bool:
-        """Return True if the navigation guard held this key back to ask for confirmation."""
-        return self.navigation_guard.intercept(key)
+        """Return True if the key answered a question, or was held back to ask for confirmation."""
+        is_answer = isinstance(self.screen, WalkScreen) and self.screen.answer_by_remote(key)
+        return is_answer or self.navigation_guard.intercept(key)
 
     @property
     def expects_readings(self) -> bool:
@@ -171,11 +148,6 @@ class NavigationApp(BaseApp[None]):
         """Open the Route screen."""
         self.open_page(RouteScreen)
 
-    def action_aim(self) -> None:
-        """Open the Aim screen."""
-        if not isinstance(self.screen, AimScreen):
-            self.open_page(lambda walk, state: AimScreen(walk, state, self.automatic))
-
     def action_calipers(self) -> None:
         """Open the Calipers screen over the Walk screen."""
         if not isinstance(self.screen, CaliperScreen):
@@ -183,35 +155,19 @@ class NavigationApp(BaseApp[None]):
         if not isinstance(self.screen, CaliperScreen):
             self.open_page(CaliperScreen)
 
-    def action_cluster(self) -> None:
-        """Open the Cluster screen."""
-        back = "app.growth" if isinstance(self.screen, GrowthScreen) else "app.pop_screen"
-        self.open_page(lambda walk, state: ClusterScreen(walk, state, back))
-
-    def action_two_days(self) -> None:
-        """Open the Two days screen."""
-        over_walk = isinstance(self.screen, WalkScreen)
-        match = self.screen.selected_match if isinstance(self.screen, GrowthScreen) else None
-        self.open_page(lambda walk, state: TwoDaysScreen(walk, state, over_walk, match))
-
-    def action_block(self) -> None:
-        """Open the Block screen."""
-        self.open_page(BlockScreen)
+    def action_cluster(self, tag_id: int | None = None) -> None:
+        """Open the Cluster screen over the current one, on a tag or else on the walk's cluster."""
+        is_open = any(isinstance(screen, ClusterScreen) for screen in self.screen_stack)
+        if self.walk is not None and isinstance(self.screen, Page) and not is_open:
+            self.push_screen(ClusterScreen(self.walk, self.state, tag_id))
 
     def action_leave_page(self) -> None:
-        """Go from the Growth screen to the Block screen, or close the Calipers screen."""
-        if isinstance(self.screen, GrowthScreen):
-            self.action_block()
-        else:
-            self.pop_screen()
+        """Close the Growth or Calipers screen."""
+        self.pop_screen()
 
     def action_growth(self) -> None:
         """Open the Growth screen."""
-        match = self.screen.match if isinstance(self.screen, TwoDaysScreen) else None
-        details = self._left_growth_details
-        self.open_page(
-            lambda walk, state: GrowthScreen(walk, state, self._growth_memory, match, details)
-        )
+        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._growth_memory))
 
     def action_device(self) -> None:
         """Open the Device screen."""
@@ -230,24 +186,13 @@ class NavigationApp(BaseApp[None]):
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
         """Open the screen that `make(walk, state)` creates, unless a dialog is open.
 
-        It opens over the Walk, Aim or Calipers screen, and replaces any other page.
+        It opens over the Walk or Calipers screen, and replaces all other pages.
         """
-        if isinstance(self.screen, SetUpScreen):
-            self.back_to_walk()
-        if self.walk is None or not isinstance(self.screen, Page):
+        if self.walk is None or not isinstance(self.screen, Page | SetUpScreen):
             return
-        page = self.configure_page(make(self.walk, self.state))
-        page.selected_tag = self.screen.selected_tag
-        if not isinstance(page, ClusterScreen | TwoDaysScreen):
-            self._left_growth_details = False
-        elif not isinstance(self.screen, ClusterScreen | TwoDaysScreen):
-            self._left_growth_details = (
-                isinstance(self.screen, GrowthScreen) and self.screen.details
-            )
-        if isinstance(self.screen, WalkScreen | AimScreen | CaliperScreen):
-            self.push_screen(page)
-        else:
-            self.switch_screen(page)
+        while not isinstance(self.screen, WalkScreen | CaliperScreen):
+            self.pop_screen()
+        self.push_screen(make(self.walk, self.state))
 
     def back_to_walk(self) -> None:
         """Close all screens above the Walk screen."""
@@ -260,16 +205,6 @@ class NavigationApp(BaseApp[None]):
         if self.walk is not None:
             self.walk.submit(Refresh())
 
-    def leave_aim(self) -> None:
-        """Close the Aim or Photo screen, because the Walk screen shows the new capture."""
-        if isinstance(self.screen, AimScreen | PhotoScreen):
-            self.pop_screen()
-
-    def configure_page(self, page: Page) -> Page:
-        """Apply this terminal's image style to a page and return the page."""
-        page.image_style = self._appearance.image_style
-        return page
-
     @property
     def mounted_screens(self) -> list[FullScreen]:
         """The open screens that have widgets. A screen opened during shutdown has none."""
@@ -280,20 +215,19 @@ class NavigationApp(BaseApp[None]):
 class FieldcamApp(NavigationApp):
     """The field app. `start` creates a walk that sends its events to the given listener."""
 
-    TITLE = "fieldcam"
     hidden_subjects: ClassVar[frozenset[Subject]] = frozenset()
     """The lines that the Setup screen leaves out."""
     opens_on_setup = False
     """Whether to stay on the Setup screen, instead of opening the chosen block's walk."""
     opens_on_advice = False
     """Whether the Growth screen opens as soon as a walk has started."""
-    CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
-            Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
-            Binding("v", "cluster", "Cluster", tooltip="Cluster: photos from all days"),
-            Binding("b", "block", "Block", tooltip="Block: sizes, missing clusters"),
-            Binding("i", "device", "Device", tooltip="Device: camera, disk, networks"),
+            Binding("o,b", "route", "Route", tooltip="Route: go to any cluster"),
+            Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
+            Binding("v", "cluster", "Cluster", show=False, tooltip="Cluster: photos, matches"),
+            Binding("i", "device", "Device", show=False, tooltip="Device: camera, disk, sync"),
+            Binding("s", "mute", "Sound", show=False, tooltip="Sound on, off"),
             Binding("e", "set_up", "Setup", show=False, tooltip="Setup: block, route, sprays"),
             Binding("l", "log", "Log", show=False, tooltip="Log: events of this walk"),
             Binding("d", "switch_theme", "Theme", show=False, tooltip="Theme: day or night colors"),
@@ -318,16 +252,14 @@ class FieldcamApp(NavigationApp):
         models: Models | None = None,
         appearance: Appearance = DEFAULT_APPEARANCE,
         setup: WalkSetup | None = None,
-        save_theme: Callable[[str], None] = lambda theme: None,
     ) -> None:
         """Create the app.
 
         `lines` are the initial log messages, and `extra_commands` are added to the palette. With
-        `setup`, `start` creates the walk for its current visit. `save_theme` stores the chosen
-        theme.
+        `setup`, `start` creates the walk for its current visit.
         """
         super().__init__(appearance, models, lines)
-        self._start, self._setup, self.save_theme = start, setup, save_theme
+        self._start, self._setup = start, setup
         self._walk_key: tuple[EntryId | None, float | None] = (None, None)
         self.sound: Sound = Silence() if sound is None else sound
         self.manager = ServiceManager()
@@ -339,18 +271,18 @@ class FieldcamApp(NavigationApp):
         )
         self._first_notice: Notice | None = None
         """The first message of the next walk."""
-        self._current_notice = Notice("")
         self._extra_commands = tuple(extra_commands)
-        for theme in themes.ALL_THEMES:
-            self.register_theme(theme)
-        self.theme = appearance.theme
+        self._frame: events.Previewed | None = None
+        """The newest live frame that is not shown yet."""
 
     def on_mount(self) -> None:
         """Set up the keys and timers, then start the walk or open the Setup screen."""
         if self._date_prompts is not None:
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
-        self.set_keymap({**self.custom_keymap, "capture": self._get_shutter_keys()})
-        set_key_labels(chain(*BINDING_GROUPS), self.custom_keymap)
+        # The footer lists remapped keys last, so all are remapped in order to keep their order.
+        defaults = {each.id: each.key for each in WALK_BINDINGS if each.id}
+        self.set_keymap({**defaults, **self.custom_keymap, "capture": self._get_shutter_keys()})
+        set_key_labels(WALK_BINDINGS, self.custom_keymap)
         if self._setup is None or self._setup.visit is not None:
             self._begin_walk()
         else:
@@ -363,12 +295,6 @@ class FieldcamApp(NavigationApp):
         if self.log_lines:
             self.push_screen(NoticeDialog(self.log_lines))
         self._start_systemd_timers()
-
-    def on_key(self, event: Key) -> None:
-        """Treat an unhandled uppercase letter as lowercase, for Shift and Caps Lock."""
-        if event.character is not None and event.character.isalpha() and event.character.isupper():
-            event.stop()
-            self.simulate_key(event.character.lower())
 
     def _handle_walk_event(self, event: events.LiveEvent) -> None:
         """Handle a walk event in the UI thread by showing a state, question or notice.
@@ -383,21 +309,19 @@ class FieldcamApp(NavigationApp):
             self._confirmations.ask(event, self.state)
         elif isinstance(event, events.DateConfirmationRequested):
             self._ask_about_new_day()
-        elif isinstance(event, events.Previewed | events.PreviewStopped):
-            if isinstance(self.screen, AimScreen):
-                self.screen.show_preview(event)
-        elif (notice := to_notice(event, self.state)) is not None:
+        elif (notice := to_notice(event)) is not None:
             self._announce(notice)
         if isinstance(event, events.Saved | events.StorageFailed):
             # After a capture, the next key is meant for the new photo.
             self.navigation_guard.reset()
-            self.leave_aim()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Disable walk actions without a walk, and all but quit and help if the window is small."""
         screen = self.screen_stack[-1] if self.screen_stack else None
         if isinstance(screen, FullScreen) and screen.too_small:
             return action in SMALL_WINDOW_ACTIONS
+        if action in ("route", "growth") and isinstance(screen, RouteScreen | GrowthScreen):
+            return (action == "growth") is isinstance(screen, RouteScreen)
         return self.walk is not None or action not in WALK_ACTIONS
 
     def action_set_up(self, subject: str = "") -> None:
@@ -434,14 +358,6 @@ class FieldcamApp(NavigationApp):
         elif isinstance(self.screen, FullScreen):
             self.push_screen(ConfirmDialog(QUIT_QUESTION), lambda yes: self.exit() if yes else None)
 
-    def action_switch_theme(self) -> None:
-        """Switch between the day and night themes."""
-        self.theme = themes.OPPOSITE_THEME.get(self.theme, self._appearance.theme)
-        self.save_theme(self.theme)
-        if self.state is not None:
-            # The bars use theme colors, which Textual updates only after this handler.
-            self.call_next(self._show_state, self.state)
-
     def action_report(self) -> None:
         """Write the block's HTML report into the data folder, in the background."""
         if self.state is not None:
@@ -473,16 +389,14 @@ class FieldcamApp(NavigationApp):
 
     def create_base_page(self, walk: Walk) -> Page:
         """Return the screen that lies under all others during a walk."""
-        return WalkScreen(walk)
+        return WalkScreen(walk, self.play)
 
     def _begin_walk(self) -> None:
         """Start a walk and replace all screens with its Walk screen."""
         while len(self.screen_stack) > 1:
             self.pop_screen()
         self.walk = self._start(self._post_walk_event)
-        # Forget the clusters that were captured automatically on the previous visit.
-        self.automatic = AutoCapture(self.automatic.on)
-        self.base_page = self.configure_page(self.create_base_page(self.walk))
+        self.state, self.base_page = None, self.create_base_page(self.walk)
         self.push_screen(self.base_page)
         if self.opens_on_advice:
             self.action_growth()
@@ -543,7 +457,25 @@ class FieldcamApp(NavigationApp):
         self._post_walk_event(apply_change(change, self._apply_change))
 
     def _post_walk_event(self, event: events.LiveEvent) -> None:
-        self.call_later(self._handle_walk_event, event)
+        if not isinstance(event, events.Previewed):
+            self.call_later(self._handle_walk_event, event)
+            return
+        self._frame = event  # A busy screen skips frames instead of falling behind.
+        self.call_later(self._show_frame)
+
+    def _show_frame(self) -> None:
+        frame, self._frame = self._frame, None
+        if frame is not None and self.screen_stack and isinstance(self.screen, WalkScreen):
+            self.screen.show_preview(frame)
+
+    def play(self, tune: Tune, words: str = "") -> None:
+        """Play a tune and say some words, unless the sound is off."""
+        if Switch.MUTE not in self.switches:
+            self.sound.run(tune, words)
+
+    def action_mute(self) -> None:
+        """Turn the sound off or on, and remember that."""
+        self._announce(Notice(f"The sound is {'off' if self.toggle(Switch.MUTE) else 'on'}."))
 
     def _use_learned_key(self, key: str | None) -> None:
         """Add a key pressed on a remote control to the shutter keys for this session."""
@@ -560,48 +492,30 @@ class FieldcamApp(NavigationApp):
         self._announce(Notice(command.run()))
 
     def _show_state(self, state: WalkState) -> None:
-        """Show a new walk state on all open pages.
-
-        In automatic capture mode, this also opens the Aim screen when the walk moves on to the next
-        cluster.
-        """
-        before, self.state = self.state, state
+        """Show a new walk state on all open pages."""
+        self.state = state
         self._confirmations.withdraw(state)
         for page in self.mounted_screens:
             if isinstance(page, Page):
                 page.show(state)
-        by_caliper = any(isinstance(screen, CaliperScreen) for screen in self.screen_stack)
-        if self.automatic.on and before and not by_caliper and has_advanced(before, state):
-            self.action_aim()
 
     def _announce(self, notice: Notice) -> None:
         """Log a notice, play its sound and show it on all open screens."""
         self.log_lines.append(f"{datetime.now():%H:%M:%S}  {notice.text}")
         if notice.tune is not None:
-            self.sound.run(notice.tune)
-        if notice.late:
-            notice = self._current_notice.extend(notice.text)
-        else:
-            self._current_notice = notice
-        for frame in self.mounted_screens:
-            frame.show_notice(notice)
+            self.play(notice.tune)
+        for screen in self.mounted_screens:
+            if not notice.is_routine or isinstance(screen, WalkScreen | LogScreen):
+                screen.show_notice(notice)
 
 
 TEXTUAL_BINDINGS = (
     Binding(FieldcamApp.COMMAND_PALETTE_BINDING, "command_palette", "Search for commands"),
     Binding("ctrl+c", "help_quit", "How to quit"),
 )
-BINDING_GROUPS = tuple(
-    [
-        binding
-        for binding in (
-            *screen.BINDINGS,
-            *CapturePage.BINDINGS,
-            *FieldcamApp.BINDINGS,
-            *TEXTUAL_BINDINGS,
-        )
-        if isinstance(binding, Binding)
-    ]
-    for screen in (WalkScreen, AimScreen)
-)
-"""The bindings of the Walk and Aim screens, within each of which keys must be unique."""
+WALK_BINDINGS = [
+    binding
+    for binding in (*WalkScreen.BINDINGS, *FieldcamApp.BINDINGS, *TEXTUAL_BINDINGS)
+    if isinstance(binding, Binding)
+]
+"""The bindings of the Walk screen, among which keys must be unique."""

@@ -1,17 +1,16 @@
-"""The app's appearance on a terminal: color themes and the way images are drawn.
+"""The app's look: its two themes, the way pictures are drawn, and the choices that are remembered.
 
-`FIELDCAM_IMAGES` may be `kitty`, `sixel`, `blocks`, `cells` or `none`. If it is unset, the
-terminal is asked whether it can show pixels, and half blocks are used if it cannot.
+`FIELDCAM_IMAGES` may be `kitty`, `sixel`, `framebuffer`, `blocks`, `cells` or `none`. If it is
+unset, the terminal is asked whether it can show pixels.
 
-Status colors have a contrast of at least 7:1. Green is good, yellow needs an answer, red is bad or
-excluded, and blue is selected or in progress. White and gray are neutral. Terminals with 16
-colors have their own themes, because their red lacks contrast and only black is dark enough on
-their gray.
+Color marks state only. Green is good, amber needs the operator, red is bad, and blue is selected or
+in progress. Text has a contrast of at least 7:1, and so has black on the band's fills, which are
+the same by day and by night. The grays are nearly neutral, so that they stay gray with 256 colors.
 """
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
@@ -21,106 +20,101 @@ from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
-from fieldcam.tui.terminal import Graphics, load_image_widgets
-from fieldcam.tui.text.glyphs import has_utf8
+from fieldcam.tui.pixels import Framebuffer
+from fieldcam.tui.terminal import DEFAULT_CELL_PX, Graphics, has_utf8
 
-DARK = Theme(
-    name="fieldcam-dark",
-    dark=True,
-    primary="#8cc8ff",
-    secondary="#b8b8b8",
-    accent="#8cc8ff",
-    success="#7cff9b",
-    warning="#ffd75f",
-    error="#ff9b9b",
-    foreground="#ffffff",
-    background="#000000",
-    surface="#000000",
-    panel="#262626",
-    variables={"footer-key-foreground": "#8cc8ff", "footer-background": "#262626"},
-)
-LIGHT = Theme(
-    name="fieldcam-light",
-    dark=False,
-    primary="#003a9e",
-    secondary="#484848",
-    accent="#003a9e",
-    success="#005a1e",
-    warning="#7a3b00",
-    error="#a00000",
-    foreground="#000000",
-    background="#ffffff",
-    surface="#ffffff",
-    panel="#e6e6e6",
-    variables={"footer-key-foreground": "#003a9e", "footer-background": "#e6e6e6"},
-)
-CONSOLE = Theme(
-    name="fieldcam-console",
-    dark=True,
-    primary="#55ffff",
-    secondary="#aaaaaa",
-    accent="#55ffff",
-    success="#55ff55",
-    warning="#ffff55",
-    error="#ff55ff",
-    foreground="#ffffff",
-    background="#000000",
-    surface="#000000",
-    panel="#0000aa",
-    variables={"footer-key-foreground": "#ffff55", "footer-background": "#0000aa"},
-)
-CONSOLE_LIGHT = Theme(
-    name="fieldcam-console-light",
-    dark=False,
-    primary="#000000",
-    secondary="#000000",
-    accent="#000000",
-    success="#000000",
-    warning="#000000",
-    error="#000000",
-    foreground="#000000",
-    background="#aaaaaa",
-    surface="#aaaaaa",
-    panel="#ffffff",
-    variables={"footer-key-foreground": "#0000aa", "footer-background": "#ffffff"},
-)
-ALL_THEMES = (DARK, LIGHT, CONSOLE, CONSOLE_LIGHT)
-OPPOSITE_THEME = {
-    DARK.name: LIGHT.name,
-    LIGHT.name: DARK.name,
-    CONSOLE.name: CONSOLE_LIGHT.name,
-    CONSOLE_LIGHT.name: CONSOLE.name,
-}
-"""The day or night counterpart of each theme."""
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
 
 
+class Tone(StrEnum):
+    """The kind of a state."""
+
+    GOOD = "good"
+    ASK = "ask"
+    BAD = "bad"
+    BUSY = "busy"
+    PLAIN = "plain"
+
+
+FILLS = {
+    Tone.GOOD: "#4ade80",
+    Tone.ASK: "#fbbf24",
+    Tone.BAD: "#f87171",
+    Tone.BUSY: "#7dd3fc",
+    Tone.PLAIN: "#d4d4d8",
+}
+
+
+def _make_theme(name: str, dark: bool, line: str, **colors: str) -> Theme:
+    variables = {f"fill-{tone}": color for tone, color in FILLS.items()} | {
+        "line": line,
+        "footer-background": colors["panel"],
+        "footer-key-foreground": colors["primary"],
+        "footer-description-foreground": colors["foreground"],
+        "scrollbar": line,
+        "scrollbar-background": colors["background"],
+    }
+    shared = {"accent": colors["primary"], "surface": colors["background"]}
+    return Theme(name, dark=dark, variables=variables, **colors, **shared)  # type: ignore[arg-type]
+
+
+DARK = _make_theme(
+    "fieldcam-dark",
+    dark=True,
+    line="#6b7280",
+    primary="#7dd3fc",
+    secondary="#b0b6bf",
+    success="#4ade80",
+    warning="#fbbf24",
+    error="#fca5a5",
+    foreground="#f4f4f5",
+    background="#0d0f11",
+    panel="#23262b",
+)
+LIGHT = _make_theme(
+    "fieldcam-light",
+    dark=False,
+    line="#6b7280",
+    primary="#003a9e",
+    secondary="#42474e",
+    success="#005a1e",
+    warning="#723700",
+    error="#960000",
+    foreground="#000000",
+    background="#ffffff",
+    panel="#e9eaec",
+)
+
+
 class ImageStyle(StrEnum):
-    """The way in which images are drawn."""
+    """The way in which pictures are drawn."""
 
     KITTY = "kitty"
-    """Pixels, using the kitty graphics protocol."""
     SIXEL = "sixel"
     """Sixel graphics, supported by xterm, foot, WezTerm and others."""
+    FRAMEBUFFER = "framebuffer"
+    """Pixels on the Linux console."""
     BLOCKS = "blocks"
-    """Two pixels per cell."""
+    """Diagrams, and two pixels per cell on the Photo screen."""
     CELLS = "cells"
-    """One pixel per cell, which needs no special glyph."""
+    """Diagrams, and one pixel per cell on the Photo screen, which needs no special glyph."""
     NONE = "none"
-    """No images."""
+    """Diagrams only."""
 
-
-PIXEL_STYLES = (ImageStyle.KITTY, ImageStyle.SIXEL)
-"""The styles that show true pixels, through textual-image."""
+    @property
+    def has_pixels(self) -> bool:
+        """Whether it shows true pixels."""
+        return self in (ImageStyle.KITTY, ImageStyle.SIXEL, ImageStyle.FRAMEBUFFER)
 
 
 @dataclass(frozen=True, slots=True)
 class Appearance:
-    """The display settings for a terminal."""
+    """What a terminal can display."""
 
     image_style: ImageStyle = ImageStyle.BLOCKS
-    theme: str = DARK.name
     color: bool = True
+    cell_px: tuple[int, int] = DEFAULT_CELL_PX
+    framebuffer: Framebuffer | None = None
 
 
 def _ask_terminal() -> Graphics:
@@ -134,63 +128,53 @@ def _ask_terminal() -> Graphics:
 def choose_appearance(
     environ: Mapping[str, str], ask: Callable[[], Graphics] = _ask_terminal
 ) -> Appearance:
-    """Choose the image style and colors from the environment variables.
+    """Choose the image style from the environment variables.
 
     If pixel graphics are possible, `ask` is called to query the terminal.
     """
-    terminal = environ.get("TERM", "")
+    terminal, named = environ.get("TERM", ""), environ.get(IMAGE_STYLE_VARIABLE, "")
     if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
         return Appearance(ImageStyle.NONE, color=False)
-    named = environ.get(IMAGE_STYLE_VARIABLE, "")
-    if terminal == "linux":
-        return Appearance(
-            ImageStyle.NONE if named == ImageStyle.NONE else ImageStyle.CELLS, CONSOLE.name
-        )
     style = ImageStyle(named) if named in tuple(ImageStyle) else None
-    graphics = ask() if style in (None, *PIXEL_STYLES) else Graphics()
-    # Konsole and WezTerm report kitty graphics, but only their sixels work. Sixels do not scale.
+    if terminal == "linux" or style is ImageStyle.FRAMEBUFFER:
+        is_wanted = style in (None, ImageStyle.FRAMEBUFFER) and "SSH_CONNECTION" not in environ
+        if is_wanted and (found := Framebuffer.find(environ)) is not None:
+            return Appearance(ImageStyle.FRAMEBUFFER, framebuffer=found)
+        return Appearance(style if style is ImageStyle.NONE else ImageStyle.CELLS)
+    graphics = ask() if style is None or style.has_pixels else Graphics()
+    # Konsole and WezTerm report kitty graphics, but their sixels work better. Sixels do not scale.
     if style is None and graphics.has_sixel:
         style = ImageStyle.SIXEL if graphics.cell_px else ImageStyle.BLOCKS
     elif style is None:
         style = ImageStyle.KITTY if graphics.has_kitty else ImageStyle.BLOCKS
     if style is ImageStyle.BLOCKS and not has_utf8(environ):
         style = ImageStyle.CELLS
-    if style in PIXEL_STYLES:
-        load_image_widgets(graphics.cell_px)
-    return Appearance(style, CONSOLE.name if _has_only_16_colors(environ) else DARK.name)
+    return Appearance(style, cell_px=graphics.cell_px or DEFAULT_CELL_PX)
 
 
-def _has_only_16_colors(environ: Mapping[str, str]) -> bool:
-    """Return whether Rich will reduce all colors to 16, which makes the dark panels black."""
-    terminal, colors = environ.get("TERM", "").lower(), environ.get("COLORTERM", "").lower()
-    has_more = colors in ("truecolor", "24bit") or terminal.endswith(("256color", "kitty"))
-    return bool(terminal) and not has_more
+class Switch(StrEnum):
+    """A choice that the app remembers. Each is off until the operator turns it on."""
+
+    DAY_COLORS = "day-colors"
+    MANUAL_SHUTTER = "manual-shutter"
+    MUTE = "mute"
 
 
-def apply_theme(appearance: Appearance, theme: str | None) -> Appearance:
-    """Return the appearance with the saved `theme` if that is its day/night counterpart."""
-    return (
-        replace(appearance, theme=theme)
-        if theme == OPPOSITE_THEME[appearance.theme]
-        else appearance
-    )
-
-
-def load_saved_theme() -> str | None:
-    """Return the name of the last chosen theme without validating it, or None."""
-    if (path := _get_theme_path()) is not None:
+def load_switches() -> frozenset[Switch]:
+    """Return the switches that are on, or none if they cannot be read."""
+    if (path := _get_switches_path()) is not None:
         with suppress(OSError, UnicodeDecodeError):
-            return path.read_text(encoding="utf-8").strip()
-    return None
+            return frozenset(each for each in Switch if each in path.read_text("utf-8").split())
+    return frozenset()
 
 
-def save_chosen_theme(name: str) -> None:
-    """Save the chosen theme, ignoring write errors."""
-    if (path := _get_theme_path()) is not None:
+def save_switches(switches: frozenset[Switch]) -> None:
+    """Remember the switches that are on, ignoring write errors."""
+    if (path := _get_switches_path()) is not None:
         with suppress(StorageError):
-            write_durably(path, f"{name}\n".encode())
+            write_durably(path, "".join(f"{each}\n" for each in sorted(switches)).encode())
 
 
-def _get_theme_path() -> Path | None:
+def _get_switches_path() -> Path | None:
     folder = get_user_folder(UserFolder.STATE)
-    return None if folder is None else folder / "fieldcam" / "theme"
+    return None if folder is None else folder / "fieldcam" / "switches"

@@ -1,4 +1,4 @@
-"""The base class of all apps, with orderly key handling and clean shutdown on signals.
+"""The base class of all apps, with their look, orderly key handling and clean shutdown on signals.
 
 Textual handles only Ctrl+C. Any other signal would kill it and leave the terminal in raw mode on
 the alternate screen.
@@ -11,25 +11,31 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
+from pathlib import Path
 from time import monotonic
 from types import FrameType
 from typing import Any, Generic, TypeVar
 
 from textual.app import App, ReturnType
+from textual.binding import Binding
 from textual.dom import DOMNode
 from textual.driver import Driver
 from textual.events import Event, Key, Paste
+from textual.keys import _character_to_key
 from textual.widgets import Input
 from textual.worker import WorkerFailed
 
 from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
+from fieldcam.tui.appearance import DARK, LIGHT, Appearance, Switch, load_switches, save_switches
 from fieldcam.tui.readings import BURST_GAP_S, CURSOR_KEYS, Burst
 
 ROUNDS = 3
 """The passes from the focused widget to the app: the key, its message and a new screen."""
+PASTED_KEYS = {"\r": "enter", "\t": "tab"}
 KEY_TIMEOUT_S = 2.0
 """A widget that never responds must not block the keyboard."""
+DEFAULT_APPEARANCE = Appearance()
 Result = TypeVar("Result")
 
 
@@ -50,6 +56,13 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         """Queue key and paste events so that each is fully handled before the next."""
         if not isinstance(event, Key | Paste) or event.is_forwarded:
             await super().on_event(event)
+            return
+        if isinstance(event, Paste) and not isinstance(self.focused, Input):
+            # Outside a field, the letters of a pasted sentence or path would all be shortcuts.
+            if self.expects_readings or len(event.text.strip()) == 1:
+                for character in event.text.replace("\r\n", "\r").replace("\n", "\r"):
+                    name = PASTED_KEYS.get(character) or _character_to_key(character)
+                    await self.on_event(Key(name, character))
             return
         # Only a real terminal gives keys their true times.
         if isinstance(event, Key) and not self.is_headless:
@@ -119,16 +132,55 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
 
 
 class BaseApp(OrderedKeysApp[Result], Generic[Result]):
-    """An app that can be asked to exit at any time, even before it runs."""
+    """An app with fieldcam's look, which can be asked to exit at any time, even before it runs."""
 
+    TITLE = "fieldcam"
+    CSS_PATH = Path(__file__).with_name("fieldcam.tcss")
     _signal_loop: asyncio.AbstractEventLoop | None = None
     _should_exit = False
 
-    def __init__(self, ansi_color: bool | None = None) -> None:
-        """Create the app. With `ansi_color`, the terminal's own colors are kept."""
+    def __init__(self, appearance: Appearance = DEFAULT_APPEARANCE) -> None:
+        """Create the app, with the colors and other switches that were last chosen."""
         if not os.environ.get("NO_COLOR"):
             os.environ.pop("NO_COLOR", None)  # Textual would honor even an empty value.
-        super().__init__(ansi_color=ansi_color)
+        # Without color, keep the terminal's own colors. Bold and reverse video still work.
+        super().__init__(ansi_color=None if appearance.color else True)
+        self.appearance, self.switches = appearance, load_switches()
+        for theme in (DARK, LIGHT):
+            self.register_theme(theme)
+        self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name
+        self.animation_level = "none"
+
+    def get_theme_variable_defaults(self) -> dict[str, str]:
+        """Return the style sheet's own variables, which it needs before a theme is set."""
+        return DARK.variables
+
+    def toggle(self, switch: Switch) -> bool:
+        """Turn a switch on or off, remember that, and return whether it is now on."""
+        self.switches ^= {switch}
+        save_switches(self.switches)
+        return switch in self.switches
+
+    def action_switch_theme(self) -> None:
+        """Switch between the day and night themes."""
+        self.theme = (LIGHT if self.toggle(Switch.DAY_COLORS) else DARK).name
+
+    def on_key(self, event: Key) -> None:
+        """Treat an unhandled uppercase letter as lowercase, for Shift and Caps Lock."""
+        if event.character is not None and event.character.isalpha() and event.character.isupper():
+            event.stop()
+            self.simulate_key(event.character.lower())
+
+    def get_key_display(self, binding: Binding) -> str:
+        """Return a key's name in the footer. Not every font has Textual's symbol for Enter."""
+        return "enter" if binding.key == "enter" else super().get_key_display(binding)
+
+    def write_pixels(self, text: str, may_drop: bool = False) -> None:
+        """Send a picture to the terminal, unless it `may_drop` and the terminal is behind."""
+        driver = self._driver
+        if driver is not None and not (may_drop and getattr(driver, "is_behind", False)):
+            driver.write(text)
+            driver.flush()
 
     def get_driver_class(self) -> type[Driver]:
         """Return the driver class, substituting `TerminalDriver` for the Linux driver."""

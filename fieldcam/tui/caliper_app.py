@@ -12,7 +12,7 @@ from fieldcam.tui.text.setup import Subject
 from fieldcam.types import events
 from fieldcam.types.commands import Walk
 
-CAMERA_ACTIONS = ("aim", "cluster", "two_days", "block", "device", "restart_analysis", "learn_key")
+CAMERA_ACTIONS = ("cluster", "device", "restart_analysis", "learn_key", "mute")
 
 
 class CaliperApp(FieldcamApp):

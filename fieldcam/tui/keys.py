@@ -25,10 +25,8 @@ from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
 
 FRUITLET_BINDINGS = (
-    Binding(
-        "up", "choose(-1)", "Previous fruitlet", show=False, tooltip="Select the previous fruitlet"
-    ),
-    Binding("down", "choose(1)", "Next fruitlet", show=False, tooltip="Select the next fruitlet"),
+    Binding("up", "choose(-1)", "Previous fruitlet", show=False, tooltip="Previous fruitlet"),
+    Binding("down", "choose(1)", "Next fruitlet", show=False, tooltip="Next fruitlet"),
 )
 """The bindings shared by all screens that list fruitlets."""
 RESERVED_KEYS = {"escape": "Back", "q": "Quit", "ctrl+q": "Quit", "ctrl+c": "How to quit"}
@@ -41,11 +39,10 @@ _KEY_NAMES = {
     "pagedown": "PgDn",
     "question_mark": "?",
     "plus": "+",
+    **{name: name.capitalize() for name in ("up", "down", "left", "right", "tab")},
 }
 _REMAPPED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingProxyType({}))
 """The running app's custom key names by default key name."""
-BindingGroups = Sequence[Sequence[Binding]]
-"""The bindings that are active together on each screen."""
 MAX_PROBLEMS = 5
 """The limit on reported problems, since an unrelated file has one on every line."""
 SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
@@ -54,8 +51,7 @@ DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"
 SHUTTER_BINDING = Binding(
     DEFAULT_SHUTTER_KEYS,
     "shoot",
-    "Capture",
-    show=False,
+    "Photo",
     priority=True,
     id="capture",
     tooltip="Take the photo",
@@ -88,7 +84,7 @@ def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
     return tuple(found.values())
 
 
-def find_action_key(screen: Screen[object], action: str) -> str:
+def find_action_key(screen: Screen[None], action: str) -> str:
     """Return the name of an action's first key, or an empty string if it has none."""
     bindings = (active.binding for active in screen.active_bindings.values())
     found = (b for b in bindings if b.action.removeprefix("app.") == action)
@@ -126,7 +122,7 @@ _ALIASES = {
     **{"esc": "escape", "pgup": "pageup", "pgdn": "pagedown", "return": "enter"},
 }
 """Key aliases. For example, terminals send Enter for Ctrl+M."""
-_RENAMED_COMMANDS = {"accept": "finish"}
+_RENAMED_COMMANDS = {"accept": "finish", "block": "route", "two_days": "cluster"}
 """The current names of commands that a `keys.toml` written for version 0.3.0 may use."""
 
 
@@ -145,13 +141,15 @@ def make_configurable(*bindings: Binding) -> list[BindingType]:
     return [replace(each, id=_to_command_id(each.description)) for each in bindings]
 
 
-def load_custom_keys(screens: BindingGroups) -> CustomKeys:
+def load_custom_keys(bindings: Sequence[Binding]) -> CustomKeys:
     """Load the current user's custom keys."""
     folder = get_user_folder(UserFolder.CONFIG)
-    return CustomKeys() if folder is None else read_keys(folder / "fieldcam" / "keys.toml", screens)
+    return (
+        CustomKeys() if folder is None else read_keys(folder / "fieldcam" / "keys.toml", bindings)
+    )
 
 
-def read_keys(path: Path, screens: BindingGroups) -> CustomKeys:
+def read_keys(path: Path, bindings: Sequence[Binding]) -> CustomKeys:
     """Read custom keys, skipping invalid lines. A missing file gives no custom keys."""
     try:
         lines = path.read_text(encoding="utf-8-sig").splitlines()
@@ -164,12 +162,12 @@ def read_keys(path: Path, screens: BindingGroups) -> CustomKeys:
     for number, line in enumerate(lines, start=1):
         try:
             for name, value in _parse_line(line, number).items():
-                if (command := _resolve_command(name, screens)) in wanted:
+                if (command := _resolve_command(name, bindings)) in wanted:
                     raise InputError(f"{name} already has a key, so line {number} is ignored.")
                 wanted[command] = tuple(_parse_keys(name, value))
         except InputError as error:
             problems.append(f"{path.name}: {error}")
-    while (taken := next(_iter_conflicts(wanted, screens), None)) is not None:
+    while (taken := next(_iter_conflicts(wanted, bindings), None)) is not None:
         name, key, other = taken
         del wanted[name]
         message = f"{name} keeps its default key because {format_key(key)} is used for {other}"
@@ -194,9 +192,9 @@ def _to_command_id(description: str) -> str:
     return description.lower().replace(" ", "_").replace("-", "_")
 
 
-def _resolve_command(name: str, screens: BindingGroups) -> str:
+def _resolve_command(name: str, bindings: Sequence[Binding]) -> str:
     """Return the binding ID for a command name in keys.toml, or raise InputError."""
-    known = {binding.id: None for screen in screens for binding in screen if binding.id}
+    known = {binding.id: None for binding in bindings if binding.id}
     found = _to_command_id(name)
     if (found := _RENAMED_COMMANDS.get(found, found)) in known:
         return found
@@ -220,24 +218,23 @@ def _parse_keys(name: str, value: object) -> Iterator[str]:
 
 
 def _iter_conflicts(
-    wanted: Mapping[str, Sequence[str]], screens: BindingGroups
+    wanted: Mapping[str, Sequence[str]], bindings: Sequence[Binding]
 ) -> Iterator[tuple[str, str, str]]:
     """Yield (command, key, existing function) for each custom key that is already taken.
 
     The default shutter keys stay reserved even if the shutter gets more keys.
     """
-    for screen in screens:
-        functions = {
-            key: binding.description
-            for binding in screen
-            if binding.id not in wanted or binding.priority
-            for key in binding.key.split(",")
-        } | RESERVED_KEYS
-        here = {binding.id: binding.description for binding in screen}
-        for name, keys in wanted.items():
-            for key in keys if name in here else ():
-                if functions.setdefault(key, here[name]) != here[name]:
-                    yield name, key, functions[key]
+    functions = {
+        key: binding.description
+        for binding in bindings
+        if binding.id not in wanted or binding.priority
+        for key in binding.key.split(",")
+    } | RESERVED_KEYS
+    labels = {binding.id: binding.description for binding in bindings}
+    for name, keys in wanted.items():
+        for key in keys:
+            if functions.setdefault(key, labels[name]) != labels[name]:
+                yield name, key, functions[key]
 
 
 def join_shutter_keys(*more: str) -> str:

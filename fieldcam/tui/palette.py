@@ -10,16 +10,13 @@ from textual.screen import Screen
 from fieldcam.tui.keys import KeyCommand, list_key_commands
 
 FIRST_COMMANDS = (
-    ("Route", "Go to any tree or cluster", "route"),
-    ("Aim", "Live view from the camera", "aim"),
+    ("Route", "Go to any cluster, or see the visits", "route"),
     ("Set up a remote shutter button", "Use your own button as the shutter", "learn_key"),
 )
 """The name, description and action of the commands listed before the camera's own."""
 OTHER_COMMANDS = (
     ("Calipers", "Walk the route without a camera", "calipers"),
-    ("Cluster", "Photos and sizes from all days", "cluster"),
-    ("Two days", "Match fruitlets between days", "two_days"),
-    ("Block", "Sizes by day, missing clusters", "block"),
+    ("Cluster", "Photos, matches and open questions", "cluster"),
     ("Growth", "Whether to spray again, and why", "growth"),
     ("Report", "Write the block's printable report", "report"),
     ("Device", "Camera, networks, disk, battery, analysis", "device"),
@@ -27,6 +24,7 @@ OTHER_COMMANDS = (
     ("Log", "Events of this walk", "log"),
     ("Help", "Keys on this screen", "help"),
     ("Theme: day or night", "Switch colors", "switch_theme"),
+    ("Sound: on or off", "Tones and speech", "mute"),
     ("Restart the analysis", "Use this if the analysis has stopped", "restart_analysis"),
 )
 

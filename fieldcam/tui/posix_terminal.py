@@ -14,8 +14,17 @@ from typing import Any, TextIO, cast
 from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 
-from fieldcam.tui.terminal import ANSWER_START, ATTRIBUTES, QUERIES, TIMEOUT_S, Graphics, KeyDecoder
-from fieldcam.tui.text.glyphs import has_utf8, to_ascii
+from fieldcam.tui.terminal import (
+    ANSWER_START,
+    ATTRIBUTES,
+    CONSOLE_TABLE,
+    QUERIES,
+    TIMEOUT_S,
+    Graphics,
+    KeyDecoder,
+    has_utf8,
+    to_ascii,
+)
 
 
 def query_graphics() -> Graphics:
@@ -59,9 +68,11 @@ class SafeOutput:
     def __init__(self, terminal: TextIO) -> None:
         self._terminal = terminal
         self._has_utf8 = has_utf8(os.environ) and terminal.encoding.lower() in ("utf-8", "utf8")
+        self._is_console = os.environ.get("TERM") == "linux"
 
     def write(self, text: str) -> None:
-        """Write text, converted to ASCII if the terminal lacks UTF-8."""
+        """Write text, replacing the characters that the terminal lacks."""
+        text = text.translate(CONSOLE_TABLE) if self._is_console else text
         with suppress(OSError):
             self._terminal.write(text if self._has_utf8 else to_ascii(text))
 
@@ -87,3 +98,9 @@ class TerminalDriver(LinuxDriver):
         assert sys.__stderr__ is not None  # The app always runs in a terminal.
         self._file = cast(Any, SafeOutput(sys.__stderr__))
         super().start_application_mode()  # type: ignore[no-untyped-call]
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether output is waiting for the terminal, so that more video would only lag."""
+        writer = self._writer_thread
+        return writer is not None and not writer._queue.empty()  # noqa: SLF001 (it has no accessor)

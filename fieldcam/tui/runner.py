@@ -5,20 +5,15 @@ import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
 from fieldcam._util.systemd import ServiceState, get_service_manager
 from fieldcam.dataset.precompute import Precomputer
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk
 from fieldcam.tui import appearance, sound
-from fieldcam.tui.app import BINDING_GROUPS, FieldcamApp
-from fieldcam.tui.appearance import (
-    Appearance,
-    apply_theme,
-    choose_appearance,
-    load_saved_theme,
-    save_chosen_theme,
-)
+from fieldcam.tui.app import WALK_BINDINGS, FieldcamApp
+from fieldcam.tui.appearance import Appearance, choose_appearance
 from fieldcam.tui.base_app import exit_on_signals
 from fieldcam.tui.caliper_app import CaliperApp
 from fieldcam.tui.keys import load_custom_keys
@@ -59,12 +54,12 @@ def iter_variable_warnings(environ: Mapping[str, str]) -> Iterator[str]:
 
 
 def load_appearance() -> Appearance:
-    """Ask the terminal what it can show, and apply the saved theme. Call this before each app."""
+    """Ask the terminal what it can show. Call this before each app."""
     found = choose_appearance(os.environ)
     if not found.color:
         # Textual reads this when the app is created.
         os.environ["NO_COLOR"] = "1"
-    return apply_theme(found, load_saved_theme())
+    return found
 
 
 def run_app(
@@ -74,29 +69,29 @@ def run_app(
     models: Models | None = None,
     setup: WalkSetup | None = None,
     task: Task | None = None,
+    create: Callable[..., FieldcamApp] = FieldcamApp,
 ) -> None:
     """Run the app, and close the walk however the app ends.
 
-    With a `task` from the start screen, the app has no camera.
+    With a `task` from the start screen, the app has no camera. Otherwise `create` builds it.
 
     Raises:
         SignalInterrupt: If a signal ended it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     appearance = load_appearance()
-    precomputer, custom_keys = Precomputer(), load_custom_keys(BINDING_GROUPS)
-    app = (FieldcamApp if task is None else CaliperApp)(
+    precomputer, custom_keys = Precomputer(), load_custom_keys(WALK_BINDINGS)
+    app = (create if task is None else CaliperApp)(
         lambda listener: start(precomputer.wrap(listener)),
         lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
         extra_commands=extra_commands,
         models=models,
         appearance=appearance,
         setup=setup,
-        save_theme=save_chosen_theme,
     )
     app.opens_on_setup, app.opens_on_advice = task is Task.SET_UP, task is Task.ADVICE
     app.custom_keymap = custom_keys.keymap
-    app.sound = choose_sound(os.environ.get(VARIABLE, ""), app.bell, app.set_timer)
+    app.sound = choose_sound(os.environ.get(VARIABLE, ""), partial(app.call_later, app.bell))
     app.manager = get_service_manager(os.environ)
     gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
     gc.set_threshold(*GC_THRESHOLDS)

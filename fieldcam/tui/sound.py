@@ -1,7 +1,8 @@
-"""Distinct sounds for the outcomes of a photo, since the operator is watching the tree."""
+"""The walk's sounds and spoken words, since the operator is watching the tree."""
 
 import shutil
 import subprocess
+import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from enum import StrEnum
@@ -11,102 +12,131 @@ import numpy as np
 
 RATE_HZ = 16_000
 VARIABLE = "FIELDCAM_SOUND"
-CHOICES = ("bell", "none")
+CHOICES = ("tones", "bell", "none")
 PLAYERS = (
     ("aplay", "-q", "-t", "raw", "-f", "S16_LE", "-c", "1", "-r", str(RATE_HZ), "-"),
     ("paplay", "--raw", "--format=s16le", "--channels=1", f"--rate={RATE_HZ}"),
 )
 """The ALSA and PulseAudio players. PipeWire supports the latter too."""
-Scheduler = Callable[[float, Callable[[], None]], object]
+SPEAKERS = (("espeak-ng", "-s", "200", "--stdin"), ("espeak", "-s", "200", "--stdin"))
+MAX_PLAY_S = 4.0
+Command = Sequence[str]
 
 
 class Tune(StrEnum):
     """A sound to play."""
 
-    GOOD = "good"
-    """The scan is done."""
-    MORE = "more"
-    """The scan needs another view."""
-    ASK = "ask"
-    """There is a question."""
-    BAD = "bad"
-    """The photo is unusable, or there was an error."""
+    LEFT = "left"
+    RIGHT = "right"
+    CLOSER = "closer"
+    FARTHER = "farther"
+    PHOTO = "photo"
+    DONE = "done"
+    QUESTION = "question"
+    TROUBLE = "trouble"
 
 
 _NOTES = {
-    Tune.GOOD: (880.0, 1320.0),
-    Tune.MORE: (990.0,),
-    Tune.ASK: (660.0, 0.0, 660.0),
-    Tune.BAD: (440.0, 330.0, 220.0),
+    Tune.LEFT: ((440, 440, 0.2),),
+    Tune.RIGHT: ((1175, 1175, 0.07), (0, 0, 0.05), (1175, 1175, 0.07)),
+    Tune.CLOSER: ((500, 1200, 0.22),),
+    Tune.FARTHER: ((1200, 500, 0.22),),
+    Tune.PHOTO: ((2600, 2600, 0.03),),
+    Tune.DONE: ((784, 784, 0.08), (988, 988, 0.08), (1319, 1319, 0.14)),
+    Tune.QUESTION: ((660, 660, 0.12), (0, 0, 0.06), (660, 990, 0.16)),
+    Tune.TROUBLE: ((330, 330, 0.12), (262, 262, 0.12), (196, 196, 0.2)),
 }
-"""The frequencies in Hz: rising, single, repeated with a rest, and falling."""
-NOTE_S = 0.12
-_RINGS = {Tune.GOOD: 1, Tune.MORE: 0, Tune.ASK: 2, Tune.BAD: 3}
+"""Each note's first and last frequency in Hz, and its length in seconds."""
+RINGS = {Tune.DONE: 1, Tune.QUESTION: 2, Tune.TROUBLE: 3}
 BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""
 
 
 class Sound(Protocol):
-    """A player of tunes that never blocks."""
+    """A player that never blocks."""
 
-    def run(self, tune: Tune) -> None:
-        """Play a tune."""
+    def run(self, tune: Tune, words: str = "") -> None:
+        """Play a tune and then say some words, in place of whatever is playing."""
 
 
 class Silence:
     """A player that makes no sound."""
 
-    def run(self, tune: Tune) -> None:
+    def run(self, tune: Tune, words: str = "") -> None:
         """Do nothing."""
 
 
-class Bell:
-    """A player that rings the terminal bell one to three times, but not between views."""
-
-    def __init__(self, ring: Callable[[], None], schedule: Scheduler) -> None:
-        self._ring, self._schedule = ring, schedule
-
-    def run(self, tune: Tune) -> None:
-        """Ring the bell as often as the tune requires."""
-        if _RINGS[tune]:
-            self._ring()
-        for time in range(1, _RINGS[tune]):
-            self._schedule(time * BELL_INTERVAL_S, self._ring)
-
-
 class Player:
-    """A player that pipes samples to an external program."""
+    """A player that uses external programs, and the terminal's bell once none of them works."""
 
-    def __init__(self, command: Sequence[str]) -> None:
-        self._command = tuple(command)
+    def __init__(
+        self, players: Sequence[Command], speaker: Command | None, ring: Callable[[], object]
+    ) -> None:
+        """Try the `players` in order. `ring` is called from the player's own thread."""
+        self._players, self._speaker, self._ring = list(players), speaker, ring
+        self._changed = threading.Condition()
+        self._wanted: tuple[Tune, str] | None = None
+        self._process: subprocess.Popen[bytes] | None = None
+        threading.Thread(target=self._serve, name="sound", daemon=True).start()
 
-    def run(self, tune: Tune) -> None:
-        """Start playing a tune."""
-        # Errors are ignored because the screen shows everything too. A tune fits in the pipe
-        # buffer.
+    def run(self, tune: Tune, words: str = "") -> None:
+        """Cut the current sound short, and start this one."""
+        with self._changed:
+            self._wanted = tune, words
+            if self._process is not None:
+                self._process.kill()
+            self._changed.notify()
+
+    def _serve(self) -> None:
+        while True:
+            with self._changed:
+                while self._wanted is None:
+                    self._changed.wait()
+                (tune, words), self._wanted = self._wanted, None
+            # A device may be unplugged and come back, so a failed player is tried again next time.
+            if not any(self._pipe(each, synthesize(tune)) for each in self._players):
+                self._ring_bell(RINGS.get(tune, 0))
+            if words and self._speaker is not None:
+                self._pipe(self._speaker, words.encode())
+
+    def _pipe(self, command: Command, content: bytes) -> bool:
+        """Feed a program, and return False if it failed although no newer sound replaced it."""
+        quiet = subprocess.DEVNULL
         with suppress(OSError):
-            quiet = subprocess.DEVNULL
-            player = subprocess.Popen(
-                self._command, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet
-            )
-            assert player.stdin is not None
-            with player.stdin as samples:
-                samples.write(synthesize(tune))
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet)
+            with process, suppress(subprocess.TimeoutExpired):
+                with self._changed:
+                    self._process = process
+                try:
+                    if self._wanted is None:
+                        process.communicate(content, MAX_PLAY_S)
+                finally:
+                    process.kill()
+            return process.returncode == 0 or self._wanted is not None
+        return False
+
+    def _ring_bell(self, times: int) -> None:
+        for _ in range(times):
+            self._ring()
+            with self._changed:
+                if self._changed.wait_for(lambda: self._wanted, BELL_INTERVAL_S):
+                    return
 
 
 def synthesize(tune: Tune) -> bytes:
     """Return a tune as 16-bit samples."""
-    seconds = np.arange(int(RATE_HZ * NOTE_S)) / RATE_HZ
-    notes = [np.sin(2 * np.pi * hertz * seconds) for hertz in _NOTES[tune]]
-    return (np.concatenate(notes) * 12_000).astype("<i2").tobytes()
+    notes = []
+    for first_hz, last_hz, length_s in _NOTES[tune]:
+        hertz = np.linspace(first_hz, last_hz, round(RATE_HZ * length_s))
+        fade = np.minimum(np.hanning(len(hertz)) * 8, 1)  # An abrupt start or end would click.
+        notes.append(np.sin(2 * np.pi * hertz.cumsum() / RATE_HZ) * fade)
+    return (np.concatenate(notes) * 14_000).astype("<i2").tobytes()
 
 
-def choose_sound(name: str, ring: Callable[[], None], schedule: Scheduler) -> Sound:
-    """Return the sound for `bell` or `none`, or else the first available player or the bell.
-
-    `schedule` calls a function after a delay in seconds.
-    """
+def choose_sound(name: str, ring: Callable[[], object]) -> Sound:
+    """Return the sound for one of the `CHOICES`, or else tones with speech where installed."""
     if name == "none":
         return Silence()
-    command = next((each for each in PLAYERS if shutil.which(each[0])), None)
-    return Bell(ring, schedule) if name == "bell" or command is None else Player(command)
+    players = [each for each in PLAYERS if name != "bell" and shutil.which(each[0])]
+    speakers = (each for each in SPEAKERS if name not in CHOICES and shutil.which(each[0]))
+    return Player(players, next(speakers, None), ring)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import date
 from enum import Enum, auto
 from functools import partial
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import ClassVar
 
 from rich.text import Text
@@ -19,7 +19,7 @@ from textual.widgets import OptionList
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.dataset.seasons import Season, load_spreadsheet_season, load_stored_seasons
 from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
-from fieldcam.tui.appearance import ALL_THEMES, Appearance
+from fieldcam.tui.appearance import Appearance, Tone
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs import spreadsheets as dialogs
 from fieldcam.tui.dialogs.basic import ChoiceDialog, NoticeDialog
@@ -29,7 +29,8 @@ from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.spreadsheet_screen import SpreadsheetScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.start import format_due
-from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.text.walk import Band
+from fieldcam.tui.widgets.basic import BandView, PlainText, titled
 
 MAX_SPREADSHEETS = 20
 HINT = "Choose with the arrow keys and press Enter."
@@ -56,11 +57,7 @@ class BlockTask:
 class StartScreen(FullScreen):
     """The recent blocks and spreadsheets with what is due in each, and ways to add more."""
 
-    DEFAULT_CSS = """
-    StartScreen #hint { height: auto; padding: 1 1 0 1; }
-    StartScreen #choices { height: 1fr; padding: 1 0; border: none; background: $background; }
-    """
-    TITLE = "fieldcam"
+    TITLE = "Start"
     about = "The start screen shows what is due next in each block."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("o", "open", "Open", tooltip="Open a spreadsheet"),
@@ -78,8 +75,8 @@ class StartScreen(FullScreen):
 
     def body(self) -> ComposeResult:
         """Yield the list and a line for messages."""
-        yield PlainText(id="hint")
-        yield OptionList(id="choices", markup=False)
+        yield BandView()
+        yield titled(OptionList(id="choices", markup=False), "Blocks and spreadsheets")
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
@@ -91,7 +88,7 @@ class StartScreen(FullScreen):
         today = self._today()
         seasons: list[tuple[Season, Callable[[], object]]] = []
         self.show_bar("", today, False, shutil.disk_usage(self._data).free)
-        self.query_one("#hint", PlainText).update("Checking what is due …")
+        self.query_one(BandView).show(Band(Tone.BUSY, "● WORKING", "Checking what is due."))
         try:
             # A file that was moved or is on an unplugged drive keeps its answers, but is hidden.
             sheets = [each for each in load_spreadsheets(self._data) if Path(each.path).exists()]
@@ -118,9 +115,13 @@ class StartScreen(FullScreen):
         ]
         self._actions = [action for _, action in (*lines, *others)]
         choices = self.query_one(OptionList).clear_options()
-        choices.add_options(line for line, _ in (*lines, *others))
+        choices.add_options(line for line, _ in lines)
+        choices.add_options([*[None] * bool(lines), *(line for line, _ in others)])
         choices.highlighted = 0
-        self.query_one("#hint", PlainText).update(HINT if lines else f"{HINT} {WELCOME}")
+        band = (
+            Band(Tone.PLAIN, "○ START", HINT) if lines else Band(Tone.PLAIN, "○ WELCOME", WELCOME)
+        )
+        self.query_one(BandView).show(band)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         """Do what the chosen line says."""
@@ -167,11 +168,10 @@ class StartScreen(FullScreen):
 class StartApp(BaseApp[BlockTask]):
     """The app around the start screen. It returns None when the user quits."""
 
-    TITLE = "fieldcam"
     ENABLE_COMMAND_PALETTE = False
-    CSS_PATH: ClassVar[list[str | PurePath]] = ["page.tcss", "buttons.tcss"]
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("question_mark", "help", "Help", key_display="?", tooltip="Keys on this screen"),
+        Binding("d", "switch_theme", "Theme", show=False, tooltip="Day or night colors"),
         Binding("ctrl+q", "quit", "Quit", show=False, tooltip="Quit", priority=True),
     ]
 
@@ -183,11 +183,8 @@ class StartApp(BaseApp[BlockTask]):
         today: Callable[[], date] = date.today,
     ) -> None:
         """Create the app for an existing data folder. `lines` are shown first."""
-        super().__init__(ansi_color=None if appearance.color else True)
+        super().__init__(appearance)
         self._data, self._lines, self._today = data, lines, today
-        for theme in ALL_THEMES:
-            self.register_theme(theme)
-        self.theme = appearance.theme
 
     def on_mount(self) -> None:
         """Open the start screen."""

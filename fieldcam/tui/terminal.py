@@ -1,22 +1,21 @@
-"""Asking a terminal what it can draw, and keeping its answers apart from the keys.
+"""What a terminal can draw: asking it, and replacing the characters that it lacks.
 
 Answers arrive on the same stream as keys, in any order with them, and over a slow connection long
-after the question. textual-image's own queries fail in those cases, so they are never run.
+after the question.
 """
 
 import codecs
-import io
 import re
-import sys
+from collections.abc import Mapping
 from dataclasses import dataclass
-from importlib import import_module
 from typing import Self
+from unicodedata import normalize
 
-QUERIES = b"\x1b[>q\x1b_Gi=31,s=1,v=1,a=q,t=d,f=24;AAAA\x1b\\\x1b[16t\x1b[c"
-"""The version, kitty graphics, the cell size, and last the attributes, which all terminals send."""
+from rich.cells import cell_len
+
+QUERIES = b"\x1b_Gi=31,s=1,v=1,a=q,t=d,f=24;AAAA\x1b\\\x1b[16t\x1b[c"
+"""Kitty graphics, the cell size, and last the attributes, which all terminals send."""
 TIMEOUT_S = 0.5
-MIN_KITTY_VERSION = (0, 28)
-"""Older versions, such as Debian 12's, report graphics but can't place images in text cells."""
 DEFAULT_CELL_PX = (10, 20)
 ATTRIBUTES = re.compile(r"\x1b\[\?([\d;]*)c")
 _CELL_SIZE = re.compile(r"\x1b\[6;(\d{1,4});(\d{1,4})t")
@@ -24,6 +23,14 @@ _ANSWER = re.compile(
     rf"{ATTRIBUTES.pattern}|{_CELL_SIZE.pattern}|\x1b(?:P>\||_G)[^\x1b]{{0,200}}\x1b\\"
 )
 ANSWER_START = re.compile(r"\x1b(?:\[\?[\d;]*|\[6;[\d;]*|(?:P>\||_G)[^\x1b]{0,200}\x1b?)\Z")
+
+_COERCED = ("C.UTF-8", "C.utf8", "UTF-8")
+"""The values that Python itself gives LC_CTYPE in the C locale."""
+CONSOLE_TABLE = str.maketrans("╭╮╰╯━╸╺╶╴╷╵┃✓✗●○◀▶▁▂▃▅▆▇▏▎▊▔…", "┌┐└┘─────│││√x■·◄►_▄▄▄██    .")
+"""Replacements from code page 437, which every font of the Linux console has."""
+_ASCII_TABLE = str.maketrans(
+    "█▀▄▌▐─═│║┌┐└┘├┤┬┴┼←→↑↓▼▲►◄·•√■±\N{EN DASH}", "#####-=||+++++++++<>^vv^><.*+*~-"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,25 +46,12 @@ class Graphics:
     def parse(cls, answers: str, cell_px: tuple[int, int] | None = None) -> Self:
         """Read the answers to `QUERIES`, ignoring keys. `cell_px` is the kernel's cell size."""
         attributes, size = ATTRIBUTES.search(answers), _CELL_SIZE.search(answers)
-        kitty = re.search(r"kitty\((\d{1,9})\.(\d{1,9})", answers)
-        is_old = kitty is not None and (int(kitty[1]), int(kitty[2])) < MIN_KITTY_VERSION
         sizes = cell_px, size and (int(size[2]), int(size[1]))
         return cls(
             has_sixel=attributes is not None and "4" in attributes[1].split(";")[1:],
-            has_kitty="\x1b_Gi=31;OK" in answers and not is_old,
+            has_kitty="\x1b_Gi=31;OK" in answers,
             cell_px=next((each for each in sizes if each and all(each)), None),
         )
-
-
-def load_image_widgets(cell_px: tuple[int, int] | None) -> None:
-    """Import textual-image without the queries that it makes when its output is a terminal."""
-    terminal = import_module("textual_image._terminal")
-    vars(terminal.get_cell_size)["_result"] = terminal.CellSize(*(cell_px or DEFAULT_CELL_PX))
-    output, vars(sys)["__stdout__"] = sys.__stdout__, io.StringIO()
-    try:
-        import_module("textual_image.widget")
-    finally:
-        vars(sys)["__stdout__"] = output
 
 
 class KeyDecoder:
@@ -73,3 +67,27 @@ class KeyDecoder:
         start = ANSWER_START.search(text)
         self._held = start[0] if start else ""
         return text.removesuffix(self._held)
+
+
+def has_utf8(environ: Mapping[str, str]) -> bool:
+    """Return whether the locale uses UTF-8, assuming so if none is set."""
+    ctype = environ.get("LC_CTYPE", "")
+    lang = environ.get("LANG", "")
+    locale = environ.get("LC_ALL") or (ctype if ctype not in _COERCED else lang or ctype) or lang
+    return not locale or "utf8" in locale.lower().replace("-", "")
+
+
+def to_ascii(text: str) -> str:
+    """Convert text to the nearest ASCII of the same display width."""
+    if text.isascii():
+        return text
+    return "".join(map(_char_to_ascii, text.translate(CONSOLE_TABLE).translate(_ASCII_TABLE)))
+
+
+def _char_to_ascii(letter: str) -> str:
+    """Strip a letter's accents, or replace each of its cells with a question mark."""
+    if letter.isascii():
+        return letter
+    plain = normalize("NFKD", letter)[0]
+    width = cell_len(letter)
+    return plain if plain.isascii() and width == 1 else "?" * width

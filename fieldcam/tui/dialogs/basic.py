@@ -16,7 +16,7 @@ from textual.widgets.option_list import Option
 from fieldcam.errors import InputError
 from fieldcam.tui.dialogs.presets import PRESET_KEYS, Presets
 from fieldcam.tui.keys import RESERVED_KEYS
-from fieldcam.tui.widgets.basic import BigButton, PlainText
+from fieldcam.tui.widgets.basic import BigButton, PlainText, titled
 
 InputKind = Literal["text", "integer", "number"]
 MAX_NOTE_CHARS = 200
@@ -30,11 +30,13 @@ class Dialog(ModalScreen[ScreenResultType]):
     A second dismissal would make Textual close the screen below.
     """
 
-    CSS_PATH = "basic.tcss"
+    hint: ClassVar[str] = ""
+    """The keys, as shown in the box's lower border."""
 
     def compose(self) -> ComposeResult:
         """Yield the dialog's box with the widgets from `body` inside."""
-        with Vertical(classes="box"):
+        with titled(Vertical(classes="box"), self.TITLE or "") as box:
+            box.border_subtitle = self.hint
             yield from self.body()
 
     def body(self) -> ComposeResult:
@@ -56,6 +58,8 @@ class PromptDialog(Dialog[ScreenResultType | None], Generic[ScreenResultType]):
 
 class InfoDialog(Dialog[None]):
     """A dialog that any key or click closes."""
+
+    hint = "Press any key"
 
     def on_key(self, event: Key) -> None:
         """Close the dialog on any key, without passing the key on."""
@@ -86,8 +90,8 @@ class ConfirmDialog(Dialog[bool]):
         """Yield the question and its buttons."""
         yield PlainText(self._question)
         with Horizontal(classes="keys"):
-            yield BigButton("YES  Y", action="screen.answer(True)")
-            yield BigButton("NO  N", action="screen.answer(False)")
+            yield BigButton("Y  Yes", action="screen.answer(True)")
+            yield BigButton("N  No", action="screen.answer(False)")
 
     def on_key(self, event: Key) -> None:
         """Beep at digits, so that someone who is looking at USB calipers notices the question."""
@@ -110,11 +114,12 @@ class NoticeDialog(InfoDialog):
         """Yield the messages."""
         for message in self._lines:
             yield PlainText(message)
-        yield PlainText("Press any key to continue")
 
 
 class TextDialog(PromptDialog[str]):
     """A prompt for one line of text, submitted with Enter."""
+
+    hint = "enter OK  esc Back"
 
     def __init__(self, question: str, kind: InputKind = "text") -> None:
         """Create the prompt. `kind` can restrict the input to integers or numbers."""
@@ -127,7 +132,6 @@ class TextDialog(PromptDialog[str]):
         field = Input(type=self._kind, max_length=MAX_NOTE_CHARS)
         field.cursor_blink = False
         yield field
-        yield PlainText("Enter: OK      Escape: back")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         """Close the dialog with the entered text, unless it is invalid."""
@@ -165,9 +169,11 @@ class PresetDialog(TextDialog):
 class LearnKeyDialog(Dialog[str | None]):
     """A dialog that returns the name of the next key, or None for a reserved key."""
 
+    hint = "esc Back"
+
     def body(self) -> ComposeResult:
         """Yield the instruction."""
-        yield PlainText("Press the button on the remote.      Escape: back")
+        yield PlainText("Press the button on the remote.")
 
     def on_key(self, event: Key) -> None:
         """Close the dialog with the pressed key, or with None if that key is reserved."""
@@ -208,9 +214,9 @@ class FormDialog(PromptDialog[Answer]):
                 yield Input(field.initial, max_length=MAX_NOTE_CHARS)
         yield PlainText(id="wrong")
         with Horizontal(classes="keys"):
-            yield BigButton("NEXT  Enter", id="next", action="app.focus_next")
-            yield BigButton("SAVE", id="take", action="screen.take")
-            yield BigButton("BACK  Esc", action="screen.dismiss")
+            yield BigButton("Enter  Next", id="next", action="app.focus_next")
+            yield BigButton("Save", id="take", action="screen.take")
+            yield BigButton("Esc  Back", action="screen.dismiss")
 
     def on_mount(self) -> None:
         """Turn off cursor blinking in the input fields."""
@@ -221,7 +227,7 @@ class FormDialog(PromptDialog[Answer]):
         """Update the buttons, since Enter submits only from the last field."""
         last = self.focused is self.query(Input).last()
         self.query_one("#next").display = not last
-        self.query_one("#take", BigButton).label = "SAVE  Enter" if last else "SAVE"
+        self.query_one("#take", BigButton).label = "Enter  Save" if last else "Save"
 
     def on_input_blurred(self, event: Input.Blurred) -> None:
         """Validate a field before the operator moves on."""
@@ -272,7 +278,7 @@ class ChoiceDialog(PromptDialog[int]):
         yield PlainText(self._question)
         yield OptionList(*(Option(line) for line in self._lines), markup=False)
         with Horizontal(classes="keys"):
-            yield BigButton("BACK  Esc", action="screen.dismiss")
+            yield BigButton("Esc  Back", action="screen.dismiss")
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         """Close the dialog with the index of the selected choice."""

@@ -71,7 +71,7 @@ class FileDialog(PromptDialog[Answer]):
         yield PlainText(self.keys)
         yield PlainText(id="wrong")
         with Horizontal(classes="keys"):
-            yield BigButton("BACK  Esc", action="screen.dismiss")
+            yield BigButton("Esc  Back", action="screen.dismiss")
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         """Open the typed path in the tree if it is a folder, and otherwise submit it."""

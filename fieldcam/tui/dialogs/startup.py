@@ -1,7 +1,6 @@
 """Prompts before the app starts, for the first start or a damaged data folder."""
 
 from enum import StrEnum
-from pathlib import PurePath
 from typing import ClassVar, Generic
 
 from textual.app import ComposeResult
@@ -9,9 +8,8 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
 from fieldcam.errors import RECOVERY_EXPLANATION, StorageError
-from fieldcam.tui.appearance import DARK
 from fieldcam.tui.base_app import BaseApp, Result, run_to_answer
-from fieldcam.tui.widgets.basic import BigButton, PlainText
+from fieldcam.tui.widgets.basic import BigButton, PlainText, titled
 
 
 class StartChoice(StrEnum):
@@ -25,26 +23,23 @@ class StartChoice(StrEnum):
 class StartupPrompt(BaseApp[Result], Generic[Result]):
     """A one-key prompt that runs as its own app and returns None on quit."""
 
-    CSS_PATH: ClassVar[list[str | PurePath]] = ["../buttons.tcss", "startup.tcss"]
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q,escape,ctrl+c", "quit", "Quit")]
-    buttons: ClassVar[tuple[tuple[str, str, str], ...]]
-    """The label, action and color class of each button."""
+    buttons: ClassVar[tuple[tuple[str, str], ...]]
+    """The label and action of each button."""
     footnote: ClassVar[str]
 
     def __init__(self, problem: str) -> None:
         """Create the prompt. `problem` explains why it is shown."""
         super().__init__()
         self._problem = problem
-        self.register_theme(DARK)
-        self.theme = DARK.name
 
     def compose(self) -> ComposeResult:
         """Yield the problem text, one button per choice and the footnote."""
-        with Vertical(id="offer"):
+        with titled(Vertical(id="offer"), "fieldcam"):
             yield PlainText(self._problem)
-            with Horizontal(id="choices"):
-                for label, action, color in self.buttons:
-                    yield BigButton(label, action=f"app.{action}", classes=color)
+            with Horizontal(classes="keys"):
+                for label, action in self.buttons:
+                    yield BigButton(label, action=f"app.{action}")
             yield PlainText(self.footnote)
 
 
@@ -52,18 +47,18 @@ class CameraPrompt(StartupPrompt[StartChoice]):
     """The question at the first start."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("n,N", "choose('calipers')", "Calipers"),
-        Binding("y,Y", "choose('camera')", "Camera"),
-        Binding("d,D", "choose('demo')", "Demo"),
+        Binding("n", "choose('calipers')", "Calipers"),
+        Binding("y", "choose('camera')", "Camera"),
+        Binding("d", "choose('demo')", "Demo"),
     ]
     buttons = (
-        ("NO  N", "choose('calipers')", "-good"),
-        ("YES  Y", "choose('camera')", "-busy"),
-        ("DEMO  D", "choose('demo')", ""),
-        ("QUIT  Q", "quit", ""),
+        ("N  No", "choose('calipers')"),
+        ("Y  Yes", "choose('camera')"),
+        ("D  Demo", "choose('demo')"),
+        ("Q  Quit", "quit"),
     )
     footnote = (
-        "Choose NO if you measure with calipers. The demo photographs a simulated orchard and keeps"
+        "Choose No if you measure with calipers. The demo photographs a simulated orchard and keeps"
         " its data separate."
     )
 
@@ -76,7 +71,7 @@ class RecoverPrompt(StartupPrompt[bool]):
     """The prompt to recover a data folder. Only R changes anything."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "recover", "Recover")]
-    buttons = (("QUIT  Q", "quit", "-good"), ("RECOVER  R", "recover", "-busy"))
+    buttons = (("Q  Quit", "quit"), ("R  Recover", "recover"))
     footnote = RECOVERY_EXPLANATION
 
     def action_recover(self) -> None:
@@ -88,7 +83,7 @@ class MissingImagesPrompt(StartupPrompt[bool]):
     """The prompt to continue although images are missing. Only G continues."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Continue")]
-    buttons = (("QUIT  Q", "quit", "-good"), ("GO ON  G", "go_on", "-busy"))
+    buttons = (("Q  Quit", "quit"), ("G  Go on", "go_on"))
     footnote = "If the images are lost, continue. The measured sizes are kept."
 
     def action_go_on(self) -> None:

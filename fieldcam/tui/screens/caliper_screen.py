@@ -1,28 +1,28 @@
 """The Calipers screen, which walks the route without a camera."""
 
-from pathlib import PurePath
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Horizontal
-from textual.events import Key, Resize
+from textual.containers import Container, Horizontal, Vertical
+from textual.events import Key
+from textual.widgets import Digits
 
-from fieldcam.dataset.comparison import load_sheet_and_photo
+from fieldcam.dataset.history import load_sheet_and_photo
 from fieldcam.errors import InputError
+from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog
 from fieldcam.tui.keys import FRUITLET_BINDINGS
 from fieldcam.tui.readings import TERMINATORS, parse_reading
-from fieldcam.tui.screens.base import RoutePage, create_capture_view
-from fieldcam.tui.text.calipers import build_caliper_banner, format_sheet
+from fieldcam.tui.screens.base import RoutePage
+from fieldcam.tui.text.calipers import HEADINGS, build_caliper_band, format_sheet_row
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import Tone, format_progress
-from fieldcam.tui.widgets.basic import ButtonSpec, KeyButton, PlainText
-from fieldcam.tui.widgets.capture_view import CaptureView
-from fieldcam.tui.widgets.indicators import BannerView
-from fieldcam.tui.widgets.sketch import CaptureSketch
+from fieldcam.tui.widgets.basic import BandView, BigButton, PlainText, Table, titled
+from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.types import HIGHEST_TAG_ID, Answer
 from fieldcam.types.commands import EnterCaliper, FinishCalipers, NextTree, OpenCluster, Walk
 from fieldcam.types.state import DisplayedCapture, WalkState
@@ -30,12 +30,12 @@ from fieldcam.types.state import DisplayedCapture, WalkState
 NUMBER_CHARACTERS = frozenset("0123456789.,+-")
 """USB calipers also type a sign, and a decimal comma in some countries."""
 MAX_TYPED = 12
-BUTTONS = (
-    ButtonSpec("SAVE", "save", Tone.GOOD),
-    ButtonSpec("DROPPED", "dropped", Tone.PLAIN),
-    ButtonSpec("NOT FOUND", "not_found", Tone.PLAIN),
-    ButtonSpec("UNDO", "undo", Tone.PLAIN),
-)
+BUTTONS = {
+    "save": "Enter  Save",
+    "dropped": "F  Fallen",
+    "not_found": "H  Not found",
+    "undo": "U  Undo",
+}
 
 
 class CaliperScreen(RoutePage):
@@ -45,7 +45,6 @@ class CaliperScreen(RoutePage):
     typing ahead of the display is safe.
     """
 
-    CSS_PATH: ClassVar[list[str | PurePath]] = ["walk_screen.tcss", "caliper_screen.tcss"]
     TITLE = "Calipers"
     about = (
         "Type each fruitlet's diameter in mm and press Enter, or use USB calipers.\nNumber the"
@@ -62,19 +61,15 @@ class CaliperScreen(RoutePage):
             key_display="Enter",
             tooltip="Save, or finish the cluster",
         ),
-        Binding("f", "dropped", "Dropped", show=False, tooltip="The fruitlet has dropped"),
+        Binding("f", "dropped", "Dropped", show=False, tooltip="The fruitlet has fallen"),
         Binding("h", "not_found", "Not found", show=False, tooltip="You cannot measure it today"),
         *FRUITLET_BINDINGS,
         Binding("left", "step(-1)", "Tag", key_display="←→", tooltip="Previous or next tag"),
         Binding("right", "step(1)", "Next tag", show=False),
         Binding("t", "ask_tag", "Add tag", tooltip="Go to a tag, or add one"),
-        Binding("w", "next_tree", "Next tree", tooltip="Go to the next tree"),
+        Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
         Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
         Binding("u", "undo", "Undo", show=False, tooltip="Undo the last entry"),
-        # These do not fit in the footer.
-        Binding("g", "app.growth", "Growth", show=False, tooltip="Growth: the advice"),
-        Binding("v", "app.cluster", "Cluster", show=False),
-        Binding("i", "app.device", "Device", show=False),
     ]
 
     def __init__(self, walk: Walk, state: WalkState | None = None, has_camera: bool = True) -> None:
@@ -87,15 +82,18 @@ class CaliperScreen(RoutePage):
         """The number of the fruitlet that the operator selected, or None for the next one."""
 
     def body(self) -> ComposeResult:
-        """Yield the tag, the sheet, the cluster's last photo and the buttons."""
-        yield BannerView(id="banner")
+        """Yield the band, the sheet, the typed number, the cluster's last photo and the buttons."""
+        yield BandView()
         with Horizontal(id="findings"):
-            yield PlainText(id="sheet")
-            yield create_capture_view(self.image_style)
+            yield titled(Table("sheet"), "Fruitlets, mm")
+            with Vertical(id="entry"):
+                yield titled(Digits(), "")
+                with titled(Container(id="photo-panel"), ""):
+                    yield create_picture_view(self.appearance, "photo")
         yield PlainText(id="message")
-        yield PlainText(id="progress")
         with Horizontal(id="buttons"):
-            yield from map(KeyButton, BUTTONS)
+            for action, label in BUTTONS.items():
+                yield BigButton(label, id=f"do-{action}", action=f"screen.{action}")
 
     def show(self, state: WalkState) -> None:
         """Display a new state and load the cluster's sheet."""
@@ -111,10 +109,6 @@ class CaliperScreen(RoutePage):
                 ),
                 self._set_sheet,
             )
-
-    def on_resize(self, event: Resize) -> None:
-        """Fit the sheet to the new height."""
-        self.call_after_refresh(self._redraw)
 
     def on_key(self, event: Key) -> None:
         """Edit the number that is being typed. Letters after a number are its unit."""
@@ -211,24 +205,35 @@ class CaliperScreen(RoutePage):
         self._sheet, self._photo = found
         self._redraw()
 
+    def on_table_clicked(self, event: Table.Clicked) -> None:
+        """Select the fruitlet whose row was clicked."""
+        if self._sheet is not None:
+            self._picked = self._sheet.rows[event.row].number
+            self._redraw()
+
+    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+        """Select the fruitlet whose ring was clicked."""
+        if self._photo is not None:
+            self._picked = self._photo.record.get_number(event.ref.fruitlet)
+            self._redraw()
+
     def _redraw(self) -> None:
         if (state := self.state) is None:
             return
-        row, table, sketch = self._selected, self.query_one("#sheet", PlainText), None
-        typed = self._typed and self._typed + self._unit
-        self.query_one(BannerView).show(
-            build_caliper_banner(state, row, typed, self._has_camera), ""
+        row, table, digits = self._selected, self.query_one(Table), self.query_one(Digits)
+        rows = self._sheet.rows if row is not None and self._sheet is not None else ()
+        self.query_one(BandView).show(build_caliper_band(state, row, self._has_camera))
+        table.fill(HEADINGS, map(format_sheet_row, rows))
+        table.select(None if row is None else rows.index(row))
+        digits.update(self._typed + (self._typed and self._unit))
+        digits.border_title = "Tag number" if row is None else f"Number {row.number}"
+        photo, panel = self._photo if row else None, self.query_one("#photo-panel")
+        self.query_one(PictureView).draw(
+            sketch_photo(photo, Tone.BUSY, row.number if row else None)
         )
-        self.query_one("#progress", PlainText).update(format_progress(state, "measured"))
-        if row is None or self._sheet is None:
-            table.update("")
-        else:
-            table.update(format_sheet(self._sheet, row, typed, table.size.height))
-            if (photo := self._photo) is not None:
-                chosen = None if row.in_photo is None else row.in_photo.fruitlet
-                sketch = CaptureSketch(photo, chosen, title=f"{photo.record.day:%d %b}".upper())
-        self.query_one(CaptureView).display = self._has_camera
-        self.query_one(CaptureView).draw(sketch)
+        panel.display = photo is not None
+        if photo is not None and photo.record.day is not None:
+            panel.border_title = f"Photo, {format_day(photo.record.day)}"
 
 
 def _parse_tag(text: str) -> int:

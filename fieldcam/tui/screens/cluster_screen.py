@@ -1,284 +1,298 @@
-"""The Cluster screen, with all captures and annotations of one cluster by day."""
+"""The Cluster screen, with a cluster's photos beside those of the visit before."""
 
+from datetime import date
 from functools import partial
+from itertools import product
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Horizontal
+from textual.containers import Container, Horizontal
+from textual.widgets import TabbedContent, TabPane, Tabs
 
-from fieldcam._util.text import format_count
 from fieldcam.dataset.history import ClusterHistory, load_history
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
-from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog, TextDialog
+from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog
 from fieldcam.tui.keys import FRUITLET_BINDINGS
-from fieldcam.tui.screens.base import (
-    CLUSTER_BINDINGS,
-    NO_CLUSTERS,
-    ClusterPage,
-    create_capture_view,
-)
+from fieldcam.tui.screens.base import Page, format_place
 from fieldcam.tui.screens.photo_screen import open_photo
-from fieldcam.tui.text.history import (
-    format_agreement,
-    format_annotation,
-    format_caption,
-    format_capture_heading,
-    format_fruit_name,
-)
+from fieldcam.tui.text import history as text
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.tui.widgets.capture_view import CaptureView
-from fieldcam.tui.widgets.sizes import DaysView, ScrollPanel, SizesView
-from fieldcam.tui.widgets.sketch import CaptureSketch, get_name
-from fieldcam.types import EntryId, cluster_name
-from fieldcam.types.commands import (
-    AddByHand,
-    FinishScan,
-    GoTo,
-    MarkKing,
-    MeasureAt,
-    NameFruit,
-    UndoFruit,
-    Walk,
-)
-from fieldcam.types.state import DisplayedCapture, WalkState
+from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, titled
+from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.scan import FruitletTable
+from fieldcam.tui.widgets.sketch import mark_missing, sketch_photo
+from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind, MatchAnnotation
+from fieldcam.types import commands as c
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.state import WalkState
 
 NO_PHOTO = "This cluster has no photo yet."
-NO_OTHER_PHOTO = "This cluster has no other photo."
-ALREADY_DECIDED = "This photo's scan is finished, or the photo was rejected."
-NO_FRUITLET = "No fruitlets of this cluster were found in this photo."
+PANES = ("list", "visits", "changes")
 
 
-class ClusterScreen(ClusterPage):
-    """A cluster's history, with keys for annotating individual fruitlets."""
+class ClusterScreen(Page):
+    """A cluster's history, in which open questions are settled and matches are corrected."""
 
-    CSS_PATH = "cluster_screen.tcss"
     TITLE = "Cluster"
-    about = "The Cluster screen shows one cluster's photos, sizes and history of changes."
-    DATA_ACTIONS = frozenset({"king", "undo"})
+    about = (
+        "A fruitlet has the same number in both photos. To correct a match, select a\nfruitlet and"
+        " type the number that it wrongly has in the other photo."
+    )
+    DATA_ACTIONS = frozenset({"king", "undo", "match", "answer", "finish"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,v", "back", "Back", tooltip="Back"),
+        Binding("escape,v", "app.pop_screen", "Back", tooltip="Back"),
         Binding("left", "browse(-1)", "Photo", key_display="←→", tooltip="Previous or next photo"),
         Binding("right", "browse(1)", "Next photo", show=False),
-        *CLUSTER_BINDINGS,
+        Binding("n", "other_tag(1)", "Tag", key_display="n/p", tooltip="Next or previous tag"),
+        Binding("p", "other_tag(-1)", "Previous tag", show=False),
         *FRUITLET_BINDINGS,
-        Binding("enter", "decide", "Decide", show=False, tooltip="Finish this photo's scan"),
+        Binding("1", "match(1)", "Match", key_display="1-9", tooltip="It is that fruitlet"),
+        *(Binding(str(n), f"match({n})", "Match", show=False) for n in range(2, 10)),
+        Binding("0", "match(0)", "No match", show=False, tooltip="It is another fruitlet"),
+        Binding("f", "answer('fallen')", "Fallen", show=False, tooltip="The fruitlet had fallen"),
+        Binding("h", "answer('hidden')", "Hidden", show=False, tooltip="It was still there"),
+        Binding("enter", "finish", "Finish", show=False, tooltip="Finish this photo's scan"),
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
-        Binding("z", "zoom", "Zoom", show=False, tooltip="Zoom, add a missed fruitlet"),
-        Binding("c", "caliper", "Size", tooltip="Enter a caliper size"),
-        Binding("t", "app.two_days", "Days", tooltip="Two days: match fruitlets"),
-        Binding("u", "undo", "Undo", tooltip="Undo the last size or name"),
-        Binding("pageup", "scroll_details(-1)", "Scroll up", show=False, tooltip="Scroll up"),
-        Binding("pagedown", "scroll_details(1)", "Scroll down", show=False, tooltip="Scroll down"),
+        Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
+        Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
+        Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
+        Binding("tab", "next_pane", "Next tab", show=False, tooltip="Visits and changes"),
+        Binding("pageup", "scroll(-1)", "Scroll", show=False, tooltip="Scroll the changes up"),
+        Binding("pagedown", "scroll(1)", "Scroll", show=False, tooltip="Scroll the changes down"),
     ]
 
     def __init__(
-        self, walk: Walk, state: WalkState | None = None, back: str = "app.pop_screen"
+        self,
+        walk: c.Walk,
+        state: WalkState | None = None,
+        tag_id: int | None = None,
+        day: date | None = None,
+        number: int | None = None,
     ) -> None:
-        """Create the screen. `back` is the action that returns to the previous screen."""
+        """Open on a cluster, day and fruitlet, by default the current cluster's last day."""
         super().__init__(walk, state)
-        self._back = back
-
-    _history: ClusterHistory | None = None
-    _capture_id: EntryId | None = None
-    """The selected capture, or None for the last one."""
+        self._tag_id, self._wanted = tag_id, number
+        self._capture: EntryId | date | None = day
+        self._history = ClusterHistory()
+        self._table = FruitletTable("fruitlets")
 
     def body(self) -> ComposeResult:
-        """Yield the image, sizes, days and annotations."""
-        yield PlainText(id="heading")
-        with Horizontal(id="findings"):
-            yield create_capture_view(self.image_style)
-            yield SizesView(id="sizes")
-        yield PlainText(id="caption")
-        yield PlainText(id="agreement")
-        with Horizontal(id="past"):
-            yield DaysView()
-            with ScrollPanel(id="details"):
-                yield PlainText(id="detail-lines")
+        """Yield the two photos and the tabs below them."""
+        with Horizontal(id="photos"):
+            for name in ("before", "now"):
+                with titled(Container(id=f"{name}-panel"), ""):
+                    yield create_picture_view(self.appearance, name)
+        with TabbedContent():
+            yield TabPane("Fruitlets", self._table, id="list")
+            yield TabPane("Visits", Table("days"), PlainText(id="agreement"), id="visits")
+            yield TabPane("Changes", ScrollPanel(PlainText(id="change-lines")), id="changes")
         yield PlainText(id="message")
+
+    def on_mount(self) -> None:
+        """Keep the arrow keys from the tabs."""
+        self.query_one(Tabs).can_focus = False
+        self.set_focus(None)
 
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the history."""
-        super().show(state)
-        self._load_history()
+        self.state = state
+        query = partial(load_history, state=state, requested=self._tag_id, capture=self._capture)
+        self.query_store(state.folder, query, partial(self._set_history, state))
 
-    async def action_back(self) -> None:
-        """Return to the previous screen."""
-        await self.run_action(self._back)
+    def _set_history(self, state: WalkState, history: ClusterHistory) -> None:
+        self._history, self._tag_id, listed = history, history.tag_id, history.fruitlets
+        place = format_place(state.route, history.tag_id)
+        self.query_one(TopBar).show(
+            place, state.block, state.day, state.simulated, state.free_bytes
+        )
+        self._table.show(listed, _list_notes(history))
+        if self._table.picked is None:
+            rows = (*listed.unsettled, *(e for e in listed.fruitlets if e.is_uncertain))
+            first = next(iter((*rows, *listed.fruitlets)), None)
+            self._table.pick(self._wanted or (first.number if first else None))
+        self._wanted, numbers = None, {each.id: n for n, each in enumerate(history.captures, 1)}
+        self.query_one("#days", Table).fill(
+            text.DAY_HEADINGS, map(text.format_day_row, history.days)
+        )
+        self.query_one("#agreement", PlainText).update(text.format_agreement(history.agreement))
+        changes = (text.format_annotation(each, numbers) for each in reversed(history.annotations))
+        self.query_one("#change-lines", PlainText).update("\n".join(changes))
+        shown, day = history.shown, history.earlier and history.earlier.record.day
+        caption = shown and text.format_caption(shown.record, numbers[shown.id], len(numbers))
+        self.query_one("#now-panel").border_title = caption or "Photo"
+        self.query_one("#before-panel").border_title = format_day(day) if day else "Visit before"
+        self._draw_photos()
+
+    def _draw_photos(self) -> None:
+        history, chosen = self._history, self._table.picked_number
+        missing = mark_missing(history.shown, history.fruitlets) if history.shown else ()
+        before = sketch_photo(history.earlier, Tone.BUSY, chosen)
+        self.query_one("#before", PictureView).draw(before, "There is no earlier photo.")
+        now = sketch_photo(history.shown, Tone.GOOD, chosen, missing)
+        self.query_one("#now", PictureView).draw(now, NO_PHOTO)
 
     def action_browse(self, by: int) -> None:
-        """Show the previous or next capture."""
-        captures = () if self._history is None else self._history.captures
-        ids = [capture.id for capture in captures]
-        if len(ids) < 2:
-            self.show_notice(Notice(NO_OTHER_PHOTO if ids else NO_PHOTO))
-            return
-        index = ids.index(self._capture_id) if self._capture_id in ids else len(ids) - 1
-        self._capture_id = ids[(index + by) % len(ids)]
-        self._load_history()
+        """Show the previous or next photo."""
+        if (shown := self._history.shown) is not None and self.state is not None:
+            ids = [capture.id for capture in self._history.captures]
+            # The display may lag one key behind the selection.
+            index = ids.index(str(self._capture) if self._capture in ids else shown.id)
+            self._capture = ids[(index + by) % len(ids)]
+            self.show(self.state)
+
+    def action_other_tag(self, by: int) -> None:
+        """Show the next or previous tag."""
+        if self.state is not None and (tags := self._history.tags):
+            index = tags.index(self._tag_id) if self._tag_id in tags else -by
+            self._tag_id, self._capture = tags[(index + by) % len(tags)], None
+            self.show_notice(Notice(""))
+            self.show(self.state)
+
+    def action_next_pane(self) -> None:
+        """Show the next tab."""
+        tabs = self.query_one(TabbedContent)
+        tabs.active = PANES[(PANES.index(tabs.active) + 1) % len(PANES)]
+
+    def action_scroll(self, by: int) -> None:
+        """Scroll the changes by one page."""
+        panel = self.query_one(ScrollPanel)
+        panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet."""
-        self.query_one(SizesView).choose(by)
-        self._highlight_selected()
+        self._table.choose(by)
+        self._draw_photos()
 
-    def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
-        """Select and highlight the fruitlet that was clicked in the image."""
-        self.query_one(SizesView).pick(event.place.fruitlet)
-        self._highlight_selected()
+    def on_table_clicked(self, event: Table.Clicked) -> None:
+        """Select the fruitlet whose row was clicked."""
+        if self.query_one(TabbedContent).active == "list":
+            self._table.pick(self._history.fruitlets.fruitlets[event.row].number)
+            self._draw_photos()
 
-    def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
-        """Measure the fruit that was clicked in the photo."""
-        if (shown := self._displayed) is not None:
-            self.show_notice(Notice("Measuring …"))
-            self.walk.submit(MeasureAt(shown.id, event.point_px))
+    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+        """Select the fruitlet whose ring was clicked."""
+        self._table.pick(self._history.fruitlets.numbers.get(event.ref))
+        self._draw_photos()
+
+    def on_picture_view_pointed(self, event: PictureView.Pointed) -> None:
+        """Measure the fruit that was clicked in either photo."""
+        self.show_notice(Notice("Measuring …"))
+        self.walk.submit(c.MeasureAt(event.capture, event.point_px))
 
     def action_zoom(self) -> None:
-        """Open the Photo screen on the displayed capture."""
-        open_photo(self, self._displayed, self.query_one(SizesView).chosen)
+        """Open the Photo screen on the displayed photo."""
+        open_photo(self, self._history.shown, self._table.picked_number)
 
-    def action_decide(self) -> None:
-        """Go to the Walk screen to finish the capture's scan, or ask if it is of another visit."""
-        shown, state = self._displayed, self.state
-        if shown is None or state is None or self.tag_id is None:
-            self.show_notice(Notice(NO_PHOTO))
-        elif shown.record.action is not None:
-            self.show_notice(Notice(ALREADY_DECIDED))
-        elif shown.record.visit != state.route.visit:
-            self._ask_to_accept(shown)
+    def action_match(self, number: int) -> None:
+        """Say that the selected fruitlet is the one with this number, or for 0 that it is new."""
+        picked = self._table.picked
+        match = build_match(self._history.fruitlets, picked, number) if picked else None
+        if match is None:
+            self.show_notice(Notice("A match needs a fruitlet from each of two photos.", bad=True))
         else:
-            self.walk.submit(GoTo(self.tag_id))
-            self.app.pop_screen()
+            self.walk.submit(c.MatchFruit(match))
 
-    def _ask_to_accept(self, shown: DisplayedCapture) -> None:
+    def action_answer(self, answer: str) -> None:
+        """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit."""
+        if (shown := self._history.shown) is not None and (row := self._table.picked) is not None:
+            self.walk.submit(c.MarkMissing(Answer(answer), row.number, shown.id))
 
-        def answered(yes: bool | None) -> None:
-            if yes:
-                self.walk.submit(FinishScan(shown.id))
-
-        reasons = () if shown.result is None else shown.result.verdict.reasons
-        asked = " ".join(["This photo is from an earlier visit.", *(r.text for r in reasons)])
-        self.app.push_screen(ConfirmDialog(f"{asked} Finish its scan?"), answered)
+    def action_finish(self) -> None:
+        """Finish the displayed photo's scan."""
+        if (shown := self._history.shown) is None or shown.record.action is not None:
+            self.show_notice(Notice("There is no unfinished scan in this photo."))
+        else:
+            self.walk.submit(c.FinishScan(shown.id))
 
     def action_king(self) -> None:
         """Mark the selected fruitlet as the king fruit."""
         if (found := self._require_selection()) is not None:
-            self.walk.submit(MarkKing(found[0].id, found[1]))
+            self.walk.submit(c.MarkKing(*found))
 
     def action_add_by_hand(self) -> None:
         """Ask for the diameter of an undetected fruitlet and add it."""
-        shown = self._displayed
-        if shown is None:
+        if (shown := self._history.shown) is None:
             self.show_notice(Notice(NO_PHOTO))
             return
 
         def measured(text: str | None) -> None:
             if text:
-                self.walk.submit(AddByHand(shown.id, float(text)))
+                self.walk.submit(c.AddByHand(shown.id, float(text)))
 
         self.app.push_screen(TextDialog("Caliper diameter in mm:", "number"), measured)
 
     def action_caliper(self) -> None:
         """Ask for the selected fruitlet's caliper size and name."""
-        if (found := self._require_selection()) is None or self._history is None:
+        if (found := self._require_selection()) is None or self._table.picked is None:
             return
-        shown, fruitlet = found
-        known, number = self._history.names.get(fruitlet), get_name(shown, fruitlet)
+        known, number = self._history.names.get(found[1]), self._table.picked.number
 
-        def measured(answer: tuple[float | None, str] | None) -> None:
+        def measured(answer: tuple[str, float | None] | None) -> None:
             if answer is not None:
-                size_mm, fruit = answer
-                self.walk.submit(NameFruit(shown.id, fruitlet, fruit, size_mm))
+                self.walk.submit(c.NameFruit(*found, *answer))
 
         fields = [
             Field("Diameter in mm (optional)", check=answers.parse_size_mm),
-            Field("Number or name", number if known is None else known.fruit),
+            Field("Number or name", str(number) if known is None else known.fruit),
         ]
-        question = f"Caliper size of fruitlet {number}:" if number else "Caliper size:"
+        question = f"Caliper size of fruitlet {number}:"
         self.app.push_screen(FormDialog(question, fields, _parse_measurement), measured)
 
     def action_undo(self) -> None:
-        """Undo the cluster's last size, name or king mark."""
-        if self.tag_id is not None:
-            self.walk.submit(UndoFruit(self.tag_id))
+        """Undo the last change to the cluster's fruitlets."""
+        if self._tag_id is not None:
+            self.walk.submit(c.UndoFruit(self._tag_id))
 
-    def action_scroll_details(self, by: int) -> None:
-        """Scroll the annotations by one page."""
-        panel = self.query_one("#details", ScrollPanel)
-        panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
-
-    def _highlight_selected(self) -> None:
-        shown, chosen = self._displayed, self.query_one(SizesView).chosen
-        sketch = None if shown is None else CaptureSketch(shown, chosen)
-        self.query_one(CaptureView).draw(sketch)
-
-    def _require_selection(self) -> tuple[DisplayedCapture, int] | None:
-        """Return the capture and selected fruitlet, or show a message and return None."""
-        shown, fruitlet = self._displayed, self.query_one(SizesView).chosen
-        if shown is not None and fruitlet is not None:
-            return shown, fruitlet
-        self.show_notice(Notice(NO_PHOTO if shown is None else NO_FRUITLET))
+    def _require_selection(self) -> tuple[EntryId, int] | None:
+        """Return the displayed capture and the selected fruitlet's ID in it, or say why not."""
+        shown, picked = self._history.shown, self._table.picked
+        if shown is not None and picked is not None:
+            for seen in shown.target:
+                if seen.number == picked.number:
+                    return shown.id, seen.id
+        self.show_notice(Notice("Go to a photo that shows this fruitlet." if shown else NO_PHOTO))
         return None
 
-    @property
-    def _displayed(self) -> DisplayedCapture | None:
-        return None if self._history is None else self._history.shown
 
-    def _load_history(self) -> None:
-        """Start loading the selected cluster's history in the background, then display it."""
-        if (state := self.state) is not None:
-            question = partial(
-                load_history, state=state, requested=self.selected_tag, capture=self._capture_id
-            )
-            self.query_store(state.folder, question, self._set_history)
+def build_match(
+    listed: FruitletList, picked: ListedFruitlet, number: int
+) -> MatchAnnotation | None:
+    """Build the statement that two rows are one fruitlet, or return None if they cannot be.
 
-    def _set_history(self, found: ClusterHistory) -> None:
-        """Remember and display a loaded history, resetting the chosen photo for a new cluster."""
-        if self.tag_id != found.tag_id:
-            self._capture_id = None
-        self.tag_id, self.tags, self._history = found.tag_id, found.tags, found
-        self._show_history(found)
-
-    @property
-    def _heading(self) -> str:
-        """The heading with the cluster's name, tree and numbers of days and photos."""
-        if self.tag_id is None or self.state is None or self._history is None:
-            return NO_CLUSTERS
-        stop = self.state.route.find_stop(self.tag_id)
-        days, captures = len(self._history.days), len(self._history.captures)
-        parts = [
-            cluster_name(self.tag_id).capitalize(),
-            "" if stop is None or not stop.tree_label else f"tree {stop.tree_label}",
-            f"{format_count(days, 'day')}, {format_count(captures, 'photo')}",
-        ]
-        return "   ".join(filter(None, parts))
-
-    def _show_history(self, history: ClusterHistory) -> None:
-        """Fill the screen's heading, image, sizes and lists from a cluster's history."""
-        numbers = {capture.id: n + 1 for n, capture in enumerate(history.captures)}
-        shown = history.shown
-        self.query_one("#heading", PlainText).update(self._heading)
-        self.query_one(SizesView).show(
-            "" if shown is None else format_capture_heading(shown.record),
-            None if shown is None else shown.record.result,
-            {fruitlet: format_fruit_name(fruit) for fruitlet, fruit in history.names.items()},
-        )
-        self._highlight_selected()
-        measured = format_agreement(history.agreement)
-        self.query_one("#agreement", PlainText).update(measured)
-        self.query_one("#agreement").display = bool(measured)
-        caption = "" if self.tag_id is None else NO_PHOTO
-        if shown is not None:
-            caption = format_caption(shown.record, numbers[shown.id], len(numbers))
-        self.query_one("#caption", PlainText).update(caption)
-        self.query_one(DaysView).show(history.days)
-        newest_first = [
-            format_annotation(annotation, numbers) for annotation in reversed(history.annotations)
-        ]
-        self.query_one("#detail-lines", PlainText).update("\n".join(newest_first))
+    A row's own number confirms its match, and 0 says that its two visits show different fruitlets.
+    """
+    if not number:
+        if not (picked.earlier_refs and picked.refs):
+            return None
+        return MatchAnnotation(picked.earlier_refs[-1], None, picked.refs[0].result)
+    other = next((each for each in listed.fruitlets if each.number == number), None)
+    if other is None:
+        return None
+    candidates: tuple[tuple[FruitletRef, FruitletRef], ...] = (
+        *product(picked.earlier_refs[-1:], other.refs),
+        *product(other.earlier_refs[-1:], picked.refs),
+        *product(picked.refs, other.refs if other is not picked else ()),
+    )
+    return next((MatchAnnotation(a, b) for a, b in candidates if a.result != b.result), None)
 
 
-def _parse_measurement(size: str, fruit: str) -> tuple[float | None, str]:
-    return answers.parse_size_mm(size), answers.parse_text(fruit)
+def _list_notes(history: ClusterHistory) -> dict[int, str]:
+    """Return by number what was entered about the displayed photo's fruitlets, or is asked."""
+    notes = {
+        each.number: "F fallen, H still there"
+        for each in history.fruitlets.unsettled
+        if not each.refs
+    }
+    for seen in history.shown.target if history.shown else ():
+        name = history.names.get(seen.id)
+        parts = "king" * (MarkKind.KING in seen.marks), text.format_fruit_name(name) if name else ""
+        notes[seen.number or 0] = " ".join(filter(None, parts))
+    return notes if history.fruitlets.used else {}
+
+
+def _parse_measurement(size: str, fruit: str) -> tuple[str, float | None]:
+    return answers.parse_text(fruit), answers.parse_size_mm(size)

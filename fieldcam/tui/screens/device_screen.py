@@ -30,7 +30,7 @@ from fieldcam.tui.text.device import (
     describe_sync,
     describe_worker,
 )
-from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.basic import PlainText, titled
 from fieldcam.types import EntryId
 from fieldcam.types.commands import Refresh, RestartAnalysis, StartSync, Walk
 from fieldcam.types.state import WalkState
@@ -46,7 +46,6 @@ REMOTE_QUESTION = (
 class DeviceScreen(Page):
     """A status list in which items that need attention are colored and marked."""
 
-    CSS_PATH = "device_screen.tcss"
     TITLE = "Device"
     about = "The Device screen shows the status of the camera, calibration and analysis."
     DATA_ACTIONS = frozenset({"restart", "sync_now"})
@@ -68,7 +67,7 @@ class DeviceScreen(Page):
 
     def body(self) -> ComposeResult:
         """Yield the status list."""
-        with VerticalScroll(id="facts"):
+        with titled(VerticalScroll(id="facts"), "Status"):
             yield PlainText(id="fact-lines")
         yield PlainText(id="message")
 
@@ -131,11 +130,18 @@ class DeviceScreen(Page):
             *describe_gps(state.gps),
             *describe_worker(state.analysis),
         ]
-        table = Table.grid(padding=(0, 1))
-        table.add_column(width=12)
+        table, colors = Table.grid(padding=(0, 1)), self.app.theme_variables
+        table.add_column(width=1)
+        table.add_column(width=13)
         table.add_column(overflow="fold")
         for item in items:
-            style = self.app.theme_variables["error"] if item.bad else ""
-            text = f"! {item.text}" if item.bad else item.text
-            table.add_row(Text(item.name, "bold"), Text(text, style))
+            if item.name and table.row_count and self.has_class("-tall"):
+                table.add_row()
+            symbol = (
+                Text("✗", colors["error"])
+                if item.bad
+                else Text("✓" * bool(item.name), colors["success"])
+            )
+            text = Text(item.text, colors["error"] if item.bad else "")
+            table.add_row(symbol, Text(item.name.capitalize(), colors["secondary"]), text)
         self.query_one("#fact-lines", PlainText).update(table)

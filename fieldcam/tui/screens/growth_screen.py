@@ -1,7 +1,6 @@
 """The Growth screen, with the block's thinning recommendation and the figures behind it."""
 
-from bisect import bisect_left
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import date
 from functools import partial
@@ -10,36 +9,26 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
-from textual.events import Resize
-from textual.widgets import OptionList
-from textual.widgets.option_list import Option
+from textual.content import Content
+from textual.widgets import Digits
 from textual.worker import get_current_worker
 
 from fieldcam.dataset.forecast import CachedCluster, forecast_block_cached
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.growth.forecast import UncertainMatch, find_uncertain_matches
+from fieldcam.growth.forecast import find_uncertain_matches
 from fieldcam.growth.report import GrowthReport
-from fieldcam.report.growth_text import format_headline
+from fieldcam.report.growth_warnings import format_day, format_warning
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.basic import ChoiceDialog
 from fieldcam.tui.screens.base import FullScreen, Page
-from fieldcam.tui.text.glyphs import render_to_fit
-from fieldcam.tui.text.growth import (
-    CLUSTERS_HINT,
-    MATCHES_HINT,
-    format_advice,
-    format_cluster_table,
-    format_details,
-    format_figures,
-    format_heading,
-    format_match_table,
-    format_scroll_hint,
-    format_summary,
-    list_answers,
-)
+from fieldcam.tui.screens.cluster_screen import ClusterScreen
+from fieldcam.tui.text import growth as text
+from fieldcam.tui.text.growth import list_answers
 from fieldcam.tui.text.setup import Subject
-from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.tui.widgets.sizes import ScrollPanel
-from fieldcam.types import EntryId
+from fieldcam.tui.text.walk import Band
+from fieldcam.tui.widgets.basic import BandView, PlainText, ScrollPanel, Table, titled
+from fieldcam.tui.widgets.histogram import RateHistogram
+from fieldcam.types import EntryId, parse_fruit_number
 from fieldcam.types.commands import Walk
 from fieldcam.types.state import WalkState
 
@@ -58,63 +47,43 @@ class GrowthMemory:
 class GrowthView(FullScreen):
     """A forecast on screen. Subclasses compute it and act on the answers."""
 
-    CSS_PATH = "growth_screen.tcss"
     TITLE = "Growth"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Back", tooltip="Back"),
         Binding("a", "answer", "Answer", tooltip="Answer a question, or change an assumption"),
         Binding("t", "details", "Details", tooltip="Counts, assumptions and the clusters"),
-        # These have priority because the focused cluster list would consume them.
-        Binding(
-            "pageup",
-            "scroll(-1)",
-            "Scroll up",
-            show=False,
-            priority=True,
-            tooltip="Scroll up",
-        ),
-        Binding(
-            "pagedown", "scroll(1)", "Scroll down", show=False, priority=True, tooltip="Scroll down"
-        ),
+        Binding("pageup", "scroll(-1)", "Scroll up", show=False, tooltip="Scroll up"),
+        Binding("pagedown", "scroll(1)", "Scroll down", show=False, tooltip="Scroll down"),
+        Binding("up", "choose(-1)", "Up", show=False),
+        Binding("down", "choose(1)", "Down", show=False),
     ]
 
     assumptions: Assumptions
     """The answers given so far."""
     notes: Sequence[str] = ()
     """Further lines for the details."""
-    details = False
-    """Whether the details replace the summary."""
     _growth: GrowthReport | None = None
-    """The latest report, kept for redrawing at another width."""
 
     def body(self) -> ComposeResult:
-        """Yield the recommendation, details and cluster list."""
-        yield PlainText(f"{TRACKING_MESSAGE}.", id="heading")
-        yield PlainText(id="banner")
-        yield PlainText(id="verdict")
-        yield PlainText(id="numbers")
-        with Horizontal(id="rest"):
-            with Vertical(id="details"):
-                with ScrollPanel(id="report"):
-                    yield PlainText(id="report-lines")
-                yield PlainText(id="more")
-            with Vertical(id="influence"):
-                yield PlainText(CLUSTERS_HINT, id="without")
-                yield PlainText(id="columns")
-                yield OptionList(id="clusters", markup=False, compact=True)
+        """Yield the recommendation, and below it the summary or the details."""
+        yield BandView()
+        with Vertical(id="summary"):
+            with Horizontal(id="tiles"):
+                for title in text.TILES:
+                    yield titled(Vertical(Digits(), PlainText(), classes="tile"), title)
+            with Horizontal(id="charts"):
+                yield titled(RateHistogram(), "Growth")
+                with Vertical(id="aside"):
+                    yield titled(Table("visits"), "Visits")
+                    yield titled(ScrollPanel(PlainText(id="warnings"), id="check"), "Check")
+        with Horizontal(id="details"):
+            yield titled(ScrollPanel(PlainText(id="report-lines"), id="report"), "Basis")
+            yield titled(Table("clusters"), "Clusters")
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
-        """Hide the cluster list, and keep the scroll hint and histogram in step with layout."""
-        self.query_one("#influence").display = False
-        for part in ("scroll_y", "virtual_size", "room"):
-            self.watch(self.query_one("#report"), part, self._schedule_scroll_hint)
-        self.watch(self.query_one("#report"), "room", self._fit_summary, init=False)
-
-    def on_resize(self, event: Resize) -> None:
-        """Redraw the growth report for the new size, if there is one."""
-        if self._growth is not None:
-            self.call_after_refresh(self._show_report, self._growth)
+        """Say that the forecast is being computed."""
+        self.show_progress(f"{TRACKING_MESSAGE}.")
 
     def action_answer(self) -> None:
         """Ask for what the advice needs, or offer to change one of its assumptions."""
@@ -141,75 +110,65 @@ class GrowthView(FullScreen):
 
     def action_details(self) -> None:
         """Switch between the summary and the details."""
-        self.details = not self.details
-        self._redraw()
-
-    def _redraw(self) -> None:
-        if self._growth is not None:
-            self._show_report(self._growth)
-            self.query_one("#report", ScrollPanel).scroll_home(animate=False)
+        self.toggle_class("-details")
+        self.show_list()
 
     def action_scroll(self, by: int) -> None:
         """Scroll the text by one page."""
-        panel = self.query_one("#report", ScrollPanel)
+        panel = self.query_one("#report" if self.has_class("-details") else "#check", ScrollPanel)
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
-    def show_heading(self, text: str) -> None:
-        """Replace the first line, such as with the progress."""
-        self.query_one("#heading", PlainText).update(text)
+    def action_choose(self, by: int) -> None:
+        """Select the previous or next row of the details' list."""
+        table = self.query_one("#clusters", Table)
+        table.select(max(table.cursor_row + by, 0))
+
+    def on_table_clicked(self, event: Table.Clicked) -> None:
+        """Select the row that was clicked."""
+        self.query_one("#clusters", Table).select(event.row)
+
+    def show_progress(self, sentence: str) -> None:
+        """Say in the band what is being done."""
+        self.query_one(BandView).show(Band(Tone.BUSY, "● WORKING", sentence))
 
     def show_growth(self, growth: GrowthReport | None, problem: str = "") -> None:
         """Remember and display a finished forecast, or the reason why there is none."""
         self._growth = growth
-        if growth is not None:
-            self._show_report(growth)
+        self.set_class(growth is not None, "-ready")
+        if growth is None:
+            self.query_one(BandView).show(Band(Tone.PLAIN, "○ NO FORECAST", problem))
             return
-        texts = {"#heading": ["No forecast yet"], "#verdict": [problem]}
-        self._show_parts({**texts, "#banner": [], "#numbers": [], "#report-lines": []})
-        self.query_one("#influence").display = False
-
-    def _show_parts(self, parts: Mapping[str, Iterable[str]]) -> None:
-        """Set the text of widgets from a mapping of CSS selectors to lines, hiding empty ones."""
-        for part, lines in parts.items():
-            widget, text = self.query_one(part, PlainText), "\n".join(lines)
-            widget.update(text)
-            widget.display = bool(text)
-
-    def _show_report(self, growth: GrowthReport) -> None:
-        """Display the recommendation, followed by the summary or by the details."""
-        width, recommendation = self.size.width - 2, growth.recommendation
-        self.query_one("#banner").set_classes(f"-{recommendation.code}")
-        parts: dict[str, Iterable[str]] = {
-            "#heading": [format_heading(growth)],
-            "#banner": render_to_fit(format_headline(recommendation), width),
-            "#verdict": [format_advice(growth)],
-            "#numbers": format_figures(growth, width),
-        }
-        if self.details:
-            lines = [*format_details(growth), *(f"\n{note}" for note in self.notes)]
-            parts |= {"#banner": [], "#numbers": [], "#report-lines": lines}
-        self._show_parts(parts)
-        self._fit_summary()
-
-    def _fit_summary(self) -> None:
-        """Redraw the summary, if it is shown, so that its histogram fits the available space."""
-        if self._growth is not None and not self.details:
-            rows = self.query_one("#report", ScrollPanel).size.height
-            self._show_parts(
-                {"#report-lines": format_summary(self._growth, self.size.width - 4, rows)}
-            )
-
-    def _schedule_scroll_hint(self) -> None:
-        """Update the scroll hint after the layout has settled."""
-        self.call_after_refresh(self._show_scroll_hint)
-
-    def _show_scroll_hint(self) -> None:
-        """Update the hint on how many lines lie above and below the visible text."""
-        panel = self.query_one("#report", ScrollPanel)
-        above = round(panel.scroll_y)
-        self.query_one("#more", PlainText).update(
-            format_scroll_hint(panel.max_scroll_y - above, above)
+        self.query_one(BandView).show(text.build_advice_band(growth))
+        for tile, (value, caption) in zip(
+            self.query(".tile"), text.list_figures(growth), strict=True
+        ):
+            tile.query_one(Digits).update("-" if value is None else f"{value:.0f}")
+            tile.query_one(PlainText).update(caption)
+        chart, found = self.query_one(RateHistogram), growth.forecast
+        chart.border_title = (
+            f"Growth from {format_day(found.start.first)} to {format_day(found.end.first)}"
         )
+        chart.show(found)
+        self.query_one("#visits", Table).fill(text.VISIT_HEADINGS, text.list_visit_rows(growth))
+        warnings = [
+            Content.assemble(("! ", "bold $warning"), format_warning(each, in_full=False))
+            for each in growth.warnings
+        ] or [Content.assemble(("✓ ", "$success"), "Nothing needs checking.")]
+        self.query_one("#warnings", PlainText).update(Content("\n").join(warnings))
+        self.query_one("#check").border_title = (
+            f"Check ({len(warnings)})" if warnings[1:] else "Check"
+        )
+        lines = [*text.format_details(growth), *(f"\n{note}" for note in self.notes)]
+        self.query_one("#report-lines", PlainText).update("\n".join(lines))
+        self.show_list()
+
+    def show_list(self) -> None:
+        """Fill the list beside the details, if they are shown."""
+        if self._growth is not None and self.has_class("-details"):
+            table = self.query_one("#clusters", Table)
+            table.border_title = "Clusters"
+            table.fill(text.CLUSTER_HEADINGS, text.list_cluster_rows(self._growth))
+            table.select(table.cursor_row)
 
 
 class GrowthScreen(GrowthView, Page):
@@ -220,37 +179,18 @@ class GrowthScreen(GrowthView, Page):
         " Select one and press Enter to open it."
     )
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,g", "app.leave_page", "Back", tooltip="Back to the block"),
+        Binding("escape,g", "app.leave_page", "Back", tooltip="Back"),
         Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
         Binding("p", "app.report", "Report", tooltip="Write the printable report"),
-        # This does not fit in the footer.
-        Binding("i", "app.device", "Device", show=False),
+        Binding("enter", "open", "Open", show=False, tooltip="Open the selected cluster"),
     ]
 
-    def __init__(
-        self,
-        walk: Walk,
-        state: WalkState | None,
-        memory: GrowthMemory,
-        match: UncertainMatch | None = None,
-        details: bool = False,
-    ) -> None:
-        """Create the screen.
-
-        The screen updates `memory`. With `match`, it opens on the list of uncertain matches, and
-        with `details` on the list of clusters.
-        """
+    def __init__(self, walk: Walk, state: WalkState | None, memory: GrowthMemory) -> None:
+        """Create the screen, which updates `memory`."""
         super().__init__(walk, state)
         self._memory = memory
         self._block: EntryId | None = None
-        self._matches = match is not None
-        """Whether the details list the uncertain matches instead of the clusters."""
-        self.details = details or self._matches
-        self._tags: tuple[int, ...] = ()
-        """The tag of each line in the list."""
-        self._uncertain: tuple[UncertainMatch, ...] = ()
-        self.selected_match = match
-        """The match that is or was opened on the Two days screen."""
+        self._lists_matches = False
 
     def show(self, state: WalkState) -> None:
         """Display a new state and recompute the forecast."""
@@ -279,28 +219,6 @@ class GrowthScreen(GrowthView, Page):
     def enter(self, subject: Subject) -> None:
         self.call_later(self.run_action, f"app.set_up({subject.name!r})")
 
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer the matches only in an app that can show them."""
-        can_match = action != "matches" or self.app.check_action("two_days", ())
-        return can_match and super().check_action(action, parameters)
-
-    def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
-        """Open the selected cluster, or the Two days screen for a selected uncertain match."""
-        self.selected_tag = self._tags[event.option_index]
-        if self._matches:
-            self.selected_match = self._uncertain[event.option_index]
-        self.call_later(self.run_action, "app.two_days" if self._matches else "app.cluster")
-
-    def action_details(self) -> None:
-        """Switch between the summary and the details with their list of clusters."""
-        self._matches = False
-        super().action_details()
-
-    def action_matches(self) -> None:
-        """Switch between the uncertain matches and the summary."""
-        self.details = self._matches = not self._matches
-        self._redraw()
-
     def _post_progress(
         self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
     ) -> bool:
@@ -314,43 +232,46 @@ class GrowthScreen(GrowthView, Page):
         """Cache a cluster immediately, because a new state restarts the computation."""
         self._memory.clusters[block][cluster.rows.tag_id] = cluster
         if block == self._block and self._growth is None:
-            self.show_heading(f"{TRACKING_MESSAGE}, {done} of {clusters}.")
+            self.show_progress(f"{TRACKING_MESSAGE}, {done} of {clusters}.")
 
-    def _show_report(self, growth: GrowthReport) -> None:
-        """Display the report, with a list of clusters or matches beside the details."""
-        super()._show_report(growth)
-        if not self.details:
-            self.query_one("#influence").display = False
-        elif self._matches:
-            self._uncertain = find_uncertain_matches(growth.forecast)
-            tags = [each.tag_id for each in self._uncertain]
-            hint = MATCHES_HINT if tags else "No matches are uncertain."
-            self._show_list(hint, format_match_table(self._uncertain), tags)
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer photos and matches only in an app that can show them."""
+        can_show = action not in ("matches", "open") or self.app.check_action("cluster", ())
+        return can_show and super().check_action(action, parameters)
+
+    def action_details(self) -> None:
+        """Switch between the summary and the details with their list of clusters."""
+        self.set_class(self._lists_matches or not self.has_class("-details"), "-details")
+        self._lists_matches = False
+        self.show_list()
+
+    def action_matches(self) -> None:
+        """Switch between the uncertain matches and the summary."""
+        self._lists_matches = not self._lists_matches
+        self.set_class(self._lists_matches, "-details")
+        self.show_list()
+
+    def show_list(self) -> None:
+        """Fill the list of clusters, or of uncertain matches."""
+        if self._growth is None or not self._lists_matches:
+            super().show_list()
+            return
+        table, matches = (
+            self.query_one("#clusters", Table),
+            find_uncertain_matches(self._growth.forecast),
+        )
+        table.border_title = "Uncertain matches" if matches else "No match is uncertain"
+        table.fill(text.MATCH_HEADINGS, map(text.format_match_row, matches))
+        table.select(table.cursor_row)
+
+    def action_open(self) -> None:
+        """Open the Cluster screen on the selected cluster or match."""
+        table = self.query_one("#clusters", Table)
+        if self._growth is None or not self.has_class("-details") or not table.row_count:
+            return
+        forecast, page = self._growth.forecast, partial(ClusterScreen, self.walk, self.state)
+        if self._lists_matches:
+            match = find_uncertain_matches(forecast)[table.cursor_row]
+            self.app.push_screen(page(match.tag_id, match.day, parse_fruit_number(match.fruitlet)))
         else:
-            lines = format_cluster_table(growth)
-            self._show_list(CLUSTERS_HINT, lines, list(growth.forecast.by_tag))
-
-    def _show_list(self, about: str, table: Iterable[str], tags: Sequence[int]) -> None:
-        """Fill the selectable list of clusters or uncertain matches.
-
-        `about` is its caption, `table` the header line followed by the rows, and `tags` each row's
-        tag ID.
-        """
-        columns, *lines = table
-        self._tags = tuple(tags)
-        self.query_one("#without", PlainText).update(about)
-        self.query_one("#columns", PlainText).update(columns)
-        listed = self.query_one("#clusters", OptionList)
-        chosen = self._last_opened_index if listed.highlighted is None else listed.highlighted
-        listed.clear_options()
-        listed.add_options(Option(line) for line in lines)
-        self.query_one("#influence").display = True
-        listed.highlighted = min(chosen, len(lines) - 1) if lines else None
-        listed.focus()
-
-    @property
-    def _last_opened_index(self) -> int:
-        """The index of the line last opened or, if that match is resolved, of the next one."""
-        if self._matches and self.selected_match is not None:
-            return bisect_left([each.rank for each in self._uncertain], self.selected_match.rank)
-        return self._tags.index(self.selected_tag) if self.selected_tag in self._tags else 0
+            self.app.push_screen(page(list(forecast.by_tag)[table.cursor_row]))

@@ -9,7 +9,7 @@ from textual.containers import VerticalScroll
 
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.basic import PlainText, titled
 from fieldcam.types.commands import Walk
 from fieldcam.types.state import WalkState
 
@@ -17,11 +17,10 @@ from fieldcam.types.state import WalkState
 class LogScreen(Page):
     """A view of the app's log, which persists when the screen closes."""
 
-    CSS_PATH = "log_screen.tcss"
     TITLE = "Log"
     about = "The Log screen lists the events of this walk, with the newest last."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,l", "app.pop_screen", "Back to the walk", tooltip="Back")
+        Binding("escape,l", "app.pop_screen", "Back", tooltip="Back")
     ]
 
     def __init__(self, walk: Walk, state: WalkState | None, lines: Sequence[str]) -> None:
@@ -30,7 +29,7 @@ class LogScreen(Page):
 
     def body(self) -> ComposeResult:
         """Yield the log and the status line."""
-        with VerticalScroll(id="lines"):
+        with titled(VerticalScroll(id="lines"), "Events"):
             yield PlainText(id="text")
         yield PlainText(id="analysis")
 

@@ -5,22 +5,28 @@ from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.containers import Container
 
 from fieldcam._util.text import format_count
-from fieldcam.dataset.comparison import load_numbered_capture
-from fieldcam.tui.appearance import ImageStyle
-from fieldcam.tui.screens.base import Page, create_capture_view
+from fieldcam.dataset.history import load_numbered_capture
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.tui.appearance import ImageStyle, Tone
+from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.tui.widgets.capture_view import CaptureView
+from fieldcam.tui.text.walk import Band
+from fieldcam.tui.widgets.basic import BandView, PlainText, titled
+from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
 from fieldcam.tui.widgets.sketch import (
+    Marks,
+    PhotoSketch,
     Point,
-    ZoomSketch,
+    Ring,
     get_cluster_center,
     get_target_fruitlets,
     list_weak_detections,
+    mark_photo,
 )
-from fieldcam.types import cluster_name
+from fieldcam.types import Ellipse, cluster_name
 from fieldcam.types.commands import MeasureAt, UndoFruit, Walk
 from fieldcam.types.state import DisplayedCapture, WalkState
 
@@ -31,12 +37,13 @@ STEPS_PER_HEIGHT = 16
 """The number of key presses that move the crosshair across the visible height."""
 EDGE_STEP_PX = 1.0
 """The step while edges are marked. One pixel is about a quarter of a millimeter."""
+WEAK_PX = 36.0
+"""The width of the ring around a weak detection, about that of a 10 mm fruitlet."""
 
 
 class PhotoScreen(Page):
     """One capture at full size. The photo moves under a crosshair that stays in the center."""
 
-    CSS_PATH = "photo_screen.tcss"
     TITLE = "Photo"
     about = (
         "Zoom in to check the sharpness. To add a missed fruitlet, click it, or put\nthe"
@@ -52,15 +59,13 @@ class PhotoScreen(Page):
         Binding("down", "move(0, 1)", "Down", show=False),
         Binding("enter", "measure", "Measure", key_display="enter", tooltip="Measure this fruit"),
         Binding("e", "mark_edges", "Edges", tooltip="Measure between two edges"),
-        Binding("tab", "next_weak", "Next ?", tooltip="Next possible fruitlet"),
+        Binding("tab", "next_weak", "Next ?", show=False, tooltip="Next possible fruitlet"),
         Binding("plus,equals_sign", "zoom(1)", "Zoom", key_display="+-", tooltip="Zoom in or out"),
         Binding("minus", "zoom(-1)", "Zoom out", show=False),
         Binding("u", "undo", "Undo", tooltip="Undo the last added fruitlet"),
-        # These do not fit in the footer.
+        Binding("b", "app.route", "Route", show=False),
+        Binding("g", "app.growth", "Growth", show=False),
         Binding("o", "toggle_overlay", "Outlines", show=False, tooltip="Hide or show the outlines"),
-        Binding("v", "app.cluster", "Cluster", show=False),
-        Binding("b", "app.block", "Block", show=False),
-        Binding("i", "app.device", "Device", show=False),
     ]
 
     def __init__(
@@ -75,9 +80,10 @@ class PhotoScreen(Page):
         """The edges that were marked so far, or None if none are being marked."""
 
     def body(self) -> ComposeResult:
-        """Yield the photo and the lines below it."""
-        yield create_capture_view(self.image_style)
-        yield PlainText(id="hint")
+        """Yield the band, the photo and the status line."""
+        yield BandView()
+        with titled(Container(id="photo-panel"), ""):
+            yield create_picture_view(self.appearance, "photo", needs_photo=True)
         yield PlainText(id="message")
 
     def show(self, state: WalkState) -> None:
@@ -145,7 +151,15 @@ class PhotoScreen(Page):
         """Measure the fruit under the crosshair, or mark an edge there."""
         self._measure(self._center_px)
 
-    def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
+    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+        """Move the crosshair to the fruitlet whose ring was clicked."""
+        found = (
+            each for each in get_target_fruitlets(self._shown) if each.id == event.ref.fruitlet
+        )
+        self._center_px = next((each.center_px for each in found), self._center_px)
+        self._redraw()
+
+    def on_picture_view_pointed(self, event: PictureView.Pointed) -> None:
         """Measure the fruit that was clicked, or mark an edge there."""
         self._measure(event.point_px)
 
@@ -171,33 +185,33 @@ class PhotoScreen(Page):
             self._redraw()
 
     def _redraw(self) -> None:
-        record, edges_px = self._shown.record, self._edges_px
-        self.query_one(CaptureView).draw(
-            ZoomSketch(
-                self._shown, self._center_px, HEIGHTS_PX[self._level], self._has_overlay,
-                edge_px=edges_px[0] if edges_px else None, is_marking=edges_px is not None,
-            )
-        )  # fmt: skip
-        if edges_px is None:
-            hint = (
-                f"{cluster_name(record.tag_id).capitalize()}, {record.day:%d %b}:"
-                f" {format_count(self._shown.living or 0, 'fruitlet')}."
-                " Click a missed one, or aim and press Enter."
-            )
-        else:
+        shown, edges_px = self._shown, self._edges_px
+        marks = Marks(has_crosshair=self._has_overlay)
+        band = Band(Tone.PLAIN, "○ ZOOM", "Click a missed fruitlet to measure it.")
+        if edges_px is not None:  # Rings would hide the edges.
+            marks = Marks(has_crosshair=True, line_from=next(iter(edges_px), None))
             edge = "the opposite edge" if edges_px else "one edge at the widest point"
-            hint = f"Click {edge}, or aim and press Enter. Esc cancels."
-        self.query_one("#hint", PlainText).update(hint)
+            band = Band(Tone.BUSY, "● EDGES", f"Click {edge}, or aim and press Enter.")
+        elif self._has_overlay:
+            weak = (
+                Ring(Ellipse(spot, WEAK_PX, WEAK_PX, 0.0), "?", Tone.ASK, spot, is_dashed=True)
+                for spot in list_weak_detections(shown)
+            )
+            marks = Marks((*mark_photo(shown, Tone.GOOD), *weak), has_crosshair=True)
+        window = self._center_px, HEIGHTS_PX[self._level]
+        self.query_one(PictureView).draw(PhotoSketch(shown, marks, window))
+        self.query_one(BandView).show(band, format_count(shown.living or 0, "fruitlet"))
+        name, day = cluster_name(shown.record.tag_id).capitalize(), shown.record.day
+        self.query_one("#photo-panel").border_title = f"{name}, {format_day(day)}" if day else name
 
 
-def open_photo(page: Page, shown: DisplayedCapture | None, chosen: int | None) -> None:
-    """Open the Photo screen over a page, centered on the `chosen` fruitlet, or say why not."""
+def open_photo(page: Page, shown: DisplayedCapture | None, number: int | None) -> None:
+    """Open the Photo screen over a page, centered on the fruitlet with a number, or say why not."""
     if shown is None or shown.result is None:
         page.show_notice(Notice("This cluster has no analyzed photo yet.", bad=True))
-    elif page.image_style is ImageStyle.NONE:
+    elif page.appearance.image_style is ImageStyle.NONE:
         page.show_notice(Notice("Photos are turned off in this terminal.", bad=True))
     else:
-        centers = (each.center_px for each in get_target_fruitlets(shown) if each.id == chosen)
-        screen = PhotoScreen(page.walk, page.state, shown, next(centers, get_cluster_center(shown)))
-        screen.image_style, screen.selected_tag = page.image_style, page.selected_tag
-        page.app.push_screen(screen)
+        rings = (each for each in mark_photo(shown, Tone.GOOD, number) if each.is_chosen)
+        center_px = next((each.outline.center_px for each in rings), get_cluster_center(shown))
+        page.app.push_screen(PhotoScreen(page.walk, page.state, shown, center_px))

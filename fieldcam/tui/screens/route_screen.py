@@ -1,164 +1,187 @@
-"""The Route screen, with a grid of trees and clusters colored by state."""
+"""The Route screen, with the state of each cluster today and a summary of each visit."""
 
-from collections.abc import Mapping, Sequence
-from itertools import groupby, zip_longest
+from functools import partial
+from itertools import groupby
+from statistics import mean
 from typing import ClassVar
 
-from rich.text import Text
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.containers import Container, Horizontal, Vertical
 from textual.coordinate import Coordinate
-from textual.events import Resize
 from textual.widgets import DataTable
 
+from fieldcam._util.text import format_count, format_optional
+from fieldcam.dataset.history import BlockDay, ClusterHistory, load_block_days, load_history
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.screens.base import Page
-from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import format_progress
-from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.types import ClusterState, Stop, WalkRoute
+from fieldcam.tui.text.walk import Band
+from fieldcam.tui.widgets.basic import BandView, Cell, PlainText, Table, TopBar, titled
+from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.scan import FruitletTable
+from fieldcam.tui.widgets.sketch import sketch_photo
+from fieldcam.types import ClusterState, WalkRoute
+from fieldcam.types.blocks import SETTLED_STATES
 from fieldcam.types.commands import GoTo, UndoLast, Walk
 from fieldcam.types.state import WalkState
 
-Trees = Sequence[Sequence[Stop]]
-StateLabels = Mapping[ClusterState, str]
-STATE_COLORS = {
-    ClusterState.TODO: "foreground",
-    ClusterState.WAITING: "primary",
-    ClusterState.UNDECIDED: "warning",
-    ClusterState.RETAKE: "error",
-    ClusterState.ACCEPTED: "success",
-    ClusterState.SKIPPED: "foreground",
+SYMBOLS = {
+    ClusterState.TODO: ("○", "$foreground"),
+    ClusterState.WAITING: ("●", "$primary"),
+    ClusterState.UNDECIDED: ("●", "$primary"),
+    ClusterState.RETAKE: ("✗", "$error"),
+    ClusterState.ACCEPTED: ("✓", "$success"),
+    ClusterState.SKIPPED: ("-", "$secondary"),
 }
-STATE_LABELS = {
-    ClusterState.TODO: "to do",
-    ClusterState.WAITING: "pending",
-    ClusterState.UNDECIDED: "decide",
-    ClusterState.RETAKE: "RETAKE",
-    ClusterState.ACCEPTED: "done",
-    ClusterState.SKIPPED: "skipped",
-}
-SHORT_LABELS = {
-    ClusterState.TODO: "-",
-    ClusterState.WAITING: "..",
-    ClusterState.UNDECIDED: "?",
-    ClusterState.RETAKE: "R!",
-    ClusterState.ACCEPTED: "ok",
-    ClusterState.SKIPPED: "s",
-}
-"""The short labels, used if the full ones do not fit."""
-HINT = "Select a cluster with the arrow keys, then press Enter."
-LEGEND = "ok done  ? decide  R! RETAKE  - to do  .. pending  s skipped   Enter: open"
-PADDING = 2
-"""The total horizontal padding of a cell."""
+QUESTION = "?", "$warning"
+LEGEND = "✓ done  ? question  ● begun  ○ to do  ✗ retake  - skipped"
+VISIT_HEADINGS = (
+    "<visit",
+    "done",
+    "skipped",
+    "retaken",
+    "pending",
+    "sizes",
+    "mean mm",
+    "min",
+    "s each",
+)
+
+
+class Grid(Table, can_focus=True):
+    """A table in which the arrow keys select a cell."""
 
 
 class RouteScreen(Page):
-    """A grid with a row for each tree and a cell for each cluster."""
+    """A grid with a row for each tree and a cell for each cluster, above the block's visits."""
 
-    CSS_PATH = "route_screen.tcss"
     TITLE = "Route"
-    about = (
-        "The Route screen shows all trees and clusters.\nSelect a cluster with the arrow keys and"
-        " press Enter to go to it."
-    )
+    about = "Select a cluster with the arrow keys. Enter goes there, and V shows its photos."
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,o", "app.pop_screen", "Back to the walk", tooltip="Back to the walk"),
-        Binding("u", "undo", "Undo", tooltip="Undo the last decision"),
+        Binding("escape,o,b", "app.pop_screen", "Back", tooltip="Back to the walk"),
+        Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
+        Binding("v", "photos", "Photos", tooltip="The cluster's photos and questions"),
+        Binding("u", "undo", "Undo", tooltip="Undo the last step"),
     ]
 
     def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
         super().__init__(walk, state)
         self._tags: dict[Coordinate, int] = {}
+        self._questions: frozenset[int] = frozenset()
 
     def body(self) -> ComposeResult:
-        """Yield the grid and the status lines."""
-        yield DataTable[Text](id="trees", cursor_type="cell")
-        yield PlainText(HINT, id="hint")
-        yield PlainText(id="progress")
+        """Yield the grid, the selected cluster and the visits."""
+        grid = Grid("trees")
+        grid.cursor_type, grid.show_cursor, grid.fixed_columns = "cell", True, 1
+        grid.border_subtitle = LEGEND
+        yield BandView()
+        with Horizontal(id="findings"):
+            yield titled(grid, "Clusters")
+            with Vertical(id="preview"):
+                yield titled(FruitletTable("fruitlets"), "Fruitlets")
+                with titled(Container(), "Photo"):
+                    yield create_picture_view(self.appearance, "photo")
+        yield titled(Table("visits"), "Visits")
+        yield PlainText(id="message")
 
     def show(self, state: WalkState) -> None:
-        """Display the route's current state."""
+        """Display the route's current state, and load the block's visits."""
         super().show(state)
-        table = self.query_one("#trees", DataTable)
-        first = not self._tags
-        cursor = table.cursor_coordinate
-        self._fill(table, state)
-        anywhere = next(iter(self._tags), cursor)
-        current = next(
-            (place for place, tag in self._tags.items() if tag == state.tag_id), anywhere
-        )
-        table.move_cursor(
-            row=(current if first else cursor).row, column=(current if first else cursor).column
-        )
-        self.query_one("#progress", PlainText).update(format_progress(state))
+        self.query_one(TopBar).show_progress(state)
+        self._fill_grid(state)
+        query = partial(load_block_days, block=state.route.block)
+        self.query_store(state.folder, query, partial(self._show_days, state))
 
-    def on_resize(self, event: Resize) -> None:
-        """Switch between full and short labels as space allows."""
-        super().on_resize(event)
-        if self.state is not None:
-            self.show(self.state)
+    def _fill_grid(self, state: WalkState) -> None:
+        trees = [list(stops) for _, stops in groupby(state.route.stops, key=lambda stop: stop.tree)]
+        grid, is_first, longest = (
+            self.query_one(Grid),
+            not self._tags,
+            max(map(len, trees), default=0),
+        )
+        self._tags, rows = {}, []
+        for row, stops in enumerate(trees):
+            cells: list[Cell] = [(stops[0].tree_label or "?", "$secondary")]
+            for stop in stops:
+                is_open = stop.state is ClusterState.ACCEPTED and stop.tag_id in self._questions
+                symbol, color = QUESTION if is_open else SYMBOLS[stop.state]
+                style = f"{color} bold underline" if stop.tag_id == state.tag_id else color
+                self._tags[Coordinate(row, len(cells))] = stop.tag_id
+                cells.append((f"{symbol} {stop.tag_id:<3}", style))
+            rows.append([*cells, *[""] * (longest - len(stops))])
+        grid.fill(["<tree", *["<"] * longest], rows)
+        self.query_one(BandView).show(_build_band(state.route, len(self._questions)))
+        if is_first and self._tags:
+            here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)
+            grid.move_cursor(row=here.row, column=here.column)
 
-    def show_notice(self, notice: Notice) -> None:
-        """Show a status message in place of the hint."""
-        self.query_one("#hint", PlainText).update(Text(notice.text))
+    def _show_days(self, state: WalkState, days: tuple[BlockDay, ...]) -> None:
+        self.query_one("#visits", Table).fill(VISIT_HEADINGS, map(_format_visit, days))
+        self._questions = next((e.questions for e in days if e.day == state.day), frozenset())
+        self._fill_grid(state)
+
+    @property
+    def _selected(self) -> int | None:
+        return self._tags.get(self.query_one(Grid).cursor_coordinate)
+
+    def on_data_table_cell_highlighted(self, event: DataTable.CellHighlighted) -> None:
+        """Load the selected cluster's last photo and list, if there is room for them."""
+        if self.state is not None and self._selected is not None and self.has_class("-wide"):
+            query = partial(load_history, state=self.state, requested=self._selected, capture=None)
+            self.query_store(self.state.folder, query, self._show_cluster, group="cluster")
+
+    def _show_cluster(self, history: ClusterHistory) -> None:
+        day, table = (
+            history.shown.record.day if history.shown else None,
+            self.query_one(FruitletTable),
+        )
+        table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
+        table.show(history.fruitlets)
+        sketch = sketch_photo(history.shown, Tone.GOOD)
+        self.query_one(PictureView).draw(sketch, "This cluster has no photo yet.")
 
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
-        """Move the walk to the selected cluster and close the screen, or say there is none."""
-        tag_id = self._tags.get(event.coordinate)
-        if tag_id is None:
-            self.show_notice(Notice("There is no cluster here. Select one with the arrow keys."))
-            return
-        self.walk.submit(GoTo(tag_id))
-        self.app.pop_screen()
+        """Go to the cluster that was clicked while selected."""
+        self.action_go()
+
+    def action_go(self) -> None:
+        """Move the walk to the selected cluster and close the screen."""
+        if self._selected is not None:
+            self.walk.submit(GoTo(self._selected))
+            self.app.pop_screen()
+
+    async def action_photos(self) -> None:
+        """Open the Cluster screen on the selected cluster."""
+        await self.run_action(f"app.cluster({self._selected})")
 
     def action_undo(self) -> None:
-        """Undo the last command."""
+        """Undo the last step."""
         self.walk.submit(UndoLast())
 
-    def _fill(self, table: DataTable[Text], state: WalkState) -> None:
-        """Fill the table with a row of clusters per tree, using short labels if space is tight."""
-        trees = _group_stops(state.route)
-        table.clear(columns=True)
-        self._tags.clear()
-        labels, headings = STATE_LABELS, "cluster {}"
-        widths = _measure_tree_column(trees), *self._measure_columns(trees, labels, headings)
-        if sum(width + PADDING for width in widths) > self.app.size.width:
-            labels, headings = SHORT_LABELS, "{}"
-            self.query_one("#hint", PlainText).update(LEGEND)
-        table.add_column("tree", width=_measure_tree_column(trees))
-        for n, width in enumerate(self._measure_columns(trees, labels, headings), start=1):
-            table.add_column(headings.format(n), width=width)
-        for row, stops in enumerate(trees):
-            self._tags |= {Coordinate(row, n + 1): stop.tag_id for n, stop in enumerate(stops)}
-            cells = [self._build_cell(stop, labels, stop.tag_id == state.tag_id) for stop in stops]
-            empty = [Text()] * (len(table.columns) - 1 - len(cells))
-            table.add_row(Text(stops[0].tree_label or "?"), *cells, *empty)
 
-    def _measure_columns(self, trees: Trees, labels: StateLabels, headings: str) -> list[int]:
-        columns = zip_longest(*trees)
-        return [
-            max(
-                len(headings.format(n)),
-                *(len(_format_stop(s, labels)) for s in column if s is not None),
-            )
-            for n, column in enumerate(columns, start=1)
-        ]
-
-    def _build_cell(self, stop: Stop, labels: StateLabels, current: bool) -> Text:
-        color = self.app.theme_variables[STATE_COLORS[stop.state]]
-        return Text(_format_stop(stop, labels, "*" if current else " "), color)
+def _build_band(route: WalkRoute, questions: int) -> Band:
+    """Return the band that says what is left to do on a route."""
+    left = sum(stop.state not in SETTLED_STATES for stop in route.stops)
+    asked = f"{format_count(questions, 'cluster')} with an open question: select one and press V."
+    if not route.stops:
+        return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")
+    if left:
+        sentence = asked if questions else "Select a cluster and press Enter to go there."
+        return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
+    if questions:
+        return Band(Tone.ASK, "? QUESTIONS", asked)
+    return Band(Tone.GOOD, "✓ ALL DONE", "No cluster is left on this route.")
 
 
-def _group_stops(route: WalkRoute) -> Trees:
-    """Group the route's clusters by tree."""
-    return [list(stops) for _, stops in groupby(route.stops, key=lambda stop: stop.tree)]
-
-
-def _format_stop(stop: Stop, labels: StateLabels, place: str = " ") -> str:
-    """Format a cluster's cell: the prefix `place`, its number and its state's label."""
-    return f"{place}{stop.tag_id} {labels[stop.state]}"
-
-
-def _measure_tree_column(trees: Trees) -> int:
-    return max(len(label) for label in ("tree", *(stops[0].tree_label for stops in trees)))
+def _format_visit(day: BlockDay) -> tuple[str, ...]:
+    """Return a visit's cells under `VISIT_HEADINGS`."""
+    counts = day.accepted, day.skipped, day.retaken, day.unanalyzed, len(day.sizes_mm)
+    return (
+        format_day(day.day),
+        *map(str, counts),
+        format_optional(mean(day.sizes_mm) if day.sizes_mm else None, ".1f"),
+        format_optional(day.times.duration_s and day.times.duration_s / 60, ".0f"),
+        format_optional(day.times.median_s, ".0f"),
+    )

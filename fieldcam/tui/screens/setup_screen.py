@@ -5,30 +5,32 @@ from typing import ClassVar
 from textual import work
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Horizontal
+from textual.content import Content
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
 from fieldcam.session.setup import SetupState, WalkSetup
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.setup import Change, SetupDialogs, apply_change
 from fieldcam.tui.dialogs.trees import TreeTable
 from fieldcam.tui.screens.base import FullScreen
-from fieldcam.tui.text.setup import Subject, build_lines
-from fieldcam.tui.widgets.basic import BigButton, PlainText
+from fieldcam.tui.text.setup import UNKNOWN, Line, Subject, build_lines
+from fieldcam.tui.text.walk import Band
+from fieldcam.tui.widgets.basic import BandView, PlainText, titled
 from fieldcam.types.events import Listener
 
-HINT = "Select a line and press Enter to change it. Only the block is required."
+HINT = "Select a line to change it. Only the block is required."
 
 
 class SetUpScreen(FullScreen):
     """A list of settings, each of which is edited in its own dialog."""
 
-    CSS_PATH = "setup_screen.tcss"
     TITLE = "Setup"
     about = f"Setup: {HINT[0].lower()}{HINT[1:]}"
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,e", "app.walk", "To the walk", key_display="Esc", tooltip="To the walk"),
+        Binding("escape,e", "app.walk", "To the walk", tooltip="To the walk"),
+        Binding("enter", "change", "Change", priority=True, tooltip="Change the selected line"),
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
     ]
 
@@ -48,17 +50,14 @@ class SetUpScreen(FullScreen):
         self.state: SetupState | None = None
 
     def body(self) -> ComposeResult:
-        """Yield the settings and buttons."""
-        yield OptionList(id="subjects", markup=False)
-        yield PlainText(HINT, id="hint")
+        """Yield the band and the settings."""
+        yield BandView()
+        yield titled(OptionList(id="subjects", markup=False), "Settings")
         yield PlainText(id="message")
-        with Horizontal(id="buttons"):
-            yield BigButton("CHANGE  Enter", action="screen.change", classes="-busy")
-            yield BigButton("UNDO  U", action="screen.undo")
-            yield BigButton("TO THE WALK  Esc", action="app.walk", classes="-good")
 
     def on_mount(self) -> None:
         """Start loading the setup state in the background."""
+        self.query_one(BandView).show(Band(Tone.PLAIN, "○ SETUP", HINT))
         self._reload()
 
     def on_screen_resume(self) -> None:
@@ -74,7 +73,7 @@ class SetUpScreen(FullScreen):
         index = options.highlighted
         options.clear_options()
         options.add_options(
-            Option(line.text, id=line.subject.name, disabled=not line.enabled)
+            Option(_format_line(line), id=line.subject.name, disabled=not line.enabled)
             for line in build_lines(state)
             if line.subject not in self._hidden
         )
@@ -111,3 +110,8 @@ class SetUpScreen(FullScreen):
 
     def _read_state(self) -> None:
         self.call_later(self._show, self._setup.get_state())
+
+
+def _format_line(line: Line) -> Content:
+    label = Content(line.subject).pad_right(max(map(len, Subject)) + 3 - len(line.subject))
+    return label + Content.styled(line.text, "italic" if line.text == UNKNOWN else "bold")

@@ -43,7 +43,7 @@ class SpreadsheetScreen(GrowthView):
     def on_mount(self) -> None:
         """Start computing the forecast."""
         self.show_bar(self._sheet.name, self._today, False, shutil.disk_usage(self._data).free)
-        self.show_heading(f"Reading {self._sheet.name} …")
+        self.call_later(self.show_progress, f"Reading {self._sheet.name}.")
         self.action_reload()
 
     @work(exclusive=True, group="forecast")

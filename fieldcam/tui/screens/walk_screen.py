@@ -1,267 +1,294 @@
-"""The Walk screen, with the current cluster's photo, fruitlet list and next step."""
+"""The Walk screen, with the live view, the next step and the cluster's fruitlet list."""
 
-from dataclasses import replace
+from collections.abc import Callable
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, cast
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from fieldcam.dataset.history import load_cluster_days
+from fieldcam.dataset.history import load_last_photo
+from fieldcam.tui.appearance import Switch
+from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
-from fieldcam.tui.keys import FRUITLET_BINDINGS, make_configurable
-from fieldcam.tui.screens.base import CapturePage, create_capture_view
+from fieldcam.tui.keys import FRUITLET_BINDINGS, SHUTTER_BINDING, find_action_key, make_configurable
+from fieldcam.tui.screens.base import RoutePage
 from fieldcam.tui.screens.photo_screen import open_photo
+from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import (
-    build_banner,
-    build_not_saved_banner,
-    format_fruitlet_count,
-    format_last_title,
-    format_progress,
-    has_question,
-    suggest_actions,
-)
-from fieldcam.tui.widgets.basic import BigButtons, PlainText
-from fieldcam.tui.widgets.capture_view import CaptureView
-from fieldcam.tui.widgets.indicators import BannerView, LightsView
-from fieldcam.tui.widgets.sizes import DaysView, FruitletListView
-from fieldcam.tui.widgets.sketch import CaptureSketch, Unseen
+from fieldcam.tui.text.walk import build_band, format_tally, has_question
+from fieldcam.tui.widgets.basic import BandView, BigButton, PlainText, Table
+from fieldcam.tui.widgets.pictures import PictureView
+from fieldcam.tui.widgets.scan import ScanView
 from fieldcam.types import Answer
-from fieldcam.types.commands import (
-    AddByHand,
-    Command,
-    CorrectTag,
-    FinishScan,
-    MarkMissing,
-    MeasureAt,
-    NextTree,
-    Retake,
-    Strike,
-    SwitchTarget,
-    Walk,
-    WriteNote,
-)
-from fieldcam.types.state import CameraState, WalkState
+from fieldcam.types import commands as c
+from fieldcam.types.events import Previewed
+from fieldcam.types.state import CameraState, DisplayedCapture, WalkState
+
+REMOTE_ANSWERS = {
+    **dict.fromkeys(("pageup", "lower_volume"), "fallen"),
+    **dict.fromkeys(("pagedown", "raise_volume"), "hidden"),
+}
+"""A remote's two buttons during a question. One with a single button gives the harmless answer."""
+NEED_A_PHOTO = ("retake", "one_more", "correct_tag", "other_target", "strike")
 
 
-class WalkScreen(CapturePage):
-    """The main screen. Each key submits one command, whose outcome arrives later."""
+class WalkScreen(RoutePage):
+    """The main screen. The walk runs by itself while it is on top, and keys only correct it."""
 
-    CSS_PATH = "walk_screen.tcss"
     TITLE = "Walk"
-    about = "The Walk screen shows one cluster. Press Space for each view that it asks for."
+    about = (
+        "Aim at a tag and move as the band asks. Photos are taken by themselves.\nWhen a cluster is"
+        " done, aim at the next. Walking on also answers a question."
+    )
+    skip_hint = "scan it instead."
     DATA_ACTIONS = frozenset(
-        {
-            "shoot",
-            "finish",
-            "retake",
-            "one_more",
-            "fallen",
-            "hidden",
-            "other_target",
-            "strike",
-            "undo",
-            "next_tree",
-        }
+        {"shoot", "finish", "fallen", "hidden", "undo", "next_tree", *NEED_A_PHOTO}
+        - {"correct_tag"}
     )
     BINDINGS: ClassVar[list[BindingType]] = [
+        SHUTTER_BINDING,
         *make_configurable(
-            Binding("a", "app.aim", "Aim", tooltip="Aim with the live view"),
-            Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
-            Binding("m", "app.calipers", "Calipers", tooltip="Measure with calipers"),
-            Binding("enter", "finish", "Finish", show=False, tooltip="Finish the scan and go on"),
-            Binding("r,backspace", "retake", "Retake", show=False, tooltip="Reject the last photo"),
+            Binding("enter", "finish", "Finish", tooltip="Finish the scan and go on"),
+            Binding("r,backspace", "retake", "Retake", tooltip="Reject the last photo"),
+            Binding("z", "zoom", "Zoom", tooltip="Zoom, add a fruitlet"),
+            Binding("u", "undo", "Undo", tooltip="Undo the last step"),
+            Binding("k", "skip", "Skip", show=False, tooltip="Skip this cluster today"),
+            Binding("a", "automatic", "Automatic", show=False, tooltip="Automatic photos on, off"),
+            Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
             Binding(
                 "plus", "one_more", "One more", show=False, tooltip="There is one more fruitlet"
             ),
             Binding("f", "fallen", "Fallen", show=False, tooltip="The fruitlet has fallen"),
-            Binding("h", "hidden", "Hidden", show=False, tooltip="The fruitlet is hidden"),
-            Binding("2", "two_days", "Two days", show=False, tooltip="Compare with the last visit"),
+            Binding("h", "hidden", "Hidden", show=False, tooltip="The fruitlet is still there"),
             Binding("t", "correct_tag", "Tag", show=False, tooltip="Set the photo's tag"),
             Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
-            Binding("x", "strike", "Strike", show=False, tooltip="Exclude the selected fruitlet"),
+            Binding("x", "strike", "Strike", show=False, tooltip="Exclude this fruitlet"),
             Binding("n", "note", "Note", show=False, tooltip="Add a note to the photo"),
-            Binding("k", "skip", "Skip", tooltip="Skip this cluster today"),
-            Binding("u", "undo", "Undo", tooltip="Undo the last decision"),
             Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
+            Binding("left", "step(-1)", "Previous tag", show=False, tooltip="Previous tag"),
+            Binding("right", "step(1)", "Next tag", show=False, tooltip="Next tag"),
         ),
         *FRUITLET_BINDINGS,
+        Binding("escape", "choose(0)", "Deselect", show=False),
     ]
 
-    def __init__(self, walk: Walk) -> None:
+    def __init__(self, walk: c.Walk, play: Callable[[Tune, str], None]) -> None:
+        """Create the screen, which calls `play` whenever the band asks for something new."""
         super().__init__(walk)
-        self._unsaved = ""
+        self._play, self._unsaved = play, ""
+        self._frame: Previewed | None = None
+        self._last: DisplayedCapture | None = None
+        """The photo of the last visit, possibly of the previous cluster."""
+        self._loaded_for: WalkState | None = None
+        self._heard: object = None
+        self._offered: object = None
+        """What the footer's keys last depended on."""
 
     def body(self) -> ComposeResult:
-        """Yield the verdict, image, sizes and buttons."""
-        yield BannerView(id="banner")
-        yield LightsView(id="lights")
-        with Horizontal(id="findings"):
-            yield create_capture_view(self.image_style)
-            yield FruitletListView(id="sizes")
-            yield DaysView()
+        """Yield the band, the scan, the answers to a question and the status line."""
+        yield BandView()
+        yield ScanView(self.appearance)
         yield PlainText(id="message")
-        yield PlainText(id="progress")
-        yield BigButtons(id="buttons")
+        with Horizontal(id="answers"):
+            yield BigButton(id="do-fallen", action="screen.fallen")
+            yield BigButton(id="do-hidden", action="screen.hidden")
+
+    def on_screen_resume(self) -> None:
+        """Start the live view, and with it the hands-free walk."""
+        switches = cast(BaseApp[None], self.app).switches
+        self.walk.submit(c.StartPreview(Switch.MANUAL_SHUTTER not in switches))
+
+    def on_screen_suspend(self) -> None:
+        """Stop the live view, so that nothing happens behind another screen."""
+        self.walk.submit(c.StopPreview())
 
     def show(self, state: WalkState) -> None:
-        """Display a new state."""
+        """Display a new state, and load the photo of the cluster's last visit."""
+        if self.state is not None and self.state.tag_id != state.tag_id:
+            self.query_one(ScanView).table.pick(None)
         super().show(state)
+        if state.camera is CameraState.LOST:
+            self._frame = None  # An old frame must not appear to be live.
         self._redraw()
+        loaded = self._loaded_for
+        is_loaded = loaded and loaded.tag_id == state.tag_id and state.has_same_records(loaded)
+        if state.tag_id is not None and not is_loaded and not (self.last and state.shown):
+            query = partial(
+                load_last_photo, block=state.route.block, tag_id=state.tag_id, day=state.day
+            )
+            self.query_store(state.folder, query, partial(self._set_last, state))
 
-    def show_last(self) -> None:
-        """Redraw with the last visit's photo."""
+    def show_preview(self, frame: Previewed) -> None:
+        """Display a live frame."""
+        self._frame = frame
         self._redraw()
-        self._load_days()
-
-    def _redraw(self) -> None:
-        """Show the current capture, or else the last visit's."""
-        if (state := self.state) is None:
-            return
-        if state.camera is CameraState.EXPOSING:
-            # The previous capture's numbers must not appear to be the next one's.
-            state = replace(state, shown=None)
-        headline = build_not_saved_banner(self._unsaved) if self._unsaved else build_banner(state)
-        self.query_one(BannerView).show(
-            headline, "" if self._unsaved else format_fruitlet_count(state)
-        )
-        self.query_one(LightsView).show(state.shown)
-        self.query_one(FruitletListView).show(state.fruitlets)
-        self.query_one(CaptureView).draw(self._build_sketch(state))
-        self.query_one(BigButtons).show(has_question(state), suggest_actions(state))
-        self.query_one("#progress", PlainText).update(format_progress(state))
-
-    def _build_sketch(self, state: WalkState) -> CaptureSketch | None:
-        """Return the drawing of the current capture, else of the last visit's, else None.
-
-        A current capture also shows where the fruitlets without a size should be.
-        """
-        shown, row = state.shown or self.last, self.query_one(FruitletListView).chosen
-        if shown is None:
-            return None
-        refs, result = () if row is None else (*row.earlier_refs, *row.refs), shown.record.result
-        chosen = next((ref.fruitlet for ref in refs if result and ref.result == result.id), None)
-        if state.shown is None:
-            return CaptureSketch(shown, chosen, title=format_last_title(shown))
-        is_used = result is not None and result.id in state.fruitlets.used[-1:]
-        missing = (each for each in state.fruitlets.fruitlets if is_used and not each.diameter_mm)
-        unseen = (Unseen(f"{each.number}?", each.expected) for each in missing if each.expected)
-        return CaptureSketch(shown, chosen, tuple(unseen))
-
-    def _load_days(self) -> None:
-        """Load the cluster's earlier days if the screen is wide enough."""
-        days, state = self.query_one(DaysView), self.state
-        if state is None or state.tag_id is None:
-            days.show(())
-        elif self.has_class("-wide"):
-            question = partial(load_cluster_days, block=state.route.block, tag_id=state.tag_id)
-            self.query_store(state.folder, question, days.show)
 
     def show_notice(self, notice: Notice) -> None:
-        """Show a status message, and remember it if something was not saved."""
-        super().show_notice(notice)
+        """Show a status message, or put it in the band if something was not saved."""
         self._unsaved = notice.text if notice.unsaved else ""
+        if not (notice.unsaved or notice.is_routine):
+            super().show_notice(notice)
+        self._redraw()
 
-    def submit(self, message: str, command: Command) -> None:
-        """Submit a command and acknowledge it at once, since the walk replies after committing."""
-        headline = self.query_one("#message", PlainText)
-        headline.update(message)
-        headline.remove_class("-bad")
-        super().submit(message, command)
+    @property
+    def last(self) -> DisplayedCapture | None:
+        """The current cluster's photo of its last visit, or None if it has none or is loading."""
+        last, state = self._last, self.state
+        if last is None or state is None or last.record.tag_id != state.tag_id:
+            return None
+        return last.with_numbers(state.fruitlets.numbers)
+
+    def _set_last(self, state: WalkState, last: DisplayedCapture | None) -> None:
+        self._loaded_for, self._last = state, last
+        self._redraw()
+
+    def _redraw(self) -> None:
+        """Show the state with the latest frame, and play the band's sound if that is new."""
+        if (state := self.state) is None or not self.children:
+            return
+        band = build_band(state, self._frame.cue if self._frame else None, self._unsaved)
+        self.query_one(BandView).show(band, format_tally(state.fruitlets, self.size.width >= 100))
+        self.query_one(ScanView).show(state, band, self._frame, self.last)
+        is_asking = has_question(state)
+        is_seen = is_asking and bool(state.fruitlets.unsettled[0].refs)
+        if (
+            offered := (is_asking, is_seen, state.shown is None, self.last is None)
+        ) != self._offered:
+            self._offered = offered
+            self._show_answers(is_asking, is_seen)
+            self.refresh_bindings()
+        heard = band.tune, band.speech, state.tag_id, state.shown and state.shown.id
+        if band.tune is not None and heard != self._heard and self.is_active:
+            self._heard = heard
+            self._play(band.tune, band.speech)
+
+    def _show_answers(self, is_asking: bool, is_seen: bool) -> None:
+        self.set_class(is_asking, "-asking")
+        labels = ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")
+        for action, label in zip(("fallen", "hidden"), labels, strict=True):
+            key = find_action_key(self, action)
+            self.query_one(f"#do-{action}", BigButton).label = f"{key}  {label}"
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer only the keys that do something now."""
+        has_photo = self.state is not None and self.state.shown is not None
+        if action in (*NEED_A_PHOTO, "finish", "zoom") and not has_photo:
+            return action == "zoom" and self.last is not None
+        return super().check_action(action, parameters)
+
+    def answer_by_remote(self, key: str) -> bool:
+        """Answer an open question if the key is a remote's button, and return whether it was."""
+        if self.state is None or not has_question(self.state) or key not in REMOTE_ANSWERS:
+            return False
+        self.call_later(self.run_action, REMOTE_ANSWERS[key])
+        return True
+
+    def action_shoot(self) -> None:
+        """Take a photo."""
+        self.walk.submit(c.Shoot())
+
+    def action_automatic(self) -> None:
+        """Turn automatic capture on or off, and remember that."""
+        is_manual = cast(BaseApp[None], self.app).toggle(Switch.MANUAL_SHUTTER)
+        self.on_screen_resume()
+        self.show_notice(Notice(f"Automatic photos are {'off' if is_manual else 'on'}."))
 
     def action_finish(self) -> None:
         """Finish the scan with the views that it has."""
-        self.submit("Finishing …", FinishScan())
+        self.walk.submit(c.FinishScan())
 
     def action_one_more(self) -> None:
         """Say that the cluster has a fruitlet that the list lacks."""
-        if self._has_capture() and self.state is not None and self.state.shown is not None:
-            self.submit("One more …", AddByHand(self.state.shown.id))
+        if self.state is not None and self.state.shown is not None:
+            self.walk.submit(c.AddByHand(self.state.shown.id))
 
     def action_retake(self) -> None:
-        """Mark the capture for retake."""
-        self.submit("Retake …", Retake())
+        """Reject the last photo."""
+        self.walk.submit(c.Retake())
 
     def action_fallen(self) -> None:
-        """Mark the selected or first missing fruitlet as fallen."""
-        self.submit("Fallen …", MarkMissing(Answer.FALLEN, self._unsized))
+        """Say that the fruitlet in question has fallen or, if a photo shows it, that it is none."""
+        asked = (
+            self.state.fruitlets.unsettled[0] if self.state and has_question(self.state) else None
+        )
+        if asked is not None and asked.refs and self._get_unsized() in (None, asked.number):
+            self.walk.submit(c.Strike(asked.number))
+        else:
+            self.walk.submit(c.MarkMissing(Answer.FALLEN, self._get_unsized()))
 
     def action_hidden(self) -> None:
-        """Mark the selected or first missing fruitlet as hidden."""
-        self.submit("Hidden …", MarkMissing(Answer.HIDDEN, self._unsized))
-
-    async def action_two_days(self) -> None:
-        """Open the Two days screen, which helps to answer CONFIRM."""
-        await self.run_action("app.two_days")
+        """Say that the fruitlet in question is still on the tree."""
+        self.walk.submit(c.MarkMissing(Answer.HIDDEN, self._get_unsized()))
 
     def action_other_target(self) -> None:
-        """Make another cluster in the capture the target."""
-        self.submit("Switching target …", SwitchTarget())
+        """Make another cluster in the photo the target."""
+        self.walk.submit(c.SwitchTarget())
 
     def action_strike(self) -> None:
         """Mark the selected row as not being a fruitlet."""
-        if self._has_capture() and (chosen := self.query_one(FruitletListView).chosen) is not None:
-            self.submit("Strike …", Strike(chosen.number))
+        if (picked := self.query_one(ScanView).table.picked) is None:
+            self.show_notice(Notice("Select a fruitlet with Up or Down first.", bad=True))
+        else:
+            self.walk.submit(c.Strike(picked.number))
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""
-        self.submit("Next tree …", NextTree())
+        self.walk.submit(c.NextTree())
 
     def action_choose(self, by: int) -> None:
-        """Select the previous or next fruitlet."""
-        self.query_one(FruitletListView).choose(by)
+        """Select the previous or next fruitlet, or for 0 none."""
+        table = self.query_one(ScanView).table
+        table.choose(by) if by else table.pick(None)
         self._redraw()
 
-    def on_capture_view_picked(self, event: CaptureView.Picked) -> None:
-        """Select the fruitlet that was clicked in the image and redraw."""
+    def on_table_clicked(self, event: Table.Clicked) -> None:
+        """Select the fruitlet whose row was clicked."""
         if self.state is not None:
-            self.query_one(FruitletListView).pick(self.state.fruitlets.numbers.get(event.place))
-            self._redraw()
+            self._pick(self.state.fruitlets.fruitlets[event.row].number)
 
-    def on_capture_view_pointed(self, event: CaptureView.Pointed) -> None:
+    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+        """Select the fruitlet whose ring was clicked."""
+        if self.state is not None:
+            self._pick(self.state.fruitlets.numbers.get(event.ref))
+
+    def _pick(self, number: int | None) -> None:
+        table = self.query_one(ScanView).table
+        table.pick(None if table.picked_number == number else number)
+        self._redraw()
+
+    def on_picture_view_pointed(self, event: PictureView.Pointed) -> None:
         """Measure the fruit that was clicked in today's photo."""
-        if self.state is not None and self.state.shown is not None:
-            self.submit("Measuring …", MeasureAt(self.state.shown.id, event.point_px))
+        if self.state is not None and self.state.shown and self.state.shown.id == event.capture:
+            self.show_notice(Notice("Measuring …"))
+            self.walk.submit(c.MeasureAt(event.capture, event.point_px))
 
     def action_zoom(self) -> None:
-        """Open the Photo screen on the displayed capture."""
-        sketch = None if self.state is None else self._build_sketch(self.state)
-        open_photo(
-            self, None if sketch is None else sketch.shown, sketch.chosen if sketch else None
-        )
+        """Open the Photo screen on today's last photo, or else on the last visit's."""
+        shown = (self.state.shown if self.state else None) or self.last
+        open_photo(self, shown, self.query_one(ScanView).table.picked_number)
 
     def action_note(self) -> None:
-        """Ask for a note on the capture or visit."""
+        """Ask for a note on the photo or visit."""
         subject = "photo" if self.state and self.state.shown else "visit"
         asked = PresetDialog(f"Note on this {subject}:", load_presets(PresetList.NOTES))
         self.app.push_screen(asked.get_cached(self.app), self._save_note)
 
     def action_correct_tag(self) -> None:
-        """Ask for the capture's correct tag."""
-        if self._has_capture():
-            asked = TextDialog("Which tag is in this photo?", "integer")
-            self.app.push_screen(asked, self._save_tag)
+        """Ask for the photo's correct tag."""
+        self.app.push_screen(TextDialog("Which tag is in this photo?", "integer"), self._save_tag)
 
-    def _has_capture(self) -> bool:
-        """Return whether this visit has a capture here, showing a message if it has none."""
-        found = self.state is not None and self.state.shown is not None
-        if not found:
-            self.show_notice(Notice("This cluster has no photo yet.", bad=True))
-        return found
-
-    @property
-    def _unsized(self) -> int | None:
-        """The selected fruitlet's number if it has no size. Otherwise the walk chooses one."""
-        chosen = self.query_one(FruitletListView).chosen
-        return chosen.number if chosen is not None and chosen.diameter_mm is None else None
+    def _get_unsized(self) -> int | None:
+        """Return the selected fruitlet's number if it has no size. Otherwise the walk chooses."""
+        picked = self.query_one(ScanView).table.picked
+        return picked.number if picked is not None and picked.diameter_mm is None else None
 
     def _save_note(self, text: str | None) -> None:
         if text is not None:
-            self.walk.submit(WriteNote(text.strip()))
+            self.walk.submit(c.WriteNote(text.strip()))
 
     def _save_tag(self, text: str | None) -> None:
         if text:
-            self.walk.submit(CorrectTag(int(text)))
+            self.walk.submit(c.CorrectTag(int(text)))

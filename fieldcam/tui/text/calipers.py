@@ -2,74 +2,50 @@
 
 from dataclasses import replace
 
-from rich.text import Text
-
-from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.session.caliper_sheet import SheetRow
 from fieldcam.session.view import format_unfinished
-from fieldcam.tui.text.walk import Banner, Tone, build_done_banner
+from fieldcam.tui.appearance import Tone
+from fieldcam.tui.text.walk import Band, build_end_band
+from fieldcam.tui.widgets.basic import Cell
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.state import WalkState
 
-HEADING = f"{'Fruitlet':9}{'Last size':22}Today, mm"
+HEADINGS = ("<#", "before", "<", "  today", "change")
 KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."
-ABSENCES = {Presence.FALLEN: "dropped", Presence.NOT_SEEN: "not found"}
+ABSENCES = {Presence.FALLEN: "fallen", Presence.NOT_SEEN: "not found"}
 
 
-def build_caliper_banner(
-    state: WalkState, row: SheetRow | None, typed: str, has_camera: bool
-) -> Banner:
-    """Return the banner that names the tag and says what to enter next."""
+def build_caliper_band(state: WalkState, row: SheetRow | None, has_camera: bool) -> Band:
+    """Return the band that names the tag and says what to enter next."""
     if state.tag_id is None and not state.learning:
-        done = build_done_banner(state)
-        if has_camera:
-            return done
-        rest = format_unfinished(state.route)
-        return replace(done, message=f"{rest} {KEYS_WITHOUT_CAMERA}".strip())
+        done, rest = build_end_band(state), format_unfinished(state.route)
+        return (
+            done if has_camera else replace(done, sentence=f"{rest} {KEYS_WITHOUT_CAMERA}".strip())
+        )
     if state.tag_id is None:
         known = "All known clusters are done. " if state.route.stops else ""
-        leave = "Esc returns to the Walk screen." if has_camera else KEYS_WITHOUT_CAMERA
-        message = (
-            f"{known}To add a cluster to tree {state.tree or 1}, type its tag number and press"
-            f" Enter: {typed}_\nW starts the next tree. {leave}"
-        )
-        return Banner("TAG ?", "none", Tone.PLAIN, message)
-    if row is None:
-        message = ""
-    elif row.is_known or row.entered is not None or row.number == 1:
-        message = f"Type the diameter of fruitlet {row.number} and press Enter."
-    else:
-        message = (
-            f"Type the diameter of fruitlet {row.number}, or press Enter if there are no more."
-        )
-    return Banner(f"TAG {state.tag_id}", "none", Tone.PLAIN, message)
+        sentence = f"{known}Type a tag number to add its cluster to tree {state.tree or 1}."
+        return Band(Tone.PLAIN, "○ NEW TAG", sentence)
+    sentence = ""
+    if row is not None:
+        is_expected = row.is_known or row.entered is not None or row.number == 1
+        ending = " and press Enter." if is_expected else ", or press Enter if there are no more."
+        sentence = f"Type the diameter of number {row.number}{ending}"
+    return Band(Tone.BUSY, f"● TAG {state.tag_id}", sentence)
 
 
-def format_sheet(sheet: CaliperSheet, selected: SheetRow, typed: str, height: int) -> Text:
-    """Format as many rows of a sheet as fit in `height` lines, including the selected one."""
-    count = max(1, height - 1)
-    first = max(0, sheet.rows.index(selected) - count + 1)
-    lines = [Text(HEADING, "bold")]
-    for row in sheet.rows[first : first + count]:
-        is_selected = row == selected
-        today = f"{typed}_" if is_selected and (typed or not row.entered) else _format_today(row)
-        line = f"{'>' if is_selected else ' '}{row.number:3}     {_format_last(row):22}{today}"
-        lines.append(Text(line.ljust(len(HEADING) + 4), "reverse" if is_selected else ""))
-    return Text("\n").join(lines)
-
-
-def _format_last(row: SheetRow) -> str:
+def format_sheet_row(row: SheetRow) -> list[Cell]:
+    """Return a fruitlet's cells under `HEADINGS`."""
+    before, when, today, change = "", "" if row.is_known else "new", "", ""
     if row.has_fallen:
-        return "dropped earlier"
-    if row.last is None:
-        return "-" if row.is_known else "new"
-    instrument = " camera" if row.last.source is SizeSource.CAMERA else ""
-    return f"{row.last.diameter_mm:5.2f}  {row.last.day:%d %b}{instrument}"
-
-
-def _format_today(row: SheetRow) -> str:
-    if (entered := row.entered) is None:
-        return ""
-    if entered.diameter_mm is None:
-        return ABSENCES[entered.presence]
-    grown = "" if row.last is None else f"  {entered.diameter_mm - row.last.diameter_mm:+.2f}"
-    return f"{entered.diameter_mm:5.2f}{grown}"
+        when = "fell earlier"
+    elif row.last is not None:
+        before = f"{row.last.diameter_mm:.2f}"
+        when = format_day(row.last.day) + " camera" * (row.last.source is SizeSource.CAMERA)
+    if (entered := row.entered) is not None and entered.diameter_mm is None:
+        today = ABSENCES[entered.presence]
+    elif entered is not None and entered.diameter_mm is not None:
+        today = f"{entered.diameter_mm:.2f}"
+        change = "" if row.last is None else f"{entered.diameter_mm - row.last.diameter_mm:+.2f}"
+    return [(str(row.number), "bold"), before, (when, "$secondary"), (today, "bold"), change]

@@ -16,7 +16,7 @@ CAMERA_LABELS = {
     CameraState.OPENING: "opening",
     CameraState.READY: "ready",
     CameraState.EXPOSING: "taking a photo",
-    CameraState.LOST: "not responding (check its cable, then press Space on the Walk screen)",
+    CameraState.LOST: "not responding; check its cable",
 }
 HASH_DIGITS = 12
 """The number of hash digits shown, as in the rest of the app."""
@@ -39,7 +39,7 @@ def describe_camera(
     yield from (StatusLine("", note) for note in notes)
     if last is not None:
         serials = f"left {last.left_serial}, right {last.right_serial}"
-        yield StatusLine("", f"{last.taken_at:%d %b %H:%M}: {serials}")
+        yield StatusLine("", f"{last.taken_at:%b %d %H:%M}: {serials}")
 
 
 def describe_models(models: Models | None) -> Iterator[StatusLine]:
@@ -79,7 +79,7 @@ def describe_sync(summary: SyncSummary, sync: SyncProgress) -> Iterator[StatusLi
         yield StatusLine("", "never synced (press S to choose a remote)")
     else:
         yield StatusLine(
-            "", f"{summary.target}, last reached {summary.reached_at.astimezone():%d %b %H:%M}"
+            "", f"{summary.target}, last reached {summary.reached_at.astimezone():%b %d %H:%M}"
         )
     yield from (
         StatusLine("", f"rejected by the office: {reason}", bad=True) for reason in summary.refused

@@ -1,22 +1,23 @@
 """The text and tables of the Growth screen."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
-from itertools import zip_longest
+from datetime import date
+from statistics import mean
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_optional
 from fieldcam.growth.assumptions import Assumptions, Choice
 from fieldcam.growth.forecast import FruitletState, UncertainMatch, count_states
+from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.visits import group_visits
 from fieldcam.report.growth_text import (
-    Gauge,
     assumption_lines,
     basis_lines,
-    format_recommendation,
-    histogram_lines,
-    key_figures,
-    trend_lines,
+    figure_lines,
+    format_condition,
+    format_headline,
+    format_reason,
 )
 from fieldcam.report.growth_warnings import (
     ANSWERS,
@@ -25,68 +26,73 @@ from fieldcam.report.growth_warnings import (
     format_day,
     format_warning,
 )
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.setup import Subject
+from fieldcam.tui.text.walk import Band
 
-MAX_GAUGE_COLUMNS = 70
-TREND_COLUMNS = 37
-MIN_BAR_ROWS = 8
-"""A histogram gets at least this many rows, even if the panel must then scroll."""
-MAX_TREE_CHARS = 6
-"""The number of characters of a tree label that fit."""
-CLUSTER_COLUMNS = ("tag", "tree", "first", "set", "drop", "unsized")
-MATCH_COLUMNS = ("tag", "tree", "fruit", "", "sure")
-MATCHES_HINT = "These matches are uncertain. Press Enter to review one."
-CLUSTERS_HINT = "Press Enter to see a cluster."
-
-
-def format_heading(growth: GrowthReport) -> str:
-    """Format the two visit dates and the time since the last spray."""
-    found, spray, since = growth.forecast, growth.last_spray, growth.days_since_spray
-    parts = [f"{found.start.first:%d %b} to {found.end.first:%d %b}"]
-    parts.append(format_count(round(found.days), "day"))
-    if spray is not None and since is not None:
-        parts.append(f"{format_count(since, 'day')} after {spray.product}")
-    return "   ".join(parts)
+CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")
+MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "<", "sure")
+VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
+LOOKS = {
+    RecommendationCode.THIN_AGAIN: (Tone.BAD, "!"),
+    RecommendationCode.DO_NOT_THIN: (Tone.ASK, "!"),
+    RecommendationCode.ON_TARGET: (Tone.GOOD, "✓"),
+    RecommendationCode.NONE: (Tone.PLAIN, "?"),
+}
+TILES = ("Crop load", "Target", "Fruit set", "Time to thin")
 
 
-def format_advice(growth: GrowthReport) -> str:
-    """Format the recommendation, followed by the key that supplies a missing answer."""
-    advice, text = growth.recommendation, format_recommendation(growth, names_options=False)
-    plan = advice.evidence.plan
-    if advice.question is not None or plan is None or not plan.target_fruit:
-        return f"{text} Press A to answer."
-    return f"{text} Press A to enter your last spray." if advice.unless_sprayed_since else text
+def build_advice_band(growth: GrowthReport) -> Band:
+    """Return the recommendation, followed by the key that supplies a missing answer."""
+    advice, sentence = growth.recommendation, format_reason(growth, names_options=False)
+    plan, (tone, symbol) = advice.evidence.plan, LOOKS[advice.code]
+    if condition := format_condition(advice):
+        sentence = f"Only {condition}. {sentence} Press A to enter your last spray."
+    elif advice.question is not None or plan is None or not plan.target_fruit:
+        sentence += " Press A to answer."
+    return Band(tone, f"{symbol} {format_headline(advice)}", sentence)
 
 
-def format_figures(growth: GrowthReport, width: int) -> Iterator[str]:
-    """Yield the key figures in two columns, with a gauge under the crop load."""
-    figures = key_figures(growth)
-    indent = max(map(len, figures)) + 2
-    for number, (label, value) in enumerate(figures.items()):
-        yield f"{label:<{indent}}{value}"
-        if number == 0 and growth.crop is not None:
-            gauge = Gauge.from_crop(growth.crop).render(min(width - indent, MAX_GAUGE_COLUMNS))
-            yield from (" " * indent + line for line in gauge)
+def list_figures(growth: GrowthReport) -> Iterator[tuple[float | None, str]]:
+    """Yield the figure of each of the `TILES`, or None if it is unknown, with its caption."""
+    crop, forecast, evidence = growth.crop, growth.forecast, growth.recommendation.evidence
+
+    def likely(interval: tuple[float, float] | None) -> str:
+        return "" if interval is None else f"\nlikely {interval[0]:.0f} to {interval[1]:.0f}"
+
+    if crop is None:
+        yield None, "needs a bloom count" if evidence.plan is None else "fruit per tree"
+    else:
+        yield crop.fruit, f"fruit per tree{likely(crop.interval90_fruit)}"
+    yield evidence.plan.target_fruit if evidence.plan else None, "fruit per tree"
+    yield forecast.set_pct, f"percent{likely(forecast.interval90_pct)}"
+    if (window := evidence.window) is None:
+        yield None, "more days"
+    else:
+        now = max(evidence.visits[1], evidence.today or date.min)
+        days = max(((window.closes_on or now) - now).days, 0)
+        yield days, f"more {'day' if days == 1 else 'days'}\nfruit is {window.diameter_mm:.1f} mm"
 
 
-def format_summary(growth: GrowthReport, columns: int, rows: int) -> Iterator[str]:
-    """Yield the warnings, then the trend beside the histogram, for a panel of this size."""
-    lines = [f"! {format_warning(each, in_full=False)}" for each in growth.warnings]
-    yield from (*lines, "") if lines else ()
-    trend = ["Predicted fruit set by visit", *trend_lines(growth)]
-    left = TREND_COLUMNS if len(trend) > 1 else 0
-    bars = histogram_lines(
-        growth.forecast,
-        min(columns - left, MAX_GAUGE_COLUMNS),
-        max(rows - len(lines) - 2, MIN_BAR_ROWS),
-    )
-    for one, other in zip_longest(trend if left else (), ["Fruitlets by growth in mm/day", *bars]):
-        yield f"{one or '':<{left}}{other or ''}"
+def list_visit_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:
+    """Yield each visit's cells under `VISIT_HEADINGS`."""
+    block = growth.forecast.block
+    crops = {each.end.first: each.fruit_per_tree for each in (*growth.trend, growth.forecast)}
+    for visit in group_visits(block):
+        seen = filter(None, map(visit.sighting, block.fruitlets))
+        sizes_mm = [each.diameter_mm for _, each in seen if each.diameter_mm is not None]
+        yield (
+            format_day(visit.first),
+            str(len(visit.clusters)),
+            str(len(sizes_mm)),
+            format_optional(mean(sizes_mm) if sizes_mm else None, ".1f"),
+            format_optional(crops.get(visit.first), ".0f"),
+        )
 
 
 def format_details(growth: GrowthReport) -> Iterator[str]:
     """Yield the counts behind the forecast, its assumptions, and every warning in full."""
-    yield from basis_lines(growth)
+    yield from (*figure_lines(growth), "", *basis_lines(growth))
     for line in (*assumption_lines(growth), *(f"! {format_warning(w)}" for w in growth.warnings)):
         yield from ("", line)
 
@@ -122,41 +128,15 @@ def list_answers(
     return "What do you want to enter or change?", answers
 
 
-def format_cluster_table(growth: GrowthReport) -> Iterator[str]:
-    """Format a table of the clusters and their fruitlet counts."""
-    rows: list[Sequence[str]] = [CLUSTER_COLUMNS]
+def list_cluster_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:
+    """Yield each cluster's cells under `CLUSTER_HEADINGS`."""
     for tag, fruitlets in growth.forecast.by_tag.items():
         counts, tree = count_states(fruitlets), growth.forecast.block.tree_of.get(tag, "")
         numbers = counts.initial, counts.persist, counts.abscise, counts.not_seen
-        rows.append((str(tag), tree[:MAX_TREE_CHARS], *map(str, numbers)))
-    return _align_columns(rows)
+        yield str(tag), tree, *map(str, numbers)
 
 
-def _align_columns(table: Sequence[Sequence[str]]) -> Iterator[str]:
-    """Yield each table row as a line, with the cells right-aligned in columns."""
-    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
-    for row in table:
-        yield " ".join(cell.rjust(width) for cell, width in zip(row, widths, strict=True))
-
-
-def format_match_table(matches: Sequence[UncertainMatch]) -> Iterator[str]:
-    """Format a table of the block's uncertain matches."""
-    states = {FruitletState.PERSIST: "sets", FruitletState.ABSCISE: "drops"}
-    rows = (
-        (
-            str(each.tag_id),
-            (each.tree or "")[:MAX_TREE_CHARS],
-            each.fruitlet,
-            states.get(each.state, "-"),
-            f"{each.certainty:.0%}",
-        )
-        for each in matches
-    )
-    return _align_columns([MATCH_COLUMNS, *rows])
-
-
-def format_scroll_hint(lines_below: int, lines_above: int) -> str:
-    """Return a hint that more text is above or below."""
-    if lines_below > 0:
-        return f"PgDn: {format_count(lines_below, 'more line')} below"
-    return "PgUp: back up" if lines_above > 0 else ""
+def format_match_row(match: UncertainMatch) -> tuple[str, ...]:
+    """Return an uncertain match's cells under `MATCH_HEADINGS`."""
+    fate = {FruitletState.PERSIST: "sets", FruitletState.ABSCISE: "drops"}.get(match.state, "")
+    return str(match.tag_id), match.tree or "", match.fruitlet, fate, f"{match.certainty:.0%}"

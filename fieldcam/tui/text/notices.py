@@ -1,17 +1,12 @@
 """The conversion of walk events into status messages and sounds."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
 from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
-from fieldcam.types import Status, cluster_name, events
+from fieldcam.types import cluster_name, events
 from fieldcam.types.events import Alternative, SyncOutcome, SyncResult
-from fieldcam.types.scans import NextStep
-from fieldcam.types.state import WalkState
-
-TUNES = {Status.ACCEPT: Tune.GOOD, Status.CONFIRM: Tune.ASK, Status.RETAKE: Tune.BAD}
-STEP_TUNES = {NextStep.DONE: Tune.GOOD, NextStep.CONFIRM: Tune.ASK, NextStep.RETAKE: Tune.BAD}
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,56 +18,46 @@ class Notice:
     tune: Tune | None = None
     unsaved: bool = False
     """Whether something could not be written."""
-    late: bool = False
-    """Whether it is asynchronous, so that it must not replace the reply to a key."""
-
-    def extend(self, text: str) -> "Notice":
-        """Return this notice with more text appended."""
-        return replace(self, text=f"{self.text} {text}".lstrip())
+    is_routine: bool = False
+    """Whether it is only logged, because the band says the same."""
 
 
-def to_notice(event: events.LiveEvent, state: WalkState | None = None) -> Notice | None:
-    """Return the notice for an event, or None if it only changes the display.
-
-    `state` is the last state that was shown.
-    """
+def to_notice(event: events.LiveEvent) -> Notice | None:
+    """Return the notice for an event, or None if it only changes the display."""
     match event:
         case events.Done(text):
             return Notice(text)
         case events.Refused(text, alternative):
             return Notice(format_refusal(text, alternative), bad=True)
         case events.CorruptionFound(text):
-            return Notice(text, bad=True, tune=Tune.BAD)
+            return Notice(text, bad=True, tune=Tune.TROUBLE)
         case events.PositionLost(text):
             return Notice(text, bad=True)
         case events.Saved(_, tag_id, duration_ms):
-            return Notice(f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms).")
-        case events.VerdictReady(capture, tag_id, verdict, duration_ms, step):
-            took = f"{duration_ms / 1000:.1f} s"
-            shown = None if state is None else state.shown
-            newer = shown is not None and shown.record.tag_id == tag_id and shown.id != capture.key
-            name = _format_cluster(tag_id)
-            if newer:
-                name = f"An earlier photo of {name.lower()}"
-            if step is None or newer:
-                outcome, tune = f"photo {verdict.status.upper()}", TUNES[verdict.status]
-            else:
-                outcome, tune = step.upper(), STEP_TUNES.get(step, Tune.MORE)
-            return Notice(f"{name}: {outcome} ({took}).", tune=tune, late=True)
+            text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
+            return Notice(text, tune=Tune.PHOTO, is_routine=True)
+        case events.VerdictReady(_, tag_id, verdict, duration_ms, step):
+            outcome = f"photo {verdict.status}" if step is None else step
+            text = f"{_format_cluster(tag_id)}: {outcome} ({duration_ms / 1000:.1f} s)."
+            return Notice(text, is_routine=True)
         case events.AnalysisFailed(_, tag_id, error):
-            return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.BAD)
+            return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.TROUBLE)
         case events.CameraReady(missed, notes):
             last = (f"The last photo was not taken: {missed}",) if missed else ()
-            return Notice(" ".join(("The camera is ready.", *last, *notes)))
+            return Notice(
+                " ".join(("The camera is ready.", *last, *notes)), is_routine=not (last or notes)
+            )
+        case events.CameraFailed(error, lost=True):
+            return Notice(str(error), bad=True, is_routine=True)
         case events.CameraFailed(error) | events.TaskFailed(error):
-            return Notice(str(error), bad=True, tune=Tune.BAD)
+            return Notice(str(error), bad=True, tune=Tune.TROUBLE)
         case events.StorageFailed(error):
-            return Notice(f"NOT SAVED: {error}", bad=True, tune=Tune.BAD, unsaved=True)
+            return Notice(f"Not saved: {error}", bad=True, tune=Tune.TROUBLE, unsaved=True)
         case events.SyncEnded(results):
             message = " ".join(map(_format_sync_result, results))
             if any(each.outcome is SyncOutcome.FAILED for each in results):
-                return Notice(message, bad=True, tune=Tune.BAD)
-            return Notice(message, late=True)
+                return Notice(message, bad=True, tune=Tune.TROUBLE)
+            return Notice(message)
         case _:
             return None
 

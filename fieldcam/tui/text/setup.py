@@ -15,8 +15,6 @@ from fieldcam.types import (
     VisitSummary,
 )
 
-LABEL_WIDTH = 28
-"""The width of the label column."""
 UNKNOWN = "unknown"
 TREE_HEADING = f" {'Tree':20}{'Bloom clusters':18}Trunk girth"
 
@@ -66,12 +64,7 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
         Subject.ROUTE: _format_route(state),
     }
     return tuple(
-        Line(
-            subject,
-            f" {subject:<{LABEL_WIDTH}}{value}",
-            _is_enabled(state, subject),
-        )
-        for subject, value in values.items()
+        Line(subject, value, _is_enabled(state, subject)) for subject, value in values.items()
     )
 
 

@@ -1,237 +1,61 @@
-"""The text of the Walk screen: banner, quality lights, progress and the last visit."""
+"""The band of a walk: its state and the next action, as words, color and sound."""
 
-from collections.abc import Iterator
 from dataclasses import dataclass
-from enum import StrEnum
 
-from fieldcam._util.text import format_count, format_optional, format_sd
+from fieldcam._util.text import format_count
 from fieldcam.session.view import format_tags, format_unfinished
+from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import get_key_label
-from fieldcam.types import (
-    Action,
-    AnalysisResult,
-    Presence,
-    ReasonCode,
-    Status,
-    cluster_name,
-)
-from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
-from fieldcam.types.state import (
-    AnalysisState,
-    CameraState,
-    DisplayedCapture,
-    Stage,
-    WalkState,
-    WalkSummary,
-)
+from fieldcam.tui.sound import Tune
+from fieldcam.types import Action, ClusterState, Presence, Status
+from fieldcam.types.aiming import Cue, Guide
+from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.state import AnalysisState, CameraState, Stage, WalkState
 
-
-class Tone(StrEnum):
-    """The kind of a message. The theme has a color for each."""
-
-    GOOD = "good"
-    ASK = "ask"
-    BAD = "bad"
-    BUSY = "busy"
-    PLAIN = "plain"
-
-
-@dataclass(frozen=True, slots=True)
-class Banner:
-    """A headline in large letters, with a shape and a message."""
-
-    headline: str
-    shape: str
-    tone: Tone
-    message: str
-
-
-LIGHTS = {
-    "tag": (
-        ReasonCode.NO_TAG,
-        ReasonCode.WRONG_TAG,
-        ReasonCode.SEVERAL_TAGS,
-        ReasonCode.TOO_NEAR,
-        ReasonCode.TOO_FAR,
-    ),
-    "sharpness": (ReasonCode.BLURRED, ReasonCode.TOO_COARSE),
-    "light": (ReasonCode.TOO_DARK, ReasonCode.OVEREXPOSED),
-    "depth": (
-        ReasonCode.TORN,
-        ReasonCode.NO_DEPTH,
-        ReasonCode.SWAPPED_CAMERAS,
-        ReasonCode.MISPAIRED,
-        ReasonCode.CALIBRATION_DRIFT,
-        ReasonCode.OTHER_CAMERA,
-    ),
-}
-NOT_SAVED = "NOT SAVED"
 PRESENCE_LABELS = {
-    Presence.SEEN: "seen, no size",
+    Presence.SEEN: "no size",
     Presence.FALLEN: "fallen",
     Presence.NOT_SEEN: "not seen",
 }
 
 
-def build_banner(state: WalkState) -> Banner:
-    """Return the Walk screen's banner: the current activity or the next step."""
-    if state.camera is CameraState.EXPOSING:
-        what = cluster_name(state.tag_id)
-        message = f"Hold still while {what} is photographed. {state.delay_notice}".rstrip()
-        return Banner("TAKING", "dots", Tone.BUSY, message)
-    if state.tag_id is None and state.shown is None and not state.learning:
-        return build_done_banner(state)
-    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
-    if stop is not None and stop.is_calipered and state.shown is None:
-        message = f"{cluster_name(state.tag_id).capitalize()} was measured with calipers."
-        return Banner("DONE", "tick", Tone.GOOD, message)
-    if state.shown is None:
-        return _build_aim_prompt(state)
-    if state.shown.result is not None:
-        return _build_scan_banner(state, state.shown, state.shown.result)
-    if state.shown.record.action is Action.ACCEPT:
-        return Banner(
-            "DONE", "tick", Tone.GOOD, f"{cluster_name(state.tag_id).capitalize()} is finished."
-        )
-    if state.shown.record.action is Action.RETAKE:
-        return Banner("RETAKE", "cross", Tone.BAD, "Press Space to take the photo again.")
-    return _build_pending_banner(state, state.shown)
+@dataclass(frozen=True, slots=True)
+class Band:
+    """A state and what to do about it."""
+
+    tone: Tone
+    headline: str
+    """A symbol and a word or two."""
+    sentence: str
+    badge: str = ""
+    """What the picture shows in large letters."""
+    tune: Tune | None = None
+    speech: str = ""
 
 
-def build_done_banner(state: WalkState) -> Banner:
-    """Return the banner for when no cluster is due, listing any unfinished ones."""
-    summary = "" if state.summary is None else format_summary(state.summary)
-    if rest := format_unfinished(state.route):
-        parts = (
-            f"{rest} Press {get_key_label('O')} to go there.",
-            summary,
-            "Q quits.",
-            state.completion_hint,
-        )
-        return Banner("DONE", "query", Tone.ASK, " ".join(filter(None, parts)))
-    needs = "No cluster is left on this route."
-    following = "" if state.summary is None else format_next_step(state.summary)
-    segments = needs, summary, following, "Q quits.", state.completion_hint
-    return Banner("ALL DONE", "tick", Tone.GOOD, " ".join(filter(None, segments)))
-
-
-def format_summary(summary: WalkSummary) -> str:
-    """Format the counts of taken, retaken and skipped clusters."""
-    overridden = (
-        f"kept despite the verdict: {format_tags(summary.overridden_tags)}"
-        if summary.overridden_tags
-        else "no verdicts overridden"
-    )
-    counts = f"Taken {summary.taken}, retaken {summary.retaken}, skipped {summary.skipped}"
-    return f"{counts}; {overridden}."
-
-
-def format_next_step(summary: WalkSummary) -> str:
-    """Return the next step, which depends on whether there are two visits for a forecast."""
-    if summary.visited_before:
-        return f"Press {get_key_label('B')}, then G to see the fruit set and whether to thin again."
-    again = "Walk again in three or more days"
-    return f"{again}. Then press {get_key_label('B')} and G to see the fruit set."
-
-
-def build_not_saved_banner(message: str) -> Banner:
-    """Return the banner for a failed save, which takes precedence over all others."""
-    return Banner(NOT_SAVED, "cross", Tone.BAD, message)
-
-
-def get_lights(shown: DisplayedCapture | None) -> dict[str, bool | None]:
-    """Return pass (True), fail (False) or unknown (None) for each capture quality check.
-
-    The keys are the names of the on-screen indicators, and the values come from the verdict's
-    reasons.
-    """
-    if shown is None or shown.result is None:
-        return dict.fromkeys(LIGHTS)
-    found = {reason.code for reason in shown.result.verdict.reasons}
-    unknown = _find_unmeasured(found)
-    return {
-        name: False if found.intersection(codes) else None if name in unknown else True
-        for name, codes in LIGHTS.items()
-    }
-
-
-def _find_unmeasured(found: set[ReasonCode]) -> set[str]:
-    """Return the quality checks that could not be made, given a verdict's reason codes.
-
-    Without a tag, depth is unknown. If the light is also bad, so is sharpness.
-    """
-    if ReasonCode.NO_TAG not in found:
-        return set()
-    return {"depth", "sharpness"} if found.intersection(LIGHTS["light"]) else {"depth"}
-
-
-def format_progress(state: WalkState, verb: str = "taken") -> str:
-    """Format the walk's progress in one line. `verb` describes a finished cluster."""
-    parts = [] if state.tag_id is None else [cluster_name(state.tag_id)]
-    parts += _iter_route_progress(state, verb)
-    if state.waiting:
-        off = ", analysis off" if state.analysis.state is AnalysisState.STOPPED else ""
-        parts.append(f"{state.waiting} pending{off}")
-    if state.failed:
-        parts.append(f"{state.failed} failed")
-    if state.gps is not None and state.gps.error:
-        parts.append("no position")
-    if state.next_tag not in (None, state.tag_id):
-        parts.append(f"next {state.next_tag}")
-    if state.seconds_per_cluster is not None:
-        parts.append(f"{state.seconds_per_cluster:.0f} s/cluster")
-    return "  ".join(parts)
-
-
-def _iter_route_progress(state: WalkState, verb: str) -> Iterator[str]:
-    """Yield the position on the route and the number of clusters done."""
-    route = state.route
-    if (at := state.progress) is not None:
-        yield f"tree {at.tree}/{at.trees}, cluster {at.cluster}/{at.clusters}"
-    elif state.learning and state.tree:
-        yield f"tree {state.tree}"
-    skipped = f", {route.skipped} skipped" if route.skipped else ""
-    yield f"{route.taken}/{len(route.stops)} {verb}{skipped}"
-
-
-def format_fruitlet_count(state: WalkState) -> str:
-    """Format how many of the fruitlets on the tree have a size, as in 5/6, once a view counts."""
-    listed = state.fruitlets
-    return f"{listed.count(Presence.SIZED)}/{listed.on_tree}" if listed.used else ""
-
-
-def format_list_heading(listed: FruitletList) -> str:
-    """Format the counts above the fruitlet list."""
-    if not listed.used:
-        return f"{format_count(listed.on_tree, 'fruitlet')} expected" if listed.fruitlets else ""
-    fallen = f", {count} fallen" if (count := listed.count(Presence.FALLEN)) else ""
-    views = format_count(len(listed.used), "view")
-    return f"{listed.count(Presence.SIZED)} of {listed.on_tree} sized{fallen}, {views}"
-
-
-def format_list_row(row: ListedFruitlet, has_views: bool) -> str:
-    """Format a fruitlet's size and growth, or why it has none, without its number."""
-    if row.diameter_mm is not None:
-        size = f"{row.diameter_mm:5.2f} mm{format_sd(row.sd_mm)}"
-        if row.rate_mm_per_day is not None:
-            return f"{size} {row.rate_mm_per_day:+.2f}/day"
-        return f"{size} match?" if row.is_uncertain else size
-    last = "" if row.last_mm is None else f"was {row.last_mm:.2f} mm"
-    if not has_views and row.presence is Presence.NOT_SEEN:
-        return last or "had no size"
-    return ", ".join(filter(None, (row.answer or PRESENCE_LABELS[row.presence], last)))
-
-
-def suggest_actions(state: WalkState) -> tuple[str, ...]:
-    """Return the actions that answer the banner, whose buttons are highlighted."""
-    if state.shown is None:
-        return ("shoot",) if state.tag_id is not None or state.learning else ()
-    if state.shown.status is None:
-        return ("shoot",) if state.shown.record.action is Action.RETAKE else ()
+def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
+    """Return a walk's band. `cue` is None without a live view, and `unsaved` is a write error."""
+    guide = Guide.NOTHING if cue is None else cue.guide
+    band = _find_trouble(state, unsaved) or _find_activity(state) or _guide_aim(state, cue)
+    if band is not None:
+        return band
+    listed, shown = state.fruitlets, state.shown
+    if state.tag_id is None and shown is None:
+        return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
     if has_question(state):
-        return ("fallen", "hidden")
-    is_over = state.fruitlets.next_step in (NextStep.DONE, NextStep.CONFIRM)
-    return ("finish",) if is_over else ("shoot",)
+        return Band(
+            Tone.ASK, "? CONFIRM", (text := format_question(listed)), "", Tune.QUESTION, text
+        )
+    if state.cluster_state is ClusterState.SKIPPED:
+        return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
+    # A scan that was left unfinished resumes when the operator comes back.
+    is_finished = state.cluster_state is ClusterState.ACCEPTED and guide is Guide.NOTHING
+    if is_finished or listed.next_step is NextStep.DONE:
+        return _announce_done(state)
+    if listed.next_step is NextStep.CONFIRM:
+        sentence = "No fruitlet was found. Walk on if the cluster has none."
+        return Band(Tone.ASK, "? NO FRUIT", sentence, "", Tune.QUESTION, "no fruit")
+    return _ask_for_view(state, cue)
 
 
 def has_question(state: WalkState) -> bool:
@@ -239,104 +63,152 @@ def has_question(state: WalkState) -> bool:
     return state.fruitlets.next_step is NextStep.CONFIRM and bool(state.fruitlets.unsettled)
 
 
-def _build_aim_prompt(state: WalkState) -> Banner:
-    """Return the banner that says what to photograph next, or that the camera is lost."""
-    if state.camera is CameraState.LOST:
-        default = "The camera is not responding. Check its cable, then press Space."
-        calipers = f" Press {get_key_label('M')} to measure with calipers instead."
-        message = (state.camera_error or default) + calipers
-        return Banner("CAMERA", "cross", Tone.BAD, message)
-    if state.learning:
-        tree = f" of tree {state.tree}" if state.tree else ""
-        known = "No known clusters are left. " if state.route.stops else ""
-        known += f"{format_summary(state.summary)} " if state.summary is not None else ""
-        message = f"{known}Aim at a tag{tree} and press Space to add it to the route."
-        message += f" {get_key_label('W')}: next tree."
-        return Banner("AIM", "none", Tone.PLAIN, message)
-    count = state.fruitlets.count_before
-    before = "" if count is None else f"It had {format_count(count, 'fruitlet')} on the last visit."
-    aim = f"Aim at {cluster_name(state.tag_id)} and press Space."
-    tone = Tone.ASK if state.space_warning else Tone.PLAIN
-    return Banner("AIM", "none", tone, f"{aim} {state.space_warning or before}".rstrip())
-
-
-def _build_scan_banner(state: WalkState, shown: DisplayedCapture, result: AnalysisResult) -> Banner:
-    """Return the banner with the scan's next step, and any flaw of its last photo."""
-    listed, enter = state.fruitlets, get_key_label("Enter")
-    is_rejected = shown.record.action is Action.RETAKE
-    reasons = (reason.text for reason in result.verdict.reasons if not is_rejected)
-    flaws = " ".join((*reasons, *state.warnings))
-    if listed.next_step is NextStep.RETAKE:
-        if flaws == "" and not is_rejected:
-            flaws = "This photo repeats an earlier one."
-        return Banner("RETAKE", "cross", Tone.BAD, f"{flaws} Press Space to retake it.".lstrip())
-    # The other flaws only cost sizes, which the list shows.
-    warning = f" {flaws}" if result.verdict.status is Status.CONFIRM else ""
-    if listed.next_step is NextStep.DONE:
-        message = f"Press {enter} to go on, or {get_key_label('+')} if you see one more fruitlet."
-        return Banner("DONE", "tick", Tone.ASK if warning else Tone.GOOD, message + warning)
-    if listed.next_step is NextStep.CONFIRM:
-        return Banner("CONFIRM", "query", Tone.ASK, format_question(listed) + warning)
-    numbers = ", ".join(str(each.number) for each in listed.unsettled)
-    noun = "fruitlets" if len(listed.unsettled) > 1 else "fruitlet"
-    purpose = f" to find {noun} {numbers}" if numbers else ""
-    move = f"Move {listed.turn_deg} degrees {listed.next_step}{purpose} and press Space"
-    message = f"{move}, or {enter} to finish now. {flaws}".rstrip()
-    return Banner(listed.next_step.upper(), "none", Tone.BUSY, message)
-
-
 def format_question(listed: FruitletList) -> str:
     """Ask about the first fruitlet that five views have not settled."""
-    if not listed.unsettled:
-        return f"No fruitlet was found. Press {get_key_label('Enter')} if the cluster has none."
     asked = listed.unsettled[0]
-    if asked.presence is Presence.SEEN:
-        return (
-            f"Fruitlet {asked.number} has no size. Press {get_key_label('Z')} to mark its edges,"
-            f" or {get_key_label('H')} if it is hidden."
-        )
-    return (
-        f"Has fruitlet {asked.number} fallen ({get_key_label('F')}), or is it hidden"
-        f" ({get_key_label('H')})?"
-    )
+    if asked.refs:
+        return f"Number {asked.number} has no size. Is it a fruitlet?"
+    return f"Is number {asked.number} still on the tree?"
 
 
-def _build_pending_banner(state: WalkState, shown: DisplayedCapture) -> Banner:
-    """Return the banner for a capture that has no result because analysis failed or waits."""
-    if shown.stage is Stage.FAILED:
-        return Banner(
-            "NO SIZES",
-            "query",
-            Tone.ASK,
-            f"Analysis failed: {shown.record.failure} Press {get_key_label('I')}, then R to"
-            " try again.",
-        )
-    if state.uncalibrated:
-        return Banner("SAVED", "dots", Tone.ASK, state.uncalibrated)
-    if state.analysis.state is AnalysisState.STOPPED:
-        message = (
-            f"The analysis has stopped. Press {get_key_label('I')}, then R to restart it."
-            f" {state.analysis.last_error}"
-        )
-        return Banner("SAVED", "dots", Tone.ASK, message.rstrip())
+def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
+    """Format how many of the fruitlets on the tree have a size, once a view counts."""
+    sized = listed.count(Presence.SIZED)
+    dots = f"{'● ' * sized}{'○ ' * (listed.on_tree - sized)} " if has_dots else ""
+    return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""
+
+
+def build_end_band(state: WalkState) -> Band:
+    """Return the band for when no cluster is due, listing any unfinished ones."""
+    if rest := format_unfinished(state.route):
+        return Band(Tone.ASK, "! END OF ROUTE", f"{rest} Press {get_key_label('O')} to go there.")
+    summary = state.summary
+    sentence = "Walk again in three or more days."
+    if summary is None or summary.visited_before:
+        sentence = f"Press {get_key_label('G')} to see whether to thin again."
+    if summary is not None and summary.overridden_tags:
+        sentence += f" Kept despite a flaw: {format_tags(summary.overridden_tags)}."
+    return Band(Tone.GOOD, "✓ ALL DONE", sentence)
+
+
+def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
+    """Return the band for whatever stops the walk, or None."""
+    restart = f"Press {get_key_label('I')}, then R to restart it."
+    if unsaved:
+        headline, sentence = "NOT SAVED", unsaved
+    elif state.camera is CameraState.LOST:
+        cause = state.camera_error or "The camera is not responding. Check its cable."
+        headline, sentence = "NO CAMERA", f"{cause} Press {get_key_label('M')} to use calipers."
+    elif state.analysis.state is AnalysisState.STOPPED:
+        headline, sentence = "NO ANALYSIS", f"The analysis stopped. {restart} Space saves photos."
+    elif state.uncalibrated and state.camera is CameraState.READY:
+        headline, sentence = "NO CALIBRATION", f"{state.uncalibrated} Space saves photos."
+    elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.record.action:
+        headline, sentence = "NO SIZES", f"{state.shown.record.failure} Press Space to try again."
+    else:
+        return None
+    return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.TROUBLE, headline.lower())
+
+
+def _find_activity(state: WalkState) -> Band | None:
+    """Return the band for a photo that is being taken or analyzed, or None."""
+    if state.camera is CameraState.EXPOSING:
+        return Band(Tone.BUSY, "● PHOTO", "Hold still.")
+    if state.shown is None or state.shown.result is not None or state.shown.record.action:
+        return None
     if state.analysis.state is AnalysisState.RESTARTING:
-        message = "The photo is saved and will be analyzed after a restart. You can move on."
-        return Banner("SAVED", "dots", Tone.BUSY, message)
-    return Banner(
-        "SAVED", "dots", Tone.BUSY, ("The photo is saved and is being analyzed. You can move on.")
-    )
+        return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
+    return Band(Tone.BUSY, "● MEASURING", "The photo is saved.")
 
 
-def format_last_title(last: DisplayedCapture) -> str:
-    """Format the label that distinguishes the last visit's image from a current one."""
-    return f"LAST VISIT {last.record.day:%d %b}".upper()
+def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
+    """Return the band for an aim that outranks the scan's own step, or None."""
+    if cue is None:
+        return None
+    name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
+    match cue.guide:
+        case Guide.CLOSER:
+            return Band(
+                Tone.ASK, "▲ CLOSER", f"{name} is too far.", "▲ CLOSER", Tune.CLOSER, "closer"
+            )
+        case Guide.FARTHER:
+            return Band(Tone.ASK, "▼ BACK", f"{name} is too near.", "▼ BACK", Tune.FARTHER, "back")
+        case Guide.OTHER_TAG if aimed is not None and aimed.id != state.tag_id:
+            return Band(Tone.BUSY, f"● {name.upper()}", "Keep aiming at it to go to its cluster.")
+        case Guide.FOREIGN_TAG:
+            return Band(Tone.ASK, "! OTHER TAG", f"{name} is not on this route.")
+        case Guide.HOLD:
+            return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken by itself.", "● HOLD")
+        case Guide.PRESS:
+            return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
+    return None
 
 
-def format_last_sizes(last: DisplayedCapture, listed: FruitletList) -> str:
-    """Format the last sizes by fruitlet number, as in "18 May (mm)  1:9.1  2:8.7"."""
-    sizes = (
-        f"{each.number}:{format_optional(each.last_mm, '.1f')}"
-        for each in listed.fruitlets
-        if each.before not in (None, Presence.FALLEN)
-    )
-    return f"{last.record.day:%d %b} (mm)  {'  '.join(sizes)}"
+def _announce_done(state: WalkState) -> Band:
+    """Return the band for a scan that needs no more views."""
+    listed, result = state.fruitlets, state.shown.result if state.shown else None
+    sized, tally = listed.count(Presence.SIZED), format_tally(listed)
+    parts = [_format_next(state)]
+    if listed.unsettled and listed.used:
+        parts.insert(0, f"{_name_unsettled(listed)} no size.")
+    if result is not None and result.verdict.status is Status.CONFIRM:
+        parts += [reason.text for reason in result.verdict.reasons]
+    tone, badge = Tone.GOOD if len(parts) == 1 else Tone.ASK, tally and f"✓ {tally}"
+    headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
+    if not listed.used:
+        return Band(tone, headline, " ".join(parts))
+    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, f"{sized}, done")
+
+
+def _format_next(state: WalkState) -> str:
+    """Say where to go from the current cluster."""
+    route, here = state.route, state.route.find_stop(-1 if state.tag_id is None else state.tag_id)
+    if state.next_tag not in (None, state.tag_id) and (
+        stop := route.find_stop(state.next_tag or 0)
+    ):
+        is_same = here is not None and here.tree == stop.tree
+        tree = ", on the same tree" if is_same else f", on tree {stop.tree_label}"
+        return f"Next: tag {stop.tag_id}{tree if stop.tree_label else ''}."
+    if not route.planned:
+        return f"Aim at the next tag. Press {get_key_label('W')} first if it is on another tree."
+    if state.cluster_state in (ClusterState.UNDECIDED, ClusterState.RETAKE):
+        return f"Press {get_key_label('Enter')} to finish the walk."
+    return build_end_band(state).sentence
+
+
+def _ask_for_new_tag(state: WalkState, cue: Cue | None) -> Band:
+    tree = f" of tree {state.tree}" if state.tree else ""
+    press = " and press Space" if cue is None else ""
+    return Band(Tone.PLAIN, "○ NEW TAG", f"Aim at a tag{tree}{press} to add it to the route.")
+
+
+def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
+    """Return the band that asks for a scan's first view, a retake or another angle."""
+    listed, shown = state.fruitlets, state.shown
+    press = " Then press Space." if cue is None else ""
+    if listed.next_step in (NextStep.LEFT, NextStep.RIGHT):
+        step, arrow = listed.next_step, "◀" if listed.next_step is NextStep.LEFT else "▶"
+        reason = "More fruit may be hidden from this side."
+        if listed.unsettled:
+            reason = f"{_name_unsettled(listed)} no size yet."
+        elif listed.count_before is not None:
+            reason = "One more angle will make sure."
+        if cue is not None and cue.guide is Guide.FIND_TAG:
+            reason = f"Keep tag {state.tag_id} in view."
+        headline, badge = f"{arrow} MOVE {step.upper()}", f"{arrow} {step.upper()}"
+        return Band(Tone.ASK, headline, reason + press, badge, Tune(step), step)
+    if shown is None or shown.result is None or shown.record.action is Action.RETAKE:
+        count = listed.count_before
+        before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
+        tone = Tone.ASK if state.space_warning else Tone.PLAIN
+        sentence = f"Aim at {'the tag' if state.tag_id is None else f'tag {state.tag_id}'}."
+        return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
+    flaws = (*(each.text for each in shown.result.verdict.reasons[:1]), *state.warnings)
+    sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."
+    return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.TROUBLE, "again")
+
+
+def _name_unsettled(listed: FruitletList) -> str:
+    """Begin a sentence about the unsettled fruitlets, as in "Numbers 3 and 5 have"."""
+    *others, last = (str(each.number) for each in listed.unsettled)
+    return f"Numbers {', '.join(others)} and {last} have" if others else f"Number {last} has"

@@ -1,27 +1,36 @@
-"""Basic widgets: text, buttons, the footer, scroll bars, and the clock and battery."""
+"""The widgets that all screens share: text, buttons, tables, the band and the top bar."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
-from datetime import datetime
+from collections.abc import Iterable, Sequence
+from datetime import date, datetime
 from typing import ClassVar
 
+from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
-from textual.containers import Horizontal
-from textual.content import Content
-from textual.events import MouseDown, MouseMove
-from textual.screen import Screen
+from textual.containers import Horizontal, VerticalScroll
+from textual.events import Click
+from textual.message import Message
 from textual.scrollbar import ScrollBarRender
-from textual.style import Style
 from textual.visual import VisualType
-from textual.widgets import Button, Static
+from textual.widget import Widget
+from textual.widgets import Button, DataTable, ProgressBar, Static
 
+from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.device_status import Battery, is_battery_low, read_batteries
-from fieldcam.tui.keys import find_action_key
-from fieldcam.tui.text.walk import Tone
+from fieldcam.tui.text.walk import Band
+from fieldcam.types.blocks import SETTLED_STATES
+from fieldcam.types.state import WalkState
 
-KEY_STYLE = "bold $footer-key-foreground"
 STATUS_INTERVAL_S = 10.0
+LOW_DISK_BYTES = 1_000_000_000
+Cell = str | tuple[str, str]
+"""Text, optionally with a style that may name a color of the theme, such as "bold $success"."""
+
+
+def titled(widget: Widget, title: str) -> Widget:
+    """Give a widget a thin border with a title, and return it."""
+    widget.border_title = title
+    return widget.add_class("panel")
 
 
 class PlainText(Static):
@@ -51,119 +60,134 @@ class PlainText(Static):
         return self.get_content_height(self.container_size, self.app.size, self.size.width)
 
 
-@dataclass(frozen=True, slots=True)
-class ButtonSpec:
-    """The label, action and tone of a large button."""
-
-    label: str
-    action: str
-    tone: Tone
-
-
-CAPTURE = ButtonSpec("CAPTURE", "shoot", Tone.BUSY)
-FINISH = ButtonSpec("FINISH", "finish", Tone.GOOD)
-RETAKE = ButtonSpec("RETAKE", "retake", Tone.BAD)
-FALLEN = ButtonSpec("FALLEN", "fallen", Tone.ASK)
-HIDDEN = ButtonSpec("HIDDEN", "hidden", Tone.ASK)
-COMPARE = ButtonSpec("TWO DAYS", "two_days", Tone.PLAIN)
-DEFAULT_BUTTONS = (CAPTURE, FINISH, RETAKE)
-QUESTION_BUTTONS = (FALLEN, HIDDEN, COMPARE, RETAKE)
-"""The buttons shown for a CONFIRM question."""
-ALL_BUTTONS = (CAPTURE, FINISH, FALLEN, HIDDEN, COMPARE, RETAKE)
-"""All buttons from left to right, ordered so that RETAKE never moves."""
-
-
 class BigButton(Button, can_focus=False):
     """A button three rows high, for gloves. It never takes the focus from Space and Enter."""
 
 
-class KeyButton(BigButton):
-    """A large button that shows its key and has the ID `do-ACTION`."""
-
-    def __init__(self, key: ButtonSpec) -> None:
-        super().__init__(key.label, id=f"do-{key.action}", action=f"screen.{key.action}")
-        self.add_class(f"-{key.tone}")
-        self._spec = key
-
-    def on_mount(self) -> None:
-        """Add the key to the label now, since it may be a custom one."""
-        self.label = f"{self._spec.label}  {find_action_key(self.screen, self._spec.action)}"
+class ScrollPanel(VerticalScroll, can_focus=False):
+    """A scrolling panel that never takes the focus, so that the screen keeps the arrow keys."""
 
 
-class BigButtons(Horizontal):
-    """The Walk screen's row of buttons."""
+class Table(DataTable[Text], can_focus=False):
+    """A table whose owner handles the keys, and whose cells follow the theme."""
 
-    def compose(self) -> ComposeResult:
-        """Yield every button; `show` chooses which ones are visible."""
-        for key in ALL_BUTTONS:
-            yield KeyButton(key)
+    class Clicked(Message):
+        """The message that a row was clicked."""
 
-    def show(self, question: bool, suggested: Sequence[str]) -> None:
-        """Show the buttons for a CONFIRM `question` or the normal ones, and color the suggested."""
-        shown = QUESTION_BUTTONS if question else DEFAULT_BUTTONS
-        for key in ALL_BUTTONS:
-            button = self.query_one(f"#do-{key.action}")
-            button.display = key in shown
-            if button.has_class(f"-{key.tone}") != (key.action in suggested):
-                button.toggle_class(f"-{key.tone}")
+        def __init__(self, row: int) -> None:
+            super().__init__()
+            self.row = row
 
-
-class KeyLine(Static):
-    """A footer like Textual's, but as one widget instead of one per key.
-
-    It is rebuilt whenever a screen opens, and the many widgets took half of that time. Clicking an
-    entry presses its key, and hovering shows its tooltip.
-    """
+    def __init__(self, id: str) -> None:
+        super().__init__(id=id, cursor_type="row", show_cursor=False)
+        self._content: tuple[Sequence[str], Sequence[Sequence[Cell]]] = (), ()
 
     def on_mount(self) -> None:
-        """Subscribe to changes of the screen's key bindings."""
-        self.screen.bindings_updated_signal.subscribe(self, self._show_bindings)
+        """Recolor the cells whenever the theme changes."""
+        self.app.theme_changed_signal.subscribe(self, lambda _: self._refill())
 
-    def _show_bindings(self, screen: Screen[object]) -> None:
-        """Redraw the footer with one clickable key and label per visible action."""
-        keys: dict[str, Content] = {}
-        for _, binding, _, tooltip in screen.active_bindings.values():
-            if binding.show and binding.action not in keys:
-                shown = Content.styled(self.app.get_key_display(binding), KEY_STYLE)
-                meta_style = Style.from_meta({"key": binding.key, "name": tooltip})
-                keys[binding.action] = (shown + f" {binding.description}").stylize(meta_style)
-        self.update(Content(" ").join(keys.values()))
+    def fill(self, headings: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
+        """Replace the content. Columns are aligned right, unless their heading begins with `<`."""
+        if (content := (headings, list(rows))) != self._content:
+            self._content = content
+            self._refill()
 
-    def on_mouse_move(self, event: MouseMove) -> None:
-        """Show the tooltip of the footer entry under the mouse."""
-        self.tooltip = event.style.meta.get("name")
+    def select(self, row: int | None) -> None:
+        """Highlight a row and scroll to it, or highlight none."""
+        self.show_cursor = row is not None
+        if row is not None:
+            self.move_cursor(row=row)
 
-    def on_mouse_down(self, event: MouseDown) -> None:
-        """Simulate the key whose footer entry was clicked."""
-        if key := event.style.meta.get("key"):
-            self.app.simulate_key(key)
+    def on_click(self, event: Click) -> None:
+        """Report the row that was clicked."""
+        if (row := event.style.meta.get("row", -1)) >= 0:
+            self.post_message(self.Clicked(row))
+
+    def _refill(self) -> None:
+        (headings, rows), cursor = self._content, self.cursor_coordinate
+        self.clear(columns=True)
+        for index, heading in enumerate(headings):
+            cells = [heading.removeprefix("<"), *(row[index] for row in rows)]
+            width = max(self._to_text(cell, heading).cell_len for cell in cells)
+            self.add_column(self._to_text(cells[0], heading), width=width)
+        self.add_rows(list(map(self._to_text, row, headings)) for row in rows)
+        self.cursor_coordinate = cursor
+
+    def _to_text(self, cell: Cell, heading: str) -> Text:
+        text, style = (cell, "") if isinstance(cell, str) else cell
+        colors = self.app.theme_variables
+        words = (colors[each[1:]] if each.startswith("$") else each for each in style.split())
+        return Text(text, " ".join(words), justify="left" if heading.startswith("<") else "right")
 
 
-class MachineView(Horizontal):
-    """The clock and battery level in the top bar. The battery is hidden if there is none."""
+class BandView(Horizontal):
+    """The colored band that says the state and the next action."""
 
     def compose(self) -> ComposeResult:
-        """Yield the clock and the battery indicator."""
-        yield PlainText(id="clock")
-        yield PlainText(id="battery")
+        """Yield the headline, the sentence and the tally."""
+        yield from (PlainText(id=name) for name in ("headline", "sentence", "tally"))
+
+    def show(self, band: Band, tally: str = "") -> None:
+        """Display a band, and any tally at its right end."""
+        if not self.has_class(f"-{band.tone}"):
+            self.set_classes(f"-{band.tone}")
+        self.query_one("#headline", PlainText).update(band.headline)
+        self.query_one("#sentence", PlainText).update(band.sentence)
+        self.query_one("#tally", PlainText).update(tally)
+
+
+class TopBar(Horizontal):
+    """The block and day, the place on the route, what is running low, and the time."""
+
+    def compose(self) -> ComposeResult:
+        """Yield the parts from left to right."""
+        yield from (PlainText(id=name) for name in ("simulated", "block", "day", "place"))
+        yield ProgressBar(1, show_percentage=False, show_eta=False)
+        yield from (PlainText(id=name) for name in ("done", "disk", "battery", "clock"))
 
     def on_mount(self) -> None:
         """Read the time and battery status now and at regular intervals."""
         self.set_interval(STATUS_INTERVAL_S, self._poll)
         self._poll()
 
+    def show(self, title: str, block: str, day: date, simulated: bool, free_bytes: int) -> None:
+        """Display a screen's title, block and day, and the free space if it is low."""
+        self._set("simulated", "DEMO" * simulated)
+        self._set("block", block or "fieldcam")
+        self._set("day", format_day(day))
+        self._set("place", title)
+        self._set("disk", f"{free_bytes / 1e6:.0f} MB free" * (free_bytes < LOW_DISK_BYTES))
+
+    def show_progress(self, state: WalkState) -> None:
+        """Display how many clusters are finished, and whether photos are waiting."""
+        route, bar = state.route, self.query_one(ProgressBar)
+        done = sum(stop.state in SETTLED_STATES for stop in route.stops)
+        bar.display = bool(route.stops)
+        if (bar.progress, bar.total) != (done, len(route.stops)) and route.stops:
+            bar.update(total=len(route.stops), progress=done)
+        notes = (
+            f"{done} of {len(route.stops)}" * bool(route.stops),
+            f"{state.waiting} waiting" * (state.waiting > 1),
+            f"{state.failed} failed" * bool(state.failed),
+            "no GPS" * bool(state.gps and state.gps.error),
+        )
+        self.query_one("#done", PlainText).update(", ".join(filter(None, notes)))
+
+    def _set(self, name: str, text: str) -> None:
+        part = self.query_one(f"#{name}", PlainText)
+        part.update(text)
+        part.display = bool(text)
+
     # Reading the battery level is slow on some machines.
     @work(thread=True, exclusive=True, group="machine", exit_on_error=False)
     def _poll(self) -> None:
-        self.call_later(self._show, *read_machine_status())
+        self.call_later(self._show_machine, *read_machine_status())
 
-    def _show(self, now: datetime, found: Sequence[Battery]) -> None:
-        """Display the time and the charge of the batteries `found`, highlighting a low charge."""
-        self.query_one("#clock", PlainText).update(f"{now:%H:%M}")
-        battery = self.query_one("#battery", PlainText)
-        battery.update(" ".join(["bat", *(f"{each.percent}%" for each in found)]))
-        battery.display = bool(found)
-        battery.set_class(is_battery_low(found), "-bad")
+    def _show_machine(self, now: datetime, found: Sequence[Battery]) -> None:
+        if self.children:
+            self._set("clock", f"{now:%H:%M}")
+            self._set("battery", " ".join(f"{each.percent}%" for each in found))
+            self.query_one("#battery").set_class(is_battery_low(found), "-bad")
 
 
 def read_machine_status() -> tuple[datetime, tuple[Battery, ...]]:

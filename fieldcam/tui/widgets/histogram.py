@@ -1,0 +1,74 @@
+"""The histogram of a forecast's growth rates."""
+
+import math
+from collections import Counter
+
+from textual.content import Content
+from textual.widget import Widget
+
+from fieldcam.growth.forecast import Forecast
+from fieldcam.report.growth_text import JUDGED
+
+EIGHTHS = " ▁▂▃▄▅▆▇█"
+STEPS_MM_PER_DAY = (0.05, 0.1, 0.2, 0.25, 0.5, 1.0)
+AXIS_CELLS, MIN_BAR_CELLS = 5, 2
+
+
+class RateHistogram(Widget):
+    """Bars of fruitlets by growth rate, on either side of the cutoff."""
+
+    _forecast: Forecast | None = None
+
+    def show(self, forecast: Forecast | None) -> None:
+        """Display a forecast's rates, or nothing."""
+        self._forecast = forecast
+        self.refresh()
+
+    def render(self) -> Content:
+        """Draw the bars as finely as the width allows, above an axis and a legend."""
+        (columns, rows), found = self.size, self._forecast
+        judged = [each for each in found.fruitlets if each.state in JUDGED] if found else []
+        rates = [each.rate_mm_per_day for each in judged if each.rate_mm_per_day is not None]
+        if found is None or not rates or rows < 4:
+            return Content()
+        cutoff, room = found.reference.cutoff_mm_per_day, columns - AXIS_CELLS - 3
+        for step in STEPS_MM_PER_DAY:
+            # Rounded, so that a rate exactly at the cutoff counts as abscising.
+            counts = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)
+            bins = range(min(*counts, -1), max(*counts, 0) + 1)
+            if len(bins) * (MIN_BAR_CELLS + 1) <= room:
+                break
+        width, most = max(room // len(bins), 1), max(counts.values())
+        lines = [_draw_row(counts, bins, width, most, row, rows - 3) for row in range(rows - 3)]
+        left, right = -bins.start * width, bins.stop * width + 1
+        axis = f"{'0 └':>{AXIS_CELLS}}{'─' * left}┴{'─' * right}"
+        ends = (
+            f"{round(cutoff + bins.start * step, 1) + 0.0:.1f}",
+            f"{cutoff + bins.stop * step:.1f} mm/day",
+        )
+        middle = f"cutoff {cutoff:.2f}"
+        scale = f"{'':{AXIS_CELLS}}{ends[0]:{max(left - len(middle) // 2, 5)}}{middle} "
+        scale += ends[1].rjust(len(axis) - len(scale))
+        slow = sum(counts[index] for index in range(bins.start, 0))
+        legend = Content.assemble(
+            (f"{'■':>{AXIS_CELLS + 1}} ", "$secondary"),
+            f"{slow} will drop    ",
+            ("■ ", "$success"),
+            f"{len(rates) - slow} will set",
+        )
+        footer = Content.styled(axis, "$line"), Content.styled(scale, "$secondary"), legend
+        return Content("\n").join([*lines, *footer])
+
+
+def _draw_row(
+    counts: Counter[int], bins: range, width: int, most: int, row: int, rows: int
+) -> Content:
+    """Draw one line of the bars, counted from the top. Bin 0 is the first above the cutoff."""
+    parts = [(f"{most if row == 0 else '':>{AXIS_CELLS - 2}} ", "$secondary"), ("│", "$line")]
+    for index in bins:
+        eighths = math.ceil(8 * rows * counts[index] / most) - 8 * (rows - 1 - row)
+        bar = EIGHTHS[min(max(eighths, 0), 8)] * max(width - 1, 1)
+        if index == 0:
+            parts.append(("│ ", "$foreground"))
+        parts.append((bar.ljust(width), "$success" if index >= 0 else "$secondary"))
+    return Content.assemble(*parts)

@@ -1,0 +1,346 @@
+"""Widgets that show a sketch: in true pixels, in colored cells, or as a diagram."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import lru_cache, partial
+from itertools import count
+from textwrap import wrap
+from typing import Any, cast
+
+import numpy as np
+from rich.color import Color, ColorType
+from rich.color_triplet import ColorTriplet
+from rich.segment import Segment
+from rich.style import Style
+from textual import work
+from textual.events import Click
+from textual.filter import ANSIToTruecolor, LineFilter
+from textual.geometry import Region
+from textual.message import Message
+from textual.strip import Strip
+from textual.widget import Widget
+
+from fieldcam.errors import ImageReadError
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.pixels import encode_kitty, encode_sixel, erase_kitty
+from fieldcam.tui.widgets.drawing import (
+    INK,
+    Placed,
+    draw_labels,
+    draw_lines,
+    get_color,
+    place_labels,
+)
+from fieldcam.tui.widgets.sketch import (
+    Crop,
+    LiveSketch,
+    PhotoSketch,
+    Point,
+    Sketch,
+    format_image_error,
+)
+from fieldcam.types import EntryId, FruitletRef, ImageU8
+
+LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
+"""A quantization to 32 levels per channel, so that cells repeat and can be cached."""
+KITTY_CELL_PX = (8, 16)
+"""The terminal scales these pictures, so no time is spent on the pixels of a sharp display."""
+CONSOLE_DELAY_S = 0.05
+"""How long the console takes to draw its text, which would erase a picture."""
+Cells = tuple[int, int]
+"""A number of columns and rows."""
+_image_ids = count(1)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Drawn:
+    """A sketch that is ready to show."""
+
+    strips: Sequence[Strip] = ()
+    pixels: str | ImageU8 | None = None
+    """An encoded picture, or an image for the framebuffer."""
+    placed: Sequence[Placed] = ()
+    crop: Crop | None = None
+    """None if a click beside the rings means nothing."""
+    text: str = ""
+    """What to say instead of a picture."""
+
+
+class PictureView(Widget):
+    """The base of the widgets that draw a sketch, one at a time and in a worker thread."""
+
+    cell_px = (1, 2)
+    """The columns and rows of sketch pixels per cell."""
+
+    @dataclass
+    class Picked(Message):
+        """The message that a fruitlet was clicked."""
+
+        view: "PictureView"
+        ref: FruitletRef
+
+    @dataclass
+    class Pointed(Message):
+        """The message that a point of a photo was clicked, in order to measure the fruit there."""
+
+        capture: EntryId
+        point_px: Point
+
+    def __init__(self, id: str) -> None:
+        super().__init__(id=id)
+        self.sketch: Sketch | None = None
+        self._drawn, self._placeholder = Drawn(), ""
+        self._is_drawing = self._is_outdated = False
+        self._cells: Cells = (0, 0)
+
+    def draw(self, sketch: Sketch | None, placeholder: str = "") -> None:
+        """Display a sketch, or for None the placeholder, redrawing only on a change."""
+        before = self.sketch and self.sketch.key, self._placeholder
+        self.sketch, self._placeholder = sketch, placeholder
+        if (sketch and sketch.key, placeholder) != before:
+            self._redraw()
+
+    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
+        """Draw a sketch. This runs in a worker thread."""
+        raise NotImplementedError
+
+    def present(self, before: Drawn) -> None:
+        """Show the new drawing in place of the one `before`."""
+        self.refresh()
+
+    def on_resize(self) -> None:
+        """Draw the sketch for the new size. At its old size, it would cover other widgets."""
+        if self.size != self._cells:
+            self._cells = self.size
+            self._show(Drawn())
+            self._redraw()
+
+    def on_click(self, event: Click) -> None:
+        """Report the ring or the point that was clicked."""
+        point = (event.x + 0.5) * self.cell_px[0], (event.y + 0.5) * self.cell_px[1]
+        nearest = min(self._drawn.placed, key=lambda each: each.measure_miss(point), default=None)
+        target: FruitletRef | Point | None = None
+        # Clicks are known only to the cell.
+        if nearest is not None and nearest.measure_miss(point) <= self.cell_px[1] / 2:
+            target = nearest.ring.target
+        elif self._drawn.crop is not None:
+            target = self._drawn.crop.to_image(*point)
+        if isinstance(target, FruitletRef):
+            self.post_message(self.Picked(self, target))
+        elif target is not None and isinstance(self.sketch, PhotoSketch):
+            self.post_message(self.Pointed(self.sketch.shown.id, target))
+
+    def render_line(self, y: int) -> Strip:
+        """Return one line of the drawing, or of the text that replaces it."""
+        (width, height), style = self.size, self.rich_style
+        if y < len(self._drawn.strips):
+            return self._drawn.strips[y].apply_style(style).adjust_cell_length(width, style)
+        lines = wrap(self._drawn.text, max(1, width - 2))
+        index = y - (height - len(lines)) // 2
+        text = lines[index] if 0 <= index < len(lines) else ""
+        return Strip([Segment(text.center(width), style)], width)
+
+    def _redraw(self) -> None:
+        """Start drawing. A frame that comes meanwhile waits, and replaces one that was waiting."""
+        self._is_outdated = self._is_drawing
+        if self._is_drawing:
+            return
+        if self.sketch is None or not all(self.size):
+            self._show(Drawn(text=self._placeholder))
+        else:
+            self._is_drawing = True
+            self._draw(self.sketch, self.size)
+
+    # Without a description, Textual would format the whole result, including its arrays.
+    @work(thread=True, group="picture", exit_on_error=False, description="picture")
+    def _draw(self, sketch: Sketch, cells: Cells) -> None:
+        drawn = Drawn(text="This picture cannot be shown.")
+        try:
+            drawn = self.prepare(sketch, cells)
+        except (OSError, ImageReadError) as error:
+            drawn = Drawn(text=format_image_error(error))
+        finally:
+            self.call_later(self._finish, drawn, cells)
+
+    def _finish(self, drawn: Drawn, cells: Cells) -> None:
+        self._is_drawing = False
+        if cells == self.size and self.sketch is not None:
+            self._show(drawn)
+        if self._is_outdated:
+            self._redraw()
+
+    def _show(self, drawn: Drawn) -> None:
+        before, self._drawn = self._drawn, drawn
+        self.present(before)
+
+
+class DiagramView(PictureView):
+    """A diagram of the fruitlets and their tag, for terminals without graphics."""
+
+    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
+        """Put each fruitlet's number where it is, and a box where the tag is."""
+        marks, (columns, rows) = sketch.marks, cells
+        points = [*marks.list_extremes(), *(marks.tag.corners_px if marks.tag else ())]
+        if not points:
+            is_live = isinstance(sketch, LiveSketch)
+            return Drawn(text="No tag is in view." if is_live else "No fruitlets to show.")
+        crop = Crop.around(points, (columns, 2 * rows), 1.3 if marks.rings else 4.0)
+        grid, placed = [[Segment(" ")] * columns for _ in range(rows)], list[Placed]()
+        if marks.tag is not None:
+            x, y = crop.to_sketch(np.mean(marks.tag.corners_px, axis=0))
+            inside = f" {marks.tag.id} ".center(5)
+            for down, line in enumerate(("╭{}╮", "│{}│", "╰{}╯"), -1):
+                filling = "─" * len(inside) if down else inside
+                _write(grid, line.format(filling), (x, y + 2 * down), Style())
+        for ring in marks.rings:
+            x, y = crop.to_sketch(ring.outline.center_px)
+            # One fruitlet may be right behind another, but each number must be readable.
+            places = ((x + across, y + down) for across in (0, 5, -5) for down in (0, 2, -2))
+            x, y = next((each for each in places if _is_free(each, placed, rows)), (x, y))
+            placed.append(Placed(ring, (x, y, 1.5), (x, y, 1.5)))
+            style = Style(color=get_color(ring), bgcolor=INK, bold=True, reverse=True)
+            _write(grid, f"{'>' if ring.is_chosen else ' '}{ring.text:2}", (x, y), style)
+        return Drawn([Strip(line, columns).simplify() for line in grid], placed=placed)
+
+    def present(self, before: Drawn) -> None:
+        """Repaint only if the diagram has changed, which most live frames do not make it."""
+        if (before.strips, before.text) != (self._drawn.strips, self._drawn.text):
+            self.refresh()
+
+
+def _is_free(point: Point, placed: Sequence[Placed], rows: int) -> bool:
+    x, y = point
+    is_taken = any(y // 2 == e.disk[1] // 2 and abs(x - e.disk[0]) < 4.5 for e in placed)
+    return 0 <= y < 2 * rows and not is_taken
+
+
+class MosaicView(PictureView):
+    """A photo in colored cells, with two pixels in each or, without half blocks, with one."""
+
+    def __init__(self, id: str, has_half_blocks: bool) -> None:
+        super().__init__(id)
+        self._has_half_blocks = has_half_blocks
+
+    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
+        """Render the photo at two pixels per cell, and write its labels as text."""
+        size = cells[0], 2 * cells[1]
+        image, crop = sketch.render(size)
+        draw_lines(image, sketch.marks, crop, 1.0)
+        glyph = "▀" if self._has_half_blocks else " "
+        pairs = LEVELS[np.concatenate([image[::2], image[1::2]], axis=2)].tolist()
+        grid = [[_make_cell(glyph, *each) for each in row] for row in pairs]
+        placed = place_labels(sketch.marks.rings, crop, size, 1.5)
+        for each in placed:
+            _write(
+                grid, each.ring.text, each.label[:2], Style(color=INK, bgcolor=get_color(each.ring))
+            )
+        return Drawn([Strip(line, cells[0]) for line in grid], placed=placed, crop=crop)
+
+    def get_line_filters(self) -> Sequence[LineFilter]:
+        """Return the line filters, without the slow one that converts named colors."""
+        return [f for f in super().get_line_filters() if not isinstance(f, ANSIToTruecolor)]
+
+
+def _write(grid: list[list[Segment]], text: str, center: Point, style: Style) -> None:
+    """Write text into rows of cells, centered on a sketch pixel but always inside."""
+    row = grid[min(max(int(center[1] / 2), 0), len(grid) - 1)]
+    first = max(min(round(center[0] - len(text) / 2), len(row) - len(text)), 0)
+    row[first : first + len(text)] = [Segment(letter, style) for letter in text[: len(row)]]
+
+
+@lru_cache(8192)
+def _make_cell(glyph: str, *channels: int) -> Segment:
+    """Return a terminal cell from a glyph and six channels: foreground, background RGB."""
+    return Segment(glyph, Style.from_color(_make_color(*channels[:3]), _make_color(*channels[3:])))
+
+
+@lru_cache(4096)
+def _make_color(*values: int) -> Color:
+    # `Color.from_triplet` formats a name for each color, which triples the total time.
+    return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
+
+
+class PixelView(PictureView):
+    """A picture in true pixels.
+
+    Textual draws only blank cells here. Pictures go to the terminal directly, so that video does
+    not flicker, and are sent again whenever Textual has painted over them.
+    """
+
+    def __init__(self, id: str, appearance: Appearance) -> None:
+        super().__init__(id)
+        self._appearance, self._image_id = appearance, next(_image_ids)
+        self._is_kitty = appearance.image_style is ImageStyle.KITTY
+        self.cell_px = KITTY_CELL_PX if self._is_kitty else appearance.cell_px
+        self._is_due = False
+
+    def on_mount(self) -> None:
+        """Watch for screens that cover this one."""
+        self.app.screen_change_signal.subscribe(self, lambda _: self._erase_if_covered())
+        if (screen := self._appearance.framebuffer) is not None:
+            (width, height), (columns, rows) = screen.size_px, self.app.size
+            self.cell_px = max(width // columns, 1), max(height // rows, 1)
+
+    def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
+        """Render and encode the picture with all its marks."""
+        size, line_px = (cells[0] * self.cell_px[0], cells[1] * self.cell_px[1]), self.cell_px[1]
+        image, crop = sketch.render(size)
+        draw_lines(image, sketch.marks, crop, line_px / 9)
+        placed = place_labels(sketch.marks.rings, crop, size, 0.62 * line_px)
+        image = draw_labels(image, placed, sketch.marks.badge)
+        pixels: str | ImageU8 = image
+        if self._is_kitty:
+            pixels = encode_kitty(image, self._image_id, cells)
+        elif self._appearance.framebuffer is None:
+            pixels = encode_sixel(image)
+        return Drawn(pixels=pixels, placed=placed, crop=crop)
+
+    def present(self, before: Drawn) -> None:
+        """Send the picture, or repaint the cells if there is or was text."""
+        if self._drawn.pixels is None or before.pixels is None:
+            self._erase()
+            self.refresh()
+        else:
+            self._send(may_drop=isinstance(self.sketch, LiveSketch))
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        """Return the blank cells, and arrange for the picture to be drawn over them."""
+        if self._drawn.pixels is not None and not self._is_due:
+            self._is_due = True
+            is_console = self._appearance.framebuffer is not None
+            later = partial(self.set_timer, CONSOLE_DELAY_S) if is_console else self.call_later
+            later(self._send)
+        return super().render_lines(crop)
+
+    def _send(self, may_drop: bool = False) -> None:
+        self._is_due, pixels, (x, y, width, _) = False, self._drawn.pixels, self.region
+        if pixels is None or not width or not self.screen.is_active:
+            return
+        if isinstance(pixels, str):
+            self._owner.write_pixels(f"\x1b7\x1b[{y + 1};{x + 1}H{pixels}\x1b8", may_drop)
+        elif self._appearance.framebuffer is not None:
+            self._appearance.framebuffer.draw(pixels, x * self.cell_px[0], y * self.cell_px[1])
+
+    def _erase_if_covered(self) -> None:
+        if not self.screen.is_active:
+            self._erase()
+
+    def _erase(self) -> None:
+        if self._is_kitty:
+            self._owner.write_pixels(erase_kitty(self._image_id))
+
+    on_hide = on_unmount = _erase
+
+    @property
+    def _owner(self) -> BaseApp[Any]:
+        return cast(BaseApp[Any], self.app)
+
+
+def create_picture_view(appearance: Appearance, id: str, needs_photo: bool = False) -> PictureView:
+    """Create the best view for a terminal. Without pixels, a mosaic is the last resort."""
+    if appearance.image_style.has_pixels:
+        return PixelView(id, appearance)
+    if needs_photo:
+        return MosaicView(id, appearance.image_style is ImageStyle.BLOCKS)
+    return DiagramView(id)

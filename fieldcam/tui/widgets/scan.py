@@ -1,0 +1,177 @@
+"""A cluster's scan on screen: the picture, the range and the fruitlet list."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from textual.app import ComposeResult
+from textual.containers import Container, Horizontal, Vertical
+from textual.content import Content
+from textual.widget import Widget
+
+from fieldcam._util.text import format_count
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.tui.appearance import Appearance, Tone
+from fieldcam.tui.text.walk import PRESENCE_LABELS, Band, has_question
+from fieldcam.tui.widgets.basic import Cell, PlainText, Table, titled
+from fieldcam.tui.widgets.pictures import create_picture_view
+from fieldcam.tui.widgets.sketch import (
+    LiveSketch,
+    PhotoSketch,
+    mark_live,
+    mark_missing,
+    sketch_photo,
+)
+from fieldcam.types import Presence
+from fieldcam.types.aiming import Cue, Guide
+from fieldcam.types.events import Previewed
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.state import DisplayedCapture, WalkState
+
+BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
+RANGE_CELLS, RANGE_MARGIN = 20, 0.4
+"""The length of the range bar, and how far it extends beyond the working range, as a fraction."""
+
+
+class FruitletTable(Table):
+    """A cluster's fruitlet list, in which the operator may pick one row."""
+
+    _listed = FruitletList()
+    _picked: int | None = None
+
+    @property
+    def picked(self) -> ListedFruitlet | None:
+        """The row that the operator picked, if any."""
+        return next((each for each in self._listed.fruitlets if each.number == self._picked), None)
+
+    @property
+    def picked_number(self) -> int | None:
+        """That row's number."""
+        return None if self.picked is None else self._picked
+
+    def show(self, listed: FruitletList, notes: Mapping[int, str] | None = None) -> None:
+        """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
+        added = listed.numbers.keys() - self._listed.numbers.keys()
+        if listed.used != self._listed.used:
+            self._picked = None
+        elif len(added) == 1:  # It was just pointed at, so its outline should be checked.
+            self._picked = listed.numbers[added.pop()]
+        self._listed = listed
+        headings = ["<#", "   mm", "<    ", "mm/day", "<" + " " * BAR_CELLS, " "]
+        rows = [_format_row(each, listed) for each in listed.fruitlets]
+        if notes is not None:
+            headings = [headings[0], "before", *headings[1:], "<"]
+            for row, each in zip(rows, listed.fruitlets, strict=True):
+                row.insert(1, (f"{each.last_mm:.1f}" if each.last_mm else "", "$secondary"))
+                row.append(notes.get(each.number, ""))
+        self.fill(headings, rows)
+        self.pick(self._picked)
+
+    def choose(self, by: int) -> None:
+        """Move the selection up or down."""
+        if rows := self._listed.fruitlets:
+            index = min(by, 0) if self.picked is None else rows.index(self.picked) + by
+            self.pick(rows[index % len(rows)].number)
+
+    def pick(self, number: int | None) -> None:
+        """Select the fruitlet with this number, or none."""
+        self._picked = number
+        self.select(None if self.picked is None else self._listed.fruitlets.index(self.picked))
+
+
+def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
+    """Return a fruitlet's number, size, uncertainty, growth, bar or remark, and symbol."""
+    number, rate = str(row.number), row.rate_mm_per_day
+    if row.diameter_mm is not None:
+        sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
+        size: list[Cell] = [
+            (number, "bold"),
+            (f"{row.diameter_mm:.1f}", "bold"),
+            (sd, "$secondary"),
+        ]
+        if rate is not None:
+            cells = min(max(round(BAR_CELLS * rate / FULL_BAR_MM_PER_DAY), 1), BAR_CELLS)
+            return [*size, f"{rate:+.2f}", ("━" * cells, "$primary"), ("✓", "$success")]
+        if row.is_uncertain:
+            return [*size, "", ("match?", "$warning"), ("?", "$warning")]
+        is_new = row.before is None and listed.count_before is not None
+        return [*size, "", ("new" * is_new, "$secondary"), ("✓", "$success")]
+    remark, symbol, style = str(row.answer or PRESENCE_LABELS[row.presence]), "·", "$secondary"
+    if not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
+        remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}"
+    elif not row.is_settled:
+        symbol, style = "?", "$warning"
+    return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
+
+
+def format_range(cue: Cue | None) -> Content:
+    """Return a bar of the working range with a dot at the tag's distance, if it is known."""
+    camera, tag = (cue.seen.calibration, cue.seen.aimed) if cue else (None, None)
+    if not camera or not tag or tag.range_mm is None:
+        return Content()
+    working = camera.working_range
+    lowest, highest = map(working.interpolate_mm, (-RANGE_MARGIN, 1 + RANGE_MARGIN))
+    step_mm = (highest - lowest) / RANGE_CELLS
+    is_good = (lowest + (k + 0.5) * step_mm in working for k in range(RANGE_CELLS))
+    bar = [("━", "$success") if each else ("─", "$line") for each in is_good]
+    bar[min(max(int((tag.range_mm - lowest) / step_mm), 0), RANGE_CELLS - 1)] = "●", "$foreground"
+    ends = ("near ", "$secondary"), (" far ", "$secondary")
+    return Content.assemble(ends[0], *bar, ends[1], (f"{tag.range_mm / 10:.0f} cm", "bold"))
+
+
+class ScanView(Horizontal):
+    """The live view or today's photo, beside the fruitlet list and a photo to compare with."""
+
+    def __init__(self, appearance: Appearance) -> None:
+        super().__init__()
+        self._main = create_picture_view(appearance, "main")
+        self._side = create_picture_view(appearance, "side")
+        self._main_panel, self._side_panel = Container(id="main-panel"), Container(id="side-panel")
+        self.table = FruitletTable("fruitlets")
+
+    def compose(self) -> ComposeResult:
+        """Yield the three panels, and the range below the first."""
+        with Vertical(id="left"):
+            with titled(self._main_panel, "Photo"):
+                yield self._main
+            yield PlainText(id="range")
+        with Vertical(id="right"):
+            yield titled(self.table, "Fruitlets")
+            with titled(self._side_panel, ""):
+                yield self._side
+
+    def show(
+        self, state: WalkState, band: Band, frame: Previewed | None, last: DisplayedCapture | None
+    ) -> None:
+        """Display a scan with the live `frame`, if any, and the photo of its `last` visit."""
+        listed, shown, cue = state.fruitlets, state.shown, frame.cue if frame else None
+        self.table.show(listed)
+        chosen = self.table.picked_number
+        photo = sketch_photo(shown, Tone.GOOD, chosen, mark_missing(shown, listed) if shown else ())
+        is_leaving = cue is not None and cue.guide is not Guide.NOTHING
+        is_checking = photo and (chosen is not None or has_question(state)) and not is_leaving
+        main: PhotoSketch | LiveSketch | None = photo
+        title = "Photo"
+        if frame is not None and not is_checking:
+            main, title = LiveSketch(frame, mark_live(frame, state.tag_id, listed)), "Live"
+        if main is not None and band.badge:
+            main = replace(main, marks=replace(main.marks, badge=(band.badge, band.tone)))
+        self._main.draw(main, "Waiting for the camera.")
+        _set_titles(self._main_panel, title)
+        _set_titles(
+            self.table, "Fruitlets", format_count(len(listed.used), "view") * bool(listed.used)
+        )
+        self.query_one("#range", PlainText).update(format_range(cue))
+        if last is not None and last.record.day is not None:
+            self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
+            _set_titles(self._side_panel, f"Last visit, {format_day(last.record.day)}")
+        elif shown is None or shown.result is not None:
+            is_free = title == "Live"
+            hint = "Each photo will appear here." if is_free else "There is no earlier visit."
+            self._side.draw(photo if is_free else None, hint)
+            _set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
+
+
+def _set_titles(panel: Widget, title: str, subtitle: str = "") -> None:
+    """Set a panel's titles unless they are unchanged, because that would repaint its picture."""
+    if (panel.border_title or "", panel.border_subtitle or "") != (title, subtitle):
+        panel.border_title, panel.border_subtitle = title, subtitle
