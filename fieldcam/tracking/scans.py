@@ -31,6 +31,8 @@ OPEN_SIDE_DEG = 15.0
 """The separation that is worth giving up to look from the open side of a missing fruitlet."""
 MAX_UNCERTAIN_VIEWS = 4
 """An uncertain spot or match prolongs a scan up to this many views, but leads to no question."""
+GLIMPSE_MM, SAME_SPOT_MM = 25.0, 7.0
+"""A faint detection this near the cluster's center, but not near a spot, is often hidden fruit."""
 ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
 
@@ -138,6 +140,8 @@ def _choose_step(
     is_open = any(row.before is None for row in rows)
     is_covered = not is_open or _count_angles(survey, list(places.values())) >= FIRST_VISIT_VIEWS
     is_uncertain = taken < MAX_UNCERTAIN_VIEWS and _has_uncertainty(rows, survey, places)
+    if is_open and taken < MAX_UNCERTAIN_VIEWS and places:
+        is_uncertain = is_uncertain or _has_glimpse(survey, list(places.values()))
     is_rough = taken < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
     if is_complete and is_covered and not (is_uncertain or is_rough):
         return NextStep.DONE
@@ -157,6 +161,20 @@ def _has_uncertainty(
         for spot in survey.spots
         if not spot.is_fruit and listed.isdisjoint(spot.refs)
     )
+
+
+def _has_glimpse(survey: Survey, places: Sequence[Whereabouts]) -> bool:
+    """Return whether a view has a faint detection in the cluster that no spot accounts for."""
+    center_mm = np.mean([each.center_mm for each in places], axis=0)
+    points_mm = np.array([center_mm, *(spot.center_mm for spot in survey.spots)])
+    for view, pose in survey.poses:
+        camera, seen_mm = view.result.calibration, pose.apply(points_mm)
+        for faint_px in view.result.faint_px:
+            apart_px = np.linalg.norm(camera.project(seen_mm) - faint_px, axis=1)
+            from_center_mm, *from_spots_mm = apart_px / camera.px_per_mm(float(seen_mm[0, 2]))
+            if from_center_mm < GLIMPSE_MM and min(from_spots_mm, default=math.inf) > SAME_SPOT_MM:
+                return True
+    return False
 
 
 def _find_center_mm(survey: Survey, places: Sequence[Whereabouts]) -> F64:

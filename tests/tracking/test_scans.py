@@ -128,3 +128,13 @@ def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
     found = list_last(replace(visit, views=(*before, whole)))
     assert (found.next_step, found.count(Presence.SIZED), found.on_tree) == (NextStep.DONE, 6, 6)
+
+
+def test_faint_detection_in_the_cluster_asks_for_a_fourth_view() -> None:
+    views = made_scan(0, ring(without=HIDDEN)).views
+    (place_px,) = {each.center_px for each in FIRST.views[0].fruitlets} - {
+        each.center_px for each in views[0].fruitlets
+    }
+    glimpsed = replace(views[0], result=replace(views[0].result, faint_px=(place_px,)))
+    assert list_last(made_visit(0, *views)).next_step is NextStep.DONE
+    assert list_last(made_visit(0, glimpsed, *views[1:])).next_step in MOVES
