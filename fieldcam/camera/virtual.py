@@ -218,7 +218,7 @@ class VirtualCamera:
         self._fault = None
         if fault is CameraFault.SLOW:
             return Future()
-        pending = self._prefetched.get(request) or self._make(request)
+        pending = self._prefetched.pop(request, None) or self._make(request)
         self._count_photo()
         self._prefetch()
         return pending
