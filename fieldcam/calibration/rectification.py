@@ -71,16 +71,6 @@ class Rectifier:
             right=np.asarray(cv2.remap(right, *self.right_maps, interpolation), np.uint8),
         )
 
-    def locate_in_first_view(
-        self, point_px: tuple[float, float], disparity_px: float
-    ) -> tuple[float, float]:
-        """Return where a point of the rectified left image is in the camera's first raw image."""
-        is_swapped, (width, height) = self.rig.is_swapped, self.rig.size_px
-        x, y = point_px[0] - disparity_px * is_swapped, point_px[1]
-        at = min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
-        columns, rows = self.right_maps if is_swapped else self.left_maps
-        return float(columns[at]), float(rows[at])
-
     def is_rectified(self, pair: StereoPair) -> bool:
         """Return whether a pair's features share their rows now, but would not after `rectify`."""
         if self.rig.is_swapped or pair.size_px != self.rig.size_px:
