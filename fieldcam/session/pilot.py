@@ -74,6 +74,8 @@ class Pilot:
         elif isinstance(command, c.Retake | c.AddByHand | c.UndoLast):
             scan, self._photos_in_place = self._scans[tag_id], 0
             scan.is_closed, scan.photos = False, 0
+            # The operator needs a moment to aim again, or to undo another step.
+            self._steady_since_s, self.has_just_finished = math.inf, False
             if not isinstance(command, c.AddByHand):
                 del scan.bearings[-1:]
 
@@ -115,6 +117,8 @@ class Pilot:
         elapsed_s = now_s - self._observed_s
         if (aimed and aimed.id) != (before and before.id) or elapsed_s > 2 * SWITCH_S:
             self._aimed_since_s = now_s
+        if elapsed_s > 2 * SWITCH_S:
+            self._useful_since_s = math.inf
         if aimed is not None:
             self._tag_seen_s = now_s if aimed.id == state.tag_id else -math.inf
         elif cue.motion_per_s > SWEEP_PER_S:

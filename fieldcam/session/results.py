@@ -242,9 +242,14 @@ class AnalysisQueue:
         except FieldcamError as error:
             self.notify(Refused(str(error)))
             return
+
+        def add() -> str:
+            message = (add_spanned_fruitlet if is_span else add_fruitlet)(self.view, capture, found)
+            finish_if_done(self.view)
+            return message
+
         try:
-            add = add_spanned_fruitlet if is_span else add_fruitlet
-            self.notify(Done(self.view.store.transact(add, self.view, capture, found)))
+            self.notify(Done(self.view.store.transact(add)))
         except CommandRefusedError as refusal:
             self.notify(Refused(refusal.message, refusal.alternative))
 
@@ -289,7 +294,7 @@ class AnalysisQueue:
         if record is None or record.visit != self.view.visit:
             return event
         if record.tag_id == self.view.get_current_tag():
-            self.view.store.transact(finish_if_done, self.view, EntryReason.SCAN_DONE)
+            self.view.store.transact(finish_if_done, self.view)
             return replace(event, next_step=self.view.get_list(record.tag_id).next_step)
         self.view.store.transact(walk_on, self.view, record.tag_id)
         return event

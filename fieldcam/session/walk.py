@@ -34,6 +34,7 @@ from fieldcam.session.view import WalkView
 from fieldcam.store.captures import CORRUPT_REASON
 from fieldcam.store.queries.blocks import get_tag_size_mm
 from fieldcam.store.queries.captures import get_row
+from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, events
 from fieldcam.types import commands as c
@@ -190,12 +191,22 @@ class LiveWalk:
             raise DateChangedError(day)
         before = self._view.get_current_tag()
         done = self._store.transact(self._apply, command, confirmed)
-        # An undo moves to the cluster that it applies to.
-        subject = self._view.get_current_tag() if isinstance(command, c.UndoLast) else before
-        self._pilot.note_command(command, subject)
+        self._tell_pilot(command, before)
         if isinstance(command, c.CorrectTag):
             self._results.reanalyze(command.tag_id)
         return done
+
+    def _tell_pilot(self, command: c.WriteCommand, before: int | None) -> None:
+        """Tell the pilot which cluster a command applied to. `before` was the current one."""
+        if (here := self._view.get_current_tag()) != before:
+            self._pilot.has_just_finished = False  # The shutter may come before the next state.
+        if (capture := getattr(command, "capture", None)) is None:
+            # An undo moves to the cluster that it applies to.
+            self._pilot.note_command(command, here if isinstance(command, c.UndoLast) else before)
+            return
+        record = find_capture_record(self._store.database, capture)
+        if record is not None and record.visit == self._view.visit:
+            self._pilot.note_command(command, record.tag_id)
 
     def _apply(self, command: c.WriteCommand, confirmed: bool) -> str:
         """Apply a command that writes to the store, and return a status message.

@@ -63,22 +63,33 @@ def undo_last(store: Store, visit: EntryId, tag_id: int | None = None) -> Undone
     """Undo the latest step since the visit began, or return None if there is none.
 
     A step is an annotation, or a photo of the open scan of `tag_id`. Such a photo is rejected, and
-    never deleted. A scan that finished by itself is undone together with the photo that did it.
+    never deleted. A scan that finished by itself is undone together with the step that did it.
     """
     database, device = store.database, store.identity.device
-    last, reopened = find_last_undoable(database, device, visit), None
-    if last is not None and last.reason == EntryReason.SCAN_DONE:
-        reopened = _undo(store, last)
+    last = find_last_undoable(database, device, visit)
+    photo = _find_open_photo(store, visit, tag_id, last)
+    if photo is None and last is not None and last.reason == EntryReason.SCAN_DONE:
+        _undo(store, last)
         tag_id, last = _get_tag(database, last), find_last_undoable(database, device, visit)
+        photo = _find_open_photo(store, visit, tag_id, last)
+    if photo is None:
+        return _undo(store, last)
+    store.append(Decision(photo, Action.RETAKE), why=EntryReason.PHOTO_UNDONE)
+    return Undone("the photo", tag_id)
+
+
+def _find_open_photo(
+    store: Store, visit: EntryId, tag_id: int | None, after: Undoable | None
+) -> EntryId | None:
+    """Return this device's last undecided photo of a cluster, if it is newer than `after`."""
     sql = (
-        "SELECT id FROM current_capture JOIN entry USING (id) WHERE visit = ? AND tag_id = ?"
+        "SELECT id FROM current_capture JOIN entry USING (id) WHERE visit = ? AND tag_id IS ?"
         " AND action IS NULL AND device = ? AND entry.logical_time > ?"
         " ORDER BY entry.logical_time DESC LIMIT 1"
     )
-    if photos := fetch_rows(database, sql, visit, tag_id, device, last.logical_time if last else 0):
-        store.append(Decision(photos[0]["id"], Action.RETAKE), why=EntryReason.PHOTO_UNDONE)
-        return Undone("photo", tag_id)
-    return reopened or _undo(store, last)
+    since = after.logical_time if after else 0
+    found = fetch_rows(store.database, sql, visit, tag_id, store.identity.device, since)
+    return found[0]["id"] if found else None
 
 
 def undo_for_cluster(store: Store, visit: EntryId, tag_id: int) -> Undone | None:

@@ -15,7 +15,7 @@ def apply_command(view: WalkView, command: c.WriteCommand, confirmed: bool = Fal
         ConfirmationRequiredError: If it is probably a mistake and `confirmed` is false.
     """
     message = _dispatch(view, command, confirmed)
-    if isinstance(command, c.MarkMissing | c.Strike | c.SwitchTarget):
+    if isinstance(command, c.MarkMissing | c.Strike | c.SwitchTarget | c.MatchFruit | c.AddByHand):
         scans.finish_if_done(view)
     return message
 

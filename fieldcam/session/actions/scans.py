@@ -17,6 +17,7 @@ from fieldcam.session.view import WalkView
 from fieldcam.store.clusters import build_label_rows, load_fruitlet_list, load_scan_rows
 from fieldcam.store.queries.history import find_capture_record, list_cluster_captures
 from fieldcam.store.rows.annotations import Decision, FruitletMark
+from fieldcam.store.rows.base import EntryReason
 from fieldcam.store.rows.fruit import CaliperAbsence, MissingFruitlet
 from fieldcam.store.store import Store
 from fieldcam.types import (
@@ -111,13 +112,14 @@ def finish_scan(view: WalkView, capture: EntryId | None, confirmed: bool) -> str
     )
 
 
-def finish_if_done(view: WalkView, why: str | None = None) -> None:
+def finish_if_done(view: WalkView) -> None:
     """Finish the current scan if it needs nothing more, and stay so that it can be checked."""
     if (tag_id := view.get_current_tag()) is None:
         return
     scan = StoredScan.at(view, tag_id)
     is_analyzed = all(each.result is not None for each in scan.list_undecided())
-    if is_analyzed and scan.load_list().next_step is NextStep.DONE and scan.finish(why=why):
+    is_done = is_analyzed and scan.load_list().next_step is NextStep.DONE
+    if is_done and scan.finish(why=EntryReason.SCAN_DONE):
         move_to(view, tag_id)
 
 

@@ -197,7 +197,7 @@ class EntryReason(StrEnum):
     TRANSFERRED = "transferred to the result that had replaced this one"
     COMPARISON = "comparison"
     """The capture was analyzed again, only to compare the results."""
-    SCAN_DONE = "the last photo completed the scan"
+    SCAN_DONE = "the last step completed the scan"
     PHOTO_UNDONE = "the photo was undone"
 
 
