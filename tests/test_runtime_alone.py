@@ -48,7 +48,7 @@ def test_tag_is_detected_and_networks_run(fieldcam: Path, tmp_path: Path) -> Non
 
 
 def test_demo_and_report_need_no_extra(fieldcam: Path, tmp_path: Path) -> None:
-    walk = run(fieldcam, "demo", "--headless", "--clusters", "2", "--days", "0,4", data=tmp_path)
+    walk = run(fieldcam, "demo", "--headless", "--clusters", "2", "--scanned", "1", data=tmp_path)
     assert walk.returncode == 0
     assert run(fieldcam, "growth", "--report", "report.html", data=tmp_path).returncode == 0
 

@@ -59,13 +59,13 @@ def test_views_of_a_tag_repeat_in_order(
 ) -> None:
     first, second = recorded(captures)
     assert (first.tag_ids, second.tag_ids) == ((8, 9), (9,))
-    pairs = [first.make(CaptureRequest(8, view)) for view in range(3)]
+    pairs = [first.make(CaptureRequest(8, view)).pair for view in range(3)]
     assert [(pair.left[0, 0, 0], pair.right[0, 0, 0]) for pair in pairs] == [
         (10, 15),
         (30, 35),
         (10, 15),
     ]
-    assert second.make(CaptureRequest(9, 0)).left[0, 0, 0] == 90
+    assert second.make(CaptureRequest(9, 0)).pair.left[0, 0, 0] == 90
     assert not pairs[0].simulated
     # The recording date, not the date on which the files were copied.
     assert pairs[0].taken_at.date() == FIRST

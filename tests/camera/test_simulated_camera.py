@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from threading import Event, Timer
 
-import numpy as np
 import pytest
 from support.walks.stored import raw_pair
 
@@ -13,16 +12,15 @@ from fieldcam.camera import virtual
 from fieldcam.camera.simulated import OrchardDay, OrchardProcess, SimulatedVisit, plan_block
 from fieldcam.camera.virtual import (
     CONNECTION_FAULTS,
-    PREVIEW_DOWNSAMPLE,
     CameraFault,
     CaptureRequest,
+    Prepared,
     VirtualCamera,
-    simulate_approach,
 )
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ImageReadError
 from fieldcam.simulator import BlockPlan, FaultKind
 from fieldcam.tui.demo import build_camera_commands, iter_gps_notices
-from fieldcam.types import Calibration, RawPair
+from fieldcam.types import Calibration
 
 PATIENCE_S = 60.0
 
@@ -32,18 +30,20 @@ class GatedImageSource:
     """An image source that responds immediately or blocks until released."""
 
     may: Event = field(default_factory=Event)
+    begun: Event = field(default_factory=Event)
     asked: list[CaptureRequest] = field(default_factory=list)
     serials: tuple[str, str] = ("L", "R")
     calibration: Calibration | None = None
     tag_ids: tuple[int, ...] = (8, 9, 10)
     damaged: bool = False
 
-    def make(self, wanted: CaptureRequest) -> RawPair:
-        self.asked.append(wanted)
+    def make(self, request: CaptureRequest) -> Prepared:
+        self.asked.append(request)
+        self.begun.set()
         self.may.wait(2 * PATIENCE_S)  # Longer than any capture waits.
         if self.damaged:
             raise ImageReadError("left.png is damaged.", "Copy it again.")
-        return raw_pair(len(self.asked), (12, 18), simulated=True)
+        return Prepared(raw_pair(len(self.asked), (12, 18), simulated=True))
 
 
 @pytest.fixture
@@ -61,15 +61,12 @@ def camera(source: GatedImageSource) -> Iterator[VirtualCamera]:
 
 
 def test_first_image_is_prefetched(source: GatedImageSource) -> None:
-    source.may.clear()
     camera = VirtualCamera(source)
-    Timer(0.2, source.may.set).start()
-    camera.prefetch_first(9, PATIENCE_S)
-    assert source.asked[0] == CaptureRequest(9, 0) and source.may.is_set()
-    source.may.clear()
+    camera.aim(9)
     with camera:
-        assert camera.capture(PATIENCE_S) is not None
-        source.may.set()
+        assert source.begun.wait(PATIENCE_S) and source.asked[0] == CaptureRequest(9, 0)
+        camera.capture(PATIENCE_S)
+    assert source.asked.count(CaptureRequest(9, 0)) == 1
 
 
 def test_current_and_next_clusters_are_prefetched(
@@ -119,7 +116,7 @@ def test_slow_camera_misses_one_capture(
 
 def test_unplugged_camera_is_unavailable_until_replugged(camera: VirtualCamera) -> None:
     camera.inject_fault(CameraFault.UNPLUGGED)
-    for use in (camera.open, lambda: camera.capture(1), lambda: camera.preview(1)):
+    for use in (camera.open, lambda: camera.capture(1), camera.check_connected):
         with pytest.raises(CameraUnpluggedError) as caught:
             use()
         assert caught.value.hint
@@ -153,17 +150,9 @@ def test_fault_affects_one_capture(
     FaultKind(mishap.value)  # The simulator accepts this value.
 
 
-def test_preview_shows_the_next_capture(source: GatedImageSource, camera: VirtualCamera) -> None:
+def test_camera_has_no_live_view(camera: VirtualCamera) -> None:
     camera.capture(PATIENCE_S)
-    source.may.clear()
-    camera.aim(10)
     assert camera.preview(1) is None
-    source.may.set()
-    camera.capture(PATIENCE_S)
-    while (preview := camera.preview(1)) is None:
-        pass
-    assert preview.left.shape == (12 // PREVIEW_DOWNSAMPLE, 18 // PREVIEW_DOWNSAMPLE)
-    assert (preview.downsample, preview.flash_ready) == (PREVIEW_DOWNSAMPLE, False)
 
 
 def test_rendering_failure_is_reported(source: GatedImageSource, camera: VirtualCamera) -> None:
@@ -171,18 +160,6 @@ def test_rendering_failure_is_reported(source: GatedImageSource, camera: Virtual
     camera.aim(10)
     with pytest.raises(ImageReadError):
         camera.capture(PATIENCE_S)
-
-
-def test_cluster_grows_in_preview_on_approach() -> None:
-    image = np.zeros((90, 120), np.uint8)
-    image[30:60, 40:80] = 255
-    fractions = [
-        float((simulate_approach(image, seconds) > 0).mean()) for seconds in (0.0, 1.5, 3.0, 9.0)
-    ]
-    assert fractions == sorted(fractions)
-    assert (
-        fractions[0] < fractions[1] < fractions[2] == fractions[3] == pytest.approx(1 / 9, abs=0.01)
-    )
 
 
 def test_shutter_button_can_be_pressed(camera: VirtualCamera) -> None:
@@ -194,7 +171,7 @@ def test_shutter_button_can_be_pressed(camera: VirtualCamera) -> None:
 
 
 def test_each_fault_has_a_palette_command(camera: VirtualCamera) -> None:
-    commands = {trick.name: trick for trick in build_camera_commands(camera, CameraFault)}
+    commands = {trick.name: trick for trick in build_camera_commands(lambda: camera, CameraFault)}
     assert len(commands) == len(CameraFault) + 2
     pressed: list[str] = []
     camera.watch_shutter(lambda: pressed.append("pressed"))
@@ -204,7 +181,7 @@ def test_each_fault_has_a_palette_command(camera: VirtualCamera) -> None:
     assert pressed == ["pressed"]
     commands["Camera: unplug it"].run()
     with pytest.raises(CameraUnpluggedError):
-        camera.preview(1)
+        camera.check_connected()
     commands["Camera: plug it in"].run()
     assert camera.capture(PATIENCE_S).simulated
 
@@ -237,9 +214,9 @@ def test_simulated_day_passes_on_the_fault() -> None:
     class Asked:
         row = type("Row", (), {"tag_ids": (8, 9), "calibration": None})
 
-        def render(self, visit: SimulatedVisit) -> RawPair:
+        def render(self, visit: SimulatedVisit) -> Prepared:
             asked.append(visit)
-            return raw_pair(1)
+            return Prepared(raw_pair(1))
 
     day = OrchardDay(Asked(), 2)  # type: ignore[arg-type]
     day.make(CaptureRequest(9, 1, CameraFault.DARK))

@@ -4,6 +4,8 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
+from support.factories.clusters import ring
+from support.scans import add_views
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam.dataset.history import load_block_days, load_cluster_days
@@ -40,13 +42,14 @@ def retake(walk: StoredWalk, visit: str, first: SavedCapture) -> str:
 
 def test_daily_sizes_come_from_finished_scans(walk: StoredWalk) -> None:
     visit, later = walk.visit(), walk.visit(2)
-    for fruitlets in (3, 5):
-        walk.accept(visit, 11, fruitlets)
+    spheres = ring((9.0, 10.0, 11.0, 12.0, 13.0))
+    add_views(walk, 0, spheres[:3], 0)
+    add_views(walk, 0, spheres, 35).finish()
     walk.accept(visit, 12, 6)
     walk.read(walk.take(later, 11).key, 11)
     first, second = load_cluster_days(walk.store.database, walk.block, 11)
     assert (first.day, len(first.captures), len(second.captures)) == (FIRST_DAY, 2, 1)
-    assert first.sizes_mm == (9.0, 10.0, 11.0, 12.0, 13.0)
+    assert sorted(first.sizes_mm) == pytest.approx([9.0, 10.0, 11.0, 12.0, 13.0])
     assert (second.fruitlets, second.sizes_mm) == (None, ())
 
 

@@ -2,11 +2,13 @@
 
 import json
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from export.train import adapt
+from fieldcam.camera.simulated import SimulatedCamera
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.store.read_only import run_query
 from fieldcam.store.rows.annotations import FruitletMark
@@ -28,7 +30,13 @@ CLUSTERS = 5
 def walked(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("walked") / "data"
     demo = ["demo", "--headless", "--clusters", str(CLUSTERS), "--days", "0"]
-    assert fieldcam(["--data", str(folder), *demo]) == 0
+    prepare = SimulatedCamera.prepare
+    with pytest.MonkeyPatch.context() as patch:  # One view of each cluster is enough.
+        patch.setattr("fieldcam.session.simulation.MAX_VIEWS", 1)
+        patch.setattr(
+            SimulatedCamera, "prepare", lambda self, visit: prepare(self, replace(visit, view=0))
+        )
+        assert fieldcam(["--data", str(folder), *demo, "--scanned", str(CLUSTERS)]) == 0
     return folder
 
 

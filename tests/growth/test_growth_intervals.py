@@ -18,7 +18,7 @@ from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_growth_page
 from fieldcam.simulator.plan import BlockPlan
-from fieldcam.tui.text.growth import format_figures
+from fieldcam.tui.text.growth import list_figures
 from fieldcam.types import BlockRecord, SizeSource
 
 
@@ -35,7 +35,7 @@ def test_one_cluster_gives_no_block_interval() -> None:
     text = "\n".join(format_growth(growth, ()))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
     assert "one cluster" in extract_page_text(render_growth_page(growth, ()))
-    assert not {"[", "]"} & set("".join(format_figures(growth, 40)))
+    assert not any(" to " in caption for _, caption in list_figures(growth))
 
 
 def test_noise_does_not_inflate_the_reference() -> None:

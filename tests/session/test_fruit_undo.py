@@ -19,7 +19,6 @@ from fieldcam.types.commands import (
     NameFruit,
     Strike,
     UndoFruit,
-    UndoMatch,
     WriteCommand,
 )
 
@@ -62,19 +61,18 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         yield Cluster(StoredWalk(store))
 
 
-def test_undo_affects_only_matches_of_this_cluster(cluster: Cluster) -> None:
+def test_undo_affects_only_this_cluster(cluster: Cluster) -> None:
     before = cluster.list_active()
     cluster.match(11, 0)
     cluster.match(11, 1)
     cluster.match(12, 0)
     cluster.do(NameFruit(cluster.captures[1], 2, "fl3", 9.5))
 
-    reported = [cluster.do(UndoMatch(11)) for _ in range(2)]
-    assert reported == ["Undone: the match on tag 11."] * 2
-    with pytest.raises(CommandRefusedError, match="no match to undo for tag 11"):
-        cluster.do(UndoMatch(11))
-    left = ["fruitlet_match", "fruitlet_name", "caliper_size"]
-    assert cluster.list_active() == [*before, *left]
+    name, *matches = (cluster.do(UndoFruit(11)) for _ in range(3))
+    assert "name" in name and matches == ["Undone: the match on tag 11."] * 2
+    with pytest.raises(CommandRefusedError, match="tag 11 have no change to undo"):
+        cluster.do(UndoFruit(11))
+    assert cluster.list_active() == [*before, "fruitlet_match"]
 
 
 def test_undo_covers_names_sizes_and_king_but_not_decisions(cluster: Cluster) -> None:
@@ -96,6 +94,6 @@ def test_undo_covers_names_sizes_and_king_but_not_decisions(cluster: Cluster) ->
         "Undone: the mark on tag 11.",
         "Undone: the fruit's name and the caliper size on tag 11.",
     ]
-    with pytest.raises(CommandRefusedError, match="no size, name or king to undo for tag 11"):
+    with pytest.raises(CommandRefusedError, match="tag 11 have no change to undo"):
         cluster.do(UndoFruit(11))
     assert cluster.list_active() == [*before, "fruitlet_name", "fruitlet_mark"]

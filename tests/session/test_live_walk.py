@@ -345,6 +345,7 @@ def test_every_decision_can_be_undone(walk: WalkHarness, name: str) -> None:
     done, undone = walk.after(UndoLast(), Done)
     assert done.message == f"Undone: {named} on tag 11."
     assert snapshot_state(undone) == snapshot_state(before)
+    assert walk.after(UndoLast(), Done)[0].message == "Undone: the photo on tag 11."
     refused, _ = walk.after(UndoLast(), Refused)
     assert refused.message == "There is nothing to undo."
 

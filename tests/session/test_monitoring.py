@@ -13,13 +13,14 @@ from support.factories.cues import good_cue
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
-from fieldcam.session.aiming import PreviewFile, get_preview_folder
+from fieldcam.session.aiming import CUE_NAME, PreviewFile, get_preview_folder
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.read_only import open_read_only
+from fieldcam.types.aiming import Cue, PreviewResult
 from fieldcam.types.events import Previewed, PreviewStopped
-from fieldcam.types.state import Cue, WalkState
+from fieldcam.types.state import WalkState
 
 PATIENCE_S = 60.0
 
@@ -91,26 +92,24 @@ def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.Monkey
     image = np.arange(12, dtype=np.uint8).reshape(3, 4)
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         StoredWalk(store).visit()
-        for cue in (good_cue(12), Cue(12, (12, 12)), Cue(12, problem="It is busy.")):
-            file.write_image(image)
-            file.write_cue(cue)
+        for cue in (good_cue(12), good_cue(21, 700.0), Cue(PreviewResult(), 0.5)):
+            file.write(image, cue)
             preview = seen.preview()
             np.testing.assert_array_equal(preview.image, image)
             assert preview.cue == cue
         file.remove()
         seen.until(lambda view: isinstance(view, PreviewStopped))
-        file.write_image(image)
-        seen_again = file.write_cue(good_cue(12))
-        assert seen.preview().cue.ready
-        os.utime(seen_again, (1e9, 1e9))
+        file.write(image, good_cue(12))
+        assert seen.preview().cue == good_cue(12)
+        os.utime(file.folder / CUE_NAME, (1e9, 1e9))
         seen.until(lambda view: isinstance(view, PreviewStopped))
 
 
-@pytest.mark.parametrize("content", [b"", b"[]", b"{}", b'{"place_mm": 3}'])
+@pytest.mark.parametrize("content", [b"", b"[]", b"{}", b'{"seen": 3}'])
 def test_unreadable_preview_is_skipped(content: bytes, tmp_path: Path) -> None:
     file = PreviewFile(tmp_path)
-    file.write_image(np.zeros((3, 4), np.uint8))
-    file.write_cue(good_cue(12)).write_bytes(content)
+    file.write(np.zeros((3, 4), np.uint8), good_cue(12))
+    (tmp_path / CUE_NAME).write_bytes(content)
     assert file.load() is None and file.get_mtime_s() is not None
 
 

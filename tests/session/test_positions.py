@@ -9,12 +9,16 @@ from support.walks.live import WalkHarness, open_walk_harness
 
 from fieldcam.camera.gps import Fix, Source
 from fieldcam.store.queries.history import find_capture_record
-from fieldcam.tui.text.walk import format_progress
 from fieldcam.types import Position
 from fieldcam.types.commands import Refresh, Shoot
 from fieldcam.types.events import Changed, Done, PositionLost, Saved
+from fieldcam.types.state import WalkState
 
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumerate(TRACK)]
+
+
+def lacks_position(state: WalkState) -> bool:
+    return state.gps is not None and bool(state.gps.error)
 
 
 def capture_position(walk: WalkHarness) -> Position | None:
@@ -46,10 +50,10 @@ def test_missing_fix_is_reported_once_and_walk_continues(tmp_path: Path) -> None
         over.wait()
 
     with open_walk_harness(tmp_path) as walk:
-        assert "no position" not in format_progress(walk.start(find_gps=lambda: without_fix))
+        assert not lacks_position(walk.start(find_gps=lambda: without_fix))
         begun.set()
         assert "no fix" in walk.listener.next(PositionLost).message
-        assert "no position" in format_progress(walk.listener.next(Changed).state)
+        assert lacks_position(walk.listener.next(Changed).state)
         assert capture_position(walk) is None
         over.set()
         assert sum(isinstance(event, PositionLost) for event in walk.listener.events) == 1
@@ -65,10 +69,10 @@ def test_gps_recovery_is_reported(tmp_path: Path) -> None:
 
     with open_walk_harness(tmp_path) as walk:
         state = walk.start(find_gps=lambda: below_a_roof)
-        assert "no position" in format_progress(state) or walk.listener.next(PositionLost)
+        assert lacks_position(state) or walk.listener.next(PositionLost)
         sky.set()
         assert walk.listener.next(Done).message == "The GPS receiver has regained its position."
-        assert "no position" not in format_progress(walk.listener.next(Changed).state)
+        assert not lacks_position(walk.listener.next(Changed).state)
 
 
 def test_a_receiver_may_be_plugged_in_during_the_walk(tmp_path: Path) -> None:

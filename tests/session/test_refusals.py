@@ -43,5 +43,5 @@ def test_every_alternative_has_message() -> None:
 def test_session_messages_name_no_keys() -> None:
     folder = Path(fieldcam.session.__path__[0])
     code = "\n".join(path.read_text(encoding="utf-8") for path in folder.rglob("*.py"))
-    texts = re.sub(r'"""(?:.|\n)*?"""|#.*', "", code)
+    texts = re.sub(r'"""(?:.|\n)*?"""|#.*|\.convert\("."\)', "", code)
     assert re.findall(r'"[^"\n]*(?<![%?])\b[B-HJ-Z]\b[^"\n]*"', texts) == []

@@ -1,11 +1,12 @@
 """Every way of replacing a capture counts as a retake, and nothing else does."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
-from support.walks.stored import raw_pair
+from support.walks.stored import NEAR_TAG, raw_pair
 
 from fieldcam.dataset.history import load_block_days
 from fieldcam.session.view import summarize_walk
@@ -53,7 +54,8 @@ def test_rejected_or_unusable_view_counts_as_a_retake(
     )
     if presses_r:
         walk.after(Retake(), Done)
-    walk.shoot(make_walk_result(11, 4))
+    # A photo with exactly the same tag would be a repetition of the first.
+    walk.shoot(replace(make_walk_result(11, 4), tag=replace(NEAR_TAG, id=11, decision_margin=50.0)))
     walk.after(FinishScan(), Done)
     assert count_retaken(walk) == expected
 

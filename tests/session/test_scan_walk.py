@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring
+from support.factories.cues import tag
 from support.factories.results import encoded, make_analysis_result
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
@@ -14,7 +15,7 @@ from fieldcam.session.view import TYPICAL_CAPTURE_BYTES, VIEWS_PER_SCAN
 from fieldcam.store.clusters import load_cluster_rows, load_tracks
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.tui.text.walk import build_banner
+from fieldcam.tui.text.walk import build_band
 from fieldcam.types import (
     Action,
     AnalysisResult,
@@ -33,6 +34,7 @@ from fieldcam.types.events import (
     Changed,
     ConfirmationRequested,
     Done,
+    Previewed,
     Refused,
     Saved,
     VerdictReady,
@@ -49,8 +51,7 @@ def view(spheres: Sequence[Sphere], angle_deg: float = 0, tag_id: int = TAG) -> 
     """Make a view from an angle to the right. It has no depth map, so no spot looks empty."""
     result = made_view("", spheres, Pose(orbit_deg=angle_deg)).result
     assert result.tag is not None
-    tag = replace(result.tag, id=tag_id)
-    return replace(result, tag=tag, tags_seen=(tag_id,), window=None)
+    return replace(result, tag=replace(result.tag, id=tag_id), tags_seen=(tag_id,), window=None)
 
 
 def flawed(result: AnalysisResult, code: ReasonCode) -> AnalysisResult:
@@ -100,8 +101,8 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     assert [step in MOVES for step in steps] == [True, True, False]
     # Only the later views know where to search.
     assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, False]
-    assert first.after(c.FinishScan(), Done)[1].tag_id == 12
     assert list_actions(first) == [Action.ACCEPT] * 3
+    assert first.after(c.FinishScan(), Done)[1].tag_id == 12
 
 
 def test_views_from_one_angle_do_not_complete_a_first_visit(first: WalkHarness) -> None:
@@ -126,14 +127,14 @@ def test_five_views_end_in_a_question_about_one_fruitlet(
     *before, state = (second.shoot(view(without(ALL), a)) for a in (0, 20, -20, 40, -40))
     assert all(each.fruitlets.next_step in MOVES for each in before)
     assert (len(state.fruitlets.used), state.fruitlets.next_step) == (MAX_VIEWS, NextStep.CONFIRM)
-    assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_banner(state).message
+    assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_band(state, None).sentence
     _, state = second.after(c.MarkMissing(answer), Done)
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
     # A key that bounces marks nothing else.
     assert second.after(c.MarkMissing(answer), Refused)[0].alternative is Alternative.ADD_FRUITLET
     assert list_unsettled(second.after(c.UndoLast(), Done)[1]) == [NUMBER]
+    assert list_actions(second) == [None] * MAX_VIEWS
     second.after(c.MarkMissing(answer, NUMBER), Done)
-    second.after(c.FinishScan(), Done)
     assert list_finished(second)[NUMBER] is presence
 
 
@@ -149,7 +150,7 @@ def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) ->
     for _ in range(6):
         _, state = second.after(c.MarkMissing(Answer.FALLEN), Done)
     assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
-    assert build_banner(state).headline == "DONE"
+    assert build_band(state, None).headline == "✓ DONE"
     _, state = second.after(c.FinishScan(), Done)
     assert state.tag_id == 12 and state.route.stops[0].state is ClusterState.ACCEPTED
     assert set(list_finished(second).values()) == {Presence.FALLEN}
@@ -221,6 +222,9 @@ def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHar
     listed = second.after(c.MeasureAt(state.shown.id, found.center_px), Done)[1].fruitlets
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
     assert listed.fruitlets[NUMBER - 1].rate_mm_per_day == pytest.approx(GROWN / DAYS)
+    assert list_actions(second) == [Action.ACCEPT]
+    assert list_unsettled(second.after(c.UndoLast(), Done)[1]) == [NUMBER]
+    assert list_actions(second) == [None]
 
 
 def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -> None:
@@ -234,6 +238,8 @@ def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -
         walk.after(c.MarkMissing(Answer.FALLEN, NUMBER, record.id), Done)
         _, state = walk.after(c.FinishScan(record.id), Done)
         assert (state.tag_id, state.fruitlets.count_before) == (TAG, 5)
+        walk.analysis.preview_tags = [(tag(TAG),)]
+        walk.after(c.StartPreview(), Saved)  # Today's scan is still open.
 
 
 @pytest.mark.parametrize(("clusters", "is_short"), [(2, True), (5, False)])
@@ -245,4 +251,107 @@ def test_operator_is_warned_if_the_route_will_not_fit_on_the_disk(
         monkeypatch.setattr(DiskSpace, "free_bytes", free_bytes)
         state = walk.start()
     assert bool(state.space_warning) is is_short
-    assert state.space_warning in build_banner(state).message
+    assert state.space_warning in build_band(state, None).sentence
+
+
+def scan_first_cluster(walk: WalkHarness) -> WalkState:
+    *_, state = (walk.shoot(view(ring(), each)) for each in (0, 35, -35))
+    return state
+
+
+def test_complete_scan_finishes_by_itself_and_stays_current(first: WalkHarness) -> None:
+    state = scan_first_cluster(first)
+    assert (state.tag_id, state.cluster_state, state.next_tag) == (TAG, ClusterState.ACCEPTED, 12)
+    assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
+
+
+def test_shutter_button_alone_walks_from_cluster_to_cluster(first: WalkHarness) -> None:
+    first.camera.next_preview = None
+    first.live.submit(c.StartPreview())
+    for tag_id in (11, 12):
+        for angle_deg in (0, 35, -35):
+            assert first.after(first.camera.press, Saved)[0].tag_id == tag_id
+            first.analysis.waiting.pop().set_result(encoded(view(ring(), angle_deg, tag_id)))
+            first.listener.next(VerdictReady)
+            first.listener.next(Changed)
+    assert list_actions(first) == [Action.ACCEPT] * 6
+
+
+@pytest.mark.parametrize("command", [c.Retake(), c.UndoLast()], ids=repr)
+def test_shutter_retakes_the_rejected_last_photo_of_a_finished_scan(
+    first: WalkHarness, command: c.Command
+) -> None:
+    scan_first_cluster(first)
+    first.after(command, Done)
+    state = first.shoot(view(ring(), -35))
+    assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
+    assert list_actions(first) == [Action.ACCEPT, Action.ACCEPT, Action.RETAKE, Action.ACCEPT]
+
+
+def test_shutter_right_after_a_move_photographs_the_chosen_cluster(first: WalkHarness) -> None:
+    scan_first_cluster(first)
+
+    def queue_both() -> None:
+        first.live.submit(c.GoTo(21))
+        first.live.submit(c.Shoot())
+
+    first.store.transact(queue_both)  # The move cannot end before the shutter is queued.
+    assert first.listener.next(Saved).tag_id == 21
+
+
+def test_undo_rejects_one_photo_after_another_across_clusters(first: WalkHarness) -> None:
+    scan_first_cluster(first)
+    first.shoot(view(ring(), 0, tag_id=12))
+    kept, rejected = Action.ACCEPT, Action.RETAKE
+    steps: list[tuple[int, list[Action | None]]] = [
+        (12, [kept, kept, kept, rejected]),
+        (11, [None, None, rejected, rejected]),
+        (11, [None, rejected, rejected, rejected]),
+        (11, [rejected] * 4),
+    ]
+    for tag_id, actions in steps:
+        done, state = first.after(c.UndoLast(), Done)
+        assert done.message == f"Undone: the photo on tag {tag_id}."
+        assert (state.tag_id, list_actions(first)) == (tag_id, actions)
+    first.after(c.UndoLast(), Refused)
+    assert scan_first_cluster(first).cluster_state is ClusterState.ACCEPTED
+
+
+def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> None:
+    second.shoot(view(without(ALL)))
+    second.after(c.WriteNote("hail"), Done)
+    second.shoot()
+    assert "the photo" in second.after(c.UndoLast(), Done)[0].message
+    second.analysis.waiting[0].set_result(encoded(view(ALL, 30)))
+    second.listener.next(VerdictReady)
+    assert "note" in second.after(c.UndoLast(), Done)[0].message
+    assert list_actions(second) == [None, Action.RETAKE]
+
+
+def test_two_clusters_are_scanned_without_a_command(
+    first: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.session.pilot.MAX_PHOTOS_IN_PLACE", 4)  # The frames never move.
+    first.live.submit(c.StartPreview())
+    for tag_id in (11, 12):
+        for angle_deg in (0, 35, -35):
+            first.analysis.outcomes.append(view(ring(), angle_deg, tag_id))
+            first.analysis.preview_tags = [(tag(21, aside_mm=150), tag(tag_id, yaw_deg=angle_deg))]
+            first.listener.next(VerdictReady)
+    first.listener.until(lambda state: state.cluster_state is ClusterState.ACCEPTED)
+    for _ in range(5):
+        first.listener.next(Previewed)
+    captures = list_visit_captures(first.store.database, first.visit)
+    assert [each.tag_id for each in captures] == [11] * 3 + [12] * 3
+    assert list_actions(first) == [Action.ACCEPT] * 6
+
+
+def test_shutter_photographs_the_cluster_that_the_camera_points_at(
+    first: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.session.pilot.SWITCH_S", 600.0)
+    first.analysis.preview_tags = [(tag(21),)]
+    first.live.submit(c.StartPreview(is_automatic=False))
+    while not first.listener.next(Previewed).cue.seen.tags:
+        pass
+    assert first.after(c.Shoot(), Saved)[0].tag_id == 21

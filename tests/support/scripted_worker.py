@@ -11,12 +11,12 @@ from threading import Event, Timer
 
 import numpy as np
 
-from fieldcam._util.subprocesses import interrupted
 from fieldcam.errors import ImageReadError, ModelError
 from fieldcam.types import AnalysisResult, Expectation, Fruitlet, Preview, SavedCapture
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.types.serialization import dump_result
-from fieldcam.types.state import PreviewResult, WorkerConfig
+from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.main import serve
 from support.factories.results import TAG, made_fruitlet, make_analysis_result
 
@@ -118,14 +118,9 @@ class Scripted:
         ACTIONS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, get_center_px(at_px))
 
-    def analyze_preview(
-        self, preview: Preview, expectation: Expectation, calibration: Path | None
-    ) -> PreviewResult:
+    def analyze_preview(self, preview: Preview, calibration: Path | None) -> PreviewResult:
         """Run the action that `calibration` names, then find a tag whose ID is the downsampling."""
-        if calibration is not None and calibration.is_fifo():
-            calibration.write_text(str(os.getpid()))
-            interrupted.wait()
-        elif calibration is not None:
+        if calibration is not None:
             ACTIONS[calibration.name]()
         return PreviewResult((replace(TAG, id=preview.downsample),), None)
 

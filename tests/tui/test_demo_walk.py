@@ -1,7 +1,8 @@
-"""The demo visits every cluster on every day and compares the sizes with ground truth."""
+"""The headless demo scans clusters on each day and compares the sizes with ground truth."""
 
 import json
 from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from hashlib import sha256
@@ -11,7 +12,7 @@ from typing import Any, cast
 
 import numpy as np
 import pytest
-from support.factories.results import CAMERA, TAG, disc_mask, made_fruitlet, make_analysis_result
+from support.factories.clusters import Pose, made_view, ring
 from support.fake_pipeline import FakePipeline
 from support.recorded_pairs import Encoding, ImmediateAnalyzer
 
@@ -19,7 +20,6 @@ from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit
 from fieldcam.cli import main
 from fieldcam.errors import (
     AnalysisTimeoutError,
-    CameraUnpluggedError,
     CaptureTimeoutError,
     ExitCode,
     StorageFullError,
@@ -37,6 +37,7 @@ from fieldcam.types import (
     Settings,
     StereoPair,
 )
+from fieldcam.types.cameras import SCAN_YAWS_DEG
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
@@ -44,35 +45,31 @@ from fieldcam.worker.analyzer import CaptureAnalyzer
 pytestmark = pytest.mark.integration
 
 
-def fake_capture(
-    block: BlockPlan, cluster_index: int, day: int, view: int = 0, *_: object, **__: object
-) -> SimpleNamespace:
-    """Return a gray pair with two target fruitlets that grow by 0.5 mm a day."""
-    image = np.full((4, 6, 3), 10 * cluster_index + day, np.uint8)
-    taken_at = datetime(2026, 5, 21 + day, tzinfo=UTC)
+SIZES_MM = (9.0, 8.0, 7.5)
+ERROR_MM = 0.1
+
+
+def make_view(day: int, view: int, error_mm: float = 0.0) -> AnalysisResult:
+    """Return a view of three fruitlets that grow by 0.5 mm a day."""
+    spheres = ring(each + 0.5 * day + error_mm for each in SIZES_MM)
+    return made_view("", spheres, Pose(orbit_deg=SCAN_YAWS_DEG[view])).result
+
+
+def render(framed: tuple[BlockPlan, SimulatedVisit], fault: str) -> SimpleNamespace:
+    """Return a tiny pair whose color is its cluster, day and view, with the ground truth."""
+    block, visit = framed
+    image = np.full((4, 6, 3), (visit.cluster_index, visit.day, visit.view), np.uint8)
+    taken_at = datetime(2026, 5, 21 + visit.day, tzinfo=UTC)
     raw = RawPair(image, image, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1, simulated=True)
     fruitlets = tuple(
         SimpleNamespace(
-            id=i,
-            in_target=True,
-            diameter_mm=9.0 + 0.5 * day,
-            visible=disc_mask(100.0 + 50 * i, 100.0, 18),
-            visible_fraction=0.9,
+            id=f.id, in_target=True, diameter_mm=f.diameter_mm, visible=f.mask, visible_fraction=0.9
         )
-        for i in range(2)
+        for f in make_view(visit.day, visit.view).fruitlets
     )
-    tag_id = block.clusters[cluster_index].tag_id
+    tag_id = block.clusters[visit.cluster_index].tag_id
     truth = SimpleNamespace(tag_id=tag_id, fruitlets=fruitlets, target=fruitlets)
-    return SimpleNamespace(raw=raw, calibration=CAMERA, truth=truth)
-
-
-def first_fruitlet(expectation: Expectation | None) -> AnalysisResult:
-    """Return a result with only the first of the two fruitlets, always 9.1 mm."""
-    assert expectation is not None and expectation.tag_id is not None
-    fruitlets = [made_fruitlet(0, (100.0, 100.0), 9.1)]
-    return make_analysis_result(
-        fruitlets, tag=replace(TAG, id=expectation.tag_id), expectation=expectation
-    )
+    return SimpleNamespace(raw=raw, truth=truth)
 
 
 @dataclass
@@ -93,10 +90,14 @@ class FlakyPipeline(FakePipeline):
     ) -> AnalysisResult:
         if self.off:
             raise WorkerStoppedError("The analysis has stopped.")
-        result = super().analyze(pair, calibration, expectation, settings)
+        super().analyze(pair, calibration, expectation, settings)
         if len(self.asked) - 1 in self.too_slow:
             raise AnalysisTimeoutError("The analysis took longer than 10 s.")
-        return result
+        _, day, view = pair.left[0, 0].tolist()
+        result = make_view(day, view, ERROR_MM)
+        assert result.tag is not None and expectation is not None and expectation.tag_id is not None
+        tag = replace(result.tag, id=expectation.tag_id)
+        return replace(result, tag=tag, tags_seen=(tag.id,), expectation=expectation, window=None)
 
 
 @dataclass(frozen=True)
@@ -110,9 +111,6 @@ class InlineAnalysis(ImmediateAnalyzer):
         if self.pipeline.off:
             return AnalysisStatus(AnalysisState.STOPPED, last_error="The analysis has stopped.")
         return AnalysisStatus(AnalysisState.READY)
-
-    def cancel_previews(self) -> None:
-        """Do nothing, because nobody aims."""
 
     def restart(self) -> None:
         """Do nothing, because this analysis never stops permanently."""
@@ -132,7 +130,7 @@ def pipeline(
     entry |= {"search_px": 32, "multiple": 16, "scale": 0.5}
     manifest = {"schema": 1, "segmentation": entry, "stereo": entry}
     (folder / "manifest.json").write_text(json.dumps(manifest))
-    fake = FlakyPipeline(first_fruitlet)
+    fake = FlakyPipeline()
 
     def start(
         setup: WorkerConfig,
@@ -144,70 +142,71 @@ def pipeline(
         return InlineAnalysis(Encoding(direct), fake)
 
     monkeypatch.setattr("fieldcam.session.walk.start_analysis", start)
-    monkeypatch.setattr("fieldcam.simulator.render_capture", fake_capture)
+    monkeypatch.setattr("fieldcam.camera.simulated._frame", lambda *framed: framed)
+    monkeypatch.setattr("fieldcam.camera.simulated._render", render)
     return fake
 
 
-WALK = ["demo", "--headless", "--clusters", "2", "--days", "0,2"]
+WALK = ["demo", "--headless", "--clusters", "1", "--days", "0,2"]
+PHOTOS = 4
+"""The first visit takes three views, and the second takes one."""
+
+
+def list_actions(data: Path) -> list[str | None]:
+    sql = "SELECT action FROM current_capture ORDER BY logical_time"
+    with closing(connect_read_only(data / DATABASE_NAME)) as database:
+        return [row["action"] for row in fetch_rows(database, sql)]
 
 
 @pytest.mark.workflow
-def test_json_has_each_stop_with_ground_truth(
+def test_json_has_each_scan_with_ground_truth(
     tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert main([*WALK, "--json", "--data", str(tmp_path)]) == ExitCode.OK
+    assert main([*WALK, "--clusters", "2", "--json", "--data", str(tmp_path)]) == ExitCode.OK
     document: dict[str, Any] = json.loads(capsys.readouterr().out)
     tags = [cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters]
-    stops = [(capture["tag"], capture["day"]) for capture in document["captures"]]
-    assert stops == [(tag, day) for day in (0, 2) for tag in tags]
-    first, second = document["captures"][2]["fruitlets"]
-    assert (first["diameter_mm"], first["true_diameter_mm"]) == (9.1, 10.0)
-    assert not second["found"] and second["true_id"] == 1
-    assert document["simulated"] is True
-    assert document["summary"]["captures"] == 4
-    assert document["summary"]["bias_mm"] == pytest.approx((0.1 - 0.9) / 2)
+    scans = [(s["tag"], s["day"], len(s["analysis_ms"]), s["next_step"]) for s in document["scans"]]
+    assert scans == [(tag, day, views, "done") for day, views in ((0, 3), (2, 1)) for tag in tags]
+    expected = [asked.expectation and asked.expectation.tag_id for asked in pipeline.asked]
+    assert expected == [tag for tag, _, views, _ in scans for _ in range(views)]
+    first = document["scans"][2]["fruitlets"][0]
+    figures = first["diameter_mm"], first["true_diameter_mm"], first["rate_mm_per_day"]
+    assert figures == pytest.approx((10.1, 10.0, 0.5))
+    assert document["simulated"] is True and document["recommendation"]["text"]
+    assert document["summary"]["captures"] == 2 * PHOTOS
+    assert document["summary"]["bias_mm"] == pytest.approx(ERROR_MM)
 
 
-def test_each_visit_expects_each_tag(tmp_path: Path, pipeline: FlakyPipeline) -> None:
-    main([*WALK, "--data", str(tmp_path)])
-    tags = [cluster.tag_id for cluster in BlockPlan.plan(seed=1, clusters=2).clusters]
-    assert [asked.expectation for asked in pipeline.asked] == [*map(Expectation, tags)] * 2
+def test_clusters_that_are_not_scanned_are_sketched(
+    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main([*WALK, "--clusters", "3", "--scanned", "1", "--data", str(tmp_path)]) == 0
+    assert "With 2 more clusters of simulated sizes" in capsys.readouterr().out
+    assert len(pipeline.asked) == PHOTOS and list_actions(tmp_path) == ["accept"] * (PHOTOS + 4)
 
 
 def test_demo_runs_headless_without_terminal(
     tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main([*WALK[:1], *WALK[2:], "--data", str(tmp_path)]) == ExitCode.OK
-    assert "captures: 4" in capsys.readouterr().out
+    out = capsys.readouterr().out
+    assert "day 0: DONE after 3 views" in out and "4 photos gave 12 sizes" in out
+    assert "This orchard is simulated" in out and "bias +0.10 mm" in out
 
 
-@pytest.mark.parametrize(
-    ("too_slow", "read", "expected"),
-    [
-        ({1}, 4, 0),  # retried immediately, when the queue is empty
-        ({1, 2}, 4, 1),  # retried with the next day's captures
-        ({0, 1, 2, 3}, 4, 2),
-        ({3, 4}, 4, 1),  # retried at the end
-        ({3, 4, 5}, 3, 2),
-    ],
-)
-def test_failed_analysis_is_retried(
+@pytest.mark.parametrize(("too_slow", "reports"), [({1}, 0), ({1, 2}, 1)])
+def test_analysis_that_timed_out_is_retried(
     tmp_path: Path,
     pipeline: FlakyPipeline,
     capsys: pytest.CaptureFixture[str],
     too_slow: set[int],
-    read: int,
-    expected: int,
+    reports: int,
 ) -> None:
     pipeline.too_slow = too_slow
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
-    out, err = capsys.readouterr()
-    assert f"captures: 4 stored, {read} analyzed, " in out
-    assert err.count("took longer than 10 s.") == expected
-    kept = fetch_rows(
-        connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture"
-    )
-    assert sum(row["action"] == "accept" for row in kept) == read
+    assert capsys.readouterr().err.count("took longer than 10 s.") == reports
+    with closing(connect_read_only(tmp_path / DATABASE_NAME)) as database:
+        assert not fetch_rows(database, "SELECT id FROM current_capture WHERE result IS NULL")
 
 
 def test_captures_are_stored_when_worker_is_stopped(
@@ -215,9 +214,8 @@ def test_captures_are_stored_when_worker_is_stopped(
 ) -> None:
     pipeline.off = True
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
-    out, err = capsys.readouterr()
-    assert "captures: 4 stored, 0 analyzed, " in out
-    assert err.count("The analysis has stopped.") == 4
+    assert capsys.readouterr().err.count("The analysis has stopped.") == 2
+    assert list_actions(tmp_path) == [None, None]
 
 
 def test_camera_loss_ends_walk_and_keeps_captures(
@@ -228,19 +226,16 @@ def test_camera_loss_ends_walk_and_keeps_captures(
 ) -> None:
     capture = SimulatedCamera.capture
 
-    def once(camera: SimulatedCamera, deadline_s: float) -> RawPair:
-        if pipeline.asked:
+    def fail_on_second_day(camera: SimulatedCamera, deadline_s: float) -> RawPair:
+        if len(pipeline.asked) == 3:
             raise CaptureTimeoutError("No pair came.")
         return capture(camera, deadline_s)
 
-    monkeypatch.setattr(SimulatedCamera, "capture", once)
+    monkeypatch.setattr(SimulatedCamera, "capture", fail_on_second_day)
     assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.DEVICE
     out, err = capsys.readouterr()
-    assert "day 0: ACCEPT" in out and "No pair came." in err
-    kept = fetch_rows(
-        connect_read_only(tmp_path / DATABASE_NAME), "SELECT action FROM current_capture"
-    )
-    assert [row["action"] for row in kept] == ["accept"]
+    assert "day 0: DONE" in out and "No pair came." in err
+    assert list_actions(tmp_path) == ["accept"] * 3
 
 
 def test_full_disk_ends_walk_before_first_capture(
@@ -257,23 +252,11 @@ def test_full_disk_ends_walk_before_first_capture(
 def test_completed_row_can_be_walked_again(
     tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Every run prints the sizes of all captures, even after an interruption."""
-    for times in (1, 2):
+    for _ in range(2):
         assert main([*WALK, "--data", str(tmp_path)]) == ExitCode.OK
-        assert "captures: 4 stored, 4 analyzed" in capsys.readouterr().out
+        assert capsys.readouterr().out.count(": DONE after") == 2
         database = connect_read_only(tmp_path / DATABASE_NAME)
-        assert len(fetch_rows(database, "SELECT id FROM result")) == 4 * times
         assert len(fetch_rows(database, "SELECT id FROM current_route")) == 1
-
-
-def test_output_says_that_data_is_simulated(
-    tmp_path: Path, pipeline: FlakyPipeline, capsys: pytest.CaptureFixture[str]
-) -> None:
-    main([*WALK, "--data", str(tmp_path)])
-    out = capsys.readouterr().out
-    assert "This orchard is simulated" in out
-    assert "not found" in out
-    assert "+0.10" in out
 
 
 def test_captures_are_stored_and_marked_as_simulated(
@@ -286,7 +269,7 @@ def test_captures_are_stored_and_marked_as_simulated(
         "SELECT simulated, left_file, status FROM capture JOIN result"
         " ON result.capture = capture.id",
     )
-    assert len(kept) == 4
+    assert len(kept) == PHOTOS
     assert all(row["simulated"] == 1 for row in kept)
     assert all(Objects(tmp_path).path(row["left_file"]).is_file() for row in kept)
 
@@ -299,12 +282,8 @@ def test_demo_refuses_folder_with_real_captures(
     assert "holds field captures" in capsys.readouterr().err
 
 
-def test_the_simulated_camera_is_unplugged_after_its_walk(pipeline: FlakyPipeline) -> None:
-    block = BlockPlan.plan(seed=1, clusters=1)
-    with SimulatedCamera(block, [SimulatedVisit(0, 2)]) as camera:
-        with pytest.raises(CameraUnpluggedError):
-            _ = camera.last
-        assert camera.capture(10).simulated
-        assert camera.last.truth.tag_id == block.clusters[0].tag_id
-        with pytest.raises(CameraUnpluggedError):
-            camera.capture(10)
+def test_simulated_camera_orbits_the_cluster_that_it_is_aimed_at(pipeline: FlakyPipeline) -> None:
+    with SimulatedCamera(BlockPlan.plan(seed=1, clusters=2)) as camera:
+        camera.aim(1, 4)
+        assert [camera.capture(60).left[0, 0].tolist() for _ in range(2)] == [[1, 4, 0], [1, 4, 1]]
+        assert camera.preview(1) is None

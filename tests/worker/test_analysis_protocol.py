@@ -24,8 +24,9 @@ from fieldcam._util.subprocesses import (
 )
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.serialization import EncodedResult, dump_result
-from fieldcam.types.state import PreviewResult, WorkerConfig
+from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.protocol import (
     Analyze,
     AnalyzePreview,
@@ -63,7 +64,7 @@ requests = st.one_of(
         st.builds(SavedCapture, st.text(), paths, paths, paths, st.none() | paths),
         st.builds(Expectation, counts, counts),
     ),
-    st.builds(AnalyzePreview, paths, st.integers(1, 9), st.none() | paths),
+    st.builds(AnalyzePreview, paths, st.none() | paths),
     st.just(Ping()),
 )
 json_values = st.recursive(

@@ -26,7 +26,7 @@ class Orchard:
         Rendering takes a few seconds, during which the previous cluster is shown.
         """
         self._index = (self._index + 1) % len(self.tag_ids)
-        pair = self._process.render(SimulatedVisit(self._index, self._day))
+        pair = self._process.render(SimulatedVisit(self._index, self._day)).pair
         self._seen = mosaic(pair.left), mosaic(pair.right)
         return self.tag_ids[self._index]
 

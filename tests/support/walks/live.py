@@ -28,11 +28,12 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types import Status as VerdictStatus
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.commands import Command, Shoot
 from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.state import AnalysisState, AnalysisStatus, PreviewResult, WalkState
+from fieldcam.types.state import AnalysisState, AnalysisStatus, WalkState
 from support.factories.cues import make_preview, seen
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
 from support.walks.stored import NEAR_TAG, NEIGHBOR_PX, StoredWalk, raw_pair, small_store
@@ -109,7 +110,6 @@ class ScriptedAnalysis:
         self.waiting: list[Future[EncodedResult]] = []
         self.preview_tags: list[tuple[TagPose, ...] | Exception] = []
         """Scripted preview results. The last one repeats; with none, a preview waits."""
-        self.expectations: list[Expectation] = []
         self.preview_calibrations: list[Path | None] = []
         """The calibration used for each preview."""
         self.pending_previews: list[Future[PreviewResult]] = []
@@ -138,11 +138,8 @@ class ScriptedAnalysis:
     ) -> Future[EncodedResult]:
         return self.submit(saved, result.expectation)
 
-    def analyze_preview(
-        self, preview: Preview, expectation: Expectation, calibration: Path | None
-    ) -> Future[PreviewResult]:
+    def analyze_preview(self, preview: Preview, calibration: Path | None) -> Future[PreviewResult]:
         future: Future[PreviewResult] = Future()
-        self.expectations.append(expectation)
         self.preview_calibrations.append(calibration)
         self.pending_previews.append(future)
         if self.preview_tags:
@@ -152,10 +149,6 @@ class ScriptedAnalysis:
             else:
                 future.set_result(seen(*view))
         return future
-
-    def cancel_previews(self) -> None:
-        for pending in list(self.pending_previews):
-            pending.cancel()
 
     is_responsive = True
 
