@@ -26,11 +26,11 @@ ANSWER_START = re.compile(r"\x1b(?:\[\?[\d;]*|\[6;[\d;]*|(?:P>\||_G)[^\x1b]{0,20
 
 _COERCED = ("C.UTF-8", "C.utf8", "UTF-8")
 """The values that Python itself gives LC_CTYPE in the C locale."""
-CONSOLE_TABLE = str.maketrans("╭╮╰╯━╸╺╶╴╷╵┃✓✗●○◀▶▁▂▃▅▆▇▏▎▊▔…", "┌┐└┘─────│││√x■·◄►_▄▄▄██    .")
-"""Replacements from code page 437, which every font of the Linux console has."""
-_ASCII_TABLE = str.maketrans(
-    "█▀▄▌▐─═│║┌┐└┘├┤┬┴┼←→↑↓▼▲►◄·•√■±\N{EN DASH}", "#####-=||+++++++++<>^vv^><.*+*~-"
+CONSOLE_TABLE = str.maketrans(
+    "╭╮╰╯┏┓┗┛┣┫┻╋━╸╺╶╴╷╵╻╹┃✓✗●○◀▶▁▂▃▅▆▇▏▎▊▔…\N{EN DASH}", "┌┐└┘┌┐└┘├┤┴┼─────│││││√x■·◄►_▄▄▄██    .-"
 )
+"""Replacements from code page 437, which every font of the Linux console has."""
+_ASCII_TABLE = str.maketrans("█▀▄▌▐─═│║┌┐└┘├┤┬┴┼←→↑↓▼▲►◄·•√■±", "#####-=||+++++++++<>^vv^><.*+*~")
 
 
 @dataclass(frozen=True, slots=True)

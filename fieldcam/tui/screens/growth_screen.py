@@ -50,8 +50,8 @@ class GrowthView(FullScreen):
     TITLE = "Growth"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Back", tooltip="Back"),
-        Binding("a", "answer", "Answer", tooltip="Answer a question, or change an assumption"),
-        Binding("t", "details", "Details", tooltip="Counts, assumptions and the clusters"),
+        Binding("a", "answer", "Answer", tooltip="Answer, change an assumption"),
+        Binding("t", "details", "Details", tooltip="Counts, assumptions, clusters"),
         Binding("pageup", "scroll(-1)", "Scroll up", show=False, tooltip="Scroll up"),
         Binding("pagedown", "scroll(1)", "Scroll down", show=False, tooltip="Scroll down"),
         Binding("up", "choose(-1)", "Up", show=False),

@@ -109,6 +109,8 @@ class WalkScreen(RoutePage):
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is not None and self.state.tag_id != state.tag_id:
             self.query_one(ScanView).table.pick(None)
+        if self.state is not None and self.state.camera is CameraState.LOST is not state.camera:
+            self._heard = None  # A second loss must be heard too.
         super().show(state)
         if state.camera is CameraState.LOST:
             self._frame = None  # An old frame must not appear to be live.
@@ -128,7 +130,8 @@ class WalkScreen(RoutePage):
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message, or put it in the band if something was not saved."""
-        self._unsaved = notice.text if notice.unsaved else ""
+        if notice.tune or not notice.is_routine:  # An earlier photo's verdict must not hide it.
+            self._unsaved = notice.text if notice.unsaved else ""
         if not (notice.unsaved or notice.is_routine):
             super().show_notice(notice)
         self._redraw()
@@ -176,7 +179,7 @@ class WalkScreen(RoutePage):
         """Offer only the keys that do something now."""
         has_photo = self.state is not None and self.state.shown is not None
         if action in (*NEED_A_PHOTO, "finish", "zoom") and not has_photo:
-            return action == "zoom" and self.last is not None
+            return action == "zoom" and self.last is not None and not self.too_small
         return super().check_action(action, parameters)
 
     def answer_by_remote(self, key: str) -> bool:

@@ -19,7 +19,7 @@ def format_caption(record: CaptureRecord, number: int, count: int) -> str:
     """Format a capture's time, `number` among the cluster's photos, counted from 1, and fate."""
     fates = {None: "unfinished", Action.ACCEPT: ""}
     fate = fates.get(record.action, "not used") if record.result else "no sizes"
-    return ", ".join(filter(None, (_format_time(record), f"photo {number} of {count}", fate)))
+    return ", ".join(filter(None, (_format_time(record), f"{number} of {count}", fate)))
 
 
 def _format_time(record: CaptureRecord) -> str:

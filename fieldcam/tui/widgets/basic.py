@@ -8,7 +8,7 @@ from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.containers import Horizontal, VerticalScroll
-from textual.events import Click
+from textual.events import Click, Mount
 from textual.message import Message
 from textual.scrollbar import ScrollBarRender
 from textual.visual import VisualType
@@ -136,13 +136,21 @@ class BandView(Horizontal):
         self.query_one("#tally", PlainText).update(tally)
 
 
+class RouteProgress(ProgressBar):
+    """A progress bar without Textual's timer, which would wake an idle app every second."""
+
+    def on_mount(self, event: Mount) -> None:  # type: ignore[override]
+        """Keep the base class from starting the timer."""
+        event.prevent_default()
+
+
 class TopBar(Horizontal):
     """The block and day, the place on the route, what is running low, and the time."""
 
     def compose(self) -> ComposeResult:
         """Yield the parts from left to right."""
         yield from (PlainText(id=name) for name in ("simulated", "block", "day", "place"))
-        yield ProgressBar(1, show_percentage=False, show_eta=False)
+        yield RouteProgress(1, show_percentage=False, show_eta=False)
         yield from (PlainText(id=name) for name in ("done", "disk", "battery", "clock"))
 
     def on_mount(self) -> None:
