@@ -10,7 +10,6 @@ from typing import Any
 from unittest.mock import patch
 from weakref import WeakKeyDictionary
 
-import pytest
 import textual.app
 import textual.pilot
 from textual._compositor import Compositor
@@ -18,25 +17,24 @@ from textual.app import App
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
 from textual.pilot import Pilot
+from textual.widget import Widget
 from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
 from fieldcam.session.setup import WalkSetup
-from fieldcam.tui.app import DEFAULT_APPEARANCE, FieldcamApp
+from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Appearance
+from fieldcam.tui.base_app import DEFAULT_APPEARANCE
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
+from fieldcam.tui.widgets.pictures import Drawn, PictureView
 from fieldcam.types.events import Changed, Listener, LiveEvent
 from fieldcam.types.state import WalkState
 from support.factories.states import StubWalk
 from support.pinned import GOLDEN, WRITE
 
-SMALL, LARGE = (80, 24), (120, 40)
-at_both_sizes = pytest.mark.parametrize(
-    "size", [SMALL, pytest.param(LARGE, marks=pytest.mark.integration)], ids=["80x24", "120x40"]
-)
-"""`make test` runs only the small terminal, in which layouts break first."""
+SMALL, LARGE = (80, 24), (120, 36)
 ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
@@ -82,22 +80,13 @@ async def wait_until_idle(least_s: float = 0, most_s: float = 30) -> None:
 
 
 async def settled(pilot: Pilot[Any]) -> None:
-    """Wait until the results of all background lookups are shown."""
+    """Wait until the results of all background lookups, and the pictures of those, are shown."""
     await pilot.pause()
-    # A lookup is canceled while we wait for it if a newer one supersedes it. On a busy machine, the
-    # newer one can be superseded too.
-    for _ in range(10):
-        with suppress(WorkerCancelled):
-            await _finished(pilot.app)
-    await _finished(pilot.app)
-    await pilot.pause()
-
-
-async def _finished(app: App[Any]) -> None:
-    """Wait for all workers except the folder list's, which runs as long as it is shown."""
-    finite = [worker for worker in app.workers if worker.group != "_loader"]
-    if finite:
-        await app.workers.wait_for_complete(finite)
+    # The folder list's worker runs as long as it is shown.
+    while finite := [worker for worker in pilot.app.workers if worker.group != "_loader"]:
+        with suppress(WorkerCancelled):  # A newer lookup has superseded it.
+            await pilot.app.workers.wait_for_complete(finite)
+        await pilot.pause()
 
 
 _cache_style_sheets()
@@ -112,7 +101,7 @@ class FakeSound:
 
     played: list[Tune] = field(default_factory=list)
 
-    def run(self, tune: Tune) -> None:
+    def run(self, tune: Tune, words: str = "") -> None:
         self.played.append(tune)
 
 
@@ -124,11 +113,12 @@ class AppDriver:
         setup: WalkSetup | None = None,
         lines: Sequence[str] = (),
         look: Appearance = DEFAULT_APPEARANCE,
+        create: Callable[..., FieldcamApp] = FieldcamApp,
     ) -> None:
         self.walk, self.sound = StubWalk(), FakeSound()
         self.tricks: list[str] = []
         self.started = 0
-        self.app = FieldcamApp(
+        self.app = create(
             self._start,
             self.sound,
             lines,
@@ -155,6 +145,21 @@ class AppDriver:
         self.pilot.app.screen.query_one("Input:focus", Input).value = text
         await self.press("enter")
 
+    async def click(self, widget: str | Widget, offset: tuple[int, int] = (0, 0)) -> None:
+        """Click a widget, and wait for the effects."""
+        assert await self.pilot.click(widget, offset), f"{widget} is covered"
+        await self.settle()
+
+    async def click_ring(self, picture: str, text: str) -> None:
+        """Click the middle of the ring with this label in the picture with this selector."""
+        view = self.app.screen.query_one(picture, PictureView)
+        x, y, _ = {each.ring.text: each.disk for each in view._drawn.placed}[text]
+        await self.click(view, (int(x / view.cell_px[0]), int(y / view.cell_px[1])))
+
+    async def resize(self, size: tuple[int, int]) -> None:
+        await self.pilot.resize_terminal(*size)
+        await self.settle()
+
     async def settle(self) -> None:
         """Wait until the app is idle, and then render the one frame that a user would see."""
         await settled(self.pilot)
@@ -164,6 +169,27 @@ class AppDriver:
     @property
     def text(self) -> str:
         return text_of(self.app)
+
+    @property
+    def title(self) -> str | None:
+        """The name of the screen on top."""
+        return self.app.screen.TITLE
+
+    @property
+    def visible(self) -> list[Widget]:
+        """The widgets of the top screen that are at least partly in view."""
+        return list(self.app.screen._compositor.visible_widgets)
+
+    def get_drawn(self, picture: str) -> Drawn:
+        """Return what the picture with this selector shows."""
+        return self.app.screen.query_one(picture, PictureView)._drawn
+
+    def read(self, widget: str | Widget) -> str:
+        """Return the words that are visible in a widget, on one line."""
+        found = self.app.screen.query_one(widget) if isinstance(widget, str) else widget
+        x, y, right, bottom = found.content_region.corners
+        strips = self.app.screen._compositor.render_strips()[y:bottom]
+        return " ".join(" ".join(strip.crop(x, right).text for strip in strips).split())
 
     def _inject_fault(self) -> str:
         self.tricks.append("trick")
@@ -182,11 +208,12 @@ def drive(
     setup: WalkSetup | None = None,
     lines: Sequence[str] = (),
     own_keymap: Mapping[str, str] | None = None,
+    create: Callable[..., FieldcamApp] = FieldcamApp,
 ) -> AppDriver:
     """Run a script against the app in a terminal of this size."""
 
     async def run() -> AppDriver:
-        driven = AppDriver(setup, lines, look)
+        driven = AppDriver(setup, lines, look, create)
         driven.app.custom_keymap = own_keymap or {}
         async with driven.app.run_test(size=size) as pilot:
             driven.pilot = pilot
@@ -203,18 +230,6 @@ def text_of(app: App[None]) -> str:
     """Return the terminal contents without colors."""
     strips = app.screen._compositor.render_strips()
     return "\n".join(strip.text.rstrip() for strip in strips) + "\n"
-
-
-def walk_text(size: tuple[int, int], state: WalkState) -> str:
-    """Return the text of the Walk screen for a state."""
-    seen: list[str] = []
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(state)
-        seen.append(driven.text)
-
-    drive(size, script)
-    return seen[0]
 
 
 def check_golden(name: str, text: str) -> None:

@@ -5,16 +5,17 @@ import re
 from contextlib import redirect_stdout
 from dataclasses import replace
 from pathlib import Path
-from textwrap import fill, indent
+from textwrap import indent
 
 from fieldcam.cli import main
 from fieldcam.session.actions.dispatch import apply_command
 from fieldcam.session.view import WalkView
 from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.store import open_store
-from fieldcam.tui.text.walk import build_banner, format_fruitlet_count
+from fieldcam.tui.text.walk import build_band, format_tally
 from fieldcam.types import Answer
-from fieldcam.types.commands import FinishScan, MarkMissing
+from fieldcam.types.aiming import Cue, PreviewResult
+from fieldcam.types.commands import MarkMissing
 from fieldcam.types.state import WalkState
 
 TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial.md"
@@ -34,15 +35,14 @@ def load_state(season: Path, answer: Answer | None = None) -> WalkState:
         if answer is not None:
             for _ in view.build_state().fruitlets.unsettled:
                 apply_command(view, MarkMissing(answer))
-            apply_command(view, FinishScan())
         return replace(view.build_state(), free_bytes=72 * 10**9)
 
 
 def regenerate_tutorial(season: Path) -> str:
     """Return the tutorial with current output. This finishes the walk in `season`."""
     state = load_state(season)
-    banner = build_banner(state)
-    verdict = f"{banner.headline} {format_fruitlet_count(state)}\n{fill(banner.message, 90)}"
+    band = build_band(state, Cue(PreviewResult()))
+    verdict = f"{band.headline}   {band.sentence}   {format_tally(state.fruitlets)}"
     load_state(season, Answer.FALLEN)
     with redirect_stdout(io.StringIO()) as growth:
         main(["--data", str(season), "growth"])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM
-from support.screens import SMALL, AppDriver
+from support.screens import SMALL, AppDriver, until
 
 from fieldcam._util.systemd import (
     STICK,
@@ -62,7 +62,7 @@ def test_screen_shows_notification(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         async with driven.app.run_test(size=SMALL) as driven.pilot:
             await driven.send(AIM)
             save_unit_message(STICK, format_unit_message(STICK, {}, AT))
-            await driven.pilot.pause(0.1)
+            await until(driven, "USB drive")
             return driven.text
 
     assert "It is safe to remove the USB drive." in asyncio.run(run())

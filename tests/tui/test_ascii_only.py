@@ -10,8 +10,7 @@ from slow_walk import walk_in
 from support.terminals import Terminal
 
 from fieldcam.tui.appearance import Appearance, ImageStyle, choose_appearance
-from fieldcam.tui.terminal import Graphics
-from fieldcam.tui.text.glyphs import has_utf8, to_ascii
+from fieldcam.tui.terminal import Graphics, has_utf8, to_ascii
 
 UMLAUT_IN_LATIN_1 = "\udcfc"
 
@@ -44,7 +43,7 @@ def test_utf8_is_detected_from_locale(environ: dict[str, str], expected: bool) -
     [
         ("██  ▀", "##  #"),
         ("Taking tag 8 … ←→", "Taking tag 8 . <>"),
-        ("Müller ±0.1 å", "Muller ?0.1 a"),
+        ("Müller ±0.1 å", "Muller ~0.1 a"),
         ("───▼", "---v"),
         ("\x1b[1;31mRETAKE\x1b[0m", "\x1b[1;31mRETAKE\x1b[0m"),
     ],
@@ -65,8 +64,9 @@ def test_fuzz_ascii_transliteration_preserves_width(text: str) -> None:
 def test_app_runs_in_a_non_utf8_locale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LC_ALL", "C")
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
-        terminal.wait_for("and press Space")
-        assert "##########" in terminal.seen and terminal.seen.isascii()
+        terminal.wait_for("Aim at tag")
+        terminal.wait_for("+- Fruitlets -")
+        assert terminal.seen.isascii()
         terminal.press(UMLAUT_IN_LATIN_1)
         terminal.press("l")
         terminal.wait_for("Log")

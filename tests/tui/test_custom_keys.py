@@ -3,10 +3,10 @@
 from pathlib import Path
 
 import pytest
-from support.factories.states import AIM, verdict
+from support.factories.states import verdict
 from support.screens import SMALL, AppDriver, drive
 
-from fieldcam.tui.app import BINDING_GROUPS
+from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.keys import CustomKeys, read_keys
 from fieldcam.tui.text.notices import format_refusal
 from fieldcam.types import Status
@@ -17,17 +17,17 @@ from fieldcam.types.events import Alternative, Refused
 def read(folder: Path, text: str) -> CustomKeys:
     path = folder / "keys.toml"
     path.write_text(text)
-    return read_keys(path, BINDING_GROUPS)
+    return read_keys(path, WALK_BINDINGS)
 
 
 def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
-    assert read_keys(tmp_path / "keys.toml", BINDING_GROUPS) == CustomKeys()
+    assert read_keys(tmp_path / "keys.toml", WALK_BINDINGS) == CustomKeys()
     found = read(
         tmp_path,
         'finish = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
     )
     assert found.problems == (
-        "keys.toml: next_tree keeps its default key because PgDn is used for Capture.",
+        "keys.toml: next_tree keeps its default key because PgDn is used for Photo.",
     )
     assert found.keymap == {"finish": "f5", "help": "f1", "note": "r", "retake": "n"}
 
@@ -38,7 +38,7 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
         ('finsh = "f5"', "There is no command 'finsh'. Did you mean finish?"),
         (
             'xyzzy = "f5"',
-            "There is no command 'xyzzy'. The commands are aim, zoom, calipers, finish, retake, ",
+            "There is no command 'xyzzy'. The commands are capture, finish, retake, ",
         ),
         ('finish = "r"', "finish keeps its default key because R is used for Retake."),
         (
@@ -49,10 +49,10 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
         ('retake = "esc"', "retake keeps its default key because Esc is used for Back."),
         ('capture = "escape"', "capture keeps its default key because Esc is used for Back."),
         ('note = "ctrl+q"', "note keeps its default key because Ctrl+Q is used for Quit."),
-        ('skip = "space"', "skip keeps its default key because Space is used for Capture."),
+        ('skip = "space"', "skip keeps its default key because Space is used for Photo."),
         (
             'capture = "f5"\nskip = "space"',
-            "skip keeps its default key because Space is used for Capture.",
+            "skip keeps its default key because Space is used for Photo.",
         ),
         ('finish = "retrun"', "finish keeps its default key because there is no key 'retrun'."),
         ('finish = "camera"', "there is no key 'camera'"),
@@ -94,7 +94,7 @@ def test_invalid_line_does_not_affect_others(tmp_path: Path) -> None:
 )
 def test_unrelated_file_gives_few_errors(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "keys.toml").write_bytes(content)
-    found = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
+    found = read_keys(tmp_path / "keys.toml", WALK_BINDINGS)
     assert not found.keymap and 0 < len(found.problems) <= 6
     assert "codec" not in "".join(found.problems)
 
@@ -111,12 +111,11 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
     assert found.problems == ()
 
     async def script(driven: AppDriver) -> None:
-        await driven.send(AIM)
-        assert "f6 Skip" in driven.text and "k Skip" not in driven.text
-        assert "RETAKE  J" in driven.text and "CAPTURE  Space" in driven.text
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        assert "f5 Finish" in driven.text and "j Retake" in driven.text
         await driven.press("r", "enter", "j", "f5", "f7")
         await driven.press("question_mark")
-        assert "J      Reject" in driven.text and "F5     Finish the scan" in driven.text
+        assert "J Reject" in driven.read(".box") and "F5 Finish the scan" in driven.read(".box")
 
     assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [
         Retake(),
@@ -130,7 +129,7 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        assert "fallen (F3), or is it hidden (H)?" in driven.text
+        assert driven.read("#answers") == "F3 Fallen H Still there"
         await driven.send(Refused("None is missing.", Alternative.ADD_FRUITLET))
         assert "press F2." in driven.text
 
@@ -138,5 +137,5 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
     assert format_refusal("None is missing.", Alternative.ADD_FRUITLET).endswith("press +.")
 
 
-def test_key_for_accepting_now_finishes_the_scan(tmp_path: Path) -> None:
-    assert read(tmp_path, 'accept = "f5"').keymap == {"finish": "f5"}
+def test_former_command_names_still_work(tmp_path: Path) -> None:
+    assert read(tmp_path, 'accept = "f5"\nblock = "f6"').keymap == {"finish": "f5", "route": "f6"}

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from support.screens import AppDriver, at_both_sizes, drive, until
+from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.session.setup import WalkSetup
@@ -12,10 +12,7 @@ from fieldcam.tui.dialogs.file_picker import FileDialog, FolderTree
 from fieldcam.tui.dialogs.setup import SetupDialogs
 
 
-@at_both_sizes
-def test_table_can_be_selected_by_keyboard(
-    size: tuple[int, int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_table_can_be_selected_by_keyboard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     home = tmp_path / "media/home"
     (home / "tables").mkdir(parents=True)
     (home / "tables/north.csv").write_text("tree,tag\n1,5\n1,6\n")
@@ -29,7 +26,7 @@ def test_table_can_be_selected_by_keyboard(
             driven.app, setup, setup.get_state(), lambda change: taken.append(change())
         ).ask_route()
         await until(driven, "+ tables")
-        assert "BACK  Esc" in driven.text and ".hidden" not in driven.text
+        assert "Esc  Back" in driven.text and ".hidden" not in driven.text
         await driven.press("down", "down", "right")
         await until(driven, "north.csv")
         assert "letter.pdf" not in driven.text
@@ -49,5 +46,5 @@ def test_table_can_be_selected_by_keyboard(
         setup = WalkSetup(store, lambda: FIRST_DAY)
         setup.create_block("North")
         setup.open_visit(FIRST_DAY)
-        drive(size, script, setup=setup)
+        drive(SMALL, script, setup=setup)
     assert taken == ["The route has 2 tags in 1 tree."]

@@ -43,7 +43,7 @@ class Grower:
         self._pilot = pilot
 
     async def see(self, text: str) -> str:
-        async with asyncio.timeout(300):
+        async with asyncio.timeout(120):
             while text not in (shown := text_of(self._pilot.app)):
                 await asyncio.sleep(0.02)
         await self._pilot.pause()
@@ -101,7 +101,7 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     path = tmp_path / "Äpfel.xlsx"
 
     async def first_visit(grower: Grower) -> None:
-        await grower.press("Write a blank", "b")
+        await grower.press("Write a blank", "B")  # Caps Lock is on.
         await grower.fill_in("Sampled trees", "5", "8")
         await grower.fill_in("File name", "Äpfel")
         await grower.see("Fill it in")
@@ -111,7 +111,7 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
         if not has_dates:
             await grower.fill_in("sizes for 1 visit", "May 18, 2026")
         await grower.fill_in("Bloom per tree", "100", "80", "")
-        await grower.press("No forecast yet", "escape")
+        await grower.press("NO FORECAST", "escape")
         await grower.see("Measure again between May 21 and 23.")
 
     async def second_visit(grower: Grower) -> None:
@@ -120,7 +120,7 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
             await grower.fill_in("sizes for 2 visits", "5/18/2026, 5/22/2026")
         await grower.press("Bloom per tree", "enter", "enter")
         await grower.fill_in("Last spray", "May 10")
-        await grower.press("Expect 120 fruit/tree over the target", "p")
+        await grower.press("THIN AGAIN", "p")
         await grower.press("Wrote", "escape")
         await grower.see("The crop is above the target")
 
@@ -150,7 +150,7 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
         await grower.fill_in("Which spreadsheet", str(tmp_path / "two.csv"))
         await grower.press("several blocks", "down", "enter")
         await grower.fill_in("Bloom per tree", "", "", "")
-        await grower.see("No forecast yet")
+        await grower.see("NO FORECAST")
 
     use(start(data, FIRST), script)
     assert [each.group for each in load_spreadsheets(data)] == ["Fuji"]
@@ -173,8 +173,8 @@ def test_question_about_the_data_is_asked_once_until_the_file_changes(
         await grower.press("Open a spreadsheet", "o")
         await grower.fill_in("Which spreadsheet", str(path))
         await grower.fill_in("Bloom per tree", "100", "140", "2026-05-01")
-        await grower.press("BACK", "enter")
-        await grower.press("fruit/tree over the target", "escape")
+        await grower.press("Esc  Back", "enter")
+        await grower.press("THIN AGAIN", "escape")
         await grower.see("The crop is above the target")
 
     use(start(data, SECOND), script)
@@ -199,15 +199,15 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
         await grower.fill_in("Season (year)", "Hollow", "", "Gala", "2026")
         await grower.press("Created block", "escape")
         await grower.fill_in("Who is the operator", "Ann")
-        await grower.press("type its tag number", "7", "enter")
-        await grower.press("diameter of fruitlet 1", *"8.2", "enter")
-        await grower.press("diameter of fruitlet 2", "enter")
-        await grower.press("type its tag number", "w")
-        await grower.press("add a cluster to tree 2", "7", "enter")
+        await grower.press("Type a tag number", "7", "enter")
+        await grower.press("diameter of number 1", *"8.2", "enter")
+        await grower.press("diameter of number 2", "enter")
+        await grower.press("Type a tag number", "w")
+        await grower.press("cluster to tree 2", "7", "enter")
         await grower.press("Tag 7 is on tree 1", "n")
-        await grower.press("type its tag number", "g")
-        await grower.press("No forecast yet", "escape")
-        await grower.press("type its tag number", "escape")
+        await grower.press("Type a tag number", "g")
+        await grower.press("NO FORECAST", "escape")
+        await grower.press("Type a tag number", "escape")
 
     today = date.today()
     with open_store(data, DataKind.FIELD) as store:

@@ -1,7 +1,6 @@
 """The Growth screen: prediction, target, trend, warnings and their inputs."""
 
 import asyncio
-import re
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -11,13 +10,12 @@ from pathlib import Path
 import pytest
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 from support.factories.tracks import track_with, tracked_by_id
-from support.screens import LARGE, SMALL, AppDriver, at_both_sizes, check_golden, drive
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
-from textual.widgets import OptionList
 
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.report import GrowthReport
-from fieldcam.report.growth_text import HEADLINES, Gauge
+from fieldcam.report.growth_text import Gauge
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.clusters import load_block_rows
@@ -25,10 +23,8 @@ from fieldcam.store.folder import DiskSpace
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import BlockSetting, Spray
 from fieldcam.tracking.tracks import ClusterRecords, Track
-from fieldcam.tui.appearance import Appearance, ImageStyle
-from fieldcam.tui.screens import growth_screen
-from fieldcam.tui.text.glyphs import render_to_fit
-from fieldcam.tui.text.growth import format_scroll_hint
+from fieldcam.tui.widgets.basic import Table
+from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.types import Action, Setting
 from fieldcam.types.state import WalkState
 
@@ -83,61 +79,39 @@ def set_up(made: StoredWalk, bloom: float, target: float) -> None:
     )
 
 
-@at_both_sizes
-def test_prediction_and_its_inputs_are_shown(grown: Grown, size: tuple[int, int]) -> None:
-    set_up(grown.made, bloom=40, target=70)
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(grown.state)
-        await driven.press("b", "g")
-        check_golden(f"growth-{size[0]}x{size[1]}", driven.text)
-        await driven.press("g")
-        assert driven.text.startswith(" SIMULATED  Block")
-
-    drive(size, script)
-
-
 @pytest.mark.workflow
-def test_the_screen_shows_the_recommendation_for_the_current_plan(grown: Grown) -> None:
+def test_recommendation_follows_the_current_plan(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g")
-        assert "NO RECOMMENDATION: Enter the bloom count" in driven.text
-        set_up(grown.made, 40.0, 70.0)
+        await driven.press("g")
+        assert "Enter the bloom count" in driven.read("#sentence")
+        assert "Press A to answer" in driven.read("#sentence")
+        await driven.press("a")
+        assert "Enter the bloom count" in driven.read(".box") and "Enter a spray" in driven.text
+        await driven.press("escape")
+        set_up(grown.made, bloom=40, target=70)
         await driven.send(grown.state)
-        assert "NO RECOMMENDATION: Too few clusters" in driven.text and "target 70" in driven.text
-        assert "6 days after Fruitone" in driven.text
-
-    drive(LARGE, script)
-
-
-def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
-    set_up(grown.made, bloom=40, target=70)
-    monkeypatch.setattr(growth_screen, "format_details", lambda _: map("line {}".format, range(50)))
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(grown.state)
-        await driven.press("b", "g", "t")
-        pages = [driven.text]
-        assert re.search("PgDn: [0-9]+ more lines below", pages[0])
-        while "PgDn" in pages[-1] and len(pages) < 12:
-            await driven.press("pagedown")
-            pages.append(driven.text)
-        assert "PgUp: back up" in pages[-1] and "PgDn" not in pages[-1]
-        assert "line 49" in pages[-1] and "line 0" not in pages[-1]
-        await driven.press(*["pageup"] * len(pages))
-        assert "line 0" in driven.text
+        assert "Too few clusters" in driven.read("#sentence")
+        check_golden("growth-80x24", driven.text)
+        await driven.press("g")
+        assert driven.title == "Walk"
 
     drive(SMALL, script)
 
 
-def test_missing_bloom_count_is_entered_from_the_screen(grown: Grown) -> None:
+def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_up(grown.made, bloom=40, target=70)
+    monkeypatch.setattr(
+        "fieldcam.tui.text.growth.format_details", lambda _: map("line {}".format, range(50))
+    )
+
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g")
-        assert "Press A to answer" in " ".join(driven.text.split())
-        await driven.press("a")
-        assert "Enter the bloom count" in driven.text and "Enter a spray" in driven.text
+        await driven.press("g", "t")
+        await driven.press(*["pagedown"] * 4)
+        assert "line 49" in driven.text and "line 0" not in driven.text
+        await driven.press(*["pageup"] * 4)
+        assert "line 0" in driven.text
 
     drive(SMALL, script)
 
@@ -148,12 +122,12 @@ def test_baseline_can_be_changed_and_is_remembered(grown: Grown) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g", "t")
-        assert first in driven.text
+        await driven.press("g", "t")
+        assert first in driven.read("#report")
         await driven.press("a", "end", "enter")
-        assert second in driven.text
+        assert second in driven.read("#report")
         await driven.press("g", "g", "t")
-        assert second in driven.text
+        assert second in driven.read("#report")
 
     drive(LARGE, script)
 
@@ -170,15 +144,11 @@ def test_without_two_visits_there_is_no_forecast(
 
         async def script(driven: AppDriver) -> None:
             await driven.send(state)
-            await driven.press("b", "g", "pagedown", "down")
-            assert "No forecast yet" in driven.text and "growth forecast needs two." in driven.text
-            assert "PgDn" not in driven.text and "PgUp" not in driven.text
+            await driven.press("g", "pagedown", "down")
+            assert "NO FORECAST" in driven.text
             again = "Measure it again at least 3 days later."
             twice = "Measure it twice, at least 3 days apart."
-            assert (again if visits else twice) in " ".join(driven.text.split())
-            await driven.pilot.resize_terminal(*LARGE)
-            await driven.settle()
-            assert "PgDn" not in driven.text
+            assert (again if visits else twice) in driven.read("#sentence")
             await driven.send(replace(state, folder=tmp_path / "gone"))
             assert "There is no database at" in driven.text
 
@@ -198,7 +168,7 @@ def test_only_changed_clusters_are_tracked_again(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g")
+        await driven.press("g")
         assert sorted(followed) == [11, 12, 21, 22]
         followed.clear()
         await driven.send(grown.state)
@@ -208,7 +178,7 @@ def test_only_changed_clusters_are_tracked_again(
         assert followed == [12]
         followed.clear()
         await driven.press("g", "g")
-        assert "Predicted fruit set" in driven.text and followed == []
+        assert "Fruit set" in driven.text and followed == []
 
     drive(SMALL, script)
 
@@ -216,19 +186,13 @@ def test_only_changed_clusters_are_tracked_again(
 def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g", "t")
-        listed = driven.app.screen.query_one(OptionList)
-        tags = [str(option.prompt).split()[0] for option in listed.options]
-        assert sorted(tags) == ["11", "12", "21", "22"]
-        await driven.press("down", "enter")
-        assert driven.text.startswith(" SIMULATED  Cluster") and f"Tag {tags[1]} " in driven.text
-        await driven.press("t")
-        assert f"Tag {tags[1]} " in driven.text
-        for back in ("g", "escape"):
-            await driven.press(back)
-            assert "24 fruitlets" in driven.text
-            assert driven.app.screen.query_one(OptionList).highlighted == 1
-            await driven.press("enter")
+        await driven.press("g", "t", "down")
+        listed = driven.app.screen.query_one("#clusters", Table)
+        assert not listed.show_horizontal_scrollbar and listed.row_count == 4
+        await driven.press("enter")
+        assert driven.title == "Cluster" and f"Tag {listed.get_row_at(1)[0]} " in driven.text
+        await driven.press("escape")
+        assert driven.title == "Growth" and listed.cursor_row == 1
 
     drive(SMALL, script)
 
@@ -247,28 +211,19 @@ def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatc
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
         try:
-            await driven.pilot.press("b", "g")
+            await driven.pilot.press("g")
             await asyncio.to_thread(reached.wait, 10)
             await driven.pilot.pause()
             assert "Tracking fruitlets across visits, 2 of 4." in driven.text
             # Keys still respond in the meantime.
             await driven.pilot.press("question_mark")
-            assert "Press any key to close this page." in driven.text
+            assert "Press any key" in driven.text
         finally:
             go_on.set()
         await driven.press("escape")
-        assert "Predicted fruit set" in driven.text
+        assert "Fruit set" in driven.text
 
     drive(SMALL, script)
-
-
-def test_hidden_lines_above_and_below_are_counted() -> None:
-    assert [format_scroll_hint(*lines) for lines in ((0, 0), (1, 0), (12, 3), (0, 3))] == [
-        "",
-        "PgDn: 1 more line below",
-        "PgDn: 12 more lines below",
-        "PgUp: back up",
-    ]
 
 
 def test_crashed_query_is_reported(
@@ -282,56 +237,25 @@ def test_crashed_query_is_reported(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g")
+        await driven.press("g")
         assert "internal error (StopIteration)" in driven.text
 
     drive(SMALL, script)
     assert "Traceback" in (tmp_path / "fieldcam/fieldcam.log").read_text()
 
 
-@at_both_sizes
-def test_uncertain_matches_replace_the_summary(grown: Grown, size: tuple[int, int]) -> None:
+def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
-        await driven.press("b", "g", "m")
-        assert "matches are uncertain" in driven.text
+        await driven.press("g", "m", "down")
+        listed = driven.app.screen.query_one("#clusters", Table)
+        assert "Uncertain matches" in driven.text and not listed.show_horizontal_scrollbar
+        tag, _, fruitlet, *_ = map(str, listed.get_row_at(1))
         await driven.press("enter")
-        assert "Two days" in driven.text
-        await driven.press("b", "g")
-        assert "Predicted fruit set by visit" in driven.text
+        assert f"Tag {tag} " in driven.text and ", 2 of 3" in driven.text
+        assert driven.app.screen.query_one(FruitletTable).picked_number == int(fruitlet)
 
-    drive(size, script)
-
-
-def test_uncertain_match_opens_its_two_days(grown: Grown) -> None:
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(grown.state)
-        await driven.press("b", "g", "m")
-        (first, *_) = driven.app.screen.query_one(OptionList).options
-        tag, fruitlet = re.findall(r"\d+", str(first.prompt).replace("tree 1", ""))[:2]
-        await driven.press("enter")
-        earlier, later = (f"{FIRST_DAY + timedelta(day):%d %b}" for day in DAYS[:2])
-        assert f"Tag {tag} " in driven.text and re.search(f"{earlier} +{later} +mm", driven.text)
-        assert re.search(f"> +{fruitlet} .* sure", driven.text) and fruitlet != "1"
-        for back in ("g", "escape"):
-            await driven.press("g")
-            await driven.press("down", "down", "enter")
-            await driven.press(back)
-            listed = driven.app.screen.query_one(OptionList)
-            assert "matches are uncertain" in driven.text and listed.highlighted == 2
-            await driven.press("up", "up", "enter")
-
-    drive(LARGE, script)
-
-
-def test_text_is_same_without_color(grown: Grown) -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(grown.state)
-        await driven.press("b", "g")
-        assert "Predicted fruit set" in driven.text
-
-    drive(SMALL, script, Appearance(ImageStyle.NONE, color=False))
+    drive(SMALL, script)
 
 
 def test_bloom_is_the_mean_of_the_trees(grown: Grown) -> None:
@@ -382,12 +306,6 @@ def test_gauge_labels_the_prediction_and_the_target() -> None:
     for gauge in (Gauge(0, (0, 0), None), Gauge(100, (99, 101), 100), Gauge(5, (0, 9), 1000)):
         scale, labels = gauge.render(49)
         assert len(scale) == 49 and len(labels) <= 49 and f"predicted {gauge.value}" in labels
-
-
-@pytest.mark.parametrize("headline", HEADLINES.values())
-def test_every_recommendation_fits_the_smallest_screen_in_large_letters(headline: str) -> None:
-    lines = render_to_fit(headline, SMALL[0] - 2)
-    assert len(lines) == 5 and 40 < len(lines[0]) <= SMALL[0] - 2
 
 
 def test_report_is_written_from_the_palette(grown: Grown) -> None:

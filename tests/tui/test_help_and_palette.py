@@ -3,92 +3,32 @@
 from pathlib import Path
 
 import pytest
-from support.factories.states import AIM
-from support.screens import SMALL, AppDriver, drive
+from support.factories.states import AIM, verdict
+from support.screens import SMALL, AppDriver, drive, until
 
-from fieldcam.tui.appearance import (
-    CONSOLE,
-    DARK,
-    LIGHT,
-    Appearance,
-    apply_theme,
-    load_saved_theme,
-    save_chosen_theme,
-)
-from fieldcam.tui.screens.base import MIN_SIZE
+from fieldcam.types import Status
 from fieldcam.types.commands import FinishScan, SkipCluster, UndoLast
-
-OPENED = {
-    "Walk": ("R      Reject", "Enter  Finish the scan", "Q      Quit"),
-    "Aim": ("G      Toggle automatic", "K      Skip", "Esc    Back to the walk"),
-    "Route": ("Esc    Back to the walk", "U      Undo the last decision"),
-    "Cluster": (
-        "K      Mark the fruitlet as the king",
-        "C      Enter a caliper size",
-        "T      Two days",
-    ),
-    "Two days": (
-        "1-9    Match with that fruitlet",
-        "F      Mark the fruitlet as fallen",
-        "H      Mark the fruitlet as hidden",
-    ),
-    "Block": ("G      Growth",),
-    "Growth": ("T      Counts, assumptions and the clusters", "PgDn   Scroll down"),
-    "Device": ("R      Restart the analysis",),
-    "Log": ("Esc    Back",),
-}
-KEYS = {
-    "Walk": (),
-    "Aim": ("a",),
-    "Route": ("o",),
-    "Cluster": ("v",),
-    "Two days": ("v", "t"),
-    "Block": ("b",),
-    "Growth": ("b", "g"),
-    "Device": ("i",),
-    "Log": ("l",),
-}
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize("title", OPENED)
-def test_help_describes_the_current_screen(title: str) -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(AIM)
-        await driven.press(*KEYS[title], "question_mark")
-        lines = driven.text.splitlines()
-        assert any(line.strip().startswith(f"The {title} screen") for line in lines)
-        for reported in OPENED[title]:
-            assert reported in driven.text
-        assert "Press any key to close this page." in driven.text
-        assert ("+      There is one more fruitlet" in driven.text) is (title == "Walk")
-        assert len(lines) <= MIN_SIZE[1]
-
-    drive(SMALL, script)
-
 
 PLAIN = (
     "Finish the scan and go on",
-    "Undo the last decision",
+    "Undo the last step",
     "Skip this cluster today",
     "Quit",
     "Theme: day or night",
     "Reject the last photo",
     "Add a note to the photo",
-    "Two days",
+    "Cluster",
 )
 
 
-def test_the_palette_has_every_command_of_the_screen() -> None:
+def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(AIM)
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
         screen = driven.app.screen
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
         assert set(PLAIN) <= set(commands)
         own = {binding.tooltip for binding in vars(type(screen))["BINDINGS"] if binding.tooltip}
-        assert {
-            name for name in own if name not in ("Aim with the live view", "Measure with calipers")
-        } <= set(commands)
+        assert own - {"Measure with calipers"} <= set(commands)
         for name in PLAIN[:3]:
             commands[name].callback()
             await driven.settle()
@@ -98,20 +38,20 @@ def test_the_palette_has_every_command_of_the_screen() -> None:
 
 
 @pytest.mark.integration
-def test_a_command_is_found_by_its_name() -> None:
+def test_simulated_camera_fault_is_found_by_its_name() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await driven.press("ctrl+p", *"finish")
-        await driven.pilot.pause(0.5)
+        await driven.press("ctrl+p", *"trick")
+        await until(driven, "Tricks it")
         await driven.press("enter")
-        await driven.settle()
+        await until(driven, "The camera was tricked.")
 
-    assert drive(SMALL, script).walk.asked == [FinishScan()]
+    assert drive(SMALL, script).tricks == ["trick"]
 
 
 @pytest.mark.parametrize(
     ("keys", "ended"),
-    [(("q",), False), (("q", "x"), False), (("q", "y"), True), (("ctrl+q",), True)],
+    [(("q",), False), (("q", "x"), False), (("Q", "Y"), True), (("ctrl+q",), True)],
 )
 def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) -> None:
     exits: list[bool] = []
@@ -124,27 +64,3 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
 
     drive(SMALL, script)
     assert bool(exits) is ended
-
-
-def test_the_chosen_theme_is_remembered(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    assert load_saved_theme() is None
-    save_chosen_theme(LIGHT.name)
-    assert apply_theme(Appearance(), load_saved_theme()).theme == LIGHT.name
-    save_chosen_theme(DARK.name)
-    assert apply_theme(Appearance(), load_saved_theme()).theme == DARK.name
-    assert apply_theme(Appearance(theme=CONSOLE.name), LIGHT.name).theme == CONSOLE.name
-    (tmp_path / "fieldcam/theme").write_bytes(b"\xff")
-    assert load_saved_theme() is None
-
-
-def test_app_reports_chosen_theme() -> None:
-    chosen: list[str] = []
-
-    async def script(driven: AppDriver) -> None:
-        driven.app.save_theme = chosen.append
-        await driven.send(AIM)
-        await driven.press("d", "d")
-
-    drive(SMALL, script)
-    assert chosen == [LIGHT.name, DARK.name]

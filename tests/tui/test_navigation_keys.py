@@ -12,18 +12,18 @@ from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.view import WalkView
 from fieldcam.store.store import Store
-from fieldcam.tui.app import BINDING_GROUPS
+from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.keys import RESERVED_KEYS, read_keys
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.types.commands import FinishScan, GoTo, MatchFruit, Shoot, Step
+from fieldcam.types.commands import FinishScan, GoTo, Shoot, Step
 from fieldcam.types.events import Saved
 from fieldcam.types.state import WalkState
 
 NO_IMAGES = Appearance(ImageStyle.NONE)
-PATHS = ("", "a", "o", "v", "2", "b", "b g", "i", "l", "e")
+PATHS = ("", "o", "v", "g", "i", "l", "e")
 """The keys that lead from the Walk screen to each screen."""
 
 
@@ -97,10 +97,10 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
 def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        await driven.press("2", "2", "2", "n", "down", "2")
+        await driven.press("o", "enter", "enter", "n", "down", "enter")
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
-        await driven.press("y", "2")
-        assert [type(each) for each in take_changes(driven)] == [MatchFruit, MatchFruit]
+        await driven.press("y", "enter")
+        assert take_changes(driven) == [FinishScan()] * 2
 
     drive(SMALL, script, NO_IMAGES)
 
@@ -112,11 +112,9 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         await driven.send(state)
         await driven.press("o", "enter", "space")
         await driven.send(saved)
-        await driven.press("enter", "a", "space")
-        await driven.send(saved)
-        await driven.press("space")
+        await driven.press("enter")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert take_changes(driven) == [Shoot(), FinishScan(), Shoot(), Shoot()]
+        assert take_changes(driven) == [Shoot(), FinishScan()]
 
     drive(SMALL, script, NO_IMAGES)
 
@@ -124,10 +122,10 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
 @pytest.mark.parametrize(
     ("text", "keys"),
     [
-        ('two_days = "f"\nfallen = "f3"', "f f"),
+        ('cluster = "f"\nfallen = "f3"', "f f"),
         ('route = "u"\nundo = "f3"', "u U"),
         ('retake = "o"\nroute = "f3"', "f3 o o"),
-        ('capture = "b"\nblock = "f3"', "f3 b b"),
+        ('capture = "b"\nroute = "f3"', "f3 b b"),
     ],
 )
 @pytest.mark.integration
@@ -135,7 +133,7 @@ def test_custom_keys_are_guarded_too(
     state: WalkState, tmp_path: Path, text: str, keys: str
 ) -> None:
     (tmp_path / "keys.toml").write_text(text)
-    custom = read_keys(tmp_path / "keys.toml", BINDING_GROUPS)
+    custom = read_keys(tmp_path / "keys.toml", WALK_BINDINGS)
     assert not custom.problems
 
     async def script(driven: AppDriver) -> None:

@@ -9,11 +9,18 @@ import pytest
 from support.factories.results import made_fruitlet
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import NEIGHBOR_PX, StoredWalk, small_store
+from textual.events import Paste
 
 from fieldcam.session.view import WalkView
-from fieldcam.tui.widgets.basic import KeyButton
-from fieldcam.tui.widgets.capture_view import CaptureView
-from fieldcam.tui.widgets.sketch import ZoomSketch, list_weak_detections
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.widgets.pictures import PictureView
+from fieldcam.tui.widgets.sketch import (
+    Marks,
+    PhotoSketch,
+    Point,
+    list_questioned_spots,
+    list_weak_detections,
+)
 from fieldcam.types import Answer
 from fieldcam.types.commands import (
     EnterCaliper,
@@ -37,23 +44,29 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
         yield replace(WalkView(store, visit).build_state(), free_bytes=72 * 10**9)
 
 
-def get_zoom(driven: AppDriver) -> ZoomSketch:
-    sketch = driven.app.screen.query_one(CaptureView).sketch
-    assert isinstance(sketch, ZoomSketch)
+def get_zoom(driven: AppDriver) -> PhotoSketch:
+    sketch = driven.app.screen.query_one(PictureView).sketch
+    assert isinstance(sketch, PhotoSketch)
     return sketch
+
+
+def get_window(driven: AppDriver) -> tuple[Point, float]:
+    window = get_zoom(driven).window
+    assert window is not None
+    return window
 
 
 def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("z", "right", "down", "enter", "tab", "enter")
-        view = driven.app.screen.query_one(CaptureView)
+        view = driven.app.screen.query_one(PictureView)
         await driven.pilot.click(view, offset=(view.size.width // 2, view.size.height // 2))
         await driven.press("u")
 
     moved, weak, clicked, undo = drive(SMALL, script).walk.asked
     assert state.shown is not None
-    assert moved == MeasureAt(state.shown.id, (232.5, 112.5))
+    assert moved == MeasureAt(state.shown.id, (172.5, 112.5))
     assert weak == MeasureAt(state.shown.id, NEIGHBOR_PX)
     assert isinstance(clicked, MeasureAt) and clicked.at_px == pytest.approx(NEIGHBOR_PX, abs=4)
     assert undo == UndoFruit(11)
@@ -63,21 +76,19 @@ def test_edges_are_marked_by_keys_or_clicks_and_can_be_canceled(state: WalkState
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("z", "e", "enter", "escape", "e", *["left"] * 9, "enter")
-        assert (
-            get_zoom(driven).edge_px == (211, 100) and not get_zoom(driven).paint((78, 40)).labels
-        )
+        assert get_zoom(driven).marks == Marks(has_crosshair=True, line_from=(151, 100))
         await driven.press(*["right"] * 18, "down", "enter", "e")
-        view = driven.app.screen.query_one(CaptureView)
+        view = driven.app.screen.query_one(PictureView)
         for column in (-5, 5):
             await driven.pilot.click(view, offset=(view.size.width // 2 + column, 5))
         await driven.press("escape")
-        assert driven.text.startswith(" Walk")
+        assert driven.title == "Walk"
 
     by_keys, by_clicks = drive(SMALL, script).walk.asked
-    assert state.shown is not None and by_keys == MeasureAt(state.shown.id, (211, 100, 229, 101))
+    assert state.shown is not None and by_keys == MeasureAt(state.shown.id, (151, 100, 169, 101))
     assert isinstance(by_clicks, MeasureAt) and len(by_clicks.at_px) == 4
     x1, y1, x2, y2 = by_clicks.at_px
-    assert y1 == y2 and (x1 + x2) / 2 == pytest.approx(229, abs=3) and x2 - x1 > 20
+    assert y1 == y2 and (x1 + x2) / 2 == pytest.approx(169, abs=3) and x2 - x1 > 20
 
 
 def test_tab_offers_only_sized_fruitlets_near_the_cluster(state: WalkState) -> None:
@@ -91,31 +102,43 @@ def test_tab_offers_only_sized_fruitlets_near_the_cluster(state: WalkState) -> N
     assert list_weak_detections(replace(shown, result=result)) == [near.center_px]
 
 
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.SIXEL])
+def test_ring_of_a_fruitlet_centers_it_and_a_questioned_one_measures(
+    state: WalkState, style: ImageStyle
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        await driven.press("z")
+        await driven.click_ring("#photo", "5")
+        assert get_window(driven)[0] == (100, 100)
+        await driven.press("tab")
+        await driven.click_ring("#photo", "?")
+
+    assert state.shown is not None
+    asked = drive(SMALL, script, Appearance(style)).walk.asked
+    assert asked == [MeasureAt(state.shown.id, NEIGHBOR_PX)]
+
+
 def test_spots_that_the_verdict_mentions_are_circled(state: WalkState) -> None:
     shown = state.shown
     assert shown is not None and shown.result is not None
-    spots_px = (550.0, 100.0), shown.result.target[0].center_px
+    spots_px = (550.0, 200.0), shown.result.target[0].center_px
     marked = replace(shown, result=replace(shown.result, unsure_px=spots_px))
-    before, after = (
-        [label.text for label in ZoomSketch(each, (400.0, 150.0), 400.0).paint((400, 200)).labels]
-        for each in (shown, marked)
-    )
-    assert after.count("?") == before.count("?") + 1
+    assert list_questioned_spots(marked) == [NEIGHBOR_PX, spots_px[0]]
 
 
 def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("z")
-        before = get_zoom(driven)
-        assert before.paint((78, 40)).labels
+        _, height_px = get_window(driven)
+        assert get_zoom(driven).marks.rings
         await driven.press("plus", "o")
-        assert get_zoom(driven).height_px < before.height_px
-        assert not get_zoom(driven).paint((78, 40)).labels
+        assert get_window(driven)[1] < height_px and get_zoom(driven).marks == Marks()
         await driven.press(*["minus"] * 6, *["up"] * 5)
-        assert get_zoom(driven).center_px[1] == 0
+        assert get_window(driven)[0][1] == 0
         await driven.press("z")
-        assert driven.text.startswith(" Walk")
+        assert driven.title == "Walk"
 
     assert drive(SMALL, script).walk.asked == []
 
@@ -123,32 +146,22 @@ def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
 def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        await driven.pilot.click(CaptureView, offset=(1, 1))
-        await driven.settle()
+        await driven.click("#main", (1, 1))
 
-    assert [type(each) for each in drive(LARGE, script).walk.asked] == [MeasureAt]
+    assert [
+        type(each) for each in drive(LARGE, script, Appearance(ImageStyle.KITTY)).walk.asked
+    ] == [MeasureAt]
 
 
 def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        for keys in ((), ("v",), ("t",), ("escape", "escape", "m")):
+        for keys in ((), ("v",), ("escape", "m")):
             await driven.press(*keys)
-            found = re.findall(r"[ >] +(\d) +(\d+)\.00", driven.text)
+            found = re.findall(r"(?:^| )(\d) (\d+)\.0", driven.read("Table"))
             assert found == list(zip("12345", ("13", "12", "11", "10", "9"), strict=True))
 
     drive(LARGE, script)
-
-
-def test_only_the_suggested_button_is_colored(state: WalkState) -> None:
-    async def script(driven: AppDriver) -> None:
-        for shown, expected in ((state.shown, "do-finish"), (None, "do-shoot")):
-            await driven.send(replace(state, shown=shown))
-            buttons = driven.app.screen.query(KeyButton)
-            colored = [b.id for b in buttons if b.classes & {"-good", "-bad", "-ask", "-busy"}]
-            assert colored == [expected]
-
-    drive(SMALL, script)
 
 
 def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
@@ -203,3 +216,20 @@ def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
         EnterCaliper(9.5),
         EnterCaliper(17, may_be_tag=True),
     ]
+
+
+def test_pasted_readings_count_as_typed_but_sentences_are_no_shortcuts(state: WalkState) -> None:
+    async def paste(driven: AppDriver, text: str) -> None:
+        driven.app.post_message(Paste(text))
+        await driven.settle()
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        await paste(driven, "run for it")
+        await paste(driven, "m")
+        await paste(driven, "8.52\r\n9,1 mm\n")
+        await driven.click_ring("#photo", "3")
+        await paste(driven, "7.5\t")
+
+    asked = drive(LARGE, script).walk.asked
+    assert asked == [EnterCaliper(8.52), EnterCaliper(9.1), EnterCaliper(7.5, 3)]

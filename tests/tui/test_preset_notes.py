@@ -52,14 +52,16 @@ def test_one_key_selects_skip_reason_or_note(
         await driven.send(AIM)
         await driven.press("k")
         assert "2  Bees" in driven.text and "0  Reason 10" in driven.text
-        assert "1 line ignored because" in driven.text and "Enter: OK" in driven.text
+        assert "1 line ignored because" in driven.text and "enter OK" in driven.text
         await driven.press("2")
         await driven.press("k", "escape")
         await driven.press("k", "enter")
         await driven.press("n", "1")
+        await driven.press("n", "space", "1", "enter")
 
     assert drive(SMALL, script).walk.asked == [
         SkipCluster("Bees"),
         SkipCluster(),
         WriteNote("Hail"),
+        WriteNote("1"),
     ]

@@ -1,64 +1,66 @@
-"""A whole block's route fits on screen, even in the smallest terminal."""
+"""The Route screen, with each cluster's state and the open questions."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
+from support.factories.clusters import later, ring
 from support.factories.states import AIM
-from support.screens import LARGE, SMALL, AppDriver, drive
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.revisited import GONE, LEAF, TAG, revisited, without
 
-from fieldcam.types import ClusterState, Stop, WalkRoute
+from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.session.view import WalkView
+from fieldcam.store.rows.fruit import MissingFruitlet
+from fieldcam.tui.screens.route_screen import SYMBOLS
+from fieldcam.types import Answer, ClusterState, Stop
+from fieldcam.types.commands import FinishScan, GoTo, MarkMissing
 
-STATES = list(ClusterState)
 
-
-def block(trees: int, clusters: int) -> WalkRoute:
-    """Return a route with three-digit tags in all states."""
+def test_ten_trees_of_seven_clusters_fit_on_screen() -> None:
+    states = list(ClusterState)
     stops = tuple(
-        Stop(
-            500 + tree * clusters + n,
-            f"tree{tree}",
-            str(tree + 1),
-            STATES[(tree + n) % len(STATES)],
-            (),
-        )
-        for tree in range(trees)
-        for n in range(clusters)
+        Stop(500 + n, f"tree{n // 7}", str(n // 7 + 1), states[n % len(states)], ())
+        for n in range(70)
     )
-    return replace(AIM.route, stops=stops)
-
-
-@pytest.mark.parametrize(
-    ("size", "clusters", "phrase"),
-    [(SMALL, 7, False), (SMALL, 4, True), (LARGE, 7, True), (SMALL, 2, True)],
-)
-def test_ten_trees_fit_on_screen(size: tuple[int, int], clusters: int, phrase: bool) -> None:
-    route = block(10, clusters)
 
     async def script(driven: AppDriver) -> None:
-        await driven.send(replace(AIM, route=route, tag_id=500, progress=None))
+        await driven.send(replace(AIM, route=replace(AIM.route, stops=stops), tag_id=500))
         await driven.press("o")
-        lines = driven.text.splitlines()
-        for tree in range(10):
-            line = next(line for line in lines if line.split()[:1] == [str(tree + 1)])
-            for stop in route.stops[tree * clusters : (tree + 1) * clusters]:
-                assert str(stop.tag_id) in line
-        reported = {"pending", "decide", "RETAKE", "skipped"}
-        assert all(word in driven.text for word in reported)
-        assert ("500 to do" in driven.text) is phrase
-        assert ("ok done" in driven.text) is not phrase
-
-    drive(size, script)
-
-
-def test_longer_cluster_status_is_not_truncated() -> None:
-    first, *others = block(1, 2).stops
-
-    async def script(driven: AppDriver) -> None:
-        for state in (ClusterState.TODO, ClusterState.WAITING, ClusterState.SKIPPED):
-            route = replace(AIM.route, stops=(replace(first, state=state), *others))
-            await driven.send(replace(AIM, route=route, tag_id=500, progress=None))
-            if state is ClusterState.TODO:
-                await driven.press("o")
-        assert "*500 skipped" in driven.text
+        text = driven.text
+        assert all(f"{SYMBOLS[each.state][0]} {each.tag_id}" in text for each in stops)
 
     drive(SMALL, script)
+
+
+@pytest.mark.parametrize(("tag_id", "below"), [(12, 22), (None, 21)])
+def test_enter_goes_to_the_selected_cluster(tag_id: int | None, below: int) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(AIM, tag_id=tag_id))
+        await driven.press("o", "down", "enter")
+        assert driven.title == "Walk"
+
+    assert drive(SMALL, script).walk.asked == [GoTo(below)]
+
+
+@pytest.mark.integration
+def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(state, tag_id=12))
+        await driven.press("o", "left")
+        check_golden("route-120x36", driven.text)
+        assert "? 11" in driven.read("#trees") and "open question" in driven.read("#sentence")
+        await driven.press("v", "f", "h")
+        answer = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.FALLEN)
+        cluster.made.store.append(answer)
+        await driven.send(cluster.state)
+        await driven.press("escape")
+        assert "✓ 11" in driven.read("#trees") and "question" not in driven.read("#sentence")
+
+    with revisited(tmp_path) as cluster:
+        cluster.photograph(cluster.visit, without(later(ring())), LEAF)
+        apply_command(WalkView(cluster.made.store, cluster.visit), FinishScan())
+        state = cluster.state
+        assert state.shown is not None
+        asked = drive(LARGE, script).walk.asked
+    assert asked == [MarkMissing(answer, 3, state.shown.id) for answer in Answer]

@@ -7,13 +7,11 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM
-from support.screens import SMALL, AppDriver, at_both_sizes, check_golden, drive
+from support.screens import SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, small_store
-from textual.geometry import Offset
 from textual.widgets import Input, OptionList
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.session.aiming import AutoCapture
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DiskSpace
@@ -24,7 +22,6 @@ from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.setup import Subject
-from fieldcam.tui.widgets.basic import BigButton
 from fieldcam.types import Setting, VisitSummary
 from fieldcam.types.commands import Shoot, WriteNote
 from fieldcam.types.events import DateChange, DateConfirmationRequested
@@ -70,6 +67,10 @@ def north(setup: WalkSetup) -> WalkSetup:
     return setup
 
 
+def words(driven: AppDriver) -> str:
+    return driven.read(driven.app.screen)
+
+
 async def choose(driven: AppDriver, subject: Subject) -> None:
     """Press Enter on the given line."""
     options = driven.app.screen.query_one(OptionList)
@@ -77,8 +78,7 @@ async def choose(driven: AppDriver, subject: Subject) -> None:
     await driven.press("enter")
 
 
-@at_both_sizes
-def test_settings_are_shown(north: WalkSetup, size: tuple[int, int]) -> None:
+def test_settings_are_shown(north: WalkSetup) -> None:
     north.set_trees(10)
     north.set_setting(BLOOM, 120)
     north.set_setting(BLOOM, 95, north.get_state().trees[1].id)
@@ -87,9 +87,9 @@ def test_settings_are_shown(north: WalkSetup, size: tuple[int, int]) -> None:
 
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
-        check_golden(f"setup-{size[0]}x{size[1]}", driven.text)
+        check_golden("setup-80x24", driven.text)
 
-    drive(size, script, setup=north)
+    drive(SMALL, script, setup=north)
 
 
 def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
@@ -102,7 +102,7 @@ def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
         await choose(driven, Subject.BLOCK)
         for text in ("North", "Home", "Gala", "2026"):
             await driven.type(text)
-        assert "season    Home, Gala, 2026" in driven.text
+        assert "season Home, Gala, 2026" in words(driven)
         await driven.press("escape")
         assert isinstance(driven.app.screen, WalkScreen)
 
@@ -130,18 +130,18 @@ def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Pat
         await choose(driven, Subject.ROUTE)
         await driven.type(str(route))
         for expected in (
-            "Sampled trees               2",
-            "120   1 counted individually",
-            "Target apples per tree      40",
-            "1, last 2026-05-19  Brevis  2.2 kg/ha",
+            "Sampled trees 2",
+            "120 1 counted individually",
+            "Target apples per tree 40",
+            "1, last 2026-05-19 Brevis 2.2 kg/ha",
             "planned, 3 tags",
             "The route has 3 tags in 2 trees.",
         ):
-            assert expected in driven.text
+            assert expected in words(driven)
         await driven.press(*"uuu")
         assert "recorded as you walk, 0 tags so far" in driven.text
-        assert "Sprays                      none" in driven.text
-        assert ("Target apples per tree      unknown") in driven.text
+        assert "Sprays none" in words(driven)
+        assert "Target apples per tree unknown" in words(driven)
 
     drive(SMALL, script, setup=north)
 
@@ -246,10 +246,10 @@ def test_block_details_can_be_corrected(north: WalkSetup, store: Store) -> None:
         await choose(driven, Subject.FACTS)
         for text in ("Home", "Fuji", "2025", "misread"):
             await driven.type(text)
-        assert "season    Home, Fuji, 2025" in driven.text
+        assert "season Home, Fuji, 2025" in words(driven)
         await driven.press("u")
         assert "Undone: the block details." in driven.text
-        assert "season    Home, Gala, 2026" in driven.text
+        assert "season Home, Gala, 2026" in words(driven)
 
     drive(SMALL, script, setup=north)
     sql = "SELECT variety, reason, name FROM block_correction JOIN entry USING (id) JOIN operator"
@@ -263,7 +263,7 @@ def test_mistaken_spray_can_be_removed(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.SPRAYS)
-        assert "2026-05-21  Mistake   (press Enter to remove)" in driven.text
+        assert "2026-05-21 Mistake (press Enter to remove)" in words(driven)
         await driven.press("home", "enter", "enter")
         assert "Remove 2026-05-21  Mistake?" in driven.text
         await driven.press("y")
@@ -294,13 +294,13 @@ def test_form_labels_enter_and_validates_on_leaving_field(north: WalkSetup) -> N
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         await choose(driven, Subject.SPRAYS)
-        assert "NEXT  Enter" in driven.text and "SAVE  Enter" not in driven.text
+        assert "Enter  Next" in driven.text and "Enter  Save" not in driven.text
         await driven.press("x", "enter")
         assert sentence in driven.text
         await driven.type("2026-05-20")
         await driven.type("Brevis")
         assert sentence not in driven.text
-        assert "SAVE  Enter" in driven.text and "NEXT  Enter" not in driven.text
+        assert "Enter  Save" in driven.text and "Enter  Next" not in driven.text
 
     drive(SMALL, script, setup=north)
 
@@ -394,27 +394,25 @@ def test_everything_works_by_mouse(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
         row = list(Subject).index(Subject.TREES)
-        await driven.pilot.click("#subjects", offset=Offset(5, 1 + row))
-        await driven.settle()
+        await driven.click("#subjects", (5, 1 + row))
         assert "How many trees" in driven.text
         await driven.press("4")
-        await click(driven, "SAVE")
+        await click(driven, "Save")
         assert "The block has 4 sampled trees." in driven.text
-        await click(driven, "UNDO")
+        await click(driven, "Undo")
         assert "Undone: the trees." in driven.text
-        await click(driven, "CHANGE")
-        await click(driven, "BACK")
-        await click(driven, "TO THE WALK")
+        await click(driven, "Change")
+        await click(driven, "Back")
+        await click(driven, "To the walk")
         assert isinstance(driven.app.screen, WalkScreen)
 
     drive(SMALL, script, setup=north)
 
 
 async def click(driven: AppDriver, label: str) -> None:
-    """Click the big button with the given label."""
-    buttons = driven.app.screen.query(BigButton)
-    await driven.pilot.click(next(each for each in buttons if label in str(each.label)))
-    await driven.settle()
+    """Click the button, or the key in the footer, that has this label."""
+    buttons = driven.app.screen.query("BigButton, FooterKey")
+    await driven.click(next(each for each in buttons if label in driven.read(each)))
 
 
 def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
@@ -424,9 +422,9 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
             await driven.press(*keys, "e")
             assert "Only the block is required." in driven.text
             await driven.press("e")
-            assert "and press Space" in driven.text
+            assert driven.title == "Walk"
         await driven.press("e", "o")
-        assert "Select a cluster with the arrow keys" in driven.text
+        assert driven.title == "Route"
         await driven.press("escape", "n", "e")
         assert "Note on this visit" in driven.text
 
@@ -486,7 +484,7 @@ def test_clock_set_back_needs_confirmation(
     async def script(driven: AppDriver) -> None:
         assert (
             "The computer's date is 14 May 2026, but the last visit was on 21 May 2026."
-            in " ".join(driven.text.split())
+            in driven.read(".box")
         )
         for key in keys:
             await (driven.type(key) if "-" in key else driven.press(key))
@@ -505,7 +503,7 @@ def test_dead_clock_battery_is_caught_on_first_walk(
     setup.create_block("North")
 
     async def script(driven: AppDriver) -> None:
-        assert "before this version of fieldcam was released" in " ".join(driven.text.split())
+        assert "before this version of fieldcam was released" in driven.read(".box")
         await driven.press("enter", "space")
         assert driven.started == 0
         await driven.press("n")
@@ -531,20 +529,17 @@ def test_walk_past_its_date_needs_confirmation(
             "This walk is dated 21 May 2026, but today is 25 May 2026. Start a new visit"
             " for 25 May 2026? Press N to continue the visit of 21 May 2026."
         )
-        assert question in " ".join(driven.text.split())
+        assert question in driven.read(".box")
         await driven.press("enter", "space", "n")
         assert "Continuing the visit. You can correct visit dates in Setup (E)." in driven.text
         driven.app.check_calendar()
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)
         clock.day += timedelta(days=1)
-        assert AIM.tag_id is not None
-        driven.app.automatic = AutoCapture(True, {AIM.tag_id})
         driven.app.check_calendar()
         await driven.settle()
         await driven.press("y")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert driven.app.automatic.on and driven.app.automatic.is_eligible(AIM)
         assert (driven.started, driven.walk.asked) == (2, ["close"])
 
     drive(SMALL, script, setup=north)
@@ -574,7 +569,7 @@ def test_tag_size_can_be_set(north: WalkSetup) -> None:
         await driven.type("3")
         assert "The side of a tag's black square must be 5 to 200 mm." in driven.text
         await driven.type("30")
-        assert "Tag size, mm                30" in driven.text
+        assert "Tag size, mm 30" in words(driven)
         await driven.press("escape")
         assert isinstance(driven.app.screen, WalkScreen)
         assert (driven.started, driven.walk.asked) == (2, ["close"])
@@ -592,9 +587,9 @@ def test_visit_date_can_be_corrected(north: WalkSetup, store: Store) -> None:
         for text in ("2026-05-19", "a flat battery"):
             await driven.type(text)
         assert "Moved the visit from 21 May 2026 to 19 May 2026." in driven.text
-        assert "Visit dates                 1, last 2026-05-19, 1 corrected" in driven.text
+        assert "Visit dates 1, last 2026-05-19, 1 corrected" in words(driven)
         await choose(driven, Subject.VISITS)
-        assert "2026-05-19   was 2026-05-21 (Ana): a flat" in driven.text
+        assert "2026-05-19 was 2026-05-21 (Ana): a flat" in words(driven)
 
     north.sign_in("Ana")
     drive(SMALL, script, setup=north)
@@ -633,7 +628,7 @@ def test_full_disk_is_reported(north: WalkSetup, monkeypatch: pytest.MonkeyPatch
         with monkeypatch.context() as patch:
             patch.setattr(Store, "append", full)
             await driven.type("3")
-        assert "NOT SAVED: No room is left." in driven.text
+        assert "Not saved: No room is left." in driven.text
 
     drive(SMALL, script, setup=north)
 
@@ -641,6 +636,6 @@ def test_full_disk_is_reported(north: WalkSetup, monkeypatch: pytest.MonkeyPatch
 def test_small_window_shows_a_message(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
-        assert "fieldcam needs a window of 80x24" in " ".join(driven.text.split())
+        assert "fieldcam needs a window of 80x24" in driven.read("#small")
 
     drive((40, 10), script, setup=north)

@@ -30,7 +30,7 @@ def test_signal_during_capture(
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
-        terminal.wait_for("and press Space")
+        terminal.wait_for("Aim at tag")
         terminal.press(" ")
         terminal.wait_for("Hold still")
         os.kill(terminal.pid, number)
@@ -61,7 +61,7 @@ def test_screen_crash_is_logged(
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     monkeypatch.setattr(WalkScreen, "action_skip", skip)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
-        terminal.wait_for("and press Space")
+        terminal.wait_for("Aim at tag")
         terminal.press("k")
         assert terminal.ended() == ExitCode.INTERNAL
         assert terminal.left_on() == []
@@ -72,7 +72,7 @@ def test_screen_crash_is_logged(
 
 def test_signal_during_demo_offer() -> None:
     with Terminal(ask_for_camera) as terminal:
-        terminal.wait_for("DEMO")
+        terminal.wait_for("Demo")
         os.kill(terminal.pid, signal.SIGTERM)
         terminal.ended()
         assert terminal.left_on() == []
@@ -80,14 +80,14 @@ def test_signal_during_demo_offer() -> None:
 
 def test_window_shrinks_during_capture(tmp_path: Path) -> None:
     with Terminal(lambda: walk_in(tmp_path)) as terminal:
-        terminal.wait_for("and press Space")
+        terminal.wait_for("Aim at tag")
         terminal.press(" ")
         terminal.wait_for("Hold still")
         resize(terminal, 40, 10)
         terminal.wait_for("one is 40x10.")
         resize(terminal, 120, 40)
         (tmp_path / EXPOSED).touch()
-        terminal.wait_for("is being analyzed")
+        terminal.wait_for("MEASURING")
         terminal.press("qy")
         assert terminal.ended() == 0
         assert terminal.left_on() == []
@@ -98,7 +98,7 @@ def test_closing_the_terminal_exits_the_app(
 ) -> None:
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
     terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
-    terminal.wait_for("and press Space")
+    terminal.wait_for("Aim at tag")
     pid = terminal.pid
     os.close(terminal.slave)
     os.close(terminal.master)

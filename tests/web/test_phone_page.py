@@ -56,8 +56,8 @@ class Browser:
         await self.ask("Emulation.setDeviceMetricsOverride", **metrics)
 
     async def tap_day_or_night(self, size: tuple[int, int]) -> None:
-        """Tap the right one of the two large buttons at the bottom."""
-        place = {"x": size[0] * 0.75, "y": size[1] - 45, "button": "left", "clickCount": 1}
+        """Tap the first key of the footer."""
+        place = {"x": 50, "y": size[1] - 14, "button": "left", "clickCount": 1}
         for kind in ("mousePressed", "mouseReleased"):
             await self.ask("Input.dispatchMouseEvent", type=kind, **place)
 

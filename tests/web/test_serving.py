@@ -369,7 +369,7 @@ def test_serve_shows_the_walk_and_stops_its_apps_on_exit(
 
     async def look(process: subprocess.Popen[str], url: str) -> int:
         async with ClientSession() as session:
-            await asyncio.wait_for(first_screen(session, url, "saved and is being analyzed"), 60)
+            await asyncio.wait_for(first_screen(session, url, "MEASURING"), 60)
             (app,) = children(process.pid)
             os.kill(process.pid, number)
             await wait_for_exit(app)

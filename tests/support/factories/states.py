@@ -25,9 +25,12 @@ from fieldcam.types import (
     Stop,
     WalkRoute,
 )
+from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.commands import Command, Refresh, StartPreview, StopPreview
+from fieldcam.types.events import Previewed
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import DisplayedCapture, WalkState
+from support.factories.cues import seen, tag
 from support.walks.live import make_walk_result
 from support.walks.stored import small_store
 
@@ -126,15 +129,24 @@ def verdict(
     return replace(AIM, shown=shown.with_numbers(listed.numbers), fruitlets=listed)
 
 
+def with_step(state: WalkState, step: NextStep) -> WalkState:
+    return replace(state, fruitlets=replace(state.fruitlets, next_step=step))
+
+
+def live_frame(guide: Guide = Guide.NOTHING, tag_id: int = 12) -> Previewed:
+    """Return a gray frame of a camera that points at a tag."""
+    return Previewed(np.full((360, 480), 90, np.uint8), Cue(seen(tag(tag_id)), guide=guide))
+
+
 def _summary(result: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
     fruitlets = tuple(
         FruitletSummary(f.id, f.in_target, f.id not in struck, f.diameter_mm, (), f.sd_mm)
         for f in result.fruitlets
     )
-    living = sum(seen.in_target and seen.living for seen in fruitlets)
+    living = sum(each.in_target and each.living for each in fruitlets)
     codes = tuple(reason.code for reason in result.verdict.reasons)
-    tag = None if result.tag is None else result.tag.id
-    return ResultSummary("reading", result.verdict.status, codes, tag, living, fruitlets, "0.0")
+    tag_id = None if result.tag is None else result.tag.id
+    return ResultSummary("reading", result.verdict.status, codes, tag_id, living, fruitlets, "0.0")
 
 
 class StubWalk:
@@ -142,15 +154,15 @@ class StubWalk:
 
     def __init__(self) -> None:
         self.asked: list[Command | Literal["close"]] = []
-        self.previews = 0
-        """The number of active previews."""
+        self.preview: StartPreview | None = None
+        """The command that started the live view, if that is running."""
 
     def submit(self, command: Command) -> None:
         match command:
             case StartPreview():
-                self.previews += 1
+                self.preview = command
             case StopPreview():
-                self.previews -= 1
+                self.preview = None
             case Refresh():
                 """Nothing was written."""
             case _:

@@ -6,7 +6,6 @@ from datetime import date
 
 import pytest
 
-from fieldcam.store.clusters import load_records
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import (
     ClusterRecords,
@@ -23,11 +22,7 @@ SURE_OF = {2: 0.6}
 def track_with(
     monkeypatch: pytest.MonkeyPatch, track: Callable[[ClusterRecords], tuple[Track, ...]]
 ) -> None:
-    """Replace the tracker for the Two days and Growth screens."""
-    monkeypatch.setattr(
-        "fieldcam.dataset.comparison.load_tracks",
-        lambda database, rows: track(load_records(database, rows)),
-    )
+    """Replace the tracker for the Growth screen."""
     monkeypatch.setattr(
         "fieldcam.dataset.forecast.track_records", lambda records, *_: Tracking(track(records))
     )

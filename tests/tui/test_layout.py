@@ -1,0 +1,129 @@
+"""Nothing is cut off in the smallest window, and the pictures grow with a large one."""
+
+import errno
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import usb.core
+from support.factories.clusters import later, ring
+from support.factories.states import AIM, live_frame, verdict, with_step
+from support.screens import LARGE, SMALL, AppDriver, drive
+from support.walks.revisited import LEAF, revisited, without
+from textual.widgets import Footer
+
+from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
+from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.keys import list_key_commands
+from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.pictures import PictureView
+from fieldcam.types import Status
+from fieldcam.types.aiming import Guide
+from fieldcam.types.events import CameraFailed, CameraReady
+from fieldcam.types.scans import NextStep
+from fieldcam.types.state import CameraState
+
+pytestmark = pytest.mark.integration
+
+FORBIDDEN = to_device_error(usb.core.USBError("denied", errno=errno.EACCES))
+"""The longest camera message, which includes the udev rule that the operator must copy."""
+NOTES = (
+    "Using SN-40512345 as the left camera and SN-40512346 as the right, because camera.toml names"
+    " neither.",
+    "SN-40512346 is on a USB 2 port or cable, so each photo takes longer.",
+    UNCALIBRATED_MESSAGE,
+)
+SCREENS = {
+    "": "Walk",
+    "o": "Route",
+    "v": "Cluster",
+    "g": "Growth",
+    "i": "Device",
+    "l": "Log",
+    "m": "Calipers",
+    "z": "Photo",
+}
+
+
+def check_nothing_is_cut_off(driven: AppDriver) -> None:
+    for widget in driven.visible:
+        assert not widget.show_horizontal_scrollbar, driven.text
+        if isinstance(widget, PlainText) and widget.id != "block":  # A long name is shortened.
+            if isinstance(widget.content, str):
+                shown = driven.read(widget).replace(" ", "")
+                assert shown == "".join(widget.content.split()), driven.text
+        elif isinstance(widget, Footer):
+            assert widget.max_scroll_x == 0 and "? Help" in driven.read(widget), driven.text
+
+
+@pytest.mark.parametrize("key", SCREENS, ids=SCREENS.values())
+def test_screen_and_its_help_fit_the_smallest_window(tmp_path: Path, key: str) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(state, block="Row 5, walked without a screen", simulated=True))
+        await driven.press(*key)
+        assert driven.title == SCREENS[key]
+        check_nothing_is_cut_off(driven)
+        commands = list_key_commands(driven.app.screen)
+        await driven.press("question_mark")
+        check_nothing_is_cut_off(driven)
+        shown = driven.read(".box")
+        assert [each for each in commands if f"{each.key} {each.name}" not in shown] == []
+        await driven.press("escape")
+        for event in (CameraFailed(FORBIDDEN), CameraReady("It was too slow.", NOTES)):
+            await driven.send(event)
+            check_nothing_is_cut_off(driven)
+        assert "The camera is ready." in driven.text
+
+    with revisited(tmp_path) as cluster:
+        cluster.photograph(cluster.visit, without(later(ring())), LEAF)
+        state = with_step(cluster.state, NextStep.CONFIRM)
+        drive(SMALL, script)
+
+
+def test_longest_band_is_shown_in_full() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(AIM, camera=CameraState.LOST, camera_error=str(FORBIDDEN)))
+        assert "NO CAMERA" in driven.text
+        check_nothing_is_cut_off(driven)
+
+    drive(SMALL, script)
+
+
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
+def test_scan_survives_resizing_and_its_picture_grows(tmp_path: Path, style: ImageStyle) -> None:
+    state = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        view, sizes = driven.app.screen.query_one("#main", PictureView), []
+        for size in (SMALL, LARGE, (200, 50)):
+            await driven.resize((60, 15))
+            await driven.send(live_frame(Guide.MOVE), state)
+            await driven.resize(size)
+            assert "MOVE LEFT" in driven.text and "4 of 5" in driven.text
+            drawn = driven.get_drawn("#main")
+            assert drawn.pixels is not None or len(drawn.strips) == view.size.height
+            check_nothing_is_cut_off(driven)
+            sizes.append(view.size.area)
+        assert 4 * sizes[0] < 2 * sizes[1] < sizes[2]
+
+    assert len(drive(SMALL, script, Appearance(style)).sound.played) == 1
+
+
+@pytest.mark.parametrize(("opened", "size"), [("", (79, 24)), ("v", (80, 23)), ("o", (40, 10))])
+def test_small_window_ignores_keys(tmp_path: Path, opened: str, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
+        await driven.press(*opened)
+        screens = list(driven.app.screen_stack)
+        await driven.resize(size)
+        await driven.pilot.press(*"fhuvVgoz1", "space", "enter", "pageup", "escape", "ctrl+p")
+        await driven.settle()
+        assert driven.app.screen_stack == screens
+        expected = f"fieldcam needs a window of 80x24, but this one is {size[0]}x{size[1]}."
+        assert driven.read(driven.app.screen) == expected
+        await driven.press("question_mark")
+        assert driven.title == "Help"
+
+    assert not drive(SMALL, script).walk.asked

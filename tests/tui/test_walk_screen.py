@@ -1,0 +1,430 @@
+"""The Walk screen: what it shows and plays, and the command that each key or click sends."""
+
+import random
+import re
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import cast
+
+import pytest
+from support.factories.clusters import later, ring
+from support.factories.states import AIM, live_frame, shown_with, verdict, with_step
+from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
+from support.walks.revisited import LEAF, TAG, TURNED, revisited, without
+from textual.widgets import Input
+
+from fieldcam.errors import CameraUnpluggedError, StorageFullError
+from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.session.actions.scans import finish_if_done
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.view import WalkView
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.keys import join_shutter_keys
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.sound import Tune
+from fieldcam.tui.widgets.basic import BigButton, PlainText
+from fieldcam.tui.widgets.scan import FruitletTable
+from fieldcam.types import (
+    Answer,
+    Presence,
+    ReasonCode,
+    SavedCapture,
+    Status,
+    Verdict,
+)
+from fieldcam.types.aiming import Guide
+from fieldcam.types.commands import (
+    AddByHand,
+    CorrectTag,
+    FinishScan,
+    MarkMissing,
+    MeasureAt,
+    NextTree,
+    Retake,
+    Shoot,
+    SkipCluster,
+    StartPreview,
+    Step,
+    Strike,
+    SwitchTarget,
+    UndoLast,
+    WriteCommand,
+    WriteNote,
+)
+from fieldcam.types.events import (
+    CameraFailed,
+    CameraReady,
+    ConfirmationRequested,
+    Done,
+    Refused,
+    Saved,
+    StorageFailed,
+    VerdictReady,
+)
+from fieldcam.types.scans import NextStep
+from fieldcam.types.state import CameraState
+
+SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
+
+
+def test_log_screen() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(Done("Tag 11 accepted."), Refused("Not now."), AIM)
+        await driven.press("l")
+        assert re.fullmatch(r"[\d:]{8} Tag 11 accepted\. [\d:]{8} Not now\.", driven.read("#lines"))
+
+    drive(SMALL, script)
+
+
+def test_top_bar_names_only_what_is_unusual() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(AIM, simulated=False))
+        assert driven.read("TopBar") == "North May 23 Tree 1 Tag 12 2 of 4 14:32"
+        await driven.send(replace(AIM, free_bytes=999_400_000, failed=1))
+        assert all(each in driven.read("TopBar") for each in ("DEMO", "999 MB free", "1 failed"))
+
+    drive(SMALL, script)
+
+
+KEYS = {
+    "space": Shoot(),
+    "enter": FinishScan(),
+    "r": Retake(),
+    "backspace": Retake(),
+    "plus": AddByHand("capture"),
+    "f": MarkMissing(Answer.FALLEN),
+    "h": MarkMissing(Answer.HIDDEN),
+    "c": SwitchTarget(),
+    "down x": Strike(1),
+    "k enter": SkipCluster(),
+    "u": UndoLast(),
+    "left": Step(-1),
+    "right": Step(1),
+    "w": NextTree(),
+}
+
+
+@pytest.mark.parametrize("has_caps_lock", [False, True])
+def test_each_key_sends_one_command(tmp_path: Path, has_caps_lock: bool) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        for key in " ".join(KEYS).split():
+            await driven.press(key.upper() if has_caps_lock and len(key) == 1 else key)
+
+    assert drive(SMALL, script).walk.asked == list(KEYS.values())
+
+
+def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.press("x", "down", "down", "x", "up", "x", "up", "x", "escape", "x")
+
+    asked = drive(SMALL, script).walk.asked
+    assert asked == [Strike(2), Strike(1), Strike(5)]
+
+
+@pytest.mark.integration
+def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.press("n", *"a", "space", *"leaf", "enter")
+        await driven.press("t", *"2x1", "enter")
+        await driven.press("t", "5", "escape")
+        assert not driven.app.screen.query(Input)
+
+    assert drive(SMALL, script).walk.asked == [WriteNote("a leaf"), CorrectTag(21)]
+
+
+def test_corrections_need_a_photo() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.press("t", "enter", "r", "plus", "c", "x", "z")
+        assert driven.title == "Walk"
+
+    assert not drive(SMALL, script).walk.asked
+
+
+@pytest.mark.integration
+def test_confirmation_ignores_keys_meant_for_walk() -> None:
+    """Pressing Enter twice or Space once too often never accepts an unseen capture."""
+    insisted: list[str] = []
+    doubt = ConfirmationRequested("Keep it anyway?", lambda: insisted.append("yes"))
+
+    async def script(driven: AppDriver) -> None:
+        for answer in ("Y", "n", "escape"):
+            await driven.send(AIM, doubt)
+            for key in ("enter", "space", "r", "backspace"):
+                await driven.press(key)
+                assert "Keep it anyway?" in driven.text
+            await driven.press(answer)
+            assert "Keep it" not in driven.text
+        assert driven.read("#message") == "Canceled."
+
+    assert drive(SMALL, script).walk.asked == []
+    assert insisted == ["yes"]
+
+
+@pytest.mark.integration
+def test_confirmation_can_be_answered_by_mouse() -> None:
+    insisted: list[str] = []
+
+    async def script(driven: AppDriver) -> None:
+        for button in range(2):
+            await driven.send(
+                AIM, ConfirmationRequested("Keep it?", lambda: insisted.append("yes"))
+            )
+            await driven.pilot.click(driven.app.screen.query(BigButton)[button])
+            await driven.settle()
+            assert "Keep it?" not in driven.text
+
+    drive(SMALL, script)
+    assert insisted == ["yes"]
+
+
+def test_confirmation_closes_when_verdict_arrives(tmp_path: Path) -> None:
+    doubt = ConfirmationRequested("This photo has no verdict. Keep it anyway?", lambda: None)
+
+    async def script(driven: AppDriver) -> None:
+        saved = replace(AIM, shown=shown_with(tmp_path))
+        await driven.send(saved, doubt, saved)
+        assert "Keep it anyway?" in driven.text
+        await driven.send(verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED))
+        assert "Keep it anyway?" not in driven.text
+        assert "The action was canceled because the photo's status changed." in driven.text
+
+    drive(SMALL, script)
+
+
+def test_not_saved_warning_stays_until_next_save() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(StorageFailed(StorageFullError("Only 3 MB are free.")), AIM)
+        await driven.send(VerdictReady(SAVED, 11, Verdict(Status.ACCEPT), 400.0), AIM)
+        assert "NOT SAVED" in driven.text and "Only 3 MB are free." in driven.text
+        await driven.send(Saved(SAVED, 12, 12.0), AIM)
+        assert "NOT SAVED" not in driven.text
+
+    assert set(drive(SMALL, script).sound.played) == {Tune.TROUBLE, Tune.PHOTO}
+
+
+def test_each_loss_of_the_camera_is_shown_and_sounded() -> None:
+    error = CameraUnpluggedError("No camera answers.", "Plug it in.")
+    lost = replace(AIM, camera=CameraState.LOST, camera_error=str(error))
+
+    async def script(driven: AppDriver) -> None:
+        for _ in range(2):
+            await driven.send(AIM, live_frame(Guide.HOLD))
+            assert "Live" in driven.text
+            await driven.send(CameraFailed(error, lost=True), lost, lost)
+            assert str(error) in driven.read("#sentence") and "Live" not in driven.text
+            await driven.send(CameraReady(missed="It was unplugged."))
+            assert "The last photo was not taken: It was unplugged." in driven.text
+
+    assert drive(SMALL, script).sound.played == [Tune.TROUBLE] * 2
+
+
+def test_late_keys_do_not_close_another_screen() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.pilot.press("question_mark", *"zzz")
+        await driven.settle()
+        assert isinstance(driven.app.screen, WalkScreen)
+        await driven.press("question_mark")
+        await driven.pilot.click("#keys", times=2)
+        await driven.settle()
+        assert isinstance(driven.app.screen, WalkScreen)
+
+    drive(SMALL, script)
+
+
+@pytest.mark.integration
+def test_ctrl_c_shows_the_quit_key() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        for keys in ("", *"olvgi"):
+            await driven.press("escape", *keys, "ctrl+c")
+            assert "Press Q to quit" in driven.text and not driven.app.screen.query("Toast")
+
+    drive(SMALL, script)
+
+
+def test_digits_typed_into_a_question_beep(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        beeps: list[None] = []
+        await driven.send(AIM)
+        monkeypatch.setattr(driven.app, "bell", lambda: beeps.append(None))
+        await driven.press("q", "1", "full_stop", "5")
+        assert len(beeps) == 2
+
+    drive(SMALL, script)
+
+
+def test_covered_screen_does_not_repaint_the_top_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        walk_screen = driven.app.screen
+        await driven.press("l")
+        repaints: list[object] = []
+        with monkeypatch.context() as patch:
+            patch.setattr(driven.app.screen, "refresh", lambda *_, **__: repaints.append(None))
+            walk_screen.query_one("#message", PlainText).update("changed while covered")
+            await driven.settle()
+        assert not repaints
+        driven.app.pop_screen()
+        await driven.settle()
+        assert "changed while covered" in driven.text
+
+    drive(SMALL, script)
+
+
+def test_each_cue_sounds_once_unless_muted(tmp_path: Path) -> None:
+    asking, done = (verdict(tmp_path, Status.ACCEPT, fruitlets=count) for count in (4, 5))
+    left = with_step(asking, NextStep.LEFT)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        for guide in (Guide.CLOSER, Guide.CLOSER, Guide.HOLD, Guide.MOVE):
+            await driven.send(live_frame(guide))
+        await driven.send(Saved(SAVED, 12, 9.0), left, live_frame(Guide.MOVE), left)
+        await driven.press("s")
+        await driven.send(Saved(SAVED, 12, 9.0), asking)
+        await driven.press("s")
+        await driven.send(done, done)
+
+    assert drive(SMALL, script).sound.played == [Tune.CLOSER, Tune.PHOTO, Tune.LEFT, Tune.DONE]
+
+
+def test_question_is_answered_by_buttons_or_a_remote(tmp_path: Path) -> None:
+    asking = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
+    *sized, last = verdict(tmp_path, Status.ACCEPT).fruitlets.fruitlets
+    rows = (*sized, replace(last, presence=Presence.SEEN, diameter_mm=None))
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(asking)
+        check_golden("walk-question-80x24", driven.text)
+        await driven.click("#do-fallen")
+        await driven.click("#do-hidden")
+        await driven.press("pageup", "pagedown", "lower_volume", "raise_volume", "space")
+        await driven.send(replace(asking, fruitlets=replace(asking.fruitlets, fruitlets=rows)))
+        assert driven.read("#do-fallen") == "F Not a fruitlet"
+        await driven.press("pageup")
+        await driven.send(AIM)
+        assert not driven.app.screen.query_one("#answers").display
+        await driven.press("pageup", "pagedown", "lower_volume", "raise_volume")
+
+    answers = [MarkMissing(Answer.FALLEN), MarkMissing(Answer.HIDDEN)] * 3
+    assert drive(SMALL, script).walk.asked == [*answers, Shoot(), Strike(5), *[Shoot()] * 4]
+
+
+def test_live_view_runs_only_while_the_screen_is_on_top() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        for key in ("question_mark", "o", "k"):
+            assert driven.walk.preview == StartPreview()
+            await driven.press(key)
+            assert not driven.walk.preview
+            await driven.send(live_frame(Guide.CLOSER))
+            await driven.press("escape")
+
+    assert not drive(SMALL, script).sound.played
+
+
+def test_switches_are_remembered() -> None:
+    found: list[object] = []
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM, Saved(SAVED, 12, 9.0))
+        found.append((driven.walk.preview, driven.app.theme, bool(driven.sound.played)))
+        await driven.press("a", "d", "s")
+        assert driven.walk.preview == StartPreview(len(found) == 2)
+
+    for _ in range(3):
+        drive(SMALL, script)
+    default = StartPreview(True), "fieldcam-dark", True
+    assert found == [default, (StartPreview(False), "fieldcam-light", False), default]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
+def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) -> None:
+    async def script(driven: AppDriver) -> None:
+        table = driven.app.screen.query_one(FruitletTable)
+        await driven.send(state)
+        for picture, text, number in (("#main", "2", 2), ("#side", "3", 3), ("#side", "3", None)):
+            await driven.click_ring(picture, text)
+            assert table.picked_number == number
+        await driven.click_ring("#main", "3?")
+        await driven.send(live_frame(Guide.MOVE, TAG))
+        if style is ImageStyle.BLOCKS:
+            check_golden("walk-live-120x36", driven.text)
+        for text, number in (("1", 1), ("3?", 3)):
+            await driven.click_ring("#main", text)
+            assert table.picked_number == number
+        await driven.click(table, (3, 2))
+        assert table.picked_number == 1
+        await driven.send(replace(AIM, folder=state.folder))
+        assert "Last visit" not in driven.text
+
+    with revisited(tmp_path) as cluster:
+        cluster.photograph(cluster.visit, without(later(ring())), LEAF)
+        state = cluster.state
+        (missing,) = state.fruitlets.unsettled
+        assert state.shown is not None and missing.expected is not None
+        asked = drive(LARGE, script, Appearance(style)).walk.asked
+    assert asked == [MeasureAt(state.shown.id, missing.expected.center_px)]
+
+
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.integration)])
+def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> None:
+    """Random views, answers, clicks and undos go through the screen, the session and the store."""
+    rng, tallies = random.Random(seed), set[str]()
+
+    async def take_step(driven: AppDriver, step: str) -> None:
+        if step == "view":
+            pose = replace(rng.choice([LEAF, TURNED]), orbit_deg=rng.choice([-30, 0, 30]))
+            cluster.photograph(cluster.visit, rng.sample(list(later(ring())), 4), pose)
+            finish_if_done(view)
+        elif step == "click":
+            await driven.click("#fruitlets", (3, rng.randint(2, 7)))
+        else:
+            await driven.press(*step.split())
+        while driven.walk.asked:
+            with suppress(CommandRefusedError):
+                apply_command(view, cast(WriteCommand, driven.walk.asked.pop(0)), confirmed=True)
+
+    async def script(driven: AppDriver) -> None:
+        steps = ["view", "view", "click", "f", "h", "down x", "plus", "r", "u", "u"] * 2
+        for step in ("view", *rng.sample(steps, len(steps))):
+            await take_step(driven, step)
+            await driven.send(state := view.build_state())
+            rows = re.findall(
+                r"\d+ (\d+\.\d|\N{EN DASH} fallen|\N{EN DASH})", driven.read("#fruitlets")
+            )
+            sized, on_tree = sum("." in e for e in rows), sum("fallen" not in e for e in rows)
+            assert len(rows) == len(state.fruitlets.fruitlets)
+            tallies.add(tally := driven.read("#tally"))
+            assert tally == (f"{sized} of {on_tree}" if state.fruitlets.used else "")
+
+    with revisited(tmp_path) as cluster:
+        view = WalkView(cluster.made.store, cluster.visit)
+        drive(SMALL, script)
+    assert len(tallies) > 3
+
+
+def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FIELDCAM_SHUTTER_KEYS", "f5, f6, escape")
+    assert set(join_shutter_keys("z").split(",")) >= {"space", "pagedown", "f5", "f6", "z"}
+    assert "escape" not in join_shutter_keys()
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.press("f5", "z")
+        for learned in ("z", "escape"):
+            driven.app.action_learn_key()
+            await driven.settle()
+            assert "Press the button on the remote." in driven.text
+            await driven.press(learned)
+        assert "Set FIELDCAM_SHUTTER_KEYS=z to keep it" in driven.text
+        await driven.press("z", "f6", "space")
+
+    assert drive(SMALL, script).walk.asked == [Shoot()] * 4
