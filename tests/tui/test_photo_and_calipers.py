@@ -18,7 +18,6 @@ from fieldcam.tui.widgets.sketch import (
     Marks,
     PhotoSketch,
     Point,
-    list_questioned_spots,
     list_weak_detections,
 )
 from fieldcam.types import Answer
@@ -117,14 +116,6 @@ def test_ring_of_a_fruitlet_centers_it_and_a_questioned_one_measures(
     assert state.shown is not None
     asked = drive(SMALL, script, Appearance(style)).walk.asked
     assert asked == [MeasureAt(state.shown.id, NEIGHBOR_PX)]
-
-
-def test_spots_that_the_verdict_mentions_are_circled(state: WalkState) -> None:
-    shown = state.shown
-    assert shown is not None and shown.result is not None
-    spots_px = (550.0, 200.0), shown.result.target[0].center_px
-    marked = replace(shown, result=replace(shown.result, unsure_px=spots_px))
-    assert list_questioned_spots(marked) == [NEIGHBOR_PX, spots_px[0]]
 
 
 def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:

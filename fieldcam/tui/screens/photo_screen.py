@@ -23,7 +23,6 @@ from fieldcam.tui.widgets.sketch import (
     Ring,
     get_cluster_center,
     get_target_fruitlets,
-    list_questioned_spots,
     list_weak_detections,
     mark_photo,
 )
@@ -196,7 +195,7 @@ class PhotoScreen(Page):
         elif self._has_overlay:
             weak = (
                 Ring(Ellipse(spot, WEAK_PX, WEAK_PX, 0.0), "?", Tone.ASK, spot, is_dashed=True)
-                for spot in list_questioned_spots(shown)
+                for spot in list_weak_detections(shown)
             )
             marks = Marks((*mark_photo(shown, Tone.GOOD), *weak), has_crosshair=True)
         window = self._center_px, HEIGHTS_PX[self._level]

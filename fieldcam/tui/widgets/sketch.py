@@ -295,16 +295,6 @@ def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
     return sorted(spots, key=lambda spot: dist(spot, center))
 
 
-def list_questioned_spots(shown: DisplayedCapture) -> list[Point]:
-    """Return the weak detections, and the spots without a ring that the verdict mentions."""
-    unsure_px, outlined = (
-        shown.result.unsure_px if shown.result else (),
-        get_target_fruitlets(shown),
-    )
-    free = (spot for spot in unsure_px if not any(each.mask.covers(spot) for each in outlined))
-    return list(dict.fromkeys([*list_weak_detections(shown), *free]))
-
-
 def get_cluster_center(shown: DisplayedCapture) -> Point:
     """Return the center of an analyzed capture's target cluster, or else of its tag or image."""
     assert shown.result is not None
