@@ -55,6 +55,8 @@ class Pilot:
         self._observed_s = self._aimed_since_s = self._chosen_s = self._tag_seen_s = -math.inf
         self._steady_since_s = self._useful_since_s = math.inf
         self._travel, self._photos_in_place = 0.0, 0
+        self.reopened: int | None = None
+        """The tag of which the operator last asked for another view, until a key finishes it."""
         self.has_just_finished = False
         """Whether the current scan was finished since the operator came to its cluster."""
 
@@ -70,10 +72,10 @@ class Pilot:
     def note_command(self, command: c.Command, tag_id: int | None) -> None:
         """Take note of a command of the operator's that applied to a cluster."""
         if isinstance(command, c.FinishScan):
-            self._scans[tag_id].is_closed = True
+            self._scans[tag_id].is_closed, self.reopened = True, None
         elif isinstance(command, c.Retake | c.AddByHand | c.UndoLast):
             scan, self._photos_in_place = self._scans[tag_id], 0
-            scan.is_closed, scan.photos = False, 0
+            scan.is_closed, scan.photos, self.reopened = False, 0, tag_id
             # The operator needs a moment to aim again, or to undo another step.
             self._steady_since_s, self.has_just_finished = math.inf, False
             if not isinstance(command, c.AddByHand):
@@ -91,8 +93,11 @@ class Pilot:
 
     def get_aimed_tag(self, now_s: float) -> int | None:
         """Return the tag that the camera points at, or None if that is not known now."""
-        is_recent = now_s - self._observed_s < SWITCH_S
-        return self._aimed.id if self._aimed is not None and is_recent else None
+        return self._aimed.id if self._aimed is not None and self.is_watching(now_s) else None
+
+    def is_watching(self, now_s: float) -> bool:
+        """Return whether previews are arriving."""
+        return now_s - self._observed_s < SWITCH_S
 
     def observe(self, cue: Cue, now_s: float) -> tuple[Guide, c.Shoot | c.OpenCluster | None]:
         """Return what to tell the operator about a preview, and the command that is due, if any."""

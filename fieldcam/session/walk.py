@@ -161,7 +161,9 @@ class LiveWalk:
                 self._check_shutter()
                 aimed = self._pilot.get_aimed_tag(monotonic())
                 if not confirmed:
-                    is_done = self._pilot.has_just_finished
+                    is_done = self._pilot.has_just_finished and not self._pilot.is_watching(
+                        monotonic()
+                    )
                     self._store.transact(move_to_subject, self._view, aimed, is_done)
                 is_meant = aimed is not None and aimed == self._view.get_current_tag()
                 self._fire(plan_shot(self._view, confirmed or is_meant))
@@ -296,6 +298,7 @@ class LiveWalk:
         status = self._analysis.status
         published = replace(
             state,
+            is_reopened=self._pilot.reopened == state.tag_id,
             camera=camera,
             camera_error=self._camera_error,
             camera_notes=self._camera_notes,

@@ -221,6 +221,8 @@ class WalkState:
     """The number of this visit's captures that are waiting for analysis."""
     failed: int = 0
     """The number of captures whose analysis failed. The operator can retry them."""
+    is_reopened: bool = False
+    """Whether the operator has asked for another view of a finished scan."""
     camera: CameraState = CameraState.READY
     camera_error: str = ""
     """The camera's error message if the connection is lost."""

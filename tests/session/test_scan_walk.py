@@ -15,6 +15,7 @@ from fieldcam.session.view import TYPICAL_CAPTURE_BYTES, VIEWS_PER_SCAN
 from fieldcam.store.clusters import load_cluster_rows, load_tracks
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.queries.history import list_visit_captures
+from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import (
     Action,
@@ -282,7 +283,7 @@ def test_shutter_retakes_the_rejected_last_photo_of_a_finished_scan(
     first: WalkHarness, command: c.Command
 ) -> None:
     scan_first_cluster(first)
-    first.after(command, Done)
+    assert build_band(first.after(command, Done)[1], None).tune in (Tune.LEFT, Tune.RIGHT)
     state = first.shoot(view(ring(), -35))
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
     assert list_actions(first) == [Action.ACCEPT, Action.ACCEPT, Action.RETAKE, Action.ACCEPT]
@@ -355,3 +356,11 @@ def test_shutter_photographs_the_cluster_that_the_camera_points_at(
     while not first.listener.next(Previewed).cue.seen.tags:
         pass
     assert first.after(c.Shoot(), Saved)[0].tag_id == 21
+
+
+def test_shutter_does_not_guess_the_next_cluster_if_the_live_view_shows_no_tag(
+    first: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.session.pilot.Pilot.is_watching", lambda *_: True)
+    scan_first_cluster(first)
+    assert first.after(c.Shoot(), ConfirmationRequested)[1].tag_id == TAG

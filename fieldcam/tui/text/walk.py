@@ -50,7 +50,7 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
         return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
     # A scan that was left unfinished resumes when the operator comes back.
     is_finished = state.cluster_state is ClusterState.ACCEPTED and guide is Guide.NOTHING
-    if is_finished or listed.next_step is NextStep.DONE:
+    if (is_finished and not state.is_reopened) or listed.next_step is NextStep.DONE:
         return _announce_done(state)
     if listed.next_step is NextStep.CONFIRM:
         sentence = "No fruitlet was found. Walk on if the cluster has none."
