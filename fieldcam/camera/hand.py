@@ -21,7 +21,7 @@ from fieldcam.types.state import CameraState, WalkState
 
 FLASH_S = 0.8
 """The flash's recharge time."""
-MOVE_S = 1.5
+MOVE_S, PATIENCE_S = 1.5, 6.0
 WAITING_FRAME_S = 0.25
 LINGER_S = {NextStep.DONE: 0.5, NextStep.CONFIRM: 5.0}
 """How long the hand stays at a cluster that needs no more views."""
@@ -108,6 +108,10 @@ class HandHeldCamera(VirtualCamera):
 
     def preview(self, deadline_s: float) -> Preview | None:
         """Return the live view, or None until the first one is rendered."""
+        is_stuck = self._clock() > self._start_s + PATIENCE_S and not self._photos[self._goal]
+        has_arrived = self._shown is not None and self._shown[0] == self._goal
+        if self.follows_cues and has_arrived and is_stuck:  # The tag cannot be read from here.
+            self.turn(-1 if self._goal.yaw_deg > 0 else 1)
         with self._lock:
             self._check_cable()
             goal, now_s = self._goal, self._clock()

@@ -16,11 +16,9 @@ from fieldcam.types.state import CameraState, WalkState
 
 STEADY_PER_S = 0.06
 """In image widths. This is about 2 cm per second at the cluster."""
-SWEEP_PER_S = 0.4
-"""A camera that turns this fast has left its cluster."""
 MIN_TRAVEL = 0.05
 """The motion, in image widths, that tells a move to another angle from a tremor."""
-STEADY_S, UNSURE_STEADY_S = 0.25, 1.0
+STEADY_S, UNSURE_STEADY_S = 0.15, 1.0
 """How long to hold still, and how long if the tag does not show that the angle is new."""
 NEW_ANGLE_DEG, FILL_ANGLE_DEG = 28.0, 14.0
 """The separation from all earlier photos that the first three need, and that later ones need."""
@@ -66,7 +64,13 @@ class Pilot:
         if before is not None and before.tag_id != state.tag_id:
             self._photos_in_place, self._tag_seen_s, self._chosen_s = 0, -math.inf, now_s
             self.has_just_finished = False
-        elif before is not None and before.cluster_state is not state.cluster_state:
+        elif before is not None and len(state.fruitlets.used) > len(before.fruitlets.used):
+            self._tag_seen_s = now_s  # A view that counts shows the cluster as surely as its tag.
+        if (
+            before is not None
+            and before.tag_id == state.tag_id
+            and before.cluster_state is not state.cluster_state
+        ):
             self.has_just_finished = state.cluster_state is ClusterState.ACCEPTED
 
     def note_command(self, command: c.Command, tag_id: int | None) -> None:
@@ -126,8 +130,6 @@ class Pilot:
             self._useful_since_s = math.inf
         if aimed is not None:
             self._tag_seen_s = now_s if aimed.id == state.tag_id else -math.inf
-        elif cue.motion_per_s > SWEEP_PER_S:
-            self._tag_seen_s = -math.inf
         # In wind, or in an unsteady hand, waiting longer would not give a better photo.
         waited_s = max(now_s - self._useful_since_s - 1, 0.0)
         if cue.motion_per_s > STEADY_PER_S * (1 + waited_s):
@@ -168,8 +170,10 @@ class Pilot:
         listed, has_moved = state.fruitlets, self._travel > MIN_TRAVEL
         if (aimed := self._aimed) is None:
             # From the side, the card may be edge-on. The scan uses such a view only if it fits.
-            is_beside = listed.used and has_moved and now_s - self._tag_seen_s < EDGE_ON_S
-            return (Guide.HOLD, UNSURE_STEADY_S) if is_beside else (Guide.FIND_TAG, None)
+            if not listed.used or now_s - self._tag_seen_s > EDGE_ON_S:
+                return Guide.FIND_TAG, None
+            is_steady = has_moved and self._steady_since_s <= now_s
+            return (Guide.HOLD, UNSURE_STEADY_S) if is_steady else (Guide.MOVE, None)
         if (wrong_range := _judge_range(aimed, seen)) is not None:
             return wrong_range, None
         is_rejected = state.shown is not None and state.shown.record.action is Action.RETAKE

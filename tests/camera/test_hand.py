@@ -12,7 +12,7 @@ from support.factories.results import CAMERA
 from support.factories.states import AIM, shown_with
 from support.walks.stored import raw_pair
 
-from fieldcam.camera.hand import FLASH_S, LINGER_S, MOVE_S, HandHeldCamera
+from fieldcam.camera.hand import FLASH_S, LINGER_S, MOVE_S, PATIENCE_S, HandHeldCamera
 from fieldcam.camera.virtual import CameraFault, CaptureRequest, Prepared
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.types import Preview
@@ -159,3 +159,8 @@ def test_unplugged_camera_has_no_live_view(bench: Bench) -> None:
     bench.hand.inject_fault(None)
     bench.hand.open()
     assert bench.locate() == (12, 0)
+
+
+def test_hand_tries_another_angle_if_no_photo_is_taken(bench: Bench) -> None:
+    bench.look(PATIENCE_S + 1)
+    assert bench.locate() == (12, 20)

@@ -26,7 +26,7 @@ from fieldcam.session.aiming import (
     get_preview_folder,
     make_thumbnail,
 )
-from fieldcam.session.pilot import STEADY_PER_S, SWEEP_PER_S
+from fieldcam.session.pilot import STEADY_PER_S
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.types import ImageU8, Preview
 from fieldcam.types.aiming import Cue, Guide
@@ -242,7 +242,7 @@ def test_exposure_and_a_moving_leaf_are_not_motion() -> None:
 
 
 def test_another_scene_is_a_sweep() -> None:
-    assert measure_shift(make_scene(seed=1)) / aiming.FRAME_S > SWEEP_PER_S
+    assert measure_shift(make_scene(seed=1)) / aiming.FRAME_S > 5 * STEADY_PER_S
 
 
 class LiveView:

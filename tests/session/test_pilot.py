@@ -13,7 +13,6 @@ from fieldcam.session.pilot import (
     MAX_PHOTOS,
     MAX_PHOTOS_IN_PLACE,
     STEADY_PER_S,
-    SWEEP_PER_S,
     Pilot,
 )
 from fieldcam.types import Action, ClusterState, TagPose
@@ -94,7 +93,7 @@ def test_photo_is_taken_once_the_camera_is_steady(walker: Walker) -> None:
 def test_each_new_angle_gets_one_photo(begun: Walker) -> None:
     between = tag(11, yaw_deg=17)  # This is worth a photo only after three wide angles.
     for view, photos in ((LEFT, 1), (LEFT, 0), (FRONT, 0), (between, 0), (RIGHT, 1), (between, 1)):
-        begun.aim(view, motion=0.9 * SWEEP_PER_S)
+        begun.aim(view, motion=0.35)
         assert begun.aim(view) == photos
 
 
@@ -124,15 +123,14 @@ def test_move_counts_even_if_the_tag_seems_not_to_have_turned(begun: Walker) -> 
     assert begun.aim(FRONT, for_s=10.0) == 1
 
 
-def test_edge_on_card_does_not_stall_the_scan(begun: Walker) -> None:
-    begun.aim(motion=MOVING)
+@pytest.mark.parametrize("motion", [MOVING, 0.7])
+def test_edge_on_card_does_not_stall_the_scan(begun: Walker, motion: float) -> None:
+    begun.aim(motion=motion)
     assert begun.aim(for_s=10.0) == 1
 
 
-@pytest.mark.parametrize(
-    ("motion", "for_s"), [(1.2 * SWEEP_PER_S, 0.4), (0.9 * SWEEP_PER_S, EDGE_ON_S), (0.0, 1.0)]
-)
-def test_no_tagless_photo_after_a_sweep_a_long_way_or_no_move(
+@pytest.mark.parametrize(("motion", "for_s"), [(0.7, EDGE_ON_S), (0.0, 1.0)])
+def test_no_tagless_photo_after_a_long_way_or_no_move(
     begun: Walker, motion: float, for_s: float
 ) -> None:
     assert not begun.aim(motion=motion, for_s=for_s) + begun.aim(for_s=10.0)
