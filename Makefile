@@ -60,6 +60,8 @@ torture: $(VENV)/.test-ready
 bench: $(VENV)/.export-ready
 	$(BIN)/python -m export benchmark $(BENCH_ARGS)
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.uvc_walk
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.hand_walk
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.hand_walk --sloppy
 
 # SCRIPT names a module of tests/benchmarks.
 measure: $(VENV)/.test-ready

@@ -1,6 +1,6 @@
 """Print a Markdown table of the app's latency and resource use (`make measure`).
 
-Usage: PYTHONPATH=tests python -m benchmarks [--only keys points times idle captures networks]
+Usage: PYTHONPATH=tests python -m benchmarks [--only points times idle captures networks]
 """
 
 import argparse
@@ -23,19 +23,10 @@ from torture.paths import IMPORTS
 from benchmarks.apps import InstrumentedApp, Scenery, render, run_instrumented_app
 from benchmarks.quick import QUICK
 
-KEYS = {
-    "right": ("\x1b[C", "Next tag", "At tag"),
-    "left": ("\x1b[D", "Previous tag", "At tag"),
-    "capture": (" ", "Taking|Photographing|Hold still", "saved"),
-    "skip": ("k\r", "[Ss]kipping", "skipped"),
-    "undo": ("u", "Undoing", "Undone"),
-}
-"""The keys to press, and patterns for their acknowledgment and their completion."""
 POINT_ANSWERS = "No fruit was found|Added a fruitlet|That fruitlet is"
 ARROWS = ("\x1b[C", "\x1b[B", "\x1b[D", "\x1b[A")
 KEY_S = 2.0
-PRESSES = 40
-CAPTURES, CAPTURES, READ = 3, 1000, 200
+SCENES, CAPTURES, READ = 3, 1000, 200
 SETTLE_S, IDLE_S = 10.0, 60.0
 
 
@@ -45,7 +36,7 @@ def main() -> None:
     say(f"{os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} before this began;")
     say(f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC.\n")
     say("| figure | measured | goal |\n| --- | ---: | ---: |")
-    scenery = render(CAPTURES)
+    scenery = render(SCENES)
     for name in options.only:
         with tempfile.TemporaryDirectory(prefix="measuring-") as folder:
             for line in PARTS[name](Path(folder), scenery):
@@ -59,30 +50,6 @@ def say(line: str) -> None:
 
 def p95(values: Sequence[float]) -> float:
     return quantiles(values, n=20)[-1]
-
-
-def _keys(folder: Path, scenery: Scenery) -> Iterator[str]:
-    """Measure key latency while captures are analyzed continuously."""
-    with run_instrumented_app(folder, scenery) as app:
-        received_ms: list[float] = []
-        done_ms: list[float] = []
-        for number in range(PRESSES):
-            while app.pending < 2:
-                app.terminal.press(" ")
-                app.look_on(0.3)
-            for keys, listener, done in KEYS.values():
-                took_ms = _pressed(app, keys, listener, done)
-                received_ms.append(took_ms[0])
-                done_ms.append(took_ms[1])
-                app.look_on(0.05 + 0.01 * (number % 7))
-    for place, name in enumerate(KEYS):
-        own = received_ms[place :: len(KEYS)]
-        yield f"| {name} to screen: slowest (median {median(own):.0f} ms) | {max(own):.0f} ms | |"
-    for what, goal, took in ("screen", "50 ms", received_ms), ("its answer", "", done_ms):
-        yield (
-            f"| key press to {what}, both networks running: p95 of {len(took)}"
-            f" (median {median(took):.0f} ms) | {p95(took):.0f} ms | {goal} |"
-        )
 
 
 def _pressed(reported: InstrumentedApp, keys: str, listener: str, done: str) -> tuple[float, float]:
@@ -197,7 +164,6 @@ def _networks(folder: Path, scenery: Scenery) -> Iterator[str]:
 
 
 PARTS = {
-    "keys": _keys,
     "points": _points,
     "times": _times,
     "idle": _idle,

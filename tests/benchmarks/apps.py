@@ -12,8 +12,9 @@ from support.terminals import ESCAPE, Terminal
 from support.walks.live import ScriptedCamera
 from torture.long_row import open_row
 
-from fieldcam.camera.simulated import SimulatedCamera, SimulatedVisit, plan_block
+from fieldcam.camera.simulated import plan_block
 from fieldcam.session.walk import LiveWalk
+from fieldcam.simulator import render_capture
 from fieldcam.store.store import Store
 from fieldcam.tui.runner import run_app
 from fieldcam.types import Calibration, EntryId, PixelFormat, RawPair
@@ -22,7 +23,6 @@ from fieldcam.types.images import to_bayer
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.supervisor import WORKER_COMMAND, Supervisor
 
-RENDER_S = 300.0
 PATIENCE_S = 120.0
 
 
@@ -37,10 +37,8 @@ class Scenery:
 def render(captures: int) -> Scenery:
     """Render clusters of one simulated block, which takes seconds for each."""
     block = plan_block(1, captures)
-    with SimulatedCamera(block, [SimulatedVisit(index, 0) for index in range(captures)]) as camera:
-        assert camera.calibration is not None
-        pairs = [_to_raw_pair(camera.capture(RENDER_S)) for _ in range(captures)]
-        return Scenery(camera.calibration, pairs)
+    shots = [render_capture(block, index, 0) for index in range(captures)]
+    return Scenery(shots[0].calibration, [_to_raw_pair(each.raw) for each in shots])
 
 
 def _to_raw_pair(rendered: RawPair) -> RawPair:

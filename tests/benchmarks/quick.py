@@ -6,7 +6,7 @@ from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
-from fieldcam.types.state import PreviewResult
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.main import serve
 
 QUICK = (*PYTHON, "-m", "benchmarks.quick")

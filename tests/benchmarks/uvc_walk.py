@@ -23,7 +23,7 @@ from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind
-from fieldcam.types.commands import GoTo, Shoot, StartPreview, StopPreview
+from fieldcam.types.commands import GoTo, Retake, Shoot, StartPreview, StopPreview
 from fieldcam.types.events import (
     AnalysisFailed,
     CameraFailed,
@@ -64,6 +64,7 @@ def walk(data: Path, captures: int) -> None:
                     if isinstance(event, Saved):
                         saved_s = perf_counter()
                         live.submit(StopPreview())
+                live.submit(Retake())  # Otherwise the scan would end.
                 times_s = saved_s - pressed_s, perf_counter() - pressed_s
                 memory_mb = measure_memory_mb(Path("/proc/self"))
                 figures = event.verdict.status, *times_s, rate_hz, memory_mb
@@ -71,11 +72,11 @@ def walk(data: Path, captures: int) -> None:
 
 
 def aim(live: LiveWalk, events: SimpleQueue[LiveEvent], wait_s: float) -> float:
-    """Start previews and return how often they count fruit, in Hz, `wait_s` after the last."""
-    live.submit(StartPreview())
+    """Start previews and return their rate, in Hz, `wait_s` after the last."""
+    live.submit(StartPreview(is_automatic=False))
     times_s: list[float] = []
     while len(times_s) <= PREVIEWS:
-        if isinstance(event := events.get(timeout=PATIENCE_S), Previewed) and event.cue.fruitlets:
+        if isinstance(events.get(timeout=PATIENCE_S), Previewed):
             times_s.append(perf_counter())
     sleep(wait_s)
     return PREVIEWS / (times_s[-1] - times_s[0])
@@ -120,7 +121,7 @@ def main(captures: int) -> None:
     sys.stdout.write(f"\nZED Mini, {captures} captures ({statuses}), medians:\n")
     for name, part in (("without previews", rows[1::2]), ("while aiming", rows[::2])):
         saved_s, total_s, rate_hz = (median(float(row[k]) for row in part) for k in (1, 2, 3))
-        rate = f"; {rate_hz:.1f} counted previews per second" if rate_hz else ""
+        rate = f"; {rate_hz:.1f} previews per second" if rate_hz else ""
         sys.stdout.write(
             f"- {name}: key press to saved {saved_s:.2f} s, to verdict {total_s:.2f} s{rate}\n"
         )
