@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from fieldcam.types import Action, ClusterState, Floats, TagPose
 from fieldcam.types import commands as c
-from fieldcam.types.aiming import Cue, Guide, PreviewResult, compute_bearing
+from fieldcam.types.aiming import Cue, Guide, PreviewResult, compute_bearing, measure_angle_deg
 from fieldcam.types.blocks import SETTLED_STATES
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState, WalkState
@@ -53,6 +53,8 @@ class Pilot:
         self._observed_s = self._aimed_since_s = self._chosen_s = self._tag_seen_s = -math.inf
         self._steady_since_s = self._useful_since_s = math.inf
         self._travel, self._photos_in_place = 0.0, 0
+        self.turned: float | None = None
+        """The value of `Cue.turned` for the last preview."""
         self.reopened: int | None = None
         """The tag of which the operator last asked for another view, until a key finishes it."""
         self.has_just_finished = False
@@ -107,6 +109,7 @@ class Pilot:
         """Return what to tell the operator about a preview, and the command that is due, if any."""
         if (state := self._state) is None or cue.seen.calibration is None:
             return Guide.NOTHING, None
+        self.turned = None
         self._watch(cue, state, now_s)
         if (aimed := self._aimed) is not None and aimed.id != state.tag_id:
             return self._follow(aimed, cue.seen, state, now_s)
@@ -181,7 +184,8 @@ class Pilot:
             return Guide.HOLD, UNSURE_STEADY_S if state.shown else STEADY_S
         taken, bearing = self._scans[state.tag_id].bearings, compute_bearing(aimed)
         apart_deg = NEW_ANGLE_DEG if len(taken) < 3 else FILL_ANGLE_DEG
-        if all(bearing @ each < math.cos(math.radians(apart_deg)) for each in taken):
+        self.turned = min([1.0, *(measure_angle_deg(bearing, each) / apart_deg for each in taken)])
+        if self.turned == 1:
             return Guide.HOLD, STEADY_S
         # A small tag's pose is ambiguous, and its card swings, so the operator may know better.
         return Guide.MOVE, 2 * UNSURE_STEADY_S if has_moved else None

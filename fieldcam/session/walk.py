@@ -264,7 +264,9 @@ class LiveWalk:
             return
         guide, command = self._pilot.observe(preview.cue, monotonic())
         guide = guide if command is None else Guide.NOTHING
-        self._aiming.publish(preview.image, replace(preview.cue, guide=guide))
+        self._aiming.publish(
+            preview.image, replace(preview.cue, guide=guide, turned=self._pilot.turned)
+        )
         if command is not None:
             self._is_stale = True
             self._handle(command)

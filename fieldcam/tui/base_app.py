@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from threading import Lock
 from time import monotonic
 from types import FrameType
 from typing import Any, Generic, TypeVar
@@ -145,7 +146,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
             os.environ.pop("NO_COLOR", None)  # Textual would honor even an empty value.
         # Without color, keep the terminal's own colors. Bold and reverse video still work.
         super().__init__(ansi_color=None if appearance.color else True)
-        self.appearance, self.switches = appearance, load_switches()
+        self.appearance, self.switches, self._saving = appearance, load_switches(), Lock()
         for theme in (DARK, LIGHT):
             self.register_theme(theme)
         self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name
@@ -158,8 +159,13 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
     def toggle(self, switch: Switch) -> bool:
         """Turn a switch on or off, remember that, and return whether it is now on."""
         self.switches ^= {switch}
-        save_switches(self.switches)
+        # Flushing the file could wait behind a photo that is being saved.
+        self.run_worker(self._save_switches, group="switches", thread=True)
         return switch in self.switches
+
+    def _save_switches(self) -> None:
+        with self._saving:
+            save_switches(self.switches)
 
     def action_switch_theme(self) -> None:
         """Switch between the day and night themes."""

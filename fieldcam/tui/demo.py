@@ -54,7 +54,7 @@ from fieldcam.types import DataKind, EntryId
 from fieldcam.types.cameras import CameraPreset
 from fieldcam.types.commands import Walk
 from fieldcam.types.events import Changed, Listener, LiveEvent
-from fieldcam.types.state import WorkerConfig
+from fieldcam.types.state import WalkState, WorkerConfig
 from fieldcam.vision.model_registry import find_models
 
 if TYPE_CHECKING:
@@ -176,8 +176,9 @@ class DemoApp(FieldcamApp):
     """The app on a simulated row, with keys for the hand that holds the camera."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("j", "jump", "Jump ahead", tooltip="Jump to a later day"),
+        Binding("j", "jump", "Jump", tooltip="Jump to a later day"),
         Binding("p", "resume", "Play", tooltip="Demo: let the hand go on"),
+        Binding("g", "growth", "Growth", show=False, id="growth", tooltip="Growth: thin again?"),
     ]
 
     def __init__(self, row: SimulatedRowWalk, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
@@ -188,6 +189,10 @@ class DemoApp(FieldcamApp):
         self._first_notice = None if self.opens_on_advice else Notice(PLAYING)
         self._is_jumping = False
         super()._begin_walk()
+
+    def _show_state(self, state: WalkState) -> None:
+        if not self._is_jumping:  # A walk that is being closed reports its analysis as stopped.
+            super()._show_state(state)
 
     def intercept_key(self, key: str) -> bool:
         """Pause the hand at any key on the Walk screen, and move it with the arrow keys."""

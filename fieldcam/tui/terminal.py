@@ -30,7 +30,7 @@ CONSOLE_TABLE = str.maketrans(
     "╭╮╰╯┏┓┗┛┣┫┻╋━╸╺╶╴╷╵╻╹┃✓✗●○◀▶▁▂▃▅▆▇▏▎▊▔…\N{EN DASH}", "┌┐└┘┌┐└┘├┤┴┼─────│││││√x■·◄►_▄▄▄██    .-"
 )
 """Replacements from code page 437, which every font of the Linux console has."""
-_ASCII_TABLE = str.maketrans("█▀▄▌▐─═│║┌┐└┘├┤┬┴┼←→↑↓▼▲►◄·•√■±", "#####-=||+++++++++<>^vv^><.*+*~")
+_ASCII_TABLE = str.maketrans("█▀▄▌▐─═│║┌┐└┘├┤┬┴┼←→↑↓▼▲►◄·•√■±°", "#####-=||+++++++++<>^vv^><.*+*~d")
 
 
 @dataclass(frozen=True, slots=True)

@@ -66,6 +66,13 @@ class Cue:
     flash_ready: bool | None = None
     """None if the camera has no flash."""
     guide: Guide = Guide.NOTHING
+    turned: float | None = None
+    """The fraction of the way to a useful new angle, or None if it is unknown or not wanted."""
+
+
+def measure_angle_deg(one: Floats, other: Floats) -> float:
+    """Return the angle between two (3,) unit vectors."""
+    return math.degrees(math.acos(min(max(float(one @ other), -1.0), 1.0)))
 
 
 def compute_bearing(tag: TagPose) -> Floats:

@@ -137,11 +137,7 @@ class DeviceScreen(Page):
         for item in items:
             if item.name and table.row_count and self.has_class("-tall"):
                 table.add_row()
-            symbol = (
-                Text("✗", colors["error"])
-                if item.bad
-                else Text("✓" * bool(item.name), colors["success"])
-            )
+            symbol = Text("✗", colors["error"]) if item.bad else Text("·" * bool(item.name))
             text = Text(item.text, colors["error"] if item.bad else "")
             table.add_row(symbol, Text(item.name.capitalize(), colors["secondary"]), text)
         self.query_one("#fact-lines", PlainText).update(table)

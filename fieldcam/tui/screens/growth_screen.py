@@ -67,6 +67,7 @@ class GrowthView(FullScreen):
     def body(self) -> ComposeResult:
         """Yield the recommendation, and below it the summary or the details."""
         yield BandView()
+        yield PlainText("A forecast needs two visits, at least three days apart.", id="waiting")
         with Vertical(id="summary"):
             with Horizontal(id="tiles"):
                 for title in text.TILES:
@@ -108,6 +109,11 @@ class GrowthView(FullScreen):
         """Ask for the bloom count, the target or a spray."""
         raise NotImplementedError
 
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer the keys about a forecast only once there is one."""
+        is_missing = action in ("answer", "details", "matches") and self._growth is None
+        return not is_missing and super().check_action(action, parameters)
+
     def action_details(self) -> None:
         """Switch between the summary and the details."""
         self.toggle_class("-details")
@@ -135,6 +141,7 @@ class GrowthView(FullScreen):
         """Remember and display a finished forecast, or the reason why there is none."""
         self._growth = growth
         self.set_class(growth is not None, "-ready")
+        self.refresh_bindings()
         if growth is None:
             self.query_one(BandView).show(Band(Tone.PLAIN, "○ NO FORECAST", problem))
             return
@@ -153,7 +160,7 @@ class GrowthView(FullScreen):
         warnings = [
             Content.assemble(("! ", "bold $warning"), format_warning(each, in_full=False))
             for each in growth.warnings
-        ] or [Content.assemble(("✓ ", "$success"), "Nothing needs checking.")]
+        ] or [Content.assemble(("✓ ", "$success"), "There are no warnings.")]
         self.query_one("#warnings", PlainText).update(Content("\n").join(warnings))
         self.query_one("#check").border_title = (
             f"Check ({len(warnings)})" if warnings[1:] else "Check"

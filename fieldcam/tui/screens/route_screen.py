@@ -43,9 +43,9 @@ VISIT_HEADINGS = (
     "retaken",
     "pending",
     "sizes",
-    "mean mm",
-    "min",
-    "s each",
+    "mm",
+    "minutes",
+    "s/cluster",
 )
 
 

@@ -1,7 +1,9 @@
 """The Walk screen, with the live view, the next step and the cluster's fruitlet list."""
 
+import math
 from collections.abc import Callable
 from functools import partial
+from time import monotonic
 from typing import ClassVar, cast
 
 from textual.app import ComposeResult
@@ -32,6 +34,7 @@ REMOTE_ANSWERS = {
     **dict.fromkeys(("pagedown", "raise_volume"), "hidden"),
 }
 """A remote's two buttons during a question. One with a single button gives the harmless answer."""
+PROBLEM_S = 10.0
 NEED_A_PHOTO = ("retake", "one_more", "correct_tag", "other_target", "strike")
 
 
@@ -84,6 +87,7 @@ class WalkScreen(RoutePage):
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
         self._heard: object = None
+        self._expiry_s = math.inf
         self._offered: object = None
         """What the footer's keys last depended on."""
 
@@ -124,7 +128,10 @@ class WalkScreen(RoutePage):
             self.query_store(state.folder, query, partial(self._set_last, state))
 
     def show_preview(self, frame: Previewed) -> None:
-        """Display a live frame."""
+        """Display a live frame, and drop a complaint that nobody has a hand free to dismiss."""
+        if monotonic() > self._expiry_s:
+            super().show_notice(Notice(""))
+            self._expiry_s = math.inf
         self._frame = frame
         self._redraw()
 
@@ -134,6 +141,7 @@ class WalkScreen(RoutePage):
             self._unsaved = notice.text if notice.unsaved else ""
         if not (notice.unsaved or notice.is_routine):
             super().show_notice(notice)
+            self._expiry_s = monotonic() + PROBLEM_S if notice.bad else math.inf
         self._redraw()
 
     @property
@@ -233,7 +241,7 @@ class WalkScreen(RoutePage):
     def action_strike(self) -> None:
         """Mark the selected row as not being a fruitlet."""
         if (picked := self.query_one(ScanView).table.picked) is None:
-            self.show_notice(Notice("Select a fruitlet with Up or Down first.", bad=True))
+            self.show_notice(Notice("Select a fruitlet in the table first.", bad=True))
         else:
             self.walk.submit(c.Strike(picked.number))
 

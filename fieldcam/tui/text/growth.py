@@ -71,7 +71,7 @@ def list_figures(growth: GrowthReport) -> Iterator[tuple[float | None, str]]:
     else:
         now = max(evidence.visits[1], evidence.today or date.min)
         days = max(((window.closes_on or now) - now).days, 0)
-        yield days, f"more {'day' if days == 1 else 'days'}\nfruit is {window.diameter_mm:.1f} mm"
+        yield days, f"more {'day' if days == 1 else 'days'}\ngood fruit {window.diameter_mm:.1f} mm"
 
 
 def list_visit_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:

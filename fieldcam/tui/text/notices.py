@@ -7,6 +7,7 @@ from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import cluster_name, events
 from fieldcam.types.events import Alternative, SyncOutcome, SyncResult
+from fieldcam.types.scans import NextStep
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +40,8 @@ def to_notice(event: events.LiveEvent) -> Notice | None:
         case events.VerdictReady(_, tag_id, verdict, duration_ms, step):
             outcome = f"photo {verdict.status}" if step is None else step
             text = f"{_format_cluster(tag_id)}: {outcome} ({duration_ms / 1000:.1f} s)."
+            if step is NextStep.RETAKE and verdict.reasons:
+                return Notice(f"The photo was not used. {verdict.reasons[0].text}", bad=True)
             return Notice(text, is_routine=True)
         case events.AnalysisFailed(_, tag_id, error):
             return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.TROUBLE)

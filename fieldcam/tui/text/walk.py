@@ -126,7 +126,10 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
     if cue is None:
         return None
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
+    is_flawed = state.fruitlets.next_step is NextStep.RETAKE and state.shown is not None
     match cue.guide:
+        case Guide.HOLD if is_flawed and state.shown and not state.shown.record.action:
+            return None  # The flaw is what the operator needs to know.
         case Guide.CLOSER:
             return Band(
                 Tone.ASK, "▲ CLOSER", f"{name} is too far.", "▲ CLOSER", Tune.CLOSER, "closer"
@@ -188,11 +191,10 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
     press = " Then press Space." if cue is None else ""
     if listed.next_step in (NextStep.LEFT, NextStep.RIGHT):
         step, arrow = listed.next_step, "◀" if listed.next_step is NextStep.LEFT else "▶"
-        reason = "More fruit may be hidden from this side."
+        circle = f"Circle the cluster by {listed.turn_deg}°"
+        reason = f"{circle} to check for hidden fruit."
         if listed.unsettled:
-            reason = f"{_name_unsettled(listed)} no size yet."
-        elif listed.count_before is not None:
-            reason = "One more angle will make sure."
+            reason = f"{_name_unsettled(listed)} no size yet. {circle}."
         if cue is not None and cue.guide is Guide.FIND_TAG:
             reason = f"Keep tag {state.tag_id} in view."
         headline, badge = f"{arrow} MOVE {step.upper()}", f"{arrow} {step.upper()}"
@@ -202,6 +204,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
         tone = Tone.ASK if state.space_warning else Tone.PLAIN
         sentence = f"Aim at {'the tag' if state.tag_id is None else f'tag {state.tag_id}'}."
+        press = press and " Space takes the photo."
         return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
     flaws = (*(each.text for each in shown.result.verdict.reasons[:1]), *state.warnings)
     sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."

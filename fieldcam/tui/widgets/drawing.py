@@ -107,7 +107,7 @@ def _draw_paths(image: ImageU8, paths: Sequence[np.ndarray], color: str, width: 
 def draw_labels(
     image: ImageU8, placed: Sequence[Placed], badge: tuple[str, Tone] | None
 ) -> ImageU8:
-    """Return an (h, w, 3) picture with the rings' labels, and the badge in its lower right."""
+    """Return an (h, w, 3) picture with the rings' labels, and the badge above the tag."""
     picture = Image.fromarray(image)
     for each in placed:
         x, y, radius = each.label
@@ -116,7 +116,7 @@ def draw_labels(
     if badge is not None:
         height = max(min(picture.height // 8, picture.width // 7), 12)
         pill = _render_pill(badge[0], FILLS[badge[1]], height, 0.22)
-        corner = picture.width - pill.width - height // 4, picture.height - height - height // 4
+        corner = picture.width - pill.width - height // 4, height // 4
         picture.paste(pill, corner, pill)
     return np.asarray(picture)
 

@@ -1,7 +1,7 @@
 """Widgets that show a sketch: in true pixels, in colored cells, or as a diagram."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from itertools import count
 from textwrap import wrap
@@ -286,9 +286,10 @@ class PixelView(PictureView):
         """Render and encode the picture with all its marks."""
         size, line_px = (cells[0] * self.cell_px[0], cells[1] * self.cell_px[1]), self.cell_px[1]
         image, crop = sketch.render(size)
-        draw_lines(image, sketch.marks, crop, line_px / 9)
-        placed = place_labels(sketch.marks.rings, crop, size, 0.62 * line_px)
-        image = draw_labels(image, placed, sketch.marks.badge)
+        marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
+        draw_lines(image, marks, crop, line_px / 9)
+        placed = place_labels(marks.rings, crop, size, 0.62 * line_px)
+        image = draw_labels(image, placed, marks.badge)
         pixels: str | ImageU8 = image
         if self._is_kitty:
             pixels = encode_kitty(image, self._image_id, cells)

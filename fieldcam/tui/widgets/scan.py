@@ -28,6 +28,7 @@ from fieldcam.types.scans import FruitletList, ListedFruitlet
 from fieldcam.types.state import DisplayedCapture, WalkState
 
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
+TURN_CELLS = 14
 RANGE_CELLS, RANGE_MARGIN = 20, 0.4
 """The length of the range bar, and how far it extends beyond the working range, as a fraction."""
 
@@ -89,7 +90,7 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
             (sd, "$secondary"),
         ]
         if rate is not None:
-            cells = min(max(round(BAR_CELLS * rate / FULL_BAR_MM_PER_DAY), 1), BAR_CELLS)
+            cells = min(max(round(BAR_CELLS * rate / FULL_BAR_MM_PER_DAY), 0), BAR_CELLS)
             return [*size, f"{rate:+.2f}", ("━" * cells, "$primary"), ("✓", "$success")]
         if row.is_uncertain:
             return [*size, "", ("match?", "$warning"), ("?", "$warning")]
@@ -101,6 +102,16 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     elif not row.is_settled:
         symbol, style = "?", "$warning"
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
+
+
+def format_turn(cue: Cue | None) -> Content:
+    """Return a bar that fills as the camera nears a useful new angle, if one is wanted."""
+    if cue is None or cue.turned is None:
+        return Content()
+    cells = round(TURN_CELLS * cue.turned)
+    filled = "━" * cells, "$success" if cue.turned == 1 else "$warning"
+    rest = "─" * (TURN_CELLS - cells), "$line"
+    return Content.assemble(("move ", "$secondary"), filled, rest, ("● ", filled[1]), "   ")
 
 
 def format_range(cue: Cue | None) -> Content:
@@ -129,10 +140,9 @@ class ScanView(Horizontal):
         self.table = FruitletTable("fruitlets")
 
     def compose(self) -> ComposeResult:
-        """Yield the three panels, and the range below the first."""
-        with Vertical(id="left"):
-            with titled(self._main_panel, "Photo"):
-                yield self._main
+        """Yield the three panels, the first with the gauges."""
+        with titled(self._main_panel, "Photo"):
+            yield self._main
             yield PlainText(id="range")
         with Vertical(id="right"):
             yield titled(self.table, "Fruitlets")
@@ -152,7 +162,7 @@ class ScanView(Horizontal):
         main: PhotoSketch | LiveSketch | None = photo
         title = "Photo"
         if frame is not None and not is_checking:
-            main, title = LiveSketch(frame, mark_live(frame, state.tag_id, listed)), "Live"
+            main, title = LiveSketch(frame, mark_live(frame, state)), "Live"
         if main is not None and band.badge:
             main = replace(main, marks=replace(main.marks, badge=(band.badge, band.tone)))
         self._main.draw(main, "Waiting for the camera.")
@@ -160,7 +170,12 @@ class ScanView(Horizontal):
         _set_titles(
             self.table, "Fruitlets", format_count(len(listed.used), "view") * bool(listed.used)
         )
-        self.query_one("#range", PlainText).update(format_range(cue))
+        is_roomy = self._main.size.width >= 60
+        self.query_one("#range", PlainText).update(
+            format_turn(cue) + format_range(cue)
+            if is_roomy
+            else format_turn(cue) or format_range(cue)
+        )
         if last is not None and last.record.day is not None:
             self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
             _set_titles(self._side_panel, f"Last visit, {format_day(last.record.day)}")

@@ -27,10 +27,11 @@ from fieldcam.types import (
     Region,
     TagPose,
 )
+from fieldcam.types.aiming import compute_bearing, measure_angle_deg
 from fieldcam.types.events import Previewed
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.scans import FruitletList
-from fieldcam.types.state import DisplayedCapture
+from fieldcam.types.state import DisplayedCapture, WalkState
 
 Size = tuple[int, int]
 """A width and height in sketch pixels."""
@@ -45,6 +46,8 @@ LIVE_FIELD_MM = 210.0
 MAX_GAP_MM = 60.0
 """A fruitlet that is farther than this from all members of a cluster is on another spur."""
 TYPICAL_MM = 8.0
+SAME_VIEW_DEG = 8.0
+"""Farther from the last photo, the card's swing puts the live rings beside the fruit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +103,8 @@ class Marks:
     has_crosshair: bool = False
     line_from: Point | None = None
     """The start of a line to the crosshair."""
+    is_rough: bool = False
+    """Whether the rings are good enough only for a diagram."""
 
     def list_extremes(self) -> list[Point]:
         """Return two opposite corners of the square around each ring."""
@@ -216,12 +221,12 @@ def mark_missing(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Ring
                 yield Ring(outline, f"{each.number}?", Tone.ASK, outline.center_px, is_dashed=True)
 
 
-def mark_live(frame: Previewed, tag_id: int | None, listed: FruitletList) -> Marks:
+def mark_live(frame: Previewed, state: WalkState) -> Marks:
     """Return the marks of a live frame. Its fruitlets are placed by their tag, and not detected."""
     if (camera := frame.cue.seen.calibration) is None or (tag := frame.cue.seen.aimed) is None:
         return Marks()
     step, rings = camera.width_px / frame.image.shape[1], []
-    for each in listed.fruitlets if tag.id == tag_id else ():
+    for each in state.fruitlets.fruitlets if tag.id == state.tag_id else ():
         refs = (*each.refs, *each.earlier_refs)
         if each.place_mm is None or each.presence is Presence.FALLEN or not refs:
             continue
@@ -232,7 +237,13 @@ def mark_live(frame: Previewed, tag_id: int | None, listed: FruitletList) -> Mar
         text, tone = (str(each.number), Tone.GOOD) if is_sized else (f"{each.number}?", Tone.ASK)
         rings.append(Ring(outline, text, tone, refs[0], is_dashed=not is_sized))
     corners_px = tuple((step * x, step * y) for x, y in tag.corners_px)
-    return Marks(tuple(rings), replace(tag, corners_px=corners_px))
+    last = state.shown.result.tag if state.shown and state.shown.result else None
+    is_exact = (
+        last is not None
+        and last.rotation is not None
+        and measure_angle_deg(compute_bearing(last), compute_bearing(tag)) < SAME_VIEW_DEG
+    )
+    return Marks(tuple(rings), replace(tag, corners_px=corners_px), is_rough=not is_exact)
 
 
 def sketch_photo(
