@@ -33,7 +33,7 @@ from fieldcam.types import ClusterState, DataKind
 from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import find_models
 
-CLUSTERS, RECORDED = 50, 2
+CLUSTERS, RECORDED = 40, 2
 DISPLAY, CELLS, SCREEN_PX = ":73", "120x36", (1200, 720)
 XTERM = (
     *("xterm", "-ti", "vt340", "-tn", "xterm-256color", "-xrm", "*numColorRegisters: 256"),

@@ -49,7 +49,7 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     demo.add_argument("--headless", action="store_true", help="run without a screen")
     demo.add_argument(
-        "--clusters", type=parse_positive_count, default=50, metavar="N", help="clusters in the row"
+        "--clusters", type=parse_positive_count, default=40, metavar="N", help="clusters in the row"
     )
     demo.add_argument(
         "--scanned",

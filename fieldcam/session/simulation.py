@@ -128,7 +128,7 @@ def walk_row(
             with closing(rig.start_walk(store, visit, events.put)) as walk:
                 for index, tag_id in enumerate(row.tag_ids):
                     for on, ahead in stops[stops.index((day, index)) :][:2]:
-                        for view in range(3 if on == days[0] else 2):
+                        for view in range(3):
                             camera.prepare(SimulatedVisit(ahead, on, view))
                     camera.aim(index, day)
                     walk.submit(GoTo(tag_id))

@@ -87,7 +87,7 @@ class CrowdedDay(OrchardDay):
         view, camera = super().make(request), self.orchard.row.calibration
         other = self.tag_ids[(self.tag_ids.index(request.tag_id) + 1) % len(self.tag_ids)]
         cell_px = 2 * round(3.5 * camera.px_per_mm(NEIGHBOR_MM[2]) / 2)
-        card = self.orchard.call(_render_card, other).repeat(cell_px, 0).repeat(cell_px, 1)
+        card = _render_card(other).repeat(cell_px, 0).repeat(cell_px, 1)
         x, y = camera.project(np.array(NEIGHBOR_MM)).astype(int) // 2 * 2
         assert view.live is not None
         shift_px = round(camera.disparity_px(NEIGHBOR_MM[2]))
