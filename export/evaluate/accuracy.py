@@ -22,6 +22,7 @@ from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pai
 from export.data.rendered import RenderedPair, read_truth
 from export.evaluate import boxes, frames, out_of_distribution, photos, sizes
 from export.evaluate.ablation import analyze_pair
+from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.errors import InputError
@@ -245,7 +246,11 @@ def iter_sections(
     """
     pipeline = Pipeline.from_models(models)
     hashes = ", ".join(f"{role} `{digest[:12]}`" for role, digest in models.hashes.items())
-    yield from (INTRODUCTION, f"Networks: {hashes}.\n", FRAMES)
+    yield from (
+        INTRODUCTION,
+        f"Measured with fieldcam {__version__}. Networks: {hashes}.\n",
+        FRAMES,
+    )
     missing = "Not measured, because `--{}` was not given.\n".format
     yield evaluate_frames(pipeline, real / "fruitlets", runs) if real else missing("real")
     yield from ("## Other real fruit\n", TOMATOES)
@@ -259,6 +264,7 @@ def iter_sections(
         yield missing("calipered")
     yield APPLES
     yield evaluate_boxes(models, real / "apples_green") if real else missing("real")
+    yield Path(__file__).with_name("scans.md").read_text(encoding="utf-8")
     yield RENDERED
     yield evaluate_rendered(pipeline, {"flash": VALIDATION, "daylight": DAYLIGHT_VALIDATION})
     yield UNFAMILIAR
