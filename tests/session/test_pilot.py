@@ -276,3 +276,8 @@ def test_cluster_chosen_by_key_outranks_the_old_aim(
 def test_uncalibrated_camera_is_not_guided(walker: Walker) -> None:
     cue = Cue(PreviewResult((replace(FRONT, translation_mm=None, rotation=None),)))
     assert {walker.pilot.observe(cue, CUE_S * k) for k in range(9)} == {(Guide.NOTHING, None)}
+
+
+def test_the_pilot_reports_how_much_of_the_turn_is_done(begun: Walker) -> None:
+    begun.aim(tag(11, yaw_deg=14))
+    assert begun.pilot.turned == pytest.approx(0.5, abs=0.1)

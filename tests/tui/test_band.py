@@ -143,3 +143,8 @@ def test_states_tell_whether_records_were_stored(tmp_path: Path) -> None:
         assert not view.build_state().has_same_records(second)
         unknown = replace(first, records_version=None)
         assert not unknown.has_same_records(unknown)
+
+
+def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) -> None:
+    blurred = verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED)
+    assert look(blurred, Guide.HOLD)[:2] == (Tone.BAD, "✗ RETAKE")
