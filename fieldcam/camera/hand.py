@@ -108,10 +108,11 @@ class HandHeldCamera(VirtualCamera):
 
     def preview(self, deadline_s: float) -> Preview | None:
         """Return the live view, or None until the first one is rendered."""
-        is_stuck = self._clock() > self._start_s + PATIENCE_S and not self._photos[self._goal]
+        is_stuck = self._flashed_s < self._start_s < self._clock() - PATIENCE_S
         has_arrived = self._shown is not None and self._shown[0] == self._goal
         if self.follows_cues and has_arrived and is_stuck:  # The tag cannot be read from here.
-            self.turn(-1 if self._goal.yaw_deg > 0 else 1)
+            following = (SCAN_YAWS_DEG.index(self._goal.yaw_deg) + 1) % len(SCAN_YAWS_DEG)
+            self.move_to(replace(self._goal, yaw_deg=SCAN_YAWS_DEG[following]))
         with self._lock:
             self._check_cable()
             goal, now_s = self._goal, self._clock()

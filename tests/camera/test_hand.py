@@ -163,4 +163,4 @@ def test_unplugged_camera_has_no_live_view(bench: Bench) -> None:
 
 def test_hand_tries_another_angle_if_no_photo_is_taken(bench: Bench) -> None:
     bench.look(PATIENCE_S + 1)
-    assert bench.locate() == (12, 20)
+    assert bench.locate() == (12, -40)
