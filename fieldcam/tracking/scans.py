@@ -16,10 +16,14 @@ from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ClusterRecords, Track, TrackedVisit, View
 from fieldcam.types import Ellipse, Presence, Sighting
-from fieldcam.types.scans import MAX_VIEWS, FruitletList, ListedFruitlet, NextStep
+from fieldcam.types.scans import (
+    FIRST_VISIT_VIEWS,
+    MAX_VIEWS,
+    FruitletList,
+    ListedFruitlet,
+    NextStep,
+)
 
-FIRST_VISIT_VIEWS = 3
-"""The separate angles that a first visit needs, because nobody knows what is hidden."""
 SEPARATE_DEG = 15.0
 """Views that are closer together hide the same fruitlets."""
 WIDE_STEP_DEG = 40.0

@@ -501,7 +501,9 @@ class FieldcamApp(NavigationApp):
 
     def _announce(self, notice: Notice) -> None:
         """Log a notice, play its sound and show it on all open screens."""
-        self.log_lines.append(f"{datetime.now():%H:%M:%S}  {notice.text}")
+        self.log_lines.append(
+            f"{datetime.now():%H:%M:%S} {'✗' if notice.bad else ' '} {notice.text}"
+        )
         if notice.tune is not None:
             self.play(notice.tune)
         for screen in self.mounted_screens:

@@ -12,6 +12,7 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 from shutil import rmtree
+from threading import Event
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual import work
@@ -52,9 +53,9 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind, EntryId
 from fieldcam.types.cameras import CameraPreset
-from fieldcam.types.commands import Walk
+from fieldcam.types.commands import StopPreview, Walk
 from fieldcam.types.events import Changed, Listener, LiveEvent
-from fieldcam.types.state import WalkState, WorkerConfig
+from fieldcam.types.state import CameraState, WalkState, WorkerConfig
 from fieldcam.vision.model_registry import find_models
 
 if TYPE_CHECKING:
@@ -183,7 +184,7 @@ class DemoApp(FieldcamApp):
 
     def __init__(self, row: SimulatedRowWalk, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
         super().__init__(*arguments, **options)
-        self._row, self._is_jumping = row, False
+        self._row, self._is_jumping, self._idle = row, False, Event()
 
     def _begin_walk(self) -> None:
         self._first_notice = None if self.opens_on_advice else Notice(PLAYING)
@@ -191,6 +192,8 @@ class DemoApp(FieldcamApp):
         super()._begin_walk()
 
     def _show_state(self, state: WalkState) -> None:
+        is_busy = state.camera is CameraState.EXPOSING or state.analysis.pending
+        self._idle.clear() if is_busy else self._idle.set()
         if not self._is_jumping:  # A walk that is being closed reports its analysis as stopped.
             super()._show_state(state)
 
@@ -231,6 +234,8 @@ class DemoApp(FieldcamApp):
 
     @work(thread=True, group="walk")
     def _jump(self, walk: Walk) -> None:
+        walk.submit(StopPreview())
+        self._idle.wait(RENDER_DEADLINE_S)  # A photo without a result would keep its scan open.
         walk.close()
         self.walk, row = None, self._row
         view = WalkView(row.store, row.store.ensure_visit(row.block, row.today))

@@ -9,12 +9,8 @@ from textual.screen import Screen
 
 from fieldcam.tui.keys import KeyCommand, list_key_commands
 
-FIRST_COMMANDS = (
+APP_COMMANDS = (
     ("Route", "Go to any cluster, or see the visits", "route"),
-    ("Set up a remote shutter button", "Use your own button as the shutter", "learn_key"),
-)
-"""The name, description and action of the commands listed before the camera's own."""
-OTHER_COMMANDS = (
     ("Calipers", "Walk the route without a camera", "calipers"),
     ("Cluster", "Photos, matches and open questions", "cluster"),
     ("Growth", "Whether to spray again, and why", "growth"),
@@ -26,7 +22,9 @@ OTHER_COMMANDS = (
     ("Theme: day or night", "Switch colors", "switch_theme"),
     ("Sound: on or off", "Tones and speech", "mute"),
     ("Restart the analysis", "Use this if the analysis has stopped", "restart_analysis"),
+    ("Set up a remote shutter button", "Use your own button as the shutter", "learn_key"),
 )
+"""The name, description and action of the commands that every screen has."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,19 +48,11 @@ def iter_palette_commands(
     for command in list_key_commands(screen):
         if command.node is screen and not command.action.startswith("app."):
             yield SystemCommand(command.name, command.key, partial(_run, app, command))
-    yield from _iter_app_commands(app, FIRST_COMMANDS)
+    for name, description, action in APP_COMMANDS:
+        yield SystemCommand(name, description, getattr(app, f"action_{action}"))
     for extra in extra_commands:
         yield SystemCommand(extra.name, extra.description, partial(run_extra, extra))
-    yield from _iter_app_commands(app, OTHER_COMMANDS)
     yield SystemCommand("Quit", "Quit the walk and resume later", app.exit)
-
-
-def _iter_app_commands(
-    app: App[None], commands: Sequence[tuple[str, str, str]]
-) -> Iterator[SystemCommand]:
-    """Yield a palette entry for each (name, description, app action name) triple."""
-    for name, description, action in commands:
-        yield SystemCommand(name, description, getattr(app, f"action_{action}"))
 
 
 def _run(app: App[None], command: KeyCommand) -> None:

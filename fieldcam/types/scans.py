@@ -8,6 +8,8 @@ from fieldcam.types.fruitlets import Presence
 from fieldcam.types.images import Ellipse
 from fieldcam.types.records import FruitletNumbers, FruitletRef
 
+FIRST_VISIT_VIEWS = 3
+"""The separate angles that a first visit needs, because nobody knows what is hidden."""
 MAX_VIEWS = 5
 """After this many views, a scan asks the operator instead of asking for another view."""
 

@@ -24,7 +24,7 @@ SENTENCES = {
         " Press E for Setup, then choose Route to import a CSV file."
     ),
     ("No fruit was found there.", Alternative.MARK_EDGES): (
-        "No fruit was found there. On the Photo screen, press E to mark its edges."
+        "No fruit was found there. While zoomed in, press E to mark its edges."
     ),
     ("The note is empty.", None): "The note is empty.",
 }

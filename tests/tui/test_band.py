@@ -11,7 +11,7 @@ from fieldcam.session.view import WalkView
 from fieldcam.store.rows.annotations import Decision, Skip
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.walk import build_band
+from fieldcam.tui.text.walk import build_band, format_views
 from fieldcam.types import Action, ClusterState, ReasonCode, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.scans import FruitletList, NextStep
@@ -148,3 +148,9 @@ def test_states_tell_whether_records_were_stored(tmp_path: Path) -> None:
 def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) -> None:
     blurred = verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED)
     assert look(blurred, Guide.HOLD)[:2] == (Tone.BAD, "✗ RETAKE")
+
+
+def test_a_scan_shows_how_many_views_remain(tmp_path: Path) -> None:
+    listed = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT).fruitlets
+    first = replace(listed, fruitlets=tuple(replace(f, before=None) for f in listed.fruitlets))
+    assert [format_views(each).count("□") for each in (listed, first)] == [1, 2]

@@ -72,7 +72,9 @@ def test_log_screen() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(Done("Tag 11 accepted."), Refused("Not now."), AIM)
         await driven.press("l")
-        assert re.fullmatch(r"[\d:]{8} Tag 11 accepted\. [\d:]{8} Not now\.", driven.read("#lines"))
+        assert re.fullmatch(
+            r"[\d:]{8} Tag 11 accepted\. [\d:]{8} ✗ Not now\.", driven.read("#lines")
+        )
 
     drive(SMALL, script)
 

@@ -66,9 +66,10 @@ class DeviceScreen(Page):
         """Whether no remote has been reached yet."""
 
     def body(self) -> ComposeResult:
-        """Yield the status list."""
-        with titled(VerticalScroll(id="facts"), "Status"):
-            yield PlainText(id="fact-lines")
+        """Yield a panel for each group of statuses."""
+        with VerticalScroll(id="facts"):
+            for title in ("Camera", "Analysis", "Laptop", "Office"):
+                yield titled(PlainText(), title)
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
@@ -120,24 +121,34 @@ class DeviceScreen(Page):
 
     def _show_status(self, state: WalkState, found: Equipment) -> None:
         """Redraw the table of camera, calibration, disk, sync, battery and other statuses."""
-        items = [
-            *describe_camera(state.camera, found.camera, state.camera_notes),
-            *describe_calibration(state.uncalibrated, self._sizes),
-            *describe_models(self._models),
-            describe_disk(found.disk),
-            *describe_sync(found.sync, state.sync),
-            describe_battery(read_batteries()),
-            *describe_gps(state.gps),
-            *describe_worker(state.analysis),
-        ]
-        table, colors = Table.grid(padding=(0, 1)), self.app.theme_variables
-        table.add_column(width=1)
-        table.add_column(width=13)
-        table.add_column(overflow="fold")
-        for item in items:
-            if item.name and table.row_count and self.has_class("-tall"):
-                table.add_row()
-            symbol = Text("✗", colors["error"]) if item.bad else Text("·" * bool(item.name))
-            text = Text(item.text, colors["error"] if item.bad else "")
-            table.add_row(symbol, Text(item.name.capitalize(), colors["secondary"]), text)
-        self.query_one("#fact-lines", PlainText).update(table)
+        panels = (
+            (
+                *describe_camera(state.camera, found.camera, state.camera_notes),
+                *describe_calibration(state.uncalibrated, self._sizes),
+            ),
+            (*describe_worker(state.analysis), *describe_models(self._models)),
+            (
+                describe_disk(found.disk),
+                describe_battery(read_batteries()),
+                *describe_gps(state.gps),
+            ),
+            describe_sync(found.sync, state.sync),
+        )
+        colors = self.app.theme_variables
+        for widget, items in zip(
+            self.query("#facts PlainText").results(PlainText), panels, strict=True
+        ):
+            table = Table.grid(padding=(0, 1))
+            table.add_column(width=1)
+            table.add_column(width=12)
+            table.add_column(overflow="fold")
+            for item in items:
+                if item.name and table.row_count and self.has_class("-tall"):
+                    table.add_row()
+                color = colors["error" if item.bad else "success"]
+                symbol = Text("✗" if item.bad else "●" * bool(item.name), color)
+                text = Text(
+                    item.text, color if item.bad else "" if item.name else colors["secondary"]
+                )
+                table.add_row(symbol, Text(item.name.capitalize(), "bold"), text)
+            widget.update(table)

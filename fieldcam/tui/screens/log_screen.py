@@ -6,6 +6,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
+from textual.content import Content
 
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
@@ -46,5 +47,8 @@ class LogScreen(Page):
         self.query_one("#analysis", PlainText).update(f"{summary}   {status.last_error}".rstrip())
 
     def _show_lines(self) -> None:
-        self.query_one("#text", PlainText).update("\n".join(self._lines))
+        text = Content("\n".join(self._lines))
+        text = text.highlight_regex(r"(?m)^[\d:]{8}", style="$secondary")
+        text = text.highlight_regex(r"✗.*", style="$error")
+        self.query_one("#text", PlainText).update(text)
         self.query_one("#lines").scroll_end(animate=False)

@@ -64,8 +64,8 @@ class WalkScreen(RoutePage):
             Binding(
                 "plus", "one_more", "One more", show=False, tooltip="There is one more fruitlet"
             ),
-            Binding("f", "fallen", "Fallen", show=False, tooltip="The fruitlet has fallen"),
-            Binding("h", "hidden", "Hidden", show=False, tooltip="The fruitlet is still there"),
+            Binding("f", "fallen", "Fallen", show=False, tooltip="Fallen, or not a fruitlet"),
+            Binding("h", "hidden", "Hidden", show=False, tooltip="Still there, or is a fruitlet"),
             Binding("t", "correct_tag", "Tag", show=False, tooltip="Set the photo's tag"),
             Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
             Binding("x", "strike", "Strike", show=False, tooltip="Exclude this fruitlet"),

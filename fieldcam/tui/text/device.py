@@ -48,9 +48,8 @@ def describe_models(models: Models | None) -> Iterator[StatusLine]:
         yield StatusLine("networks", "unknown")
         return
     for model in models.files:
-        yield StatusLine(
-            model.role, f"{model.sha256[:HASH_DIGITS]}, {model.origin}: {_format_training(model)}"
-        )
+        facts = f"{model.origin} ({model.sha256[:HASH_DIGITS]})", _format_training(model)
+        yield StatusLine(model.role, ", ".join(filter(None, facts)))
     yield StatusLine("", models.notice)
 
 
@@ -150,5 +149,5 @@ def _format_training(model: ModelFile) -> str:
     """Summarize a network's training data in one line. The manifest has the details."""
     data = model.metadata.get("data")
     if not isinstance(data, str):
-        return "training data unknown"
+        return ""
     return shorten(f"trained on {data.partition(' (')[0]}", 150, placeholder=" ...")

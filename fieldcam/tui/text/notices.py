@@ -92,7 +92,7 @@ def _format_alternative(alternative: Alternative) -> str:
         Alternative.RETAKE_OR_SET_TAG: (
             f"Press {get_key_label('R')} to retake the photo or {get_key_label('T')} to set the tag"
         ),
-        Alternative.MARK_EDGES: "On the Photo screen, press E to mark its edges",
+        Alternative.MARK_EDGES: "While zoomed in, press E to mark its edges",
         Alternative.ASSIGN_TREES: (
             f"Press {get_key_label('E')} for Setup, then choose Route to import a CSV file"
         ),

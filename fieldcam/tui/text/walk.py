@@ -9,7 +9,7 @@ from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Action, ClusterState, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.scans import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState, Stage, WalkState
 
 PRESENCE_LABELS = {
@@ -78,6 +78,16 @@ def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
     return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""
 
 
+def format_views(listed: FruitletList) -> str:
+    """Format the views taken and, while the scan goes on, how many it will probably need."""
+    taken = len(listed.used)
+    if listed.next_step not in (NextStep.LEFT, NextStep.RIGHT):
+        return format_count(taken, "view") if taken else ""
+    is_open = any(each.before is None for each in listed.fruitlets)
+    needed = max(taken + 1, FIRST_VISIT_VIEWS * is_open)
+    return f"{'■ ' * taken}{'□ ' * (needed - taken)}view {taken + 1} of {needed}"
+
+
 def build_end_band(state: WalkState) -> Band:
     """Return the band for when no cluster is due, listing any unfinished ones."""
     if rest := format_unfinished(state.route):
@@ -113,12 +123,12 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
 def _find_activity(state: WalkState) -> Band | None:
     """Return the band for a photo that is being taken or analyzed, or None."""
     if state.camera is CameraState.EXPOSING:
-        return Band(Tone.BUSY, "● PHOTO", "Hold still.")
+        return Band(Tone.BUSY, "● PHOTO", "Hold still.", "● HOLD")
     if state.shown is None or state.shown.result is not None or state.shown.record.action:
         return None
     if state.analysis.state is AnalysisState.RESTARTING:
         return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
-    return Band(Tone.BUSY, "● MEASURING", "The photo is saved.")
+    return Band(Tone.BUSY, "● MEASURING", "The photo is saved. You can move.")
 
 
 def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
@@ -195,6 +205,8 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         reason = f"{circle} to check for hidden fruit."
         if listed.unsettled:
             reason = f"{_name_unsettled(listed)} no size yet. {circle}."
+        elif uncertain := [each.number for each in listed.fruitlets if each.is_uncertain]:
+            reason = f"{circle} to confirm number {uncertain[0]}."
         if cue is not None and cue.guide is Guide.FIND_TAG:
             reason = f"Keep tag {state.tag_id} in view."
         headline, badge = f"{arrow} MOVE {step.upper()}", f"{arrow} {step.upper()}"

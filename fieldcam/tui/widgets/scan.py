@@ -8,10 +8,9 @@ from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
 from textual.widget import Widget
 
-from fieldcam._util.text import format_count
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Appearance, Tone
-from fieldcam.tui.text.walk import PRESENCE_LABELS, Band, has_question
+from fieldcam.tui.text.walk import PRESENCE_LABELS, Band, format_views, has_question
 from fieldcam.tui.widgets.basic import Cell, PlainText, Table, titled
 from fieldcam.tui.widgets.pictures import create_picture_view
 from fieldcam.tui.widgets.sketch import (
@@ -24,12 +23,12 @@ from fieldcam.tui.widgets.sketch import (
 from fieldcam.types import Presence
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.events import Previewed
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import DisplayedCapture, WalkState
 
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
 TURN_CELLS = 14
-RANGE_CELLS, RANGE_MARGIN = 20, 0.4
+RANGE_CELLS, RANGE_MARGIN = 17, 0.4
 """The length of the range bar, and how far it extends beyond the working range, as a fraction."""
 
 
@@ -104,14 +103,19 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
-def format_turn(cue: Cue | None) -> Content:
-    """Return a bar that fills as the camera nears a useful new angle, if one is wanted."""
-    if cue is None or cue.turned is None:
+def format_turn(cue: Cue | None, step: NextStep) -> Content:
+    """Return a bar that fills toward the side to move to, until the new angle is useful."""
+    if cue is None or cue.turned is None or step not in (NextStep.LEFT, NextStep.RIGHT):
         return Content()
     cells = round(TURN_CELLS * cue.turned)
     filled = "━" * cells, "$success" if cue.turned == 1 else "$warning"
     rest = "─" * (TURN_CELLS - cells), "$line"
-    return Content.assemble(("move ", "$secondary"), filled, rest, ("● ", filled[1]), "   ")
+    bar = (
+        (filled, rest, ("▶", filled[1]))
+        if step is NextStep.RIGHT
+        else (("◀", filled[1]), rest, filled)
+    )
+    return Content.assemble(("move ", "$secondary"), *bar, "    ")
 
 
 def format_range(cue: Cue | None) -> Content:
@@ -166,15 +170,13 @@ class ScanView(Horizontal):
         if main is not None and band.badge:
             main = replace(main, marks=replace(main.marks, badge=(band.badge, band.tone)))
         self._main.draw(main, "Waiting for the camera.")
-        _set_titles(self._main_panel, title)
-        _set_titles(
-            self.table, "Fruitlets", format_count(len(listed.used), "view") * bool(listed.used)
-        )
+        later = "Or walk on, and answer later" if has_question(state) else ""
+        _set_titles(self._main_panel, title, later)
+        _set_titles(self.table, "Fruitlets", format_views(listed))
+        turn = format_turn(cue, listed.next_step)
         is_roomy = self._main.size.width >= 60
         self.query_one("#range", PlainText).update(
-            format_turn(cue) + format_range(cue)
-            if is_roomy
-            else format_turn(cue) or format_range(cue)
+            turn + format_range(cue) if is_roomy else turn or format_range(cue)
         )
         if last is not None and last.record.day is not None:
             self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
