@@ -36,6 +36,11 @@ VIEW_CORRELATION = 0.3
 """The correlation between the size errors of one fruitlet in two views of a visit."""
 OUTVOTED_SD = 3.0
 """Among three or more views, a size this many standard deviations from the median is dropped."""
+AGREEMENT, DISAGREEMENT = 0.015, 0.055
+"""If most sizes are within the first fraction of the median, one beyond the second is dropped too.
+
+A frame that is torn by 3 or 4 px changes a size by about 7%, which its ± does not show.
+"""
 
 
 class Sized(Protocol):
@@ -74,7 +79,10 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
     sizes, sds = np.array([(size, sd or math.nan) for size, sd in sized]).T
     if np.isnan(sds).any():  # Early versions stated no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))
-    agree = np.abs(sizes - np.median(sizes)) <= OUTVOTED_SD * np.hypot(sds, np.median(sds))
+    off = np.abs(sizes - (median_mm := np.median(sizes)))
+    agree = off <= OUTVOTED_SD * np.hypot(sds, np.median(sds))
+    if 2 * (off <= AGREEMENT * median_mm).sum() > len(sizes):
+        agree &= off <= DISAGREEMENT * median_mm
     if 2 * agree.sum() > len(sizes):
         sizes, sds = sizes[agree], sds[agree]
     weights = sds**-2 / (sds**-2).sum()

@@ -93,8 +93,9 @@ def combine(*sizes: tuple[float | None, float | None]) -> Sighting:
         ([(8.0, None), (8.2, 0.1)], 8.1),
         ([(8.0, 0.1), (8.1, 0.1), (11.0, 0.1)], 8.05),
         ([(8.0, 0.1), (11.0, 0.1)], 9.5),
+        ([(7.0, 0.2), (7.1, 0.2), (7.55, 0.2)], 7.05),
     ],
-    ids=["weighted", "unsized", "unknown error", "outvoted", "no majority"],
+    ids=["weighted", "unsized", "unknown error", "outvoted", "no majority", "torn"],
 )
 def test_size_is_the_weighted_mean(sizes: list[tuple[float, float]], mean_mm: float) -> None:
     assert combine(*sizes).diameter_mm == pytest.approx(mean_mm)
