@@ -23,7 +23,7 @@ from fieldcam.store.queries.calipers import list_caliper_entries
 from fieldcam.store.queries.history import list_captured_tags
 from fieldcam.store.rows.annotations import Undo
 from fieldcam.store.rows.base import Draft, new_id
-from fieldcam.store.rows.orchard import Block, BlockSetting, Cluster, Route, Tree
+from fieldcam.store.rows.orchard import Block, BlockSetting, Cluster, Route, Tree, TreeRename
 from fieldcam.store.store import Store
 from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute, Setting
 
@@ -81,18 +81,12 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
             partial(import_route, store, block, route, confirmed=True),
         )
 
-    copied = [
-        BlockSetting(block, setting, value, tree)
-        for label, tree in new.items()
-        if label in predecessors
-        for setting, value in get_tree_settings(database, predecessors[label]).items()
-    ]
     block_tags = kept_tags | label_of_tag.keys()
     dropped = [entry for entry, cluster in clusters.items() if cluster.tag_id not in block_tags]
     # Undo reverts the rows of one append together.
     store.append(
         *(Draft(Tree(block, label), tree) for label, tree in new.items()),
-        *copied,
+        *(TreeRename(tree, new[label]) for label, tree in predecessors.items()),
         *(Undo(each) for tree in removed for each in get_tree_members(database, tree)),
         *map(Undo, dropped),
         *(Cluster(block, tag_id, tree_ids[label]) for tag_id, label in label_of_tag.items()),

@@ -38,7 +38,14 @@ from fieldcam.store.rows.fruit import (
     ManualMatch,
     MissingFruitlet,
 )
-from fieldcam.store.rows.orchard import BlockDetails, BlockMerge, BlockName, BlockSetting, Cluster
+from fieldcam.store.rows.orchard import (
+    BlockDetails,
+    BlockMerge,
+    BlockName,
+    BlockSetting,
+    Cluster,
+    TreeRename,
+)
 from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.rows.walk import VisitDay
 from fieldcam.types import EntryId, FruitletNumbers
@@ -46,11 +53,12 @@ from fieldcam.types import EntryId, FruitletNumbers
 DERIVED_TABLES = ("block_group", "tree_group", "duplicate", "fruitlet_number")
 UNTRACKED_TABLES = frozenset(
     {"device", "device_name", "operator", "block", "tree", "cluster", "route", "spray", "position"}
-    | {"object_file", "accuracy_check", "event", "note"}
+    | {"object_file", "accuracy_check", "event", "note", TreeRename.table}
 )
 """The tables in which a new row cannot change which fruitlet has which number."""
 SOURCE_TABLES = frozenset(
     {"block", "tree", BlockDetails.table, BlockName.table, BlockMerge.table, VisitDay.table, "undo"}
+    | {TreeRename.table}
 )
 """The tables in which a local row can change the derived ones. Local rows are never duplicates."""
 FACTS: Mapping[type[Row], tuple[str, ...]] = {
@@ -166,16 +174,27 @@ def _group_blocks(database: Database) -> dict[EntryId, EntryId]:
 
 
 def _group_trees(database: Database) -> dict[EntryId, EntryId]:
-    """Return the tree that stands for each: the oldest active one with its block and label."""
+    """Return the tree that stands for each: the oldest active one with its block and label.
+
+    If there is none, it is the tree that one with this label was renamed to.
+    """
     sql = (
         f"SELECT {_ENTRY}, canonical, label FROM tree JOIN block_group USING (block)"
         f" JOIN entry USING (id) {_ORDER}"
     )
+    trees = sorted(fetch_rows(database, sql), key=lambda tree: not tree["is_active"])
     first: dict[tuple[EntryId, str], EntryId] = {}
-    return {
+    groups = {
         tree["id"]: first.setdefault((tree["canonical"], normalize_name(tree["label"])), tree["id"])
-        for tree in sorted(fetch_rows(database, sql), key=lambda tree: not tree["is_active"])
+        for tree in trees
     }
+    active = {tree["id"] for tree in trees if tree["is_active"]}
+    sql = f"SELECT tree, successor FROM current_tree_rename JOIN entry USING (id) {_ORDER}"
+    for tree, successor in database.execute(sql).fetchall():
+        if (old := groups[tree]) not in active:
+            new = groups[successor]
+            groups = {key: new if group == old else group for key, group in groups.items()}
+    return groups
 
 
 def _find_duplicates(database: Database) -> Iterator[tuple[EntryId, int]]:

@@ -334,6 +334,12 @@ CREATE TABLE block_merge (
     target TEXT REFERENCES block (id)  -- NULL keeps the block apart from all others
 ) STRICT;
 
+CREATE TABLE tree_rename (
+    id TEXT PRIMARY KEY REFERENCES entry (id),
+    tree TEXT NOT NULL REFERENCES tree (id),
+    successor TEXT NOT NULL REFERENCES tree (id)
+) STRICT;
+
 -- The block that stands for each block, which is usually itself. It is derived and never synced.
 CREATE TABLE block_group (block TEXT PRIMARY KEY, canonical TEXT NOT NULL) STRICT;
 CREATE INDEX block_group_canonical ON block_group (canonical, block);

@@ -129,15 +129,19 @@ def test_trees_cannot_be_added_outside_a_route(setup: WalkSetup) -> None:
     assert list(get_bloom_counts(setup)) == ["A", "B", "C"]
 
 
-def test_the_walk_continues_after_its_tree_was_removed(store: Store, setup: WalkSetup) -> None:
-    setup.set_trees(2)
+@pytest.mark.parametrize(("at_tree", "next_tag"), [(1, 1), (3, 0)], ids=["renamed", "removed"])
+def test_the_walk_continues_after_its_tree_was_replaced(
+    store: Store, setup: WalkSetup, at_tree: int, next_tag: int
+) -> None:
+    setup.set_trees(3)
     setup.open_visit(FIRST_DAY)
     assert setup.visit is not None
     view = WalkView(store, setup.visit)
-    go_to_next_tree(view)
+    for _ in range(at_tree):
+        go_to_next_tree(view)
     setup.plan_route(make_route("AB"))
     go_to_next_tree(view)
-    assert view.get_current_tag() == 0
+    assert view.get_current_tag() == next_tag
 
 
 def test_the_command_needs_a_flag_to_move_counts(

@@ -34,6 +34,8 @@ from fieldcam.store.rows.orchard import (
     DeviceName,
     Route,
     Spray,
+    Tree,
+    TreeRename,
 )
 from fieldcam.store.rows.walk import AccuracyCheck, CapturePosition, VisitDay
 from fieldcam.types import (
@@ -67,6 +69,7 @@ def add_every_annotation(walk: StoredWalk) -> None:
     shown, again = get_result_id(walk, one), get_result_id(walk, two)
     tree = fetch_rows(store.database, "SELECT id FROM tree ORDER BY rowid")[0]["id"]
     target = Setting.TARGET_FRUIT_PER_TREE
+    trees = store.append(*(Tree(walk.block, label) for label in ("old", "new")))
     reported: list[Row] = [
         BlockDetails(walk.block, "Home", "Gala", 2025),
         BlockDetails(walk.block, HOSTILE, "Fuji", 2026),
@@ -114,6 +117,7 @@ def add_every_annotation(walk: StoredWalk) -> None:
         *(FruitletLabel(shown, fruitlet, "series", fruitlet + 1) for fruitlet in range(4)),
         *(BlockName(walk.block, name) for name in ("Hill", "North")),
         *(BlockMerge(walk.block, None) for _ in range(2)),
+        *(TreeRename(*trees) for _ in range(2)),
         *(AccuracyCheck("a.yml", outcome, 20.0, 12, 0.4, 0.9) for outcome in AccuracyOutcome),
     ]
     written = [store.append(annotation)[0] for annotation in reported]

@@ -54,7 +54,9 @@ def list_stored_blocks(database: Database) -> tuple[BlockSummary, ...]:
         BlockSummary,
         "SELECT block.*,"
         " (SELECT count(*) FROM current_tree WHERE block = block.id) AS trees,"
-        " (SELECT count(*) FROM current_cluster WHERE block = block.id) AS clusters,"
+        # `current_cluster` would compare each revision of a tag with all the others.
+        " (SELECT count(DISTINCT tag_id) FROM cluster JOIN active_entry USING (id)"
+        f" WHERE cluster.block IN {select_block_members('block.id')}) AS clusters,"
         " (SELECT count(DISTINCT day) FROM current_visit WHERE block = block.id) AS visits"
         " FROM current_block AS block JOIN active_entry USING (id)"
         " WHERE id IN (SELECT canonical FROM block_group)"

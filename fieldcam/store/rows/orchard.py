@@ -98,6 +98,17 @@ class Tree(Row):
 
 
 @dataclass(frozen=True, slots=True)
+class TreeRename(Row):
+    """The statement that a removed tree lives on as another, with its settings and tags."""
+
+    table: ClassVar[str] = "tree_rename"
+    undo_label: ClassVar[str] = "the trees"
+    key: ClassVar[str] = match_columns("tree")
+    tree: EntryId
+    successor: EntryId
+
+
+@dataclass(frozen=True, slots=True)
 class Cluster(Row):
     """The assignment of a block's tag to a tree. The latest row wins."""
 
