@@ -90,7 +90,9 @@ def normalize_existing_address(text: str) -> str:
 
 def is_mounted(folder: Path) -> bool:
     """Return whether a folder is on a mounted removable or network drive."""
-    return any(os.path.ismount(each) and is_media_path(each) for each in (folder, *folder.parents))
+    # On Windows, the root of any drive letter is a mount point, even without a drive.
+    present = filter(os.path.exists, (folder, *folder.parents))
+    return any(os.path.ismount(each) and is_media_path(each) for each in present)
 
 
 def read_remote_id(transport: Transport) -> str:

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -19,14 +20,16 @@ import fieldcam
 from fieldcam.cli.sync import reconcile
 from fieldcam.dataset.reprocess import activate_results, reprocess_captures
 from fieldcam.errors import ExitCode
+from fieldcam.session.blocks import import_route
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.merging import find_conflicts
-from fieldcam.store.queries.blocks import list_blocks
+from fieldcam.store.queries.blocks import get_tree_settings, get_trees, list_blocks
 from fieldcam.store.queries.captures import list_captures_by_config
 from fieldcam.store.rows.annotations import Decision, FruitletMark
 from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Spray
-from fieldcam.types import Action, MarkKind, Setting
+from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Cluster, Spray, Tree
+from fieldcam.sync import remotes
+from fieldcam.types import Action, MarkKind, PlannedRoute, PlannedStop, Setting
 
 pytestmark = pytest.mark.integration
 
@@ -241,3 +244,50 @@ def test_likely_duplicate_is_reported_and_can_be_merged(tmp_path: Path, capsys: 
 def test_impossible_block_change_is_rejected(tmp_path: Path, capsys: Capture, command: str) -> None:
     data = "--data", collect_blocks(tmp_path, ("North", "Hill")).path
     assert run(capsys, *data, "block", *command.split())[0] == ExitCode.BAD_INPUT
+
+
+@pytest.mark.parametrize("is_correction_later", [False, True])
+def test_bloom_count_corrected_during_a_rename_counts(
+    tmp_path: Path, is_correction_later: bool
+) -> None:
+    bloom, (one, two) = Setting.BLOOM_CLUSTERS_PER_TREE, (Laptop(tmp_path / n) for n in "12")
+    Office(tmp_path / "office").admit(one, two)
+    with one.opened() as store:
+        (block,) = store.append(Block("Gala"))
+        (tree,) = store.append(Tree(block, "1"))
+        store.append(BlockSetting(block, bloom, 700.0, tree))
+    one.send(tmp_path / "inbox")
+    two.pull(tmp_path / "inbox")
+    with one.opened() as store:
+        import_route(store, block, PlannedRoute((PlannedStop("A", 1),), ()), confirmed=True)
+    with two.opened() as store:
+        for _ in range(20 if is_correction_later else 1):
+            store.append(BlockSetting(block, bloom, 70.0, tree))
+    two.send(tmp_path / "inbox")
+    one.pull(tmp_path / "inbox")
+    with one.opened() as store:
+        ((renamed, label),) = get_trees(store.database, block).items()
+        assert (label, get_tree_settings(store.database, renamed)) == ("A", {bloom: 70.0})
+
+
+def test_listing_blocks_is_linear_in_the_revisions_of_a_tag(tmp_path: Path) -> None:
+    steps: list[int] = []
+    with Laptop(tmp_path).opened() as store:
+        (block,) = store.append(Block("Gala"))
+        for turn in range(2):
+            store.append(*[Cluster(block, 1)] * 100)
+            store.database.conn.set_progress_handler(partial(steps.append, turn), 100)
+            assert [each.clusters for each in list_blocks(store.database)] == [1]
+            store.database.conn.set_progress_handler(None, 0)
+    assert steps.count(1) < 2.5 * steps.count(0)
+
+
+def test_a_drive_letter_without_a_drive_is_not_mounted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    drive = tmp_path / "E"
+    monkeypatch.setattr("os.path.ismount", drive.__eq__)  # As Windows answers for E:\.
+    monkeypatch.setattr(remotes, "is_media_path", lambda _: True)
+    assert not remotes.is_mounted(drive / "inbox")
+    drive.mkdir()
+    assert remotes.is_mounted(drive / "inbox")
