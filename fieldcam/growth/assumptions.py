@@ -16,6 +16,7 @@ class Question(StrEnum):
 
     BLANK = "blank"
     SKIPPED = "skipped"
+    BARE_TREES = "bare-trees"
     SUSPECT = "suspect"
     UNSEEN = "unseen"
     MATCHES = "matches"
@@ -37,6 +38,9 @@ class Assumption(Enum):
     """Of the clusters without any size, those that the drop rate cannot explain were skipped."""
     SKIPPED_NONE = Question.SKIPPED, "none"
     SKIPPED_ALL = Question.SKIPPED, "all"
+    BARE_TREES_SKIPPED = Question.BARE_TREES, "skipped"
+    """A tree that alone is marked as having lost every fruitlet was really not measured."""
+    BARE_TREES_FALLEN = Question.BARE_TREES, "fallen"
     SUSPECT_EXCLUDE = Question.SUSPECT, "exclude"
     SUSPECT_KEEP = Question.SUSPECT, "keep"
     UNSEEN_WEAK = Question.UNSEEN, "weak"

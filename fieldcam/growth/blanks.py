@@ -1,4 +1,4 @@
-"""What the blank cells of a caliper table mean.
+"""What the blank cells of a caliper table mean, and trees without any fruit.
 
 A blank after a fruitlet's last size means either fallen or not measured, and the forecast can
 differ by a factor of two. Blanks mean fallen unless the table marks most of its losses in another
@@ -46,6 +46,52 @@ def fill_blanks(block: BlockRecord, assumptions: Assumptions) -> tuple[BlockReco
         filled, other_count, _ = _fill(block, visits, means_fallen, skipped.chosen)
         skipped = replace(skipped, count=max(count, other_count))
     return filled, [each for each in (blank, skipped) if each.count]
+
+
+def exclude_bare_trees(
+    block: BlockRecord, assumptions: Assumptions
+) -> tuple[BlockRecord, list[str], Choice]:
+    """Treat trees that alone lost every fruitlet at once as skipped, unless the user confirms it.
+
+    Frost can strip a tree, but so does a 0 in each cell of a tree that is still to be measured.
+
+    Returns:
+        The block without those losses, the names of the trees that were excluded, and the choice.
+    """
+    since: dict[int, date] = {}
+    for visit in group_visits(block):
+        clusters = visit.clusters.difference(since)
+        judged = (each for each in block.fruitlets if each.tag_id in clusters)
+        hanging = [each for each in judged if _was_hanging(each, visit)]
+        left = {each.tag_id for each in hanging if not _has_fallen(each, visit)}
+        if left and (emptied := {each.tag_id for each in hanging} - left):
+            tags = _find_skipped_trees(_list_losses(hanging, visit), emptied, block.tree_of)
+            since |= dict.fromkeys(tags, visit.first)
+    trees = sorted({block.tree_of[tag] for tag in since})
+    if Assumption.SKIPPED_NONE in assumptions.answers:  # That answer confirms the losses too.
+        trees = []
+    skipped = Assumption.BARE_TREES_SKIPPED
+    choice = assumptions.choose([skipped, Assumption.BARE_TREES_FALLEN], len(trees))
+    if not trees or choice.chosen is not skipped:
+        return block, [], choice
+
+    def is_kept(tag: int, day: date) -> bool:
+        return day < since.get(tag, date.max)
+
+    visited = {
+        day: frozenset(tag for tag in tags if is_kept(tag, day))
+        for day, tags in block.visited.items()
+    }
+    fruitlets = tuple(
+        replace(each, sightings={day: s for day, s in each.seen_on if is_kept(each.tag_id, day)})
+        for each in block.fruitlets
+    )
+    return replace(block, visited=visited, fruitlets=fruitlets), trees, choice
+
+
+def _has_fallen(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
+    seen = visit.sighting(fruitlet)
+    return seen is not None and seen[1].presence is Presence.FALLEN
 
 
 def _fill(

@@ -17,7 +17,8 @@ import numpy.typing as npt
 from fieldcam.growth.rates import Growth, SizingNoise
 from fieldcam.types import Floats
 
-EM_STEPS = 15
+EM_STEPS = 60
+"""Fewer steps leave the distribution too wide when growth is slow, and so the crop load too low."""
 MIN_RATES, MAX_RATES = 24, 96
 """The limits on the number of grid points. Within them, the step is half a rate's typical error."""
 MAX_CLASSES, MIN_CLASS_RATES = 3, 60

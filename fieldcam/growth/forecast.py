@@ -20,7 +20,7 @@ import numpy.typing as npt
 from fieldcam.errors import InputError
 from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
-from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.blanks import exclude_bare_trees, fill_blanks
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
@@ -32,7 +32,13 @@ from fieldcam.growth.rates import (
     Growth,
     GrowthFlag,
 )
-from fieldcam.growth.reference import Reference, compute_reference_rates, list_plausible_rules
+from fieldcam.growth.reference import (
+    LEADERS,
+    SLOW_MM_PER_DAY,
+    Reference,
+    compute_reference_rates,
+    list_plausible_rules,
+)
 from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
 from fieldcam.growth.visits import MIN_CLUSTERS, BlockVisit, select_baseline, select_interval
 from fieldcam.types import BlockRecord, BoolMask, Floats, FruitletRecord, SizeSource
@@ -46,8 +52,6 @@ UNSEEN_FACTORS = {
 
 A camera cannot confirm a drop behind a leaf. In the study of version 0.2.0, the ratio was 0.5.
 """
-MISSED_AGAIN_FACTOR = 0.5
-"""Each further photo visit that fails to find a fruitlet makes it this much less likely to set."""
 SIZE_ORDER_FACTORS = (1.0, 1.3)
 """The range of the true crop load, relative to the forecast from fruitlets matched by size order.
 
@@ -65,7 +69,7 @@ class FruitletState(StrEnum):
     """Still on the tree but predicted to drop."""
     FALLEN = "fallen"
     NOT_SEEN = "not_seen"
-    """It has no usable growth rate, and is not known to have fallen."""
+    """It is not known to have fallen, and its growth rate or the reference is unknown."""
     NEW = "new"
     """Its cluster was not part of the baseline visit, so it is not counted."""
 
@@ -79,8 +83,8 @@ class FruitletForecast:
     """None unless it has two usable sizes."""
     flags: tuple[GrowthFlag, ...]
     state: FruitletState
-    persistence: float
-    """The probability that it persists, which is 0 or 1 if it has a growth rate."""
+    persistence: float | None
+    """The probability that it persists: 0 or 1 if it has a rate, and None without a reference."""
 
     @property
     def rate_mm_per_day(self) -> float | None:
@@ -142,16 +146,24 @@ class _Sample:
         self.reference_weight = on_tree / self.in_reference.sum()
         self._imputations = list(_match_donors(ordered))
 
-    def compute_reference(self, rule: Assumption) -> Reference:
+    def compute_reference(self, rule: Assumption) -> Reference | None:
         """Compute the reference rate, corrected for measurement error only for a camera.
 
         Growers' spreadsheets and the trials behind the 50% cutoff use uncorrected caliper sizes.
         With too few rates to select the fastest, there is no selection bias to correct.
+
+        Returns:
+            None if only the growing fruitlets count, and they are too few or too slow to be told
+            from misread sizes.
         """
         rates, true_rates = self.rates[self.in_reference], self.true_rates[:, self.in_reference]
         measured, count = compute_reference_rates(rates, np.ones(len(rates)), rule)
+        is_group = count >= (LEADERS if measured >= SLOW_MM_PER_DAY else REFERENCE_COUNT)
         weights = np.full(true_rates.shape, self.reference_weight)
-        corrected = round(float(compute_reference_rates(true_rates, weights, rule)[0].mean()), 9)
+        imputed, counts = compute_reference_rates(true_rates, weights, rule)
+        if rule is Assumption.REFERENCE_GROWING and not (is_group and counts.any()):
+            return None
+        corrected = round(float(np.nanmean(imputed)), 9)
         is_corrected = self.source is SizeSource.CAMERA and len(rates) >= REFERENCE_COUNT
         used = corrected if is_corrected else float(measured)
         return Reference(int(count), used, float(measured), corrected)
@@ -169,9 +181,7 @@ class _Sample:
         for recipients, groups, donors in self._imputations:
             means = (weights * probabilities) @ donors / (weights @ donors)
             probabilities[:, recipients] = means[:, groups]
-        missed = self.missed_visits > 0
-        again = MISSED_AGAIN_FACTOR if self.source is SizeSource.CAMERA else 1.0
-        probabilities[:, missed] *= unseen * again ** (self.missed_visits[missed] - 1)
+        probabilities[:, self.missed_visits > 0] *= unseen
         return probabilities
 
     def resample(self, rule: Assumption, unseen: Assumption) -> tuple[Floats, Floats]:
@@ -243,13 +253,15 @@ class Forecast:
     start: BlockVisit
     end: BlockVisit
     plan: CropPlan | None
-    reference: Reference
+    reference: Reference | None
+    """None if it is unknown, and with it the fate of every fruitlet on the tree."""
     fruitlets: tuple[FruitletForecast, ...]
     choices: tuple[Choice, ...]
     """The assumptions that were needed."""
     typos: tuple[Typo, ...]
     suspect_trees: tuple[str, ...]
-    """Like `typos`, these are only the ones whose sizes were excluded."""
+    bare_trees: tuple[str, ...]
+    """Like `typos` and `suspect_trees`, these are only the ones that were excluded."""
     _sample: _Sample
     _rules: tuple[Assumption, Assumption]
 
@@ -262,6 +274,11 @@ class Forecast:
     def growth(self) -> Sequence[Growth]:
         """The growth of all fruitlets that have a usable rate."""
         return self._sample.growth
+
+    @property
+    def reference_mm_per_day(self) -> float | None:
+        """The reference growth rate, or None if it is unknown."""
+        return None if self.reference is None else self.reference.rate_mm_per_day
 
     @property
     def days(self) -> float:
@@ -287,12 +304,12 @@ class Forecast:
 
     @cached_property
     def persisting(self) -> float | None:
-        """The expected number of persisting fruitlets; None if none from the baseline is rated."""
+        """The expected number of persisting fruitlets, or None if none can be judged."""
         rated = (each.fruitlet for each in self.fruitlets if each.growth is not None)
-        if not any(map(self.baseline.sighting, rated)):
+        if self.reference is None or not any(map(self.baseline.sighting, rated)):
             return None
         initial = (each for each in self.fruitlets if each.state is not FruitletState.NEW)
-        return round(sum(each.persistence for each in initial), 9)
+        return round(sum(filter(None, (each.persistence for each in initial))), 9)
 
     @property
     def set_pct(self) -> float | None:
@@ -360,6 +377,7 @@ def compute_forecast(
         InputError: If the visits do not exist or no fruitlet has a growth rate between them.
     """
     block, choices = fill_blanks(observed, assumptions)
+    block, bare_trees, bare = exclude_bare_trees(block, assumptions)
     before, after = select_interval(block, start, end, assumptions.baseline)
     baseline = select_baseline(block, before, assumptions.baseline)
     block, typos, trees, suspect = _exclude_suspect_sizes(block, before, after, assumptions)
@@ -384,9 +402,14 @@ def compute_forecast(
         plan,
         reference,
         _predict_fruitlets(summary, sample, baseline, reference, unseen.chosen),
-        tuple(each for each in (*choices, suspect, matches, unseen, rule, odd_trees) if each.count),
+        tuple(
+            each
+            for each in (*choices, bare, suspect, matches, unseen, rule, odd_trees)
+            if each.count
+        ),
         tuple(typos),
         tuple(trees),
+        tuple(bare_trees),
         sample,
         (rule.chosen, unseen.chosen),
     )
@@ -434,22 +457,24 @@ def _predict_fruitlets(
     summary: Sequence[FruitletInterval],
     sample: _Sample,
     baseline: BlockVisit,
-    reference: Reference,
+    reference: Reference | None,
     unseen: Assumption,
 ) -> tuple[FruitletForecast, ...]:
     """Classify the fruitlets by their measured rates, keeping the order of `summary`."""
-    (probabilities,) = sample.estimate_persistence(
-        sample.rates[None] > reference.cutoff_mm_per_day,
-        np.ones((1, len(summary))),
-        np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
-    )
-    persistence = dict(zip(map(id, sample.fruitlets), probabilities.tolist(), strict=True))
+    persistence: dict[int, float] = {}
+    if reference is not None:
+        (probabilities,) = sample.estimate_persistence(
+            sample.rates[None] > reference.cutoff_mm_per_day,
+            np.ones((1, len(summary))),
+            np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
+        )
+        persistence = dict(zip(map(id, sample.fruitlets), probabilities.tolist(), strict=True))
     fruitlets = []
     for each in summary:
-        probability = persistence[id(each)]
+        probability = persistence.get(id(each))
         if each.fruitlet.tag_id not in baseline.clusters:
             state = FruitletState.NEW
-        elif each.growth is not None:
+        elif each.growth is not None and probability is not None:
             state = FruitletState.PERSIST if probability else FruitletState.ABSCISE
         else:
             state = FruitletState.FALLEN if each.has_fallen else FruitletState.NOT_SEEN

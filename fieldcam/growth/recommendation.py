@@ -6,7 +6,8 @@ The first row that applies decides:
 2. The sample is too small, the reference rate is unreliable, or another plausible assumption
    changes whether to spray: no recommendation.
 3. The last spray has not had time to act: no recommendation.
-4. The 90% confidence interval of the crop load is above the target: thin again.
+4. The 90% confidence interval of the crop load is above the target: thin again, or thin by hand
+   if thinners no longer work.
 5. The interval is below the target: do not thin.
 6. The interval contains the target, and its half-width is at most 25% of the target: on target.
 7. The interval is wider: no recommendation.
@@ -53,9 +54,15 @@ class RecommendationCode(StrEnum):
     """The advice to the grower; the values are part of the JSON contract."""
 
     THIN_AGAIN = "thin_again"
+    HAND_THIN = "hand_thin"
     ON_TARGET = "on_target"
     DO_NOT_THIN = "do_not_thin"
     NONE = "none"
+
+    @property
+    def is_thinning(self) -> bool:
+        """Whether the crop is too heavy."""
+        return self in (self.THIN_AGAIN, self.HAND_THIN)
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,8 +97,8 @@ class Evidence:
     clusters: int
     """The number of clusters behind the forecast."""
     visits: tuple[date, date]
-    rate_mm_per_day: float
-    """The growth rate of the fastest fruitlets."""
+    rate_mm_per_day: float | None
+    """The reference growth rate, if it is known."""
     window: ThinningWindow | None
     """None if no fruitlet persists."""
     obstacles: tuple[ForecastWarning, ...] = ()
@@ -122,8 +129,8 @@ class Recommendation:
 
     @property
     def unless_sprayed_since(self) -> date | None:
-        """The day after which a spray may still be acting, if THIN AGAIN knows of no spray."""
-        if self.code is not RecommendationCode.THIN_AGAIN or self.evidence.sprays:
+        """The day after which a spray may still be acting, if advice to thin knows of none."""
+        if not self.code.is_thinning or self.evidence.sprays:
             return None
         return _add_days(self.evidence.visits[1], -SPRAY_ACTS_AFTER_DAYS)
 
@@ -152,15 +159,13 @@ def recommend(
     best = decide(estimate(assumptions))
     choices = {each.chosen.question: each for each in best.evidence.choices}
     others = {other: decide_if(other) for each in choices.values() for other in each.alternatives}
-    is_spray = best.code is RecommendationCode.THIN_AGAIN
+    is_spray = best.code.is_thinning
     # Only a lighter crop can take the spray away, and only a heavier one can add it.
     ranked = sorted(others, key=compute_shift, reverse=not is_spray)
-    decisive = [k for k in ranked if (others[k].code is RecommendationCode.THIN_AGAIN) != is_spray]
+    decisive = [k for k in ranked if others[k].code.is_thinning != is_spray]
     together = {k.question: k for k in reversed(ranked) if (compute_shift(k) < 0) == is_spray}
     if not decisive and len(together) > 1:
-        is_changed = (
-            decide_if(*together.values()).code is RecommendationCode.THIN_AGAIN
-        ) != is_spray
+        is_changed = (decide_if(*together.values()).code.is_thinning) != is_spray
         decisive = ranked if is_changed else []
     if not decisive:
         return replace(best, alternatives=others)
@@ -181,8 +186,10 @@ def decide(evidence: Evidence) -> Recommendation:
     crop = evidence.crop
     assert crop and crop.interval90_fruit and crop.plan.target_fruit  # Otherwise, see above.
     (low, high), target = crop.interval90_fruit, crop.plan.target_fruit
-    if low > target:
+    if low > target and evidence.can_spray_in(0):
         return Recommendation(RecommendationCode.THIN_AGAIN, evidence)
+    if low > target:
+        return Recommendation(RecommendationCode.HAND_THIN, evidence)
     if high < target:
         return Recommendation(RecommendationCode.DO_NOT_THIN, evidence)
     half_width, allowed = (high - low) / 2, MAX_HALF_WIDTH * target
@@ -216,7 +223,8 @@ def check_spray(evidence: Evidence) -> Iterator[ForecastWarning]:
         yield ForecastWarning(WarningCode.SPRAY_IN_OTHER_SEASON, (sprayed_on, end))
         return
     start_days, end_days = (start - sprayed_on).days, (end - sprayed_on).days
-    is_warm = round(evidence.rate_mm_per_day, 2) >= WARM_MM_PER_DAY
+    rate = evidence.rate_mm_per_day
+    is_warm = rate is not None and round(rate, 2) >= WARM_MM_PER_DAY
     needed_days = SPRAY_ACTS_AFTER_DAYS
     if is_warm and start_days >= WARM_START_DAYS:
         needed_days = WARM_END_DAYS
@@ -241,19 +249,23 @@ def plan_next_visit(
     return first, _add_days(first, VISIT_SLACK_DAYS)
 
 
-def check_growth(days: float, start_mm: float, rate_mm_per_day: float) -> Iterator[ForecastWarning]:
+def check_growth(
+    days: float, start_mm: float, rate_mm_per_day: float | None
+) -> Iterator[ForecastWarning]:
     """Yield the reasons why growth between two visits gives no reliable reference rate.
 
     Args:
         days: The time between the visits.
         start_mm: The mean diameter on the earlier visit.
-        rate_mm_per_day: The growth rate of the fastest fruitlets.
+        rate_mm_per_day: The reference growth rate, if it is known.
     """
     slowest, fastest = PLAUSIBLE_MM_PER_DAY
     if days < MIN_DAYS:
         yield ForecastWarning(WarningCode.SHORT_INTERVAL, value=days, limit=MIN_DAYS)
     elif round(start_mm, 1) < MIN_START_MM:
         yield ForecastWarning(WarningCode.SMALL_FRUITLETS, value=start_mm, limit=MIN_START_MM)
+    elif rate_mm_per_day is None:
+        yield ForecastWarning(WarningCode.UNKNOWN_REFERENCE)
     elif not slowest <= round(rate_mm_per_day, 2) <= fastest:
         yield ForecastWarning(WarningCode.IMPLAUSIBLE_REFERENCE, value=rate_mm_per_day)
 

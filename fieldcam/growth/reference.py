@@ -17,9 +17,11 @@ LEADERS = 5
 GROUP_FRACTION = 0.55
 """A fruitlet grows normally above this fraction of the mean rate of the `LEADERS` fastest."""
 NORMAL_MM_PER_DAY = 0.75
-"""The rate of a healthy fruitlet in ordinary weather."""
+"""The rate of a healthy fruitlet in ordinary weather. It only limits who counts as growing."""
 SLOW_MM_PER_DAY = 0.55
 """Cold weather gives a slower reference rate, but so do stalled fruitlets and measurement error."""
+GROUP_CONTRAST = 1.35
+"""Slow fruitlets are a group if this many times as many are well above the cutoff as near it."""
 _CANDIDATES = 10 * REFERENCE_COUNT
 """No resample reaches further down the ranking than this."""
 
@@ -54,7 +56,8 @@ def compute_reference_rates(
         rule: An answer to `Question.REFERENCE`.
 
     Returns:
-        The (...) reference rates in mm/day, and the numbers of fruitlets behind them.
+        The (...) reference rates in mm/day, and the numbers of fruitlets behind them. A rate is
+        NaN if no fruitlet qualifies, so that none is above the cutoff.
     """
     order = np.argsort(-rates, axis=-1, kind="stable")[..., :_CANDIDATES]
     rates, weights = (np.take_along_axis(each, order, axis=-1) for each in (rates, weights))
@@ -69,7 +72,7 @@ def _average_first(rates: Floats, weights: Floats, count: int) -> tuple[Floats, 
     used = np.diff(np.minimum(np.cumsum(weights, axis=-1), count), axis=-1, prepend=0.0)
     total = used.sum(axis=-1)
     means = (used * rates).sum(axis=-1) / np.where(total > 0, total, 1.0)
-    return np.where(total > 0, means, NORMAL_MM_PER_DAY).round(9), total
+    return np.where(total > 0, means, np.nan).round(9), total
 
 
 def list_plausible_rules(rates: Floats) -> list[Assumption]:
@@ -86,4 +89,5 @@ def list_plausible_rules(rates: Floats) -> list[Assumption]:
     near, above = np.histogram(rates, cutoff * np.array([0.75, 1.25, 1.75]))[0]
     if fastest[0] < GROUP_FRACTION * fastest[-LEADERS:].mean():
         return [growing, top20] if above > near else [growing]
-    return [top20, growing] if fastest.mean() < SLOW_MM_PER_DAY and above <= near else [top20]
+    is_in_doubt = fastest.mean() < SLOW_MM_PER_DAY and above < GROUP_CONTRAST * near
+    return [top20, growing] if is_in_doubt else [top20]

@@ -113,7 +113,7 @@ def compute_growth_report(
             forecast.set_pct,
             forecast.judged_clusters,
             (forecast.start.first, forecast.end.first),
-            forecast.reference.rate_mm_per_day,
+            forecast.reference_mm_per_day,
             _find_thinning_window(forecast),
             tuple(_check_sample(forecast)),
             forecast.choices,
@@ -146,14 +146,14 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
         forecast.growth,
     )
     yield from check_date_order(forecast)
-    if forecast.set_pct is None:
+    if forecast.set_pct is None and forecast.reference is not None:
         yield ForecastWarning(WarningCode.NO_FORECAST)
     elif tagged < MIN_CLUSTERS or judged < MIN_JUDGED_CLUSTERS:
         yield ForecastWarning(WarningCode.TOO_FEW_CLUSTERS, value=judged, limit=MIN_CLUSTERS)
     elif len(rated) < REFERENCE_COUNT and _could_reach_target(forecast):
         yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
     start_mm = fmean(each.start_mm for each in rated)
-    yield from check_growth(forecast.days, start_mm, forecast.reference.rate_mm_per_day)
+    yield from check_growth(forecast.days, start_mm, forecast.reference_mm_per_day)
 
 
 def _could_reach_target(forecast: Forecast) -> bool:

@@ -51,7 +51,8 @@ def compute_tree_forecasts(
     trees = []
     for label, tags in tags_of.items():
         fruitlets = [each for tag in tags for each in forecast.by_tag[tag]]
-        counts, persisting = count_states(fruitlets), sum(each.persistence for each in fruitlets)
+        counts = count_states(fruitlets)
+        persisting = sum(filter(None, (each.persistence for each in fruitlets)))
         is_judged = forecast.set_pct is not None and counts.not_seen < max(counts.initial, 1)
         crop = None
         if is_judged and (plan := plans.get(label)) is not None:

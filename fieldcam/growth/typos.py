@@ -1,4 +1,4 @@
-"""Finding wrong sizes by comparing them with the rest of their block.
+"""Finding wrong sizes by comparing them with what apples can do, and with the rest of their block.
 
 A size that lost its tens digit (2.8 for 12.8) makes a fruitlet one of the fastest, raises the
 reference rate and lowers the predicted set. No fixed limit in mm/day finds it, because the same
@@ -16,7 +16,7 @@ from itertools import combinations
 
 import numpy as np
 
-from fieldcam.growth.rates import NOISE, PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
+from fieldcam.growth.rates import MAX_MM_PER_DAY, NOISE, PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
 from fieldcam.growth.reference import SLOW_MM_PER_DAY
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting
@@ -68,14 +68,20 @@ class Typo:
 def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[Typo]:
     """Return the sizes that make growth between two visits implausible."""
     pairs = pair_sizes(block, start, end)
-    if len(pairs) < MIN_SAMPLE:
+    if not pairs:
         return []
     before_mm, after_mm = np.array([(a.diameter_mm, b.diameter_mm) for _, a, b in pairs]).T
     days = np.array([(b.day - a.day).days for _, a, b in pairs])
     rates, deviations = (after_mm - before_mm) / days, _compute_deviations(before_mm)
     is_tiny = deviations < -FENCE_IQR
-    fastest = np.sort(rates[~is_tiny])[-min(REFERENCE_COUNT, len(pairs) // 3) :]
-    fast, is_group = np.median(fastest), fastest[0] >= SLOW_MM_PER_DAY
+    # However many rates are impossible, they must not set the standard for the others.
+    is_impossible = rates > MAX_MM_PER_DAY
+    if is_impossible.all():
+        return []  # The dates or the unit are wrong, which the forecast reports.
+    ordinary = np.sort(rates[~is_impossible & ~(is_tiny & (len(pairs) >= MIN_SAMPLE))])
+    fastest = ordinary[-max(min(REFERENCE_COUNT, len(pairs) // 3), 1) :]
+    fast = np.median(fastest) if len(fastest) else MAX_MM_PER_DAY
+    is_group = (fastest >= SLOW_MM_PER_DAY).all()
     sd_mm = NOISE[block.source].growth_sd_mm(np.median(before_mm), np.median(after_mm))
     floor = max(TOO_FAST * fast, HEALTHY_MM_PER_DAY if is_group else VIGOROUS_MM_PER_DAY)
     limit = np.maximum(floor, fast + TOO_FAST_SD * sd_mm / days)
@@ -87,14 +93,15 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
         | (is_tiny & (rates > max(FAST_FOR_A_SMALL_FRUITLET * fast, PLAUSIBLE_MM_PER_DAY[0])))
         | (shriveled > MAX_SHRIVELED_FRACTION)
     )
+    is_suspect = is_certain | (rates > limit) | (shriveled > SHRIVELED_FRACTION)
     oddness = np.abs([deviations, _compute_deviations(after_mm)]).T
     typos = []
-    for k in np.flatnonzero(is_certain | (rates > limit) | (shriveled > SHRIVELED_FRACTION)):
+    for k in np.flatnonzero(is_impossible | (is_suspect & (len(pairs) >= MIN_SAMPLE))):
         fruitlet, *sizes = pairs[int(k)]
         blame = [(_count_conflicts(fruitlet, sizes[n]), oddness[k, n]) for n in (0, 1)]
         size, neighbor = sizes if blame[0] > blame[1] else sizes[::-1]
         location = block.table.locations.get((size.tag_id, size.fruitlet, size.day), "")
-        typos.append(Typo(size, neighbor, bool(is_certain[k]), location))
+        typos.append(Typo(size, neighbor, bool(is_certain[k] | is_impossible[k]), location))
     return typos
 
 

@@ -39,6 +39,8 @@ class WarningCode(StrEnum):
     ANALYZED_DIFFERENTLY = "analyzed_differently"
     UNANALYZED_CAPTURES = "unanalyzed_captures"
     UNDECIDED_CAPTURES = "undecided_captures"
+    BARE_TREE = "bare_tree"
+    IMPOSSIBLE_SIZES = "impossible_sizes"
     SUSPECT_TREE = "suspect_tree"
     SUSPECTED_TYPO = "suspected_typo"
     ODD_BLOOM = "odd_bloom"
@@ -55,6 +57,7 @@ class WarningCode(StrEnum):
     DATES_OUT_OF_ORDER = "dates_out_of_order"
     SHORT_INTERVAL = "short_interval"
     SMALL_FRUITLETS = "small_fruitlets"
+    UNKNOWN_REFERENCE = "unknown_reference"
     IMPLAUSIBLE_REFERENCE = "implausible_reference"
     OPEN_QUESTION = "open_question"
     SPRAY_IN_OTHER_SEASON = "spray_in_other_season"
@@ -116,6 +119,7 @@ def check_inputs(
 ) -> Iterator[ForecastWarning]:
     """Warn about a block's dates, tree settings and excluded captures."""
     yield from check_dates(block.visits, today)
+    yield from warn_of(WarningCode.IMPOSSIBLE_SIZES, block.table.impossible)
     yield from check_tree_settings(plan.unusual if plan else {})
     yield from warn_of_count(WarningCode.ANALYZED_DIFFERENTLY, block.analyzed_differently)
     for code, clusters in (
@@ -128,6 +132,7 @@ def check_inputs(
 
 def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Warn about sizes and clusters of the forecast's interval that the user should check."""
+    yield from warn_of(WarningCode.BARE_TREE, forecast.bare_trees)
     yield from warn_of(WarningCode.SUSPECT_TREE, forecast.suspect_trees)
     yield from warn_of(WarningCode.SUSPECTED_TYPO, forecast.typos)
     block, start, end, clusters = forecast.block, forecast.start, forecast.end, forecast.by_tag

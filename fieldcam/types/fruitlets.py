@@ -93,6 +93,8 @@ class TableCells:
     """The clusters that the table lists, if it can have blank cells, which give no sightings."""
     is_numbered: bool = True
     """False if the fruitlets have no names, and so are matched by size rank."""
+    impossible: tuple[str, ...] = ()
+    """The cells that count as not measured, because no fruitlet has such a size."""
 
 
 @dataclass(frozen=True, slots=True)

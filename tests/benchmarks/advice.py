@@ -6,6 +6,7 @@ target, or not to spray one that is above it. Seeds below `FIRST_SEED` are for d
 """
 
 import argparse
+import math
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
@@ -13,6 +14,7 @@ from dataclasses import astuple, dataclass
 from functools import partial
 from itertools import product
 from pathlib import Path
+from statistics import mean
 from tempfile import TemporaryDirectory
 
 import numpy as np
@@ -34,11 +36,13 @@ class Trial:
     is_given: bool
     is_wrong: bool
     is_question: bool
-    is_covered: bool
+    is_unknown: bool
+    """Whether there is no crop load, in which case the following fields are NaN."""
+    is_covered: float = math.nan
     """Whether the 90% interval contains the true crop load."""
-    trees_covered: float
+    trees_covered: float = math.nan
     """The fraction of single trees whose interval does."""
-    error: float
+    error: float = math.nan
     """The relative error of the crop load."""
 
 
@@ -50,26 +54,27 @@ def run_trial(source: SizeSource, problem: Problem, clusters: int, seed: int) ->
     plan = CropPlan(BLOOM_CLUSTERS, target)
     report = compute_growth_report(block.observed, plan=plan)
     advice, crop = report.recommendation, report.crop
-    assert crop is not None and crop.interval90_fruit is not None
+    is_question = advice.question is not None
+    if crop is None:
+        return Trial(False, False, is_question, True)
     plans = dict.fromkeys(block.observed.tree_of.values(), plan)
     trees = (tree.crop for tree in compute_tree_forecasts(report.forecast, plans, {}))
     intervals = [each.interval90_fruit for each in (crop, *trees) if each is not None]
     is_covered, *of_trees = (low <= truth <= high for low, high in filter(None, intervals))
     is_given = advice.code is not RecommendationCode.NONE
-    is_wrong = is_given and (advice.code is RecommendationCode.THIN_AGAIN) != (truth > target)
-    is_question = advice.question is not None
+    is_wrong = is_given and advice.code.is_thinning != (truth > target)
     error = crop.fruit / truth - 1
-    return Trial(is_given, is_wrong, is_question, is_covered, float(np.mean(of_trees)), error)
+    return Trial(is_given, is_wrong, is_question, False, is_covered, mean(of_trees), error)
 
 
 def format_table(options: argparse.Namespace) -> Iterator[str]:
-    yield "| Sizes | Blocks | Advice given | Wrong | Question asked | Coverage | Of trees | Bias |"
-    yield "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |"
+    yield "| Sizes | Blocks | Advice given | Wrong | Asked | No crop | Coverage | Of trees | Bias |"
+    yield "| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |"
     seeds, rows = range(options.seed, options.seed + 2 * options.blocks, 2), []
     with ProcessPoolExecutor(options.processes) as pool:
         for source, problem in product(options.sizes, options.problems):
             trials = pool.map(partial(run_trial, source, problem, options.clusters), seeds)
-            rows.append(np.mean([astuple(each) for each in trials], axis=0).tolist())
+            rows.append(np.nanmean([astuple(each) for each in trials], axis=0).tolist())
             yield _format_row(f"{source} | {problem}", rows[-1])
     yield _format_row("all | all", np.mean(rows, axis=0).tolist())
 

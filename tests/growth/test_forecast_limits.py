@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from sample_records import NOT_SEEN, fast_ones, made_block, made_fruitlet, on
+from support.factories.blocks import get_reference
 from support.factories.messy_blocks import BLOOM_CLUSTERS, Problem, simulate_block
 from support.pinned import Row, check_pinned
 
@@ -95,13 +96,13 @@ def test_reference_rule_follows_the_shape_of_the_rates(
 
 @pytest.mark.parametrize(
     ("rates", "expected"),
-    [([1.0] * 5 + [0.56, 0.54], (5.56 / 6, 6)), ([0.42, 0.41], (0.42, 1)), ([0.2], (0.75, 0))],
+    [([1.0] * 5 + [0.56, 0.54], (5.56 / 6, 6)), ([0.42, 0.41], (0.42, 1)), ([0.2], (np.nan, 0))],
 )
 def test_reference_of_growing_fruitlets_omits_stalled_ones(
     rates: list[float], expected: tuple[float, int]
 ) -> None:
     found = compute_reference_rates(np.array(rates), np.ones(len(rates)), GROWING)
-    assert tuple(map(float, found)) == pytest.approx(expected)
+    assert tuple(map(float, found)) == pytest.approx(expected, nan_ok=True)
 
 
 def test_target_per_tree_takes_precedence_over_one_per_trunk_area() -> None:
@@ -129,16 +130,14 @@ def test_interval_needs_two_clusters(clusters: int) -> None:
     assert (forecast.interval90_pct is None) == (clusters == 1)
 
 
-@pytest.mark.parametrize(("source", "last"), [(SizeSource.CAMERA, 0.5), (SizeSource.CALIPERS, 1)])
-def test_repeated_miss_lowers_persistence_only_for_camera_data(
-    source: SizeSource, last: float
-) -> None:
+@pytest.mark.parametrize("source", SizeSource)
+def test_a_second_miss_counts_like_the_first(source: SizeSource) -> None:
     seen = [made_fruitlet(1, str(k), {0: 8.0, 4: 12.0, 8: 16.0}) for k in range(20)]
     once = made_fruitlet(1, "once", {0: 8.0, 4: 12.0, 8: NOT_SEEN})
     twice = made_fruitlet(1, "twice", {0: 8.0, 4: NOT_SEEN, 8: NOT_SEEN})
     answers = NO_ASSUMPTIONS.with_answers(Assumption.UNSEEN_AVERAGE)
     forecast = compute_forecast(made_block([*seen, once, twice], source), assumptions=answers)
-    assert [each.persistence for each in forecast.fruitlets[-2:]] == pytest.approx([1, last])
+    assert [each.persistence for each in forecast.fruitlets[-2:]] == pytest.approx([1, 1])
 
 
 @pytest.mark.parametrize("source", SizeSource)
@@ -151,7 +150,7 @@ def test_forecasts_are_pinned(source: SizeSource, tmp_path: Path) -> None:
         assert forecast.interval90_pct and forecast.crop and forecast.crop.interval90_fruit
         rows[str(problem)] = (
             *astuple(forecast.counts),
-            *astuple(forecast.reference),
+            *astuple(get_reference(forecast)),
             forecast.set_pct,
             *forecast.interval90_pct,
             forecast.crop.fruit,

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
-from support.factories.blocks import Measuring, day_date, measured_block
+from support.factories.blocks import Measuring, day_date, get_reference, measured_block
 from support.html import extract_page_text
 
 from fieldcam.cli.growth_text import format_growth
@@ -15,8 +15,9 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.rates import NOISE, SizingNoise
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.trees import compute_tree_forecasts
+from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.documents.growth import growth_document
-from fieldcam.report.growth_page import render_growth_page
+from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.tui.text.growth import list_figures
 from fieldcam.types import BlockRecord, SizeSource
@@ -29,12 +30,12 @@ def test_one_cluster_gives_no_block_interval() -> None:
     assert growth.forecast.interval90_pct is None
     assert growth.crop is not None
     assert growth.crop.interval90_fruit is None
-    document = growth_document(growth, ())
+    document = growth_document(BlockForecast(growth))
     assert document["interval90_pct"] is None and document["crop"]["verdict"] is None
     assert document["crop"]["interval90_fruit_per_tree"] is None
-    text = "\n".join(format_growth(growth, ()))
+    text = "\n".join(format_growth(BlockForecast(growth)))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
-    assert "one cluster" in extract_page_text(render_growth_page(growth, ()))
+    assert "one cluster" in extract_page_text(render_forecast_page(BlockForecast(growth)))
     assert not any(" to " in caption for _, caption in list_figures(growth))
 
 
@@ -57,7 +58,7 @@ def errors_of_reference(seed: int) -> tuple[float, float]:
         ],
         SizeSource.CAMERA,
     )
-    reference = compute_forecast(block, on(0), on(2)).reference
+    reference = get_reference(compute_forecast(block, on(0), on(2)))
     assert reference.rate_mm_per_day == reference.corrected_mm_per_day
     true = float(np.sort(rates)[-20:].mean())
     return reference.measured_mm_per_day - true, reference.corrected_mm_per_day - true
@@ -65,7 +66,7 @@ def errors_of_reference(seed: int) -> tuple[float, float]:
 
 def test_calipers_use_the_uncorrected_spreadsheet_reference() -> None:
     block = measured_block(BlockPlan.plan(58, 70), Measuring(SizeSource.CALIPERS, (0, 4)), 58)
-    reference = compute_forecast(block, day_date(0), day_date(4)).reference
+    reference = get_reference(compute_forecast(block, day_date(0), day_date(4)))
     assert reference.rate_mm_per_day == reference.measured_mm_per_day
     assert reference.corrected_mm_per_day < reference.measured_mm_per_day
 

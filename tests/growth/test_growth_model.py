@@ -8,7 +8,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_records import FALLEN, NOT_SEEN, SEEN, Known, fast_ones, made_block, made_fruitlet, on
-from support.factories.blocks import Measuring, day_date, measured_block, true_set_pct
+from support.factories.blocks import (
+    Measuring,
+    day_date,
+    get_reference,
+    measured_block,
+    true_set_pct,
+)
 
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, trunk_cm2
@@ -56,7 +62,7 @@ def test_each_fruitlet_has_one_state(known: dict[int, Known], state: FruitletSta
     found = compute_forecast(block, on(0), on(4))
     assert state_of(found, "it") is state
     fastest = 1.0125 if known == {0: 8.0, 4: 13.0} else 1.0
-    assert found.reference.rate_mm_per_day == pytest.approx(fastest)
+    assert get_reference(found).rate_mm_per_day == pytest.approx(fastest)
 
 
 def steady(*days: int) -> list[FruitletRecord]:
@@ -150,14 +156,14 @@ def test_default_start_is_at_least_three_days_before_the_end(
 @pytest.mark.parametrize("count", [1, 5, 19])
 def test_reference_uses_all_fruitlets_if_fewer_than_twenty(count: int) -> None:
     found = compute_forecast(made_block(fast_ones(count)), on(0), on(4))
-    assert found.reference.n == count
-    assert found.reference.rate_mm_per_day == pytest.approx(1.0)
+    assert get_reference(found).n == count
+    assert get_reference(found).rate_mm_per_day == pytest.approx(1.0)
     assert found.set_pct == 100.0
 
 
 def test_no_fruitlet_persists_if_all_shrink() -> None:
     found = compute_forecast(made_block(fast_ones(25, rate=-0.2)), on(0), on(4))
-    assert found.reference.cutoff_mm_per_day == 0.0
+    assert get_reference(found).cutoff_mm_per_day == 0.0
     assert found.set_pct == 0.0
 
 
@@ -179,7 +185,7 @@ def test_typo_does_not_affect_other_fruitlets() -> None:
     right = compute_forecast(made_block(others), on(0), on(4))
     slip = made_fruitlet(2, "d", {0: 8.0, 4: 95.0})
     found = compute_forecast(made_block([*others, slip]), on(0), on(4))
-    assert found.reference.rate_mm_per_day == right.reference.rate_mm_per_day
+    assert get_reference(found).rate_mm_per_day == get_reference(right).rate_mm_per_day
     assert found.counts == replace(right.counts, initial=31, not_seen=1)
 
 
@@ -310,9 +316,9 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     found = compute_forecast(
         made_block([*others, with_match_confidence(fast, 4, 0.53)], source), on(0), on(4)
     )
-    assert found.reference.measured_mm_per_day == pytest.approx(1.0)
-    assert found.reference.measured_mm_per_day < sure.reference.measured_mm_per_day
-    assert found.reference.corrected_mm_per_day < sure.reference.corrected_mm_per_day
+    assert get_reference(found).measured_mm_per_day == pytest.approx(1.0)
+    assert get_reference(found).measured_mm_per_day < get_reference(sure).measured_mm_per_day
+    assert get_reference(found).corrected_mm_per_day < get_reference(sure).corrected_mm_per_day
     doubts = {each.fruitlet.fruitlet: each.flags for each in found.fruitlets}
     assert doubts["fast"] == (GrowthFlag.MATCH,)
     assert set(doubts.values()) == {(), (GrowthFlag.MATCH,)}
@@ -328,14 +334,14 @@ def test_reference_uses_uncertain_matches_if_all_are_uncertain() -> None:
         on(0),
         on(4),
     )
-    assert found.reference.measured_mm_per_day == pytest.approx(1.0)
+    assert get_reference(found).measured_mm_per_day == pytest.approx(1.0)
 
 
 def test_implausible_growth_is_flagged() -> None:
     leaf = made_fruitlet(2, "leaf", {0: 12.8, 1: 16.8})
     found = compute_forecast(made_block([*fast_ones(5, days=1), leaf]), on(0), on(1))
-    marked = next(each for each in found.fruitlets if each.fruitlet == leaf)
-    assert (marked.state, marked.flags) == (FruitletState.NOT_SEEN, (GrowthFlag.GROWTH,))
+    assert [each.size.fruitlet for each in found.typos] == ["leaf"]
+    assert found.fruitlets[-1].state is FruitletState.NOT_SEEN
     (flagged,) = find_flagged_sizes(leaf, [on(0), on(1)])
     assert (flagged.flag, flagged.day) == (GrowthFlag.GROWTH, on(1))
     assert flagged.value == pytest.approx(4.0)
@@ -379,7 +385,7 @@ def test_shrinkage_beyond_measurement_error_is_flagged(
 def test_shrunken_fruitlet_stays_in_a_small_reference() -> None:
     few = [made_fruitlet(1, "a", {0: 8.0, 4: 12.0}), made_fruitlet(1, "b", {0: 12.0, 4: 8.0})]
     found = compute_forecast(made_block(few, SizeSource.CAMERA), on(0), on(4))
-    assert found.reference.rate_mm_per_day == 0.0
+    assert get_reference(found).rate_mm_per_day == 0.0
 
 
 def test_fruit_per_tree_counts_clusters_that_lost_everything() -> None:

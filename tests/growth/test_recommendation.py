@@ -1,5 +1,6 @@
 """The decision table for the spray recommendation, row by row."""
 
+import re
 from dataclasses import replace
 from datetime import timedelta
 
@@ -20,10 +21,10 @@ from fieldcam.growth.recommendation import (
 from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
-from fieldcam.report.growth_text import format_headline, format_reason
+from fieldcam.report.growth_text import HEADLINES, format_reason
 from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
 
-THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
+THIN, HAND_THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
 CAMERA, CALIPERS = SizeSource
 Outcome = RecommendationCode | Code | Question
 
@@ -195,7 +196,10 @@ def test_headline_is_hand_thin_once_the_window_has_closed(
 ) -> None:
     window = ThinningWindow.extrapolate(on(4), diameter_mm, rate)
     advice = decide(replace(make_evidence(150, 200), window=window, today=on(today)))
-    assert (advice.code, format_headline(advice)) == (THIN, headline)
+    assert (advice.code, HEADLINES[advice.code]) == (
+        re.sub("[ -]", "_", headline.lower()),
+        headline,
+    )
 
 
 @pytest.mark.parametrize(
@@ -266,7 +270,7 @@ def test_survivors_without_a_rate_count_like_the_other_survivors(
 ) -> None:
     report = make_report(make_two_fallen(GROWING, other), CropPlan(100, 150), source)
     assert report.crop is not None and report.crop.fruit == pytest.approx(fruit)
-    assert report.recommendation.code is (THIN if fruit > 150 else DO_NOT_THIN)
+    assert report.recommendation.code is (HAND_THIN if fruit > 150 else DO_NOT_THIN)
 
 
 @pytest.mark.parametrize(("end_mm", "fruit"), [(16.0, 200), (8.2, 100)])
@@ -287,7 +291,7 @@ def test_skipped_clusters_do_not_change_the_crop_load(day: int, source: SizeSour
         for each in make_two_fallen(GROWING, {0: 8.0, 4: 8.0, 8: 8.0})
     ]
     report = make_report(skipped, CropPlan(100, 85), source)
-    assert (report.forecast.fruit_per_tree, report.recommendation.code) == (100, THIN)
+    assert (report.forecast.fruit_per_tree, report.recommendation.code) == (100, HAND_THIN)
 
 
 @pytest.mark.parametrize("source", SizeSource)
@@ -318,7 +322,7 @@ def test_a_short_visit_is_not_used(
         on(baseline),
         on(start),
     )
-    assert report.recommendation.code is THIN
+    assert report.recommendation.code is HAND_THIN
 
 
 def make_stalled_block(growing: int, rate: float) -> list[FruitletRecord]:

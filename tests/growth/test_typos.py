@@ -94,7 +94,7 @@ def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None
         assumptions = NO_ASSUMPTIONS.with_answers(answer)
         report = compute_growth_report(block, between, plan, assumptions=assumptions)
         codes.append(report.recommendation.code)
-    assert codes[0] == "thin_again" and codes[1] in ("on_target", "do_not_thin")
+    assert codes[0] == "hand_thin" and codes[1] in ("on_target", "do_not_thin")
 
 
 @pytest.mark.parametrize("rate_mm_per_day", [1.25, 1.5])

@@ -6,7 +6,9 @@ from datetime import date, timedelta
 
 import numpy as np
 
+from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.rates import NOISE, sample_reported_sds_mm
+from fieldcam.growth.reference import Reference
 from fieldcam.simulator.plan import BlockPlan, FruitletPlan
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting, SizeSource
 
@@ -143,3 +145,9 @@ def _sightings(
             presence = Presence.FALLEN if visible else Presence.NOT_SEEN
             found[day_date(day)] = Sighting(presence)
     return found
+
+
+def get_reference(forecast: Forecast) -> Reference:
+    """Return a forecast's reference, which must be known."""
+    assert forecast.reference is not None
+    return forecast.reference
