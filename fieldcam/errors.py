@@ -97,6 +97,15 @@ class SeveralGroupsError(InputError):
         self.names = names
 
 
+class OpenPartsError(InputError):
+    """Parts of a caliper table can be neither used nor left out until the user gives them roles."""
+
+    def __init__(self, message: str, hint: str = "", parts: dict[str, str] | None = None) -> None:
+        """Store a sentence about each part, by the name that `--role` takes."""
+        super().__init__(message, hint)
+        self.parts = parts or {}
+
+
 class MissingDatesError(InputError):
     """The dates that were given for a caliper table do not fit its numbered visits."""
 

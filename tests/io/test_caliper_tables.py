@@ -177,10 +177,7 @@ def test_authors_workbook_is_read(tmp_path: Path) -> None:
     empty: dict[str, list[tuple[object, ...]]] = {"2026-05-18": [HEADING], "notes": [("windy",)]}
     found = read_calipers(workbook(tmp_path / "gala.xlsx", SHEETS | empty))
     assert sizes(found.record) == EXPECTED
-    assert found.notes[:2] == (
-        "Skipped sheets without a caliper table: notes.",
-        "Skipped sheets without rows: 2026-05-18.",
-    )
+    assert found.summary and "sheet notes" in [each.part for each in found.summary.left_out]
 
 
 def test_authors_fruit_names_are_the_same_in_all_layouts(tmp_path: Path) -> None:
@@ -239,7 +236,7 @@ def test_file_type_is_detected_from_content(tmp_path: Path) -> None:
         (b"no workbook", "has no caliper table header. It begins with 'no workbook'"),
         (b"PK\x03\x04", "is not a readable workbook"),
         (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an Excel 97-2003 workbook or is password"),
-        (b"%PDF-1.4\xff", "is not UTF-8 text"),
+        (b"%PDF-1.4\0\xff", "is not UTF-8 text"),
     ],
 )
 def test_invalid_workbooks_are_rejected(tmp_path: Path, content: bytes, message: str) -> None:
@@ -259,10 +256,8 @@ BAD = {
     "a,b,c\n1,2,3\n": "gala.csv has no caliper table header. It begins with 'a b c'.",
     "date,fruit,diameter_mm\n": "gala.csv: the column cluster is missing.",
     "date,cluster,fruit,diameter_mm\n": "gala.csv contains no sizes.",
-    WIDE.replace("8.5", "8,5"): "gala.csv, line 2: there are 6 cells but 5 headers. Are commas",
+    WIDE.replace("11.0", "11,0"): "gala.csv, line 2: there are 6 cells but 5 headers. Are commas",
     WIDE.replace("8.5", "big"): "gala.csv, line 2, column diam.2026-05-10: 'big' is not a diameter",
-    WIDE.replace("8.5", "-8.5"): "gala.csv, line 2, column diam.2026-05-10: '-8.5' is not",
-    WIDE.replace("8.5", "850"): "gala.csv, line 2, column diam.2026-05-10: 850 mm is not a",
     WIDE.replace("8.5", "1e1"): "gala.csv, line 2, column diam.2026-05-10: '1e1' is not a diameter",
     WIDE.replace("2026-05-14", "2026-05-10 "): "gala.csv, line 1: there are two columns",
     WIDE.replace(
@@ -278,9 +273,7 @@ BAD = {
     WIDE.replace("diam.2026-05-10", "visit_1").replace(
         "2026-05-14", "1"
     ): "gala.csv: columns visit_1 and diam.1 are for the same visit.",
-    WIDE.replace(",", ";").replace(
-        "8.5", "8;5"
-    ): "gala.csv, line 2: there are 6 cells but 5 headers. The last cell is '11.0'.",
+    WIDE.replace(",", ";").replace("8.5", "8;5"): "gala.csv, column F: it would be left out",
     WIDE.replace("7.0,", "fallen,8.0"): "gala.csv, line 3, column diam.2026-05-14: fruit 2 of"
     " cluster 17 has a size on 2026-05-14, but is 'fallen' on 2026-05-10 (line 3, column",
     WIDE.replace(
@@ -297,9 +290,7 @@ BAD = {
     "tree,cluster,fruit,2026-05-10\n,,2,7.0\n": "gala.csv, line 2: the cluster is missing.",
     WIDE.replace("1,17,2", "1,A,2"): "gala.csv, line 3: 'A' is not a cluster number.",
     WIDE.replace("1,17,2", "1,17,"): "gala.csv, line 3: the fruit has no name.",
-    WIDE.replace(
-        "diam.2026-05-10", "diam.1"
-    ): "gala.csv: column diam.1 has a visit number, but other columns",
+    WIDE.replace("diam.2026-05-10", "diam.1"): "gala.csv, column diam.1: it would be left out",
     WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2"): "gala.csv has numbered visits",
     LONG.replace(
         "diameter_mm", "diameter_cm"
@@ -567,7 +558,7 @@ def test_sheet_names_are_parsed_as_dates_together(tmp_path: Path) -> None:
     summary: dict[str, list[tuple[object, ...]]] = {"Means": [HEADING, (17, 9.0, 9.0)]}
     found = read_calipers(workbook(tmp_path / "gala.xlsx", renamed | summary))
     assert sizes(found.record) == EXPECTED
-    assert found.notes[0].endswith("or a date column: Means.")
+    assert found.summary and [each.part for each in found.summary.left_out] == ["sheet Means"]
 
 
 def test_swapped_days_and_months_are_rejected(tmp_path: Path) -> None:

@@ -73,7 +73,7 @@ BAD = {
     b"tree,tag\n1,587\n": "route.csv, line 2: tag 587 does not exist. The highest ID is 586.",
     b"tree,tag\n1,-3\n": "route.csv, line 2: '-3' is not a tag number.",
     b"tree,tag\n1,1.5\n": "route.csv, line 2: '1.5' is not a tag number.",
-    b"tree,tag\n\xff\xfe,1\n": "route.csv is not UTF-8 text. Save it as CSV (UTF-8).",
+    b"tree,tag\n\xff\x81,1\n": "route.csv is not UTF-8 text. Save it as CSV (UTF-8).",
 }
 
 

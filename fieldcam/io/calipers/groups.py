@@ -124,9 +124,14 @@ def _with_section_column(table: Table) -> Table:
     return replace(table, columns=table.columns | {"block": 0}, rows=tuple(rows))
 
 
+def is_group_heading(name: str) -> bool:
+    """Return whether a heading such as "variety" says that its column separates blocks."""
+    return bool(_GROUP_COLUMN.fullmatch(name)) and not name.startswith("plot")
+
+
 def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
     """Return True if a column's heading, or else its content, shows that it separates blocks."""
-    if _GROUP_COLUMN.fullmatch(name) and not name.startswith("plot"):
+    if is_group_heading(name):
         return True
     if is_known_column(name) or name in (*ROW, *TREE):
         return False
@@ -165,14 +170,16 @@ def _sheet_groups(tables: Sequence[Table]) -> list[Group]:
 
     Titles are not used if the sheets are visits or trees of one block.
     """
-    titles = [_without_date(table.sheet.title or "") for table in tables]
+    titles = ["" if each.sheet.day else _without_date(each.sheet.title or "") for each in tables]
     titles = ["" if _PART_OF_BLOCK.fullmatch(title) else title for title in titles]
     visits: dict[str, set[str]] = {}
     for title, table in zip(titles, tables, strict=True):
         if table.rows:
             visits.setdefault(title, set()).update(_visit_texts(table))
     one_visit_each = all(len(each) == 1 for each in visits.values())
-    if len(visits) < 2 or (one_visit_each and len(set().union(*visits.values())) == len(visits)):
+    if len(visits.keys() - {""}) < 2 or (
+        one_visit_each and len(set().union(*visits.values())) == len(visits)
+    ):
         return [()] * len(tables)
     return [(("sheet", title),) if title else () for title in titles]
 
@@ -181,7 +188,7 @@ def _visit_texts(table: Table) -> set[str]:
     """Return the visit labels in a table's date column, size headers or sheet title."""
     if (column := table.column(DATE)) is not None:
         return {strip_time(row.cells[column]) for row in table.rows if row.cells[column]}
-    return set(visit_columns(table)) or {table.sheet.title or ""}
+    return set(visit_columns(table)) or {table.sheet.day or table.sheet.title or ""}
 
 
 def _without_date(title: str) -> str:

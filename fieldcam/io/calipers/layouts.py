@@ -4,17 +4,25 @@ The layouts have one row per measurement (long), per fruitlet (wide), or per clu
 paper's authors). The database export of the Field Book app is a long table with a trait column.
 """
 
-import math
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 from enum import IntEnum
-from functools import partial
+from functools import lru_cache, partial
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
+from fieldcam.io.calipers.ledger import (
+    IGNORE,
+    KEEP,
+    STRUCK,
+    SUMMARY,
+    Roles,
+    ask_for_role,
+    name_column,
+)
 from fieldcam.io.tables.dates import DateCell, is_date_like
 from fieldcam.io.tables.headers import (
     ROW,
@@ -24,12 +32,23 @@ from fieldcam.io.tables.headers import (
     Table,
     TableRow,
     TreeRef,
+    build_table,
     column_names,
     fill_down,
     find_table,
+    guess_table,
     parse_tree,
 )
-from fieldcam.io.tables.sheets import Problems, Sheet, normalize_label, parse_whole_number, quote
+from fieldcam.io.tables.sheets import (
+    MAX_QUOTED_CHARS,
+    UNCALCULATED,
+    Address,
+    Problems,
+    Sheet,
+    normalize_label,
+    parse_whole_number,
+    quote,
+)
 from fieldcam.types import Presence, SizeSource, normalize_fruit_name
 
 CLUSTER = ("cluster", "tag", "tag_id", "cluster_id", "spur", "spur_id")
@@ -51,20 +70,22 @@ DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
     "measured_by",
     "flags",
 )
-_OLD_FLAGS_COLUMN = "doubt"
-"""The heading of `FLAGS_COLUMN` in tables that version 0.1.0 exported."""
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _FRUIT_COLUMN = re.compile(
     r"(?:f|fl|fruit|fruitlet|l|lat|lateral)[._-]{0,2}\d{1,9}|k(?:ing)?_?(?:f|fruit|fruitlet)?",
     re.ASCII,
 )
-_SUMMARY = re.compile(
-    r"(?:^|\s)(?:averages?|avg|ave|means?|median|(?:sub)?totals?|sum|count|min(?:imum)?"
-    r"|max(?:imum)?|sd|s\.d|se|stdev|std|standard (?:deviation|error))\b",
-    re.IGNORECASE,
+_REMARK = re.compile(
+    r"\(.*?\)|\b[ap]\.?m\b\.?$|\b(?:diam(?:eter)?|sizes?|mm|measure(?:d|ment)|reading|on)\b\.?"
+    r"|\b(?:visit|week) ?#?\d\b(?![-./]\d)"
+    r"|\b\d(?:st|nd|rd|th) (?=visit|measurement|reading)(?:visit)?"
 )
+"""What may accompany the date in a size column's heading, such as "(rain)" or "visit 3"."""
+_ORDINAL_VISIT = re.compile(r"(\d)(?:st|nd|rd|th)_(?:visit|measurement|reading)")
+_CLUSTER_PREFIX = re.compile(r"^(?:c|cl|cluster|spur|tag)?[ #.-]*", re.IGNORECASE)
 _TRAIT, _TRAIT_VALUE = ("trait", "observation_variable_name"), "value"
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
+MAX_HEADING_CHARS = 100
 LAYOUTS_HINT = (
     "Supported layouts: date,cluster,fruit,diameter_mm;"
     " tree,cluster,fruit,diam.2026-05-21 and so on; the same with diam.1 and so on;"
@@ -99,8 +120,7 @@ PLACEHOLDERS = {
     ),
     **dict.fromkeys(("x", "xx", "\N{MULTIPLICATION SIGN}", "off"), Placeholder.MARK),
 }
-_DECIMAL = re.compile(r"([+-]?(?:\d+(?:[.,]\d*)?|[.,]\d+))(?:\s?mm)?", re.IGNORECASE)
-_SIZE_HINT = 'Enter a diameter in mm, "fallen" or "not measured".'
+_DECIMAL = re.compile(r"([+-]?(?:\d{1,30}(?:[.,]\d*)?|[.,]\d+))(?:\s?mm)?", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,10 +134,10 @@ class SizeCell:
 
 
 def parse_size_cell(text: str, location: str) -> SizeCell:
-    """Parse a size cell; a diameter may have a decimal point or comma.
+    """Parse a size cell; a diameter may have a decimal point or comma, and may be impossible.
 
     Raises:
-        InputError: If the text is not a diameter, a known word or a placeholder. The message starts
+        InputError: If the text is not a number, a known word or a placeholder. The message starts
             with `location`.
     """
     token = "_".join(text.lower().split())
@@ -127,12 +147,18 @@ def parse_size_cell(text: str, location: str) -> SizeCell:
         return SizeCell(presence=Presence.FALLEN, placeholder=Placeholder.FALLEN_TEXT)
     if token in NOT_MEASURED:
         return SizeCell(presence=Presence.NOT_SEEN)
+    if text == UNCALCULATED:
+        raise InputError(
+            f"{location}: the formula has no computed value.",
+            "Open the workbook in a spreadsheet program and save it.",
+        )
     number = _DECIMAL.fullmatch(text)
     if number is None:
-        raise InputError(f"{location}: {quote(text)} is not a diameter in mm.", _SIZE_HINT)
+        problem = f"{quote(text)} is not a diameter in mm."
+        raise ask_for_role(
+            location, problem, f"text {text[:MAX_QUOTED_CHARS]}", "fallen", "unmeasured"
+        )
     diameter_mm = float(number[1].replace(",", "."))
-    if diameter_mm < 0 or not math.isfinite(diameter_mm):
-        raise InputError(f"{location}: {quote(text)} is not a valid diameter.", _SIZE_HINT)
     return SizeCell(diameter_mm) if diameter_mm else SizeCell(placeholder=Placeholder.MARK)
 
 
@@ -159,39 +185,51 @@ def parse_confidence(text: str, location: str) -> float:
     raise InputError(f"{location}: {text!r} is not a confidence from 0 to 1.")
 
 
-def find_caliper_table(sheet: Sheet) -> Table | None:
-    """Return a sheet's caliper table, or None if it has no matching header.
+def find_any_table(sheet: Sheet) -> Table:
+    """Return a nonempty sheet's table as it is written, even if its headings are unknown."""
+    return find_table(sheet, _is_heading) or guess_table(sheet)
+
+
+def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
+    """Return a nonempty sheet's caliper table, or None if it has no matching header.
+
+    A column's role replaces its heading, and a sheet's role replaces the date in its title.
 
     Raises:
         InputError: If the sizes are in a unit other than millimeters.
     """
-    table = find_table(sheet, _is_heading)
-    if table is None:
+    day = roles.get(f"sheet {sheet.title}") or _find_date(sheet.title or "") or ""
+    table = find_any_table(replace(sheet, day=day))
+    width = max(len(row.cells) for row in sheet.rows) if roles else 0
+    given = {k: role for k in range(width) if (role := roles.get(*name_column(table, k)))}
+    if given:
+        names = [*table.names, *[""] * (max(given) + 1 - len(table.names))]
+        for index, role in given.items():
+            names[index] = "" if role == IGNORE else column_names([role])[0]
+        table = build_table(table.sheet, table.header.start, len(table.header), names)
+    if not _is_heading(table.names):
         return None
     trait = table.column(_TRAIT)
     if trait is not None and _TRAIT_VALUE in table.columns:
-        table = _select_size_traits(table, trait)
+        table = _add_trait_columns(table, trait)
     _reject_other_units(table)
     return table
 
 
-def _select_size_traits(table: Table, trait: str) -> Table:
+def _add_trait_columns(table: Table, trait: str) -> Table:
     """Convert a Field Book table, which has a row for each trait, to the long layout.
 
     A trait is either the diameter, or a fruitlet such as "king" if each entry is a cluster.
     """
-    sizes, fruit = {}, table.column(FRUIT)
-    for text in dict.fromkeys(row.cells[trait] for row in table.rows):
-        (name,) = column_names([text])
-        if _is_size_column(size := re.sub(r"^fruit(?:let)?_(?=diam|size)", "", name)):
-            sizes[text] = size
+    traits = dict.fromkeys(row.cells[trait] for row in table.rows)
+    sizes = [name for name in map(_name_trait, traits) if _is_size_column(name)]
     if not sizes:
         raise InputError(
             f"{table.name} has no trait for the fruitlet diameter.", "Name that trait diameter."
         )
-    _reject_other_units(replace(table, columns=dict.fromkeys(sizes.values(), 0)))
+    _reject_other_units(replace(table, columns=dict.fromkeys(sizes, table.columns[_TRAIT_VALUE])))
     renamed = {DIAMETER[0]: _TRAIT_VALUE}
-    if fruit is None and all(map(_FRUIT_COLUMN.fullmatch, sizes.values())):
+    if table.column(FRUIT) is None and all(map(_FRUIT_COLUMN.fullmatch, sizes)):
         renamed[FRUIT[0]] = trait
     columns = table.columns | {new: table.columns[old] for new, old in renamed.items()}
     rows = (
@@ -199,21 +237,52 @@ def _select_size_traits(table: Table, trait: str) -> Table:
             row, columns=columns, cells=row.cells | {k: row.cells[v] for k, v in renamed.items()}
         )
         for row in table.rows
-        if row.cells[trait] in sizes
     )
     return replace(table, columns=columns, rows=tuple(rows))
 
 
+def _name_trait(text: str) -> str:
+    return re.sub(r"^fruit(?:let)?_(?=diam|size)", "", column_names([text])[0])
+
+
+def get_other_trait(row: TableRow) -> str | None:
+    """Return the trait of a Field Book row, unless it is a fruitlet's diameter."""
+    trait = next(filter(None, map(row.cells.get, _TRAIT)), None)
+    is_other = trait and _TRAIT_VALUE in row.cells and not _is_size_column(_name_trait(trait))
+    return trait if is_other else None
+
+
 def is_summary_row(row: TableRow) -> bool:
     """Return whether a row has a label such as "Average" instead of a cluster or fruitlet."""
-    has_keys = any(map(row.cells.get, (*CLUSTER, *FRUIT)))
-    labels = filter(None, map(row.cells.get, (*CLUSTER, *FRUIT, *ROW, *TREE, *DATE)))
-    return _SUMMARY.search(" ".join(labels if has_keys else row.cells.values())) is not None
+    keys = " ".join(filter(None, map(row.cells.get, (*CLUSTER, *FRUIT))))
+    return SUMMARY.search(keys or " ".join(row.cells.values())) is not None
 
 
-def drop_summary_rows(table: Table) -> Table:
-    """Return a table without its rows of averages, totals and the like."""
-    return replace(table, rows=tuple(row for row in table.rows if not is_summary_row(row)))
+def is_stray_row(table: Table, row: TableRow) -> bool:
+    """Return whether a row is about no fruitlet, like a note or a total without a label."""
+    cluster, fruit = (row.cells.get(table.column(each) or "", "") for each in (CLUSTER, FRUIT))
+    if _parse_cluster(cluster) is not None or len(fruit.split()) == 1:
+        return False
+    if not (cluster or fruit) and table.column(FRUIT) and visit_columns(table):
+        return True
+    texts = (text for name, text in row.cells.items() if _is_size_column(name))
+    known = FALLEN | NOT_MEASURED | PLACEHOLDERS.keys() - {""}
+    has_entry = any(_DECIMAL.fullmatch(text) or text.lower() in known for text in texts)
+    # A row with only a tree or a date passes it on to the rows below.
+    labels = [row.cells.get(table.column(each) or "", "") for each in (ROW, TREE, DATE)]
+    is_label = any(is_date_like(each) or 0 < len(each.split()) <= 2 for each in labels)
+    return not has_entry and (bool(cluster or fruit) or not is_label)
+
+
+def _parse_cluster(text: str) -> int | None:
+    return parse_whole_number(_CLUSTER_PREFIX.sub("", text) if text[:1] not in "-." else text)
+
+
+def list_label_columns(table: Table) -> list[str]:
+    """Return the columns that say whose size a row holds, and how it was measured."""
+    keys = (ROW, TREE, CLUSTER, FRUIT, _TRAIT, () if visit_columns(table) else DATE)
+    exported = (name for name in table.columns if _is_exported(name))
+    return [*filter(None, map(table.column, keys)), *exported]
 
 
 def visit_columns(table: Table) -> dict[str, str]:
@@ -240,23 +309,16 @@ def find_fruit_columns(table: Table) -> list[str]:
     found = [name for name in table.columns if _FRUIT_COLUMN.fullmatch(name)]
     for name in found:
         table.check_unique(name)
-    # Leaving out the king, which usually sets, would lower the crop load by a third.
-    for name in (each for each in table.columns if found and each not in found):
-        is_beside = table.columns[name] + 1 == table.columns[found[0]]
-        sizes = [re.fullmatch(r"\d\d?[.,]\d+", row.cells[name]) for row in table.rows]
-        if is_beside and not is_known_column(name) and sum(map(bool, sizes)) > len(sizes) / 2:
-            raise InputError(
-                f"{table.name}: the column {quote(name)} seems to hold fruitlet sizes.",
-                "If it does, name it king or fruit0. Otherwise, move it to the end.",
-            )
     return found
 
 
 def is_known_column(name: str) -> bool:
     """Return True if fieldcam reads clusters, fruitlets, dates, sizes or states from a column."""
-    exported = (MEASURED_BY, FLAGS_COLUMN, _OLD_FLAGS_COLUMN)
-    is_exported = name.startswith((STATE, CERTAINTY)) or name in exported
-    return name in (*CLUSTER, *FRUIT, *DATE, *_TRAIT) or _is_size_column(name) or is_exported
+    return name in (*CLUSTER, *FRUIT, *DATE, *_TRAIT) or _is_size_column(name) or _is_exported(name)
+
+
+def _is_exported(name: str) -> bool:
+    return name.startswith((STATE, CERTAINTY)) or name in (MEASURED_BY, FLAGS_COLUMN)
 
 
 def _is_heading(names: Sequence[str]) -> bool:
@@ -270,6 +332,7 @@ def _is_heading(names: Sequence[str]) -> bool:
     return sum(kinds) >= 2
 
 
+@lru_cache(maxsize=1024)
 def _is_size_column(name: str) -> bool:
     """Return whether a heading names a column of diameters, in any unit."""
     base = _OTHER_UNIT.sub("", name)
@@ -280,13 +343,26 @@ def _is_size_column(name: str) -> bool:
     )
 
 
+@lru_cache(maxsize=1024)
 def _parse_visit_label(name: str) -> str | None:
     """Return the date or visit number in a size column's name, or None if it has none."""
-    if name in DIAMETER:
+    if name in DIAMETER or len(name) > MAX_HEADING_CHARS:
         return None
     match = _WIDE.fullmatch(name)
     visit = match[1] if match else name
-    return visit if is_date_like(visit) or (match and is_visit_number(visit)) else None
+    if is_date_like(visit) or (match and is_visit_number(visit)):
+        return visit
+    ordinal = _ORDINAL_VISIT.fullmatch(name)
+    return _find_date(name) or (ordinal[1] if ordinal else None)
+
+
+def _find_date(heading: str) -> str | None:
+    """Return the date in a heading such as "5/26 (rain)" or "visit 3 (5/26)", or None."""
+    if is_date_like(heading):
+        return heading
+    text = heading.lower().replace("_", " ")
+    rests = (_REMARK.sub("", each).strip(" -:,") for each in (text, re.sub(r"[()]", " ", text)))
+    return next(filter(is_date_like, rests), None)
 
 
 def _reject_other_units(table: Table) -> None:
@@ -294,10 +370,9 @@ def _reject_other_units(table: Table) -> None:
     for name in table.columns:
         unit = _OTHER_UNIT.search(name)
         if unit is not None and _is_size_column(name):
-            raise InputError(
-                f"{table.name}: column {name} appears to be in {UNITS[unit[1]]}.",
-                "fieldcam needs millimeters, in a column named diameter_mm.",
-            )
+            problem = f"column {name} appears to be in {UNITS[unit[1]]}; fieldcam needs mm."
+            part = name_column(table, table.columns[name])[0]
+            raise ask_for_role(table.name, problem, part, IGNORE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -305,6 +380,7 @@ class CaliperCell:
     """One size cell, before its date and tree name are resolved against the whole file."""
 
     location: str
+    address: Address
     tree: TreeRef
     cluster: int
     fruit: str
@@ -331,17 +407,18 @@ class _SizeColumn:
 
 
 def parse_cells(
-    table: Table, dates: Sequence[date], problems: Problems
-) -> tuple[list[CaliperCell], list[str]]:
+    table: Table, dates: Sequence[date], roles: Roles, problems: Problems
+) -> tuple[list[CaliperCell], str]:
     """Parse the size cells of a table.
 
     Args:
         table: A table with a caliper heading.
         dates: The dates of the visits, if the table only numbers them.
+        roles: What unknown texts and struck-out sizes mean.
         problems: Receives an error for each bad row or cell.
 
     Returns:
-        The cells that could be parsed, and notes on what was assumed.
+        The cells that could be parsed, and a note if empty labels were filled in.
 
     Raises:
         InputError: If a required column is missing, or `dates` does not fit the table.
@@ -349,11 +426,6 @@ def parse_cells(
     cluster = _require_column(table, CLUSTER)
     problems.add(*table.bad_rows)
     rows, merged = _fill_rows(table, cluster)
-    titles = (
-        f"These lines above the header were skipped: {'; '.join(table.titles)}."
-        if table.titles
-        else ""
-    )
     columns_of = _detect_layout(table, dates)
     sheet_tree = re.fullmatch(r"tree\W*(\d+)", table.sheet.title or "", re.IGNORECASE)
     cells = []
@@ -363,19 +435,21 @@ def parse_cells(
         with problems.collect():
             for column in columns_of(row):
                 with problems.collect():
-                    sizes.append((column, *_parse_size(row, column)))
+                    sizes.append((column, *_parse_size(table, row, column, roles)))
         with problems.collect():
-            tree, tag = parse_tree(table, row), row.integer(cluster, "cluster")
+            tree, tag = parse_tree(table, row), _parse_cluster(row.cells[cluster])
+            if tag is None and not any(text for _, text, _, _ in sizes):
+                continue  # The row only names the tree or the date of those below.
+            tag = row.integer(cluster, "cluster") if tag is None else tag
             if sheet_tree and not tree.tree:
                 tree = replace(tree, tree=normalize_label(sheet_tree[1]))
             cells += [_make_cell(row, tree, tag, *size) for size in sizes]
-    return cells, [titles, merged]
+    return cells, merged
 
 
 def has_dates(table: Table) -> bool:
     """Return whether a table has dates in a column, its headers or its sheet title."""
-    named = table.sheet.title is not None and is_date_like(table.sheet.title)
-    return named or bool(visit_columns(table)) or table.column(DATE) is not None
+    return bool(table.sheet.day or visit_columns(table) or table.column(DATE))
 
 
 def _fill_rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
@@ -400,15 +474,12 @@ def _detect_layout(
     if dates:
         raise MissingDatesError(f"{table.name} already contains dates.", "Omit --dates.")
     if visits:
-        # A form keeps a numbered, empty column for each visit that is still to come.
-        visits = {
-            visit: column
+        days = {
+            column: _make_date_cell(table, visit, table.heading_location(column))
             for visit, column in visits.items()
-            if not is_visit_number(visit) or any(row.cells[column] for row in table.rows)
+            if not is_visit_number(visit)  # A form keeps these for the visits still to come.
         }
-        return partial(
-            _wide_layout, table, _require_column(table, FRUIT), _dates_from_headers(table, visits)
-        )
+        return partial(_wide_layout, table, _require_column(table, FRUIT), days)
     if fruit_columns := find_fruit_columns(table):
         return partial(_cluster_layout, table, fruit_columns)
     return partial(_long_layout, table, _require_column(table, DIAMETER))
@@ -435,11 +506,11 @@ def _wide_layout(
     """Yield the size columns of the layout with a row for each fruitlet."""
     states, certainties = _columns_with_prefix(table, STATE), _columns_with_prefix(table, CERTAINTY)
     name = normalize_fruit_name(row.name(fruit))
-    if not name:
+    if not name and any(row.cells[column] for column in days):
         raise InputError(f"{row.location}: the fruit has no name.")
     for column, day in days.items():
         state = states.get(day.text)
-        if not states or (state and row.cells[state]):
+        if name and (not states or (state and row.cells[state])):
             yield _SizeColumn(column, name, day, state, certainties.get(day.text))
 
 
@@ -448,16 +519,33 @@ def _columns_with_prefix(table: Table, prefix: str) -> dict[str, str]:
     return {name.removeprefix(prefix): name for name in names}
 
 
-def _parse_size(row: TableRow, column: _SizeColumn) -> tuple[SizeCell, float]:
-    """Return the content of a size cell, and the certainty of its match from 0 to 1."""
-    size = parse_size_cell(row.cells[column.name], row.cell_location(column.name))
+def _parse_size(
+    table: Table, row: TableRow, column: _SizeColumn, roles: Roles
+) -> tuple[str, SizeCell, float]:
+    """Return a size cell's text, its content, and the certainty of its match from 0 to 1."""
+    text, location = row.cells[column.name], row.cell_location(column.name)
+    size = parse_size_cell(roles.get(f"text {text[:MAX_QUOTED_CHARS]}") or text, location)
+    if size.diameter_mm is not None and _is_struck_out(table, row, column.name):
+        if (role := roles.get(STRUCK)) is None:
+            problem = f"{text} is struck out, instead of being replaced by x or ?."
+            raise ask_for_role(location, problem, STRUCK, "fallen", "unmeasured", KEEP)
+        size = size if role == KEEP else parse_size_cell(role, "--role")
     if column.state:
         size = apply_state(size, row.cells[column.state], row.cell_location(column.state))
     if column.certainty and row.cells[column.certainty]:
-        return size, parse_confidence(
-            row.cells[column.certainty], row.cell_location(column.certainty)
-        )
-    return size, 1.0
+        certainty = row.cells[column.certainty], row.cell_location(column.certainty)
+        return text, size, parse_confidence(*certainty)
+    return text, size, 1.0
+
+
+def _is_struck_out(table: Table, row: TableRow, column: str) -> bool:
+    """Return whether a cell, its heading or one of its row's labels is struck out."""
+    if not table.sheet.struck:
+        return False
+    names = filter(None, (column, *map(table.column, (TREE, CLUSTER, FRUIT))))
+    cells = [(row.number, table.columns[name]) for name in names]
+    cells += [(table.sheet.rows[k].number, table.columns[column]) for k in table.header]
+    return not table.sheet.struck.isdisjoint(cells)
 
 
 def _make_cell(
@@ -465,15 +553,16 @@ def _make_cell(
     tree: TreeRef,
     cluster: int,
     column: _SizeColumn,
+    text: str,
     size: SizeCell,
     certainty: float,
 ) -> CaliperCell:
     """Combine a parsed size with its location, fruitlet, date and measuring instrument."""
-    location, text = row.cell_location(column.name), row.cells[column.name]
+    location, address = row.cell_location(column.name), (row.number, row.columns[column.name])
     by_camera = row.cells.get(MEASURED_BY, "") == SizeSource.CAMERA
     source = SizeSource.CAMERA if by_camera else SizeSource.CALIPERS
     return CaliperCell(
-        location, tree, cluster, column.fruit, column.day, text, size, source, certainty
+        location, address, tree, cluster, column.fruit, column.day, text, size, source, certainty
     )
 
 
@@ -482,22 +571,9 @@ def _get_row_date(table: Table, row: TableRow) -> DateCell:
     column = table.column(DATE)
     if column is not None:
         return _make_date_cell(table, row.cells[column], row.cell_location(column))
-    if table.sheet.title is not None and is_date_like(table.sheet.title):
-        return DateCell(table.sheet.title, table.name)
+    if table.sheet.day:
+        return DateCell(table.sheet.day, table.name)
     raise _make_missing_column_error(table, DATE)
-
-
-def _dates_from_headers(table: Table, visits: Mapping[str, str]) -> dict[str, DateCell]:
-    """Map each size column to the date in its header, rejecting numbered visits."""
-    if number := next((name for visit, name in visits.items() if is_visit_number(visit)), None):
-        raise InputError(
-            f"{table.name}: column {number} has a visit number, but other columns have dates.",
-            "Replace its heading with the date of that visit.",
-        )
-    return {
-        column: _make_date_cell(table, visit, table.heading_location(column))
-        for visit, column in visits.items()
-    }
 
 
 def _make_date_cell(table: Table, text: str, location: str) -> DateCell:

@@ -25,8 +25,13 @@ Fruit = tuple[int, str]
 Sightings = Mapping[Fruit, Mapping[date, Sighting]]
 
 
-def build_record(name: str, cells: Sequence[FruitOnDay], is_numbered: bool) -> BlockRecord:
-    """Build a table's block record from all its size cells, in which every fruitlet has a name."""
+def build_record(
+    name: str, cells: Sequence[FruitOnDay], is_numbered: bool, impossible: tuple[str, ...]
+) -> BlockRecord:
+    """Build a table's block record from all its size cells, in which every fruitlet has a name.
+
+    `TableCells` describes the last two arguments.
+    """
     by_fruit: dict[Fruit, dict[date, FruitOnDay]] = {}
     for each in cells:
         by_fruit.setdefault((each.cluster, each.fruit), {})[each.day] = each
@@ -37,6 +42,7 @@ def build_record(name: str, cells: Sequence[FruitOnDay], is_numbered: bool) -> B
         {(each.cluster, each.fruit, each.day): each.location for each in cells},
         frozenset(() if has_states else (cluster for cluster, _ in by_fruit)),
         is_numbered,
+        impossible,
     )
     return replace(_assemble(name, sightings), source=cells[0].source, tree_of=trees, table=table)
 

@@ -16,7 +16,8 @@ from fieldcam.types import Presence, SizeSource
 
 STRAY_FRACTION = 0.01
 """A date with at most this fraction of the fullest date's sizes is probably mistyped."""
-SIZES_MM = (1.0, 100.0)
+SIZES_MM = (1.0, 90.0)
+"""No apple is outside this range before harvest, but typos and codes such as 99 are."""
 MIN_MEDIAN_MM = 3.5
 """If a day's median is below this, its sizes are probably in centimeters."""
 
@@ -67,10 +68,10 @@ def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[lis
 
 
 def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
-    """Record a problem for each size that is impossible, repeated, or follows "fallen".
+    """Record a problem for each size that is in another unit, repeated, or follows "fallen".
 
     Returns:
-        The cells without those that have an impossible size, for further checks.
+        The cells, with each impossible size replaced by "not measured".
     """
     if len({(each.tree, each.cluster, each.fruit) for each in sizes}) > MAX_FRUITS:
         raise make_table_size_error(name, f"more than {MAX_FRUITS:,} fruits")
@@ -81,13 +82,21 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
     if not by_day and not problems:
         raise InputError(f"{name} contains no sizes.")
     for day, sized in sorted(by_day.items()):
-        problems.add(*_range_errors(name, day, sized))
+        median_mm = median(each.diameter_mm or 0.0 for each in sized)
+        if not MIN_MEDIAN_MM <= median_mm <= SIZES_MM[1]:
+            message = f"the median size on {day} is {median_mm:.3g}. Are the sizes in cm or inches?"
+            problems.add(InputError(f"{name}: {message}", "fieldcam needs millimeters."))
     problems.add(*_stray_dates(by_day))
     if len({each.source for each in sizes}) > 1:
         message = f"{name} mixes camera and caliper sizes, which have different errors."
         problems.add(InputError(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
-    return [each for each in sizes if _is_possible(each)]
+    return [
+        replace(each, diameter_mm=None, presence=Presence.NOT_SEEN)
+        if is_impossible(each.diameter_mm)
+        else each
+        for each in sizes
+    ]
 
 
 def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputError]:
@@ -109,26 +118,9 @@ def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputE
                 )
 
 
-def _is_possible(size: FruitOnDay) -> bool:
-    return size.diameter_mm is None or SIZES_MM[0] <= size.diameter_mm <= SIZES_MM[1]
-
-
-def _range_errors(name: str, day: date, sized: Sequence[FruitOnDay]) -> Iterator[InputError]:
-    """Yield errors for one day's impossible sizes, or one if they seem not to be in mm."""
-    median_mm = median(each.diameter_mm or 0.0 for each in sized)
-    if median_mm < MIN_MEDIAN_MM:
-        yield InputError(
-            f"{name}: the median size on {day} is {median_mm:.2g}. Are the sizes in cm or inches?",
-            "fieldcam needs millimeters.",
-        )
-        return
-    low, high = SIZES_MM
-    for each in sized:
-        if not _is_possible(each):
-            yield InputError(
-                f"{each.location}: {each.diameter_mm:g} mm is not a plausible fruitlet size.",
-                f"Sizes must be between {low:g} and {high:g} mm; check the decimal point.",
-            )
+def is_impossible(diameter_mm: float | None) -> bool:
+    """Return whether a cell has a number that no fruitlet's diameter can be."""
+    return diameter_mm is not None and not SIZES_MM[0] <= diameter_mm <= SIZES_MM[1]
 
 
 def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:

@@ -1,41 +1,67 @@
 """Reading of caliper tables in all common layouts.
 
-Every assumption made while reading is reported in a note. Ambiguous input is rejected.
+Every cell gets a role in a ledger, and every assumption is reported in a note. Ambiguous input is
+rejected.
 """
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import date
+from functools import partial
+from itertools import product
 from pathlib import Path
+from types import MappingProxyType
 
-from fieldcam._util.text import escape_surrogates, format_count
+from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos
-from fieldcam.io.calipers.groups import select_group
+from fieldcam.io.calipers.groups import is_group_heading, select_group
 from fieldcam.io.calipers.layouts import (
     LAYOUTS_HINT,
-    drop_summary_rows,
+    CaliperCell,
+    find_any_table,
     find_caliper_table,
+    find_fruit_columns,
+    get_other_trait,
     has_dates,
+    is_known_column,
+    is_stray_row,
     is_summary_row,
+    list_label_columns,
     parse_cells,
+)
+from fieldcam.io.calipers.ledger import (
+    IGNORE,
+    CellRole,
+    Ledger,
+    Reason,
+    Roles,
+    name_cells,
+    name_column,
+    name_position,
 )
 from fieldcam.io.calipers.record import build_record
 from fieldcam.io.calipers.sizes import (
     FruitOnDay,
     check_sizes,
+    is_impossible,
     make_clusters_unique,
     name_by_size_rank,
     resolve_cells,
 )
+from fieldcam.io.calipers.summary import TableSummary, summarize_days
 from fieldcam.io.calipers.typos import format_typo
-from fieldcam.io.tables.dates import parse_dates
-from fieldcam.io.tables.headers import Table
+from fieldcam.io.tables.dates import Calendar, DateCell, parse_dates
+from fieldcam.io.tables.headers import Table, TableRow
 from fieldcam.io.tables.readers import read_sheets
-from fieldcam.io.tables.sheets import Problems, Sheet
+from fieldcam.io.tables.sheets import Problems
 from fieldcam.types import BlockRecord, SizeSource
+
+Ledgers = Mapping[str | None, Ledger]
+"""The ledger of each nonempty sheet, by its title."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +74,8 @@ class CaliperTable:
     """The assumptions made while reading it."""
     assumptions: Assumptions = NO_ASSUMPTIONS
     """The user's answers about the table."""
+    summary: TableSummary | None = None
+    """None unless the table is from a file."""
 
     @property
     def record(self) -> BlockRecord:
@@ -60,6 +88,7 @@ def read_calipers(
     dates: Sequence[date] = (),
     *,
     block: str | None = None,
+    roles: Mapping[str, str] = MappingProxyType({}),
     assumptions: Assumptions = NO_ASSUMPTIONS,
 ) -> CaliperTable:
     """Read caliper sizes from a CSV, Excel or OpenDocument file.
@@ -69,78 +98,159 @@ def read_calipers(
         dates: The dates of the visits, if the table only numbers them.
         block: The block, variety or treatment to read from a file with several. For a file with
             one, this is the name to give it; the default is the name in the file, or the file's.
+        roles: What parts of the file are; see `Roles`.
         assumptions: The user's answers, such as what blank cells mean.
 
     Raises:
+        OpenPartsError: If a part of the file needs a role.
         InputError: If the file cannot be used. The message lists every problem with its cell.
     """
-    name = escape_surrogates(path.name)
+    name, given = escape_surrogates(path.name), Roles(roles)
     problems = Problems(name)
-    tables, sheet_notes = _find_caliper_tables(name, read_sheets(path))
-    sheet_notes += [note for table in tables for note in _note_summary_rows(table)]
-    tables, group = select_group(name, [*map(drop_summary_rows, tables)], block)
-    cells = []
+    ledgers = {sheet.title: Ledger(sheet) for sheet in read_sheets(path) if sheet.rows}
+    tables, group = _select_tables(name, ledgers, given, block)
+    cells, notes = [], []
     for table in tables:
         with problems.collect():
-            parsed, table_notes = parse_cells(table, dates, problems)
+            parsed, note = parse_cells(table, dates, given, problems)
+            _claim_sizes(ledgers[table.sheet.title], parsed)
             cells += parsed
-            sheet_notes += table_notes
+            notes.append(note)
+    _close_ledgers(name, ledgers, tables, is_parsed=not problems)
     titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
     calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
-    sizes, tree_note = resolve_cells(cells, calendar)
-    sizes = check_sizes(name, sizes, problems)
-    numbered, renumbering = make_clusters_unique(name, sizes, problems)
+    sizes, tree_note = resolve_cells(cells, _correct_dates(calendar, given, problems))
+    impossible = tuple(each.location for each in sizes if is_impossible(each.diameter_mm))
+    numbered, renumbering = make_clusters_unique(name, check_sizes(name, sizes, problems), problems)
     named = name_by_size_rank(numbered, problems)
     if not named:
         problems.raise_if_any()
     title = block or group or escape_surrogates(path.stem)
-    record = build_record(title, named, is_numbered=all(each.fruit for each in numbered))
+    record = build_record(title, named, all(each.fruit for each in numbered), impossible)
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
         problems.add(*(InputError(format_typo(each)) for each in find_season_typos(record)))
+        problems.add(*(InputError(f"{each}: no fruitlet has this size.") for each in impossible))
     problems.raise_if_any()
-    notes = (
-        f"Only the rows for {group} were read." if block and group and group != block else "",
-        *sheet_notes,
-        *calendar.notes,
-        tree_note,
-        renumbering,
-        *_collect_notes(name, numbered),
+    notes += [*calendar.notes, tree_note, renumbering, *_collect_notes(name, numbered)]
+    notes += [
+        f"The file has no {part}, so that role was not used." for part in given.unused.values()
+    ]
+    summary = TableSummary(
+        summarize_days(record),
+        sum((each.counts for each in ledgers.values()), Counter()),
+        tuple(part for each in ledgers.values() for part in each.left_out),
     )
-    return CaliperTable(record, tuple(dict.fromkeys(filter(None, notes))), assumptions)
+    return CaliperTable(record, tuple(dict.fromkeys(filter(None, notes))), assumptions, summary)
 
 
-def _find_caliper_tables(name: str, sheets: Sequence[Sheet]) -> tuple[list[Table], list[str]]:
-    """Return the caliper tables among the sheets, and notes on the sheets that were skipped."""
-    filled = [sheet for sheet in sheets if sheet.rows]
-    if not filled:
+def list_parts(path: Path) -> list[str]:
+    """Return the names for `Roles` of a file's columns and sheets, or raise InputError."""
+    sheets = [sheet for sheet in read_sheets(path) if sheet.rows]
+    parts = []
+    for sheet in sheets:
+        table = find_any_table(sheet)
+        filled = {k for row in sheet.rows for k, text in enumerate(row.cells) if text}
+        parts += [name_column(table, index)[0] for index in sorted(filled)]
+    return [*dict.fromkeys(parts), *(f"sheet {each.title}" for each in sheets if each.title)]
+
+
+def _select_tables(
+    name: str, ledgers: Ledgers, roles: Roles, block: str | None
+) -> tuple[list[Table], str | None]:
+    """Return the tables with only the rows to read, and the block's name if the file has one."""
+    if not ledgers:
         raise InputError(f"{name} is empty.")
-    tables = [(sheet, find_caliper_table(sheet)) for sheet in filled]
-    found = [table for _, table in tables if table is not None]
+    found = []
+    for title, ledger in ledgers.items():
+        if roles.get(f"sheet {title}") == IGNORE:
+            ledger.leave_out(ledger.find(), f"sheet {title}", Reason.USER)
+        elif (table := find_caliper_table(ledger.sheet, roles)) is not None:
+            found.append(table)
     if not found:
-        top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
+        top = " ".join(filter(None, next(iter(ledgers.values())).sheet.rows[0].cells))[:60]
         raise InputError(
             f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
         )
-    others = [sheet.title or "" for sheet, table in tables if table is None]
     dated = [table for table in found if has_dates(table)] or found
-    undated = [table.sheet.title or "" for table in found if table not in dated]
-    return dated, [
-        *_note_skipped_sheets("without a caliper table", others),
-        *_note_skipped_sheets("without a date in their name or a date column", undated),
-        *_note_skipped_sheets("without rows", [t.sheet.title or "" for t in found if not t.rows]),
-    ]
+    tables = [_drop_ignored(table, ledgers[table.sheet.title], roles) for table in dated]
+    selected, group = select_group(name, tables, block)
+    kept = {(table.sheet.title, row.number) for table in selected for row in table.rows}
+    for table in tables:
+        others = [row.number for row in table.rows if (table.sheet.title, row.number) not in kept]
+        ledgers[table.sheet.title].leave_out_rows(others, Reason.OTHER_BLOCK)
+    return [_drop_rows(table, partial(is_stray_row, table))[0] for table in selected], group
 
 
-def _note_skipped_sheets(which: str, sheets: Sequence[str]) -> Iterator[str]:
-    if sheets:
-        yield f"Skipped sheets {which}: {', '.join(sheets)}."
+def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
+    """Claim a table's headings, and leave out its summaries and what the user wants ignored."""
+    sheet = table.sheet
+    body = {row.number for row in table.rows}
+    headings = [row.number for row in sheet.rows[table.header.start :] if row.number not in body]
+    ledger.claim(ledger.find(headings), CellRole.HEADING)
+    for index in sorted({index for _, index in ledger.find(body)}) if roles else ():
+        if roles.get(*(names := name_column(table, index))) == IGNORE:
+            ledger.leave_out(ledger.find(body, index), names[0], Reason.USER)
+    ignored = {
+        row.number
+        for row in (sheet.rows if roles else ())
+        if roles.get(*name_position(sheet, f"row {row.number}")) == IGNORE
+    }
+    ledger.leave_out_rows(sorted(ignored), Reason.USER)
+    table, _ = _drop_rows(table, lambda row: row.number in ignored)
+    table, summaries = _drop_rows(table, is_summary_row)
+    ledger.leave_out_rows(summaries, Reason.SUMMARY)
+    for trait, count in Counter(filter(None, map(get_other_trait, table.rows))).items():
+        rows = [row.number for row in table.rows if get_other_trait(row) == trait]
+        ledger.leave_out(ledger.find(rows), f"trait {trait} ({count} rows)", Reason.OTHER_TRAIT)
+    return _drop_rows(table, get_other_trait)[0]
 
 
-def _note_summary_rows(table: Table) -> Iterator[str]:
-    if rows := [row for row in table.rows if is_summary_row(row)]:
-        count = format_count(len(rows), "summary row")
-        yield f"Skipped {count}, such as averages. The first is {rows[0].location}."
+def _drop_rows(table: Table, is_dropped: Callable[[TableRow], object]) -> tuple[Table, list[int]]:
+    """Return a table without some rows, and their numbers."""
+    dropped = {row.number for row in table.rows if is_dropped(row)}
+    rows = tuple(row for row in table.rows if row.number not in dropped)
+    return replace(table, rows=rows), sorted(dropped)
+
+
+def _claim_sizes(ledger: Ledger, cells: Sequence[CaliperCell]) -> None:
+    impossible = [each.address for each in cells if is_impossible(each.size.diameter_mm)]
+    ledger.leave_out(impossible, name_cells(ledger.sheet, impossible), Reason.IMPOSSIBLE)
+    ledger.claim((each.address for each in cells if each.size.diameter_mm), CellRole.SIZE)
+    ledger.claim((each.address for each in cells), CellRole.MARK)
+
+
+def _close_ledgers(name: str, ledgers: Ledgers, tables: Sequence[Table], is_parsed: bool) -> None:
+    """Give the remaining cells their roles, raising OpenPartsError if some look like sizes.
+
+    Unless the tables were parsed without problems, the cells of known columns are not examined.
+    """
+    problems, by_title = Problems(name), {table.sheet.title: table for table in tables}
+    read = [sizes for ledger in ledgers.values() for sizes in ledger.sizes.values()]
+    for title, ledger in ledgers.items():
+        if (table := by_title.get(title)) is None:
+            problems.add(*ledger.close_sheet(read))
+            continue
+        labels = [*list_label_columns(table), *filter(is_group_heading, table.columns)]
+        labels += [] if is_parsed else filter(is_known_column, table.columns)
+        cells = product([row.number for row in table.rows], map(table.columns.__getitem__, labels))
+        ledger.claim(cells, CellRole.LABEL)
+        if not is_parsed:
+            rows = {row.number for row in table.rows}
+            ledger.claim([cell for cell in ledger.find() if cell[0] not in rows], CellRole.IGNORED)
+        problems.add(*ledger.close_table(table, read, bool(find_fruit_columns(table))))
+    problems.raise_if_any()
+
+
+def _correct_dates(calendar: Calendar, roles: Roles, problems: Problems) -> Calendar:
+    """Replace each date that the user has corrected."""
+    given = {day: role for day in calendar.days.values() if (role := roles.get(f"date {day}"))}
+    right = parse_dates(
+        (DateCell(text, "--role") for text in given.values()), problems, date.today()
+    )
+    days = {text: right.days.get(given.get(day, ""), day) for text, day in calendar.days.items()}
+    notes = (f"{day} was corrected to {text}." for day, text in given.items())
+    return Calendar(days, (*calendar.notes, *notes))
 
 
 def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:

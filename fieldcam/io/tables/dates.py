@@ -64,8 +64,9 @@ _UNAMBIGUOUS = (
     re.compile(rf"{_MONTH}[-/ ]?(?P<day>\d{{1,2}})(?:st|nd|rd|th)?,?[-/ ]{_YEAR}"),
 )
 """Unambiguous date formats."""
+_DAY = r"\d{1,2}(?:st|nd|rd|th)?"
 _NO_YEAR = re.compile(
-    rf"\d{{1,2}}[-./ ]+{_NAME}|{_NAME}[-/ ]+\d{{1,2}}|\d{{1,2}}(?:[-/]\d{{1,2}}|\.\d{{1,2}}\.)"
+    rf"{_DAY}[-./ ]*{_NAME}|{_NAME}[-/ ]*{_DAY}|\d{{1,2}}(?:[-/]\d{{1,2}}|\.\d{{1,2}}\.)"
 )
 _PLACEHOLDER_YEAR = 2001
 """A substitute for a missing year until the day order is known."""

@@ -73,8 +73,10 @@ class Table:
     """A header and the rows below it."""
 
     sheet: Sheet
-    heading: int
-    """The header's row number."""
+    header: range
+    """The indices of the header's rows in the sheet."""
+    names: tuple[str, ...]
+    """The name of each column, or "" if it has none."""
     columns: dict[str, int]
     """The index of the first column with each name, in lowercase and without units."""
     duplicates: frozenset[str]
@@ -83,7 +85,12 @@ class Table:
     titles: tuple[str, ...]
     """The text above the header."""
     bad_rows: tuple[InputError, ...]
-    """An error for each row with more cells than headings; such rows are not in `rows`."""
+    """An error for each row that decimal commas have split; such rows are not in `rows`."""
+
+    @property
+    def heading(self) -> int:
+        """The number of the header's first row."""
+        return self.sheet.rows[self.header.start].number
 
     @property
     def name(self) -> str:
@@ -194,40 +201,45 @@ def _is_number(cell: str) -> bool:
     return bool(re.fullmatch(r"[+-]?\d+(?:[.,]\d+)?", cell)) and not is_date_like(cell)
 
 
-def build_table(sheet: Sheet, start: int, length: int, names: list[str]) -> Table:
+def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> Table:
     """Build the table whose header has `length` rows starting at index `start`."""
-    heading = sheet.rows[start].number
     columns = {name: names.index(name) for name in names if name}
     duplicates = frozenset(name for name in columns if names.count(name) > 1)
-    width = len(names)
+    width, end = len(names), start + length
     # Skip headers that are repeated on each printed page.
-    below = [row for row in sheet.rows[start + length :] if column_names(row.cells) != names]
-    rows = tuple(_make_row(sheet, columns, width, row) for row in below if len(row.cells) <= width)
+    header = [column_names(row.cells) for row in sheet.rows[start:end]]
+    below = [row for row in sheet.rows[end:] if column_names(row.cells) not in header]
+    long = [row for row in below if len(row.cells) > width and sheet.separator == ","]
+    split = {row for row in long if all(map(str.isdigit, row.cells[-2:]))}
+    if 2 * len(split) <= len(long):  # The extra cells are a column without a heading.
+        split.clear()
+    rows = tuple(_make_row(sheet, columns, width, row) for row in below if row not in split)
     bad_rows = tuple(
-        _make_long_row_error(sheet, width, row) for row in below if len(row.cells) > width
+        InputError(
+            f"{sheet.row_location(row.number)}: there are {len(row.cells)} cells but {width}"
+            " headers. Are commas used both as decimal marks and as separators?",
+            "Save the table with semicolons as separators, or with decimal points.",
+        )
+        for row in long
+        if row in split
     )
     titles = tuple(" ".join(filter(None, row.cells)) for row in sheet.rows[:start])
-    return Table(sheet, heading, columns, duplicates, rows, titles, bad_rows)
+    return Table(
+        sheet, range(start, end), tuple(names), columns, duplicates, rows, titles, bad_rows
+    )
+
+
+def guess_table(sheet: Sheet) -> Table:
+    """Return the table of a nonempty sheet with unknown headings, which precede its numbers."""
+    numeric = (k for k, row in enumerate(sheet.rows) if sum(map(_is_number, row.cells)) > 1)
+    if first := next(numeric, 1):
+        return build_table(sheet, first - 1, 1, column_names(sheet.rows[first - 1].cells))
+    return build_table(sheet, 0, 0, [""] * len(sheet.rows[0].cells))
 
 
 def _make_row(sheet: Sheet, columns: dict[str, int], width: int, row: SheetRow) -> TableRow:
     padded = [*row.cells, *[""] * (width - len(row.cells))]
     return TableRow(sheet, columns, row.number, {name: padded[i] for name, i in columns.items()})
-
-
-def _make_long_row_error(sheet: Sheet, width: int, row: SheetRow) -> InputError:
-    start, filled = sheet.row_location(row.number), len(row.cells)
-    if sheet.separator == "," and all(map(_is_number, row.cells[-2:])):
-        return InputError(
-            f"{start}: there are {filled} cells but {width} headers. Are commas used both"
-            " as decimal marks and as separators?",
-            "Save the table with semicolons as separators, or with decimal points.",
-        )
-    return InputError(
-        f"{start}: there are {filled} cells but {width} headers. The last cell is"
-        f" {row.cells[-1]!r}.",
-        "Give each column a header, or clear the cells next to the table.",
-    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,13 +11,14 @@ import csv
 import re
 import warnings
 import zlib
-from collections.abc import Iterator, Sequence
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence, Set
 from contextlib import closing, suppress
 from datetime import datetime
 from io import BytesIO
 from pathlib import Path
 from statistics import median
-from typing import IO, TYPE_CHECKING
+from typing import IO, TYPE_CHECKING, Any
 from xml.etree.ElementTree import ParseError
 from xml.parsers import expat
 from zipfile import BadZipFile, ZipFile
@@ -39,11 +40,18 @@ from fieldcam._util.limits import (
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.io.output import unescape_formula
-from fieldcam.io.tables.sheets import Sheet, collect_rows, format_column, make_table_size_error
+from fieldcam.io.tables.sheets import (
+    UNCALCULATED,
+    Address,
+    Sheet,
+    collect_rows,
+    make_table_size_error,
+)
 
 if TYPE_CHECKING:
     from xml.etree.ElementTree import Element
 
+    from openpyxl.cell.read_only import ReadOnlyCell
     from openpyxl.worksheet._read_only import ReadOnlyWorksheet
 
 _SEPARATORS = ";\t,|"
@@ -67,6 +75,9 @@ WORKBOOK_ERRORS = (
 _TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
 _OFFICE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}"
 _TEXT = "{urn:oasis:names:tc:opendocument:xmlns:text:1.0}"
+_STYLE = "{urn:oasis:names:tc:opendocument:xmlns:style:1.0}"
+_STRICT = re.compile(rb"http://purl\.oclc\.org/ooxml/(\w+)/")
+"""The namespaces of Strict Open XML (ISO/IEC 29500), whose cells are those of ordinary Excel."""
 _CELLS = (f"{_TABLE}table-cell", f"{_TABLE}covered-table-cell")
 _ZIP = b"PK\x03\x04"
 _OLD_OFFICE = b"\xd0\xcf\x11\xe0"
@@ -111,12 +122,12 @@ def _detect_separator(lines: Sequence[str]) -> str:
 
 
 def _decode_text(name: str, data: bytes) -> str:
-    """Decode UTF-8, or UTF-16 with a byte order mark; raise InputError naming `name`."""
-    encoding = "UTF-16" if data.startswith(_UTF_16) else "UTF-8"
-    try:
-        return data.decode(encoding).removeprefix("\ufeff")
-    except UnicodeDecodeError as error:
-        raise InputError(f"{name} is not {encoding} text.", "Save it as CSV (UTF-8).") from error
+    """Decode UTF-8, UTF-16 with a byte order mark, or Excel's Windows-1252; or raise InputError."""
+    encodings = ["UTF-16"] if data.startswith(_UTF_16) else ["UTF-8"]
+    for encoding in encodings if b"\0" in data else [*encodings, "cp1252"]:
+        with suppress(UnicodeDecodeError):
+            return data.decode(encoding).removeprefix("\ufeff")
+    raise InputError(f"{name} is not {encodings[0]} text.", "Save it as CSV (UTF-8).")
 
 
 def check_markup(name: str, archive: ZipFile) -> None:
@@ -199,6 +210,7 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
     """Parse an Excel workbook's sheets, raising InputError if there are too many."""
     from openpyxl import load_workbook
 
+    data = _convert_strict(data)
     # Load twice, to get both the formulas and their cached values.
     with (
         closing(load_workbook(BytesIO(data), read_only=True, data_only=True)) as values,
@@ -210,27 +222,46 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
         return [_parse_xlsx_sheet(name, sheet, formulas) for sheet, formulas in both]
 
 
+def _convert_strict(data: bytes) -> bytes:
+    """Return a workbook with the ordinary namespaces, which are the only ones in openpyxl."""
+    converted = BytesIO()
+    with ZipFile(BytesIO(data)) as archive, ZipFile(converted, "w") as copy:
+        names = set(archive.namelist())
+        if not any(_STRICT.search(archive.read(each)) for each in names if each.endswith(".rels")):
+            return data
+        for each in names:
+            ordinary = rb"http://schemas.openxmlformats.org/\1/2006/"
+            copy.writestr(each, _STRICT.sub(ordinary, archive.read(each)))
+    return converted.getvalue()
+
+
 def _parse_xlsx_sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet) -> Sheet:
     """Convert an Excel worksheet, given with computed `values` and as `written` formulas."""
     title = values.title.strip()
     name = f"{file}, sheet {title}"
     dates: set[str] = set()
+    struck: set[Address] = set()
+
+    def read(cell: ReadOnlyCell, source: ReadOnlyCell) -> str:
+        if cell.value is None:  # The type "str" means that a formula gave empty text.
+            return UNCALCULATED if source.value is not None and cell.data_type != "str" else ""
+        if cell.font.strike:
+            struck.add((cell.row, cell.column - 1))
+        if isinstance(cell.value, datetime):
+            dates.add(day := cell.value.date().isoformat())
+            return day
+        return _hide_linked_zero(str(cell.value), is_formula=source.data_type == "f")
+
     both = zip(_xlsx_rows(name, values), _xlsx_rows(name, written), strict=True)
-    rows = collect_rows(
-        name,
-        (
-            (n, _xlsx_cell_texts(name, n, row, formula_row, dates))
-            for (n, row), (_, formula_row) in both
-        ),
-    )
-    return Sheet(file, title, rows, frozenset(dates))
+    rows = collect_rows(name, ((n, map(read, row, source)) for (n, row), (_, source) in both))
+    return Sheet(file, title, rows, frozenset(dates), struck=frozenset(struck))
 
 
-def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, tuple[object, ...]]]:
+def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, Sequence[Any]]]:
     # A sheet's declared size is often wrong, and every row would be padded to it.
     sheet.reset_dimensions()
     cells = 0
-    for number, row in enumerate(sheet.values, start=1):
+    for number, row in enumerate(sheet.rows, start=1):
         cells += len(row)
         if cells > MAX_CELLS or number > LAST_ROW:
             raise make_table_size_error(name, f"more than {MAX_CELLS:,} cells")
@@ -238,24 +269,9 @@ def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, tuple
             yield number, row
 
 
-def _xlsx_cell_texts(
-    name: str, number: int, values: tuple[object, ...], written: tuple[object, ...], dates: set[str]
-) -> Iterator[str]:
-    """Yield an Excel row's cells as text, adding true date cells to the set `dates`.
-
-    A formula in `written` that has no computed value raises InputError.
-    """
-    for index, (value, formula) in enumerate(zip(values, written, strict=True)):
-        if value is None and formula is not None:
-            raise InputError(
-                f"{name}, cell {format_column(index)}{number}: the formula has no computed value.",
-                "Open the workbook in a spreadsheet program and save it.",
-            )
-        if isinstance(value, datetime):
-            dates.add(value.date().isoformat())
-            yield value.date().isoformat()
-        else:
-            yield "" if value is None else str(value)
+def _hide_linked_zero(text: str, is_formula: bool) -> str:
+    """Return "" for a formula's 0, because that is how a link to an empty cell appears."""
+    return "" if is_formula and text in ("0", "0.0") else text
 
 
 def read_ods_sheets(name: str, data: bytes) -> list[Sheet]:
@@ -272,11 +288,18 @@ def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
     from defusedxml.ElementTree import iterparse
 
     read: list[_OdsRows] = []
+    struck_styles: set[str | None] = set()
     for event, element in iterparse(content, ("start", "end"), forbid_dtd=True):
         if event == "start" and element.tag == f"{_TABLE}table":
             if len(read) == MAX_SHEETS:
                 raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
-            read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip()))
+            read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip(), struck_styles))
+        elif event == "end" and element.tag == f"{_STYLE}style":
+            lines = (each.get(f"{_STYLE}text-line-through-style", "none") for each in element)
+            if any(line != "none" for line in lines):
+                struck_styles.add(element.get(f"{_STYLE}name", ""))
+        elif event == "end" and element.tag == f"{_TABLE}table-column" and read:
+            read[-1].add_column(element)
         elif event == "end" and element.tag == f"{_TABLE}table-row" and read:
             read[-1].add(element)
             # Free the row so that the whole document is never in memory.
@@ -287,40 +310,61 @@ def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
 class _OdsRows:
     """A collector of the rows of one OpenDocument sheet."""
 
-    def __init__(self, file: str, title: str) -> None:
+    def __init__(self, file: str, title: str, struck_styles: Set[str | None]) -> None:
         self.file, self.title = file, title
         self.name = f"{file}, sheet {title}"
-        self.dates: set[str] = set()
+        self._struck_styles = struck_styles
+        self._column_ends: list[int] = []
+        self._column_styles: list[str | None] = []
+        self._dates: set[str] = set()
+        self._struck: set[Address] = set()
         self._rows: list[tuple[int, list[str]]] = []
         self._number = 0
         self._cells = 0
 
+    def add_column(self, column: Element) -> None:
+        """Note the style that a run of columns gives to cells without their own."""
+        start = self._column_ends[-1] if self._column_ends else 0
+        self._column_ends.append(start + _repeat_count(column, "columns"))
+        self._column_styles.append(column.get(f"{_TABLE}default-cell-style-name"))
+
     def add(self, row: Element) -> None:
         """Add a nonempty row once for each repetition."""
-        texts, times = self._texts(row), _repeat_count(row, "rows")
-        self._count(len(texts) * times)
-        if texts and len(self._rows) + times > MAX_ROWS:
+        cells, times = self._list_cells(row), _repeat_count(row, "rows")
+        self._count(len(cells) * times)
+        if cells and len(self._rows) + times > MAX_ROWS:
             raise make_table_size_error(self.name, f"more than {MAX_ROWS:,} rows")
-        if texts:
-            self._rows += [(self._number + k, texts) for k in range(1, times + 1)]
+        texts = [text for text, _ in cells]
+        struck = [k for k, (text, cell) in enumerate(cells) if text and self._is_struck(cell, k)]
+        for number in range(self._number + 1, self._number + times + 1) if cells else ():
+            self._rows.append((number, texts))
+            self._struck.update((number, index) for index in struck)
         self._number += times
 
     def sheet(self) -> Sheet:
         """Build a Sheet from the rows collected so far."""
-        rows = collect_rows(self.name, self._rows)
-        return Sheet(self.file, self.title, rows, frozenset(self.dates))
+        rows, dates = collect_rows(self.name, self._rows), frozenset(self._dates)
+        return Sheet(self.file, self.title, rows, dates, struck=frozenset(self._struck))
 
-    def _texts(self, row: Element) -> list[str]:
-        """Return a row's cell texts up to the last filled cell."""
-        texts: list[str] = []
+    def _list_cells(self, row: Element) -> list[tuple[str, Element]]:
+        """Return the text and element of a row's cells up to the last filled one."""
+        cells: list[tuple[str, Element]] = []
         empty = 0
         for cell in (each for each in row if each.tag in _CELLS):
-            text, times = _ods_cell_text(cell, self.dates), _repeat_count(cell, "columns")
+            text, times = _ods_cell_text(cell, self._dates), _repeat_count(cell, "columns")
             if text:
-                self._count(len(texts) + empty + times)
-                texts += [""] * empty + [text] * times
+                self._count(len(cells) + empty + times)
+                cells += [("", cell)] * empty + [(text, cell)] * times
             empty = 0 if text else empty + times
-        return texts
+        return cells
+
+    def _is_struck(self, cell: Element, index: int) -> bool:
+        run = bisect_right(self._column_ends, index)
+        default = self._column_styles[run] if run < len(self._column_styles) else None
+        spans = (each.get(f"{_TEXT}style-name") for each in cell.iter(f"{_TEXT}span"))
+        return not self._struck_styles.isdisjoint(
+            [cell.get(f"{_TABLE}style-name", default), *spans]
+        )
 
     def _count(self, more: int) -> None:
         """Add to the sheet's cell count, raising InputError beyond `MAX_CELLS`."""
@@ -339,7 +383,7 @@ def _ods_cell_text(cell: Element, dates: set[str]) -> str:
         dates.add(day)
         return day
     if kind == "float" and (value := cell.get(f"{_OFFICE}value")):
-        return value
+        return _hide_linked_zero(value, is_formula=f"{_TABLE}formula" in cell.attrib)
     return " ".join("".join(each.itertext()) for each in cell.findall(f"{_TEXT}p")).strip()
 
 

@@ -1,16 +1,22 @@
 """A format-independent sheet of text cells, and a collector of a table's problems."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from string import ascii_uppercase
 
 from fieldcam._util.limits import MAX_ROWS
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, OpenPartsError
 
 MAX_LISTED = 100
 """A table with more problems than this has one systematic fault, which the first few show."""
+MAX_PER_PART = 5
 MAX_QUOTED_CHARS = 40
+UNCALCULATED = "#UNCALCULATED"
+"""The text of a formula without a computed value, which is an error only where it is used."""
+Address = tuple[int, int]
+"""A cell's row number as displayed, and its zero-based column index."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +41,10 @@ class Sheet:
     """The texts of the cells that the spreadsheet program stored as dates."""
     separator: str = ""
     """The separator of a CSV file."""
+    struck: frozenset[Address] = frozenset()
+    """The cells that are struck out."""
+    day: str = ""
+    """The date of the whole sheet, if it is one visit."""
 
     @property
     def name(self) -> str:
@@ -122,12 +132,19 @@ class Problems:
             return
         lines = [f"{self._file_name} has {len(errors):,} problems:"]
         hints_given: set[str] = set()
-        for error in errors[:MAX_LISTED]:
-            text = error.message if error.hint in hints_given else str(error)
-            hints_given.add(error.hint)
-            lines.append(f"  {text.removeprefix(f'{self._file_name}, ')}")
-        if len(errors) > MAX_LISTED:
-            lines.append(f"  ... and {len(errors) - MAX_LISTED:,} more.")
+        of_part: Counter[str] = Counter()
+        for error in errors:
+            parts = error.parts if isinstance(error, OpenPartsError) else {}
+            of_part.update(parts.keys())
+            if len(lines) <= MAX_LISTED and all(of_part[each] <= MAX_PER_PART for each in parts):
+                text = error.message if error.hint in hints_given else str(error)
+                hints_given.add(error.hint)
+                lines.append(f"  {text.removeprefix(f'{self._file_name}, ')}")
+        if unlisted := len(errors) + 1 - len(lines):
+            lines.append(f"  ... and {unlisted:,} more.")
+        asking = (each for each in reversed(errors) if isinstance(each, OpenPartsError))
+        if parts := {name: text for each in asking for name, text in each.parts.items()}:
+            raise OpenPartsError("\n".join(lines), parts=parts)
         raise InputError("\n".join([*lines, "Correct them and try again."]))
 
 

@@ -1,0 +1,258 @@
+"""The role of every cell of a caliper file, so that no size is left out without a word.
+
+The code that recognizes layouts only claims cells. Whatever it has not claimed is examined here,
+by its content: a column, row or sheet that looks like sizes stops the reading until the user gives
+it a role. A heading that fieldcam does not know can therefore cost a question, but not a visit.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from itertools import groupby, pairwise
+from operator import itemgetter
+
+from fieldcam._util.text import format_count
+from fieldcam.errors import OpenPartsError
+from fieldcam.io.tables.headers import Table
+from fieldcam.io.tables.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column
+
+IGNORE, KEEP, STRUCK = "ignore", "keep", "struck-out"
+"""The roles that leave a part out and that use struck-out sizes, and the name of those sizes."""
+LIKELY_SIZES_MM = (4.0, 50.0)
+"""Numbers look like sizes if half of them are in this range, which most growth is below."""
+MIN_SAMPLE = 10
+"""Fewer whole numbers than this, or fewer numbers on a sheet of their own, are not a visit."""
+SUMMARY = re.compile(
+    r"(?:^|\s)(?:averages?|avg|ave|means?|median|(?:sub)?totals?|sum|count|min(?:imum)?"
+    r"|max(?:imum)?|sd|s\.d|se|stdev|std|standard (?:deviation|error))\b",
+    re.IGNORECASE,
+)
+_NUMBER = re.compile(r"([+-]?\d{1,9}(?:[.,]\d+)?)\s?(?:mm)?", re.IGNORECASE)
+_POSITION = re.compile(r"(?:column [a-z]{1,3}|row \d+)(?: of .*)?", re.IGNORECASE)
+
+
+class CellRole(StrEnum):
+    """What a nonempty cell was read as."""
+
+    SIZE = "size"
+    MARK = "mark"
+    LABEL = "label"
+    HEADING = "heading"
+    IGNORED = "ignored"
+
+
+class Reason(StrEnum):
+    """Why cells were left out."""
+
+    USER = "as you chose"
+    NO_SIZES = "no sizes"
+    COPY = "a copy of sizes that were read"
+    SUMMARY = "averages or totals"
+    OTHER_BLOCK = "not in this block"
+    OTHER_TRAIT = "not a diameter"
+    IMPOSSIBLE = "impossible sizes"
+
+
+@dataclass(frozen=True, slots=True)
+class LeftOut:
+    """A part of a file that was not used."""
+
+    part: str
+    reason: Reason
+    cells: int
+
+
+class Roles:
+    """The user's roles for parts of a file, such as {"column F": "2026-05-26"}.
+
+    A part is "column" with a heading or letter, "row" with a number, "sheet" with a title, "text"
+    with a cell's text, "date" with a date, or "struck-out". A letter or number may be followed by
+    "of" and a sheet title. Case does not matter.
+    """
+
+    def __init__(self, given: Mapping[str, str]) -> None:
+        self._given = {_fold(part): role.strip() for part, role in given.items()}
+        self.unused = {_fold(part): part for part in given}
+        """The parts that have not been looked up."""
+
+    def __bool__(self) -> bool:
+        return bool(self._given)
+
+    def get(self, *names: str) -> str | None:
+        """Return the role of the first of a part's names that has one."""
+        found = [name for name in map(_fold, names) if name in self._given]
+        for name in found:
+            self.unused.pop(name, None)
+        return self._given[found[0]] if found else None
+
+
+def _fold(name: str) -> str:
+    return " ".join(name.casefold().split())
+
+
+def is_positional(part: str) -> bool:
+    """Return whether a part is named by its position, which an edit of the file may change."""
+    return _POSITION.fullmatch(part) is not None
+
+
+def name_column(table: Table, index: int) -> tuple[str, ...]:
+    """Return a column's names for `Roles`, the most useful one first."""
+    positions = name_position(table.sheet, f"column {format_column(index)}")
+    header = table.sheet.rows[table.header.start : table.header.stop]
+    width = max((len(row.cells) for row in header), default=0)
+    headings = [_join(row.cells[k] for row in header if k < len(row.cells)) for k in range(width)]
+    heading = headings[index] if index < width else ""
+    is_usable = 0 < len(heading) <= MAX_QUOTED_CHARS and headings.count(heading) == 1
+    is_usable &= not is_positional(f"column {heading}")
+    return (f"column {heading}", *positions) if is_usable else positions
+
+
+def _join(texts: Iterable[str]) -> str:
+    return " ".join(" ".join(texts).split())
+
+
+def name_position(sheet: Sheet, position: str) -> tuple[str, ...]:
+    """Return the names of a position such as "row 3", with and without the sheet's title."""
+    return (position,) if sheet.title is None else (f"{position} of {sheet.title}", position)
+
+
+def name_cells(sheet: Sheet, cells: Sequence[Address]) -> str:
+    """Return a name such as "cells D3, E7 and 5 more"."""
+    names = ", ".join(f"{format_column(index)}{number}" for number, index in cells[:3])
+    more = f" and {len(cells) - 3} more" if cells[3:] else ""
+    return name_position(sheet, f"{'cells' if cells[1:] else 'cell'} {names}{more}")[0]
+
+
+def ask_for_role(location: str, problem: str, part: str, *roles: str) -> OpenPartsError:
+    """Return the error for a part that needs one of these roles."""
+    options = " or ".join(f'--role "{part}={role}"' for role in roles)
+    return OpenPartsError(
+        f"{location}: {problem}",
+        f"Correct the file, or say what it means with {options}.",
+        {part: f"{location}: {problem}"},
+    )
+
+
+class Ledger:
+    """The roles of one sheet's cells. Each cell keeps the first role that it is given."""
+
+    def __init__(self, sheet: Sheet) -> None:
+        self.sheet = sheet
+        self.counts: Counter[CellRole] = Counter()
+        self.left_out: list[LeftOut] = []
+        self.sizes: dict[int, list[float]] = {}
+        """The sizes that were read from each column."""
+        self._open = {
+            row.number: {k: text for k, text in enumerate(row.cells) if text} for row in sheet.rows
+        }
+
+    def claim(self, cells: Iterable[Address], role: CellRole) -> int:
+        """Give a role to those of the cells that are nonempty and have none, and count them."""
+        count = 0
+        for number, index in cells:
+            if text := self._open[number].pop(index, ""):
+                count += 1
+                if role is CellRole.SIZE:
+                    self.sizes.setdefault(index, []).extend(_parse_numbers([text]))
+        self.counts[role] += count
+        return count
+
+    def find(self, rows: Iterable[int] | None = None, column: int | None = None) -> list[Address]:
+        """Return the cells without a role in some rows and a column; None means all."""
+        numbers = self._open if rows is None else rows
+        if column is not None:
+            return [(number, column) for number in numbers if column in self._open[number]]
+        return [(number, index) for number in numbers for index in self._open[number]]
+
+    def leave_out(self, cells: Iterable[Address], part: str, reason: Reason) -> None:
+        """Ignore cells for a reason."""
+        if count := self.claim(cells, CellRole.IGNORED):
+            self.left_out.append(LeftOut(part, reason, count))
+
+    def leave_out_rows(self, numbers: Sequence[int], reason: Reason) -> None:
+        """Ignore what remains of some rows for a reason."""
+        if numbers := [number for number in numbers if self._open[number]]:
+            first = name_position(self.sheet, f"row {numbers[0]}")[0]
+            more = f" and {len(numbers) - 1} more" if numbers[1:] else ""
+            self.leave_out(self.find(numbers), first + more, reason)
+
+    def close_sheet(self, read: Sequence[Sequence[float]]) -> Iterator[OpenPartsError]:
+        """Leave out a sheet without a table, or yield an error if it has sizes not in `read`."""
+        part = f"sheet {self.sheet.title}"
+        columns = [each for each in self._list_columns().values() if _looks_like_sizes(each)]
+        count = sum(len(each) for each in columns if not _is_copy(each, read))
+        if count >= MIN_SAMPLE:
+            problem = f"{count} numbers look like sizes, but their headings or date are unknown."
+            yield ask_for_role(self.sheet.name, problem, part, "DATE", IGNORE)
+        self.leave_out(self.find(), part, Reason.COPY if columns and not count else Reason.NO_SIZES)
+
+    def close_table(
+        self, table: Table, read: Sequence[Sequence[float]], has_fruit_columns: bool
+    ) -> Iterator[OpenPartsError]:
+        """Leave out the rest of a table's sheet, and yield an error for each part with sizes."""
+        titles = [row.number for row in self.sheet.rows[: table.header.start]]
+        worded = [number for number in titles if not _parse_numbers(self._open[number].values())]
+        self.claim(self.find(worded), CellRole.HEADING)
+        # Any number among the sizes counts. One in a title may be something else, such as a dose.
+        strays = [cell for index in self.sizes for cell in self.find(column=index)]
+        for number, group in groupby(sorted({*self.find(titles), *strays}), itemgetter(0)):
+            cells, part = list(group), name_position(self.sheet, f"row {number}")[0]
+            texts = [self._open[number][index] for _, index in cells]
+            sizes = list(filter(_is_likely, _parse_numbers(texts)))
+            if number in titles:
+                sizes = (
+                    [] if SUMMARY.search(" ".join(texts)) else [mm for mm in sizes if mm % 1][1:]
+                )
+            if sizes:
+                problem = "these numbers look like sizes, but belong to no fruitlet."
+                yield ask_for_role(self.sheet.row_location(number), problem, part, IGNORE)
+            self.leave_out(cells, part, Reason.NO_SIZES)
+        for index, numbers in self._list_columns().items():
+            part, reason = name_column(table, index)[0], Reason.NO_SIZES
+            # A size that was typed one cell too far pushes the next one out of the table.
+            is_overflow = index == len(table.names) and any(map(_is_likely, numbers))
+            if _is_copy(numbers, read):
+                reason = Reason.COPY
+            elif has_fruit_columns and SUMMARY.search(part):
+                reason = Reason.SUMMARY
+            elif is_overflow or (_looks_like_sizes(numbers) and "%" not in part):
+                problem = f"it would be left out, but has {format_count(len(numbers), 'number')}"
+                role = f"fruit{100 + index}" if has_fruit_columns else "DATE"
+                location = f"{self.sheet.name}, {part.removesuffix(f' of {self.sheet.title}')}"
+                yield ask_for_role(location, f"{problem} like sizes.", part, role, IGNORE)
+            self.leave_out(self.find(column=index), part, reason)
+
+    def _list_columns(self) -> dict[int, list[float]]:
+        """Return the numbers among the cells without a role, for each column with such cells."""
+        columns: dict[int, list[str]] = {}
+        for cells in self._open.values():
+            for index, text in cells.items():
+                columns.setdefault(index, []).append(text)
+        return {index: _parse_numbers(texts) for index, texts in sorted(columns.items())}
+
+
+def _parse_numbers(texts: Iterable[str]) -> list[float]:
+    """Return the numbers among some texts, except 0, which marks a fallen fruitlet."""
+    matches = filter(None, map(_NUMBER.fullmatch, texts))
+    return list(filter(None, (float(each[1].replace(",", ".")) for each in matches)))
+
+
+def _is_likely(number: float) -> bool:
+    return LIKELY_SIZES_MM[0] <= number <= LIKELY_SIZES_MM[1]
+
+
+def _is_copy(numbers: Sequence[float], read: Sequence[Sequence[float]]) -> bool:
+    return len(numbers) >= MIN_SAMPLE and numbers in read
+
+
+def _looks_like_sizes(numbers: Sequence[float]) -> bool:
+    """Return whether a column's numbers could be diameters, rather than labels or growth."""
+    likely = list(filter(_is_likely, numbers))
+    if 2 * len(likely) < len(numbers):
+        return False
+    steps = [after - before for before, after in pairwise(numbers)]
+    if any(each % 1 for each in likely):  # A tree's trunk size is repeated on all its rows.
+        return steps.count(0) <= 0.8 * len(steps)
+    return len(likely) >= MIN_SAMPLE and steps.count(0) + steps.count(1) < 0.75 * len(steps)

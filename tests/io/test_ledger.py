@@ -1,0 +1,274 @@
+"""No change of a table's layout, headings, labels or formatting silently changes its sizes."""
+
+from collections.abc import Callable, Sequence
+from datetime import date
+from io import BytesIO
+from pathlib import Path
+from typing import Any
+from zipfile import ZipFile
+
+import numpy as np
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from openpyxl import Workbook, load_workbook
+from openpyxl.styles import Font
+
+import fieldcam
+from fieldcam.errors import InputError, OpenPartsError
+from fieldcam.io.calipers.blank import build_blank_workbook
+from fieldcam.io.calipers.ledger import CellRole, Reason
+from fieldcam.io.calipers.tables import CaliperTable, list_parts, read_calipers
+
+Rows = list[list[Any]]
+DAYS = date(2026, 5, 18), date(2026, 5, 22), date(2026, 5, 26)
+STRUCK = Font(strike=True)
+
+
+def make_rows() -> Rows:
+    """Return a tidy table of 3 trees with 4 clusters of 3 fruitlets each."""
+    rng = np.random.default_rng(4)
+    rows: Rows = [["tree", "cluster", "fruit", *map(str, DAYS)]]
+    for k in range(36):
+        sizes = rng.uniform(6, 9) + np.arange(3) * rng.choice([0.3, 3.0])
+        rows.append([k // 12 + 1, k // 3 + 1, k % 3 + 1, *sizes.round(1).tolist()])
+    return rows
+
+
+def save(folder: Path, *sheets: Rows, struck: Sequence[str] = ()) -> Path:
+    book = Workbook()
+    for number, rows in enumerate(sheets):
+        sheet = book.create_sheet(f"S{number}") if number else book.worksheets[0]
+        for row in rows:
+            sheet.append(row)
+    for cell in struck:
+        book.worksheets[0][cell].font = STRUCK
+    book.save(path := folder / "gala 2026.xlsx")
+    return path
+
+
+def rewrite(path: Path, *changes: tuple[bytes, bytes]) -> None:
+    with ZipFile(path) as archive:
+        parts = {name: archive.read(name) for name in archive.namelist()}
+    with ZipFile(path, "w") as archive:
+        for name, data in parts.items():
+            changed = data
+            for old, new in changes:
+                changed = changed.replace(old, new)
+            archive.writestr(name, changed)
+
+
+def list_sizes(table: CaliperTable) -> list[list[tuple[date, float | None]]]:
+    return sorted(
+        [(day, seen.diameter_mm) for day, seen in each.seen_on if seen.diameter_mm]
+        for each in table.record.fruitlets
+    )
+
+
+TIDY = sorted(list(zip(DAYS, row[3:], strict=True)) for row in make_rows()[1:])
+
+
+def find_open_parts(path: Path) -> list[str]:
+    with pytest.raises(OpenPartsError) as caught:
+        read_calipers(path)
+    assert all(f'--role "{part}=' in str(caught.value) for part in caught.value.parts)
+    return list(caught.value.parts)
+
+
+def with_heading(heading: str | None) -> Rows:
+    rows = make_rows()
+    rows[0][-1] = heading
+    return rows
+
+
+@pytest.mark.parametrize(
+    "heading", ["May 26th", "5/26 (rain)", "visit 3 (5/26)", "May26", "May 26 pm", "Size 26 May"]
+)
+def test_a_date_is_found_in_a_heading(tmp_path: Path, heading: str) -> None:
+    assert list_sizes(read_calipers(save(tmp_path, with_heading(heading)))) == TIDY
+
+
+@pytest.mark.parametrize("heading", ["26.5", "Day 8", "3rd visit", "growth 5/26", "date", None])
+def test_sizes_under_an_unknown_heading_need_a_role(tmp_path: Path, heading: str | None) -> None:
+    path = save(tmp_path, with_heading(heading))
+    (part,) = find_open_parts(path)
+    assert part in list_parts(path)
+    for name in (part, "Column F"):
+        assert list_sizes(read_calipers(path, roles={name: "2026-05-26"})) == TIDY
+    summary = read_calipers(path, roles={part: "ignore"}).summary
+    assert summary is not None
+    assert [(each.reason, each.cells) for each in summary.left_out] == [(Reason.USER, 36)]
+
+
+def test_a_sheet_of_sizes_needs_a_role_unless_it_is_a_copy(tmp_path: Path) -> None:
+    rows = make_rows()
+    long = [[["tree", "cluster", "fruit", "size"], *([*r[:3], r[5]] for r in rows[1:])]]
+    assert list_sizes(read_calipers(save(tmp_path, rows, *long))) == TIDY
+    path = save(tmp_path, [row[:5] for row in rows], *long)
+    assert find_open_parts(path) == ["sheet S1"]
+    assert list_sizes(read_calipers(path, roles={"sheet S1": "2026-05-26"})) == TIDY
+
+
+def test_a_row_of_sizes_without_labels_needs_a_role(tmp_path: Path) -> None:
+    path = save(tmp_path, [*make_rows(), [None, None, None, 7.52, 9.11, 10.73]])
+    assert find_open_parts(path) == ["row 38 of Sheet"]
+    assert list_sizes(read_calipers(path, roles={"row 38": "ignore"})) == TIDY
+
+
+def test_unknown_labels_can_be_given_roles(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[0][:3] = "Baum", "Büschel", "Frucht"
+    roles = {"column Baum": "tree", "column Büschel": "cluster", "column C": "fruit"}
+    assert list_sizes(read_calipers(save(tmp_path, rows), roles=roles)) == TIDY
+
+
+@pytest.mark.parametrize("cell", ["F2", "C2"])
+def test_struck_out_sizes_need_a_role(tmp_path: Path, cell: str) -> None:
+    path = save(tmp_path, make_rows(), struck=[cell])
+    assert find_open_parts(path) == ["struck-out"]
+    assert list_sizes(read_calipers(path, roles={"struck-out": "keep"})) == TIDY
+    assert list_sizes(read_calipers(path, roles={"struck-out": "fallen"})) != TIDY
+
+
+def test_struck_out_sizes_are_found_in_opendocument(tmp_path: Path) -> None:
+    spaces = " ".join(
+        f'xmlns:{name}="urn:oasis:names:tc:opendocument:xmlns:{name}:1.0"'
+        for name in ("table", "text", "style")
+    )
+    rows = "".join(
+        "<table:table-row>"
+        + "".join(f"<table:table-cell><text:p>{each}</text:p></table:table-cell>" for each in row)
+        + "</table:table-row>"
+        for row in make_rows()
+    )
+    with ZipFile(path := tmp_path / "gala.ods", "w") as archive:
+        archive.writestr(
+            "content.xml",
+            f'<d {spaces}><style:style style:name="s"><p style:text-line-through-style="solid"/>'
+            '</style:style><table:table><table:table-column table:number-columns-repeated="5"/>'
+            f'<table:table-column table:default-cell-style-name="s"/>{rows}</table:table></d>',
+        )
+    assert find_open_parts(path) == ["struck-out"]
+
+
+def test_an_unknown_word_is_asked_about_once(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][5] = rows[2][5] = "lost"
+    path = save(tmp_path, rows)
+    assert find_open_parts(path) == ["text lost"]
+    records = fieldcam.read_calipers(path, roles={"text lost": "fallen"}).to_records()
+    assert [each["state"] for each in records].count("fallen") == 2
+
+
+def test_a_date_can_be_corrected(tmp_path: Path) -> None:
+    path = save(tmp_path, with_heading("2026-05-23"))
+    assert list_sizes(read_calipers(path, roles={"date 2026-05-23": "2026-05-26"})) == TIDY
+
+
+def test_problems_in_unused_cells_block_nothing(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[0] += ["growth", "notes"]
+    rows[1] += ["=F2-E2", "#REF!", None, "beside the table"]
+    rows += [
+        ["Measured by Ann and Bob"],
+        [None, "see the other sheet"],
+        ["Average", None, None, 7.5],
+    ]
+    assert list_sizes(read_calipers(save(tmp_path, rows, [["=1/0"]]))) == TIDY
+
+
+def test_formulas_that_give_empty_text_or_zero_are_blank(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][5], rows[2][5] = "=A", "=B"
+    path = save(tmp_path, rows)
+    with pytest.raises(InputError, match="no computed value"):
+        read_calipers(path)
+    rewrite(
+        path, (b'"F2"', b'"F2" t="str"'), (b"<v/>", b"<v />"), (b"B</f><v />", b"B</f><v>0</v>")
+    )
+    assert [len(each.sightings) for each in read_calipers(path).observed.fruitlets[:3]] == [2, 2, 3]
+
+
+def test_strict_open_xml_is_read(tmp_path: Path) -> None:
+    path = save(tmp_path, make_rows())
+    ordinary, strict = b"schemas.openxmlformats.org/%s/2006/", b"purl.oclc.org/ooxml/%s/"
+    rewrite(path, *((ordinary % k, strict % k) for k in (b"spreadsheetml", b"officeDocument")))
+    assert list_sizes(read_calipers(path)) == TIDY
+
+
+def test_impossible_sizes_are_left_out_and_named(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][5], rows[2][4] = 103, -9
+    document = fieldcam.read_calipers(save(tmp_path, rows)).forecast().to_dict()
+    (text,) = (each["text"] for each in document["warnings"] if each["code"] == "impossible_sizes")
+    assert "F2" in text and "E3" in text
+    assert [each["sizes"] for each in document["read"]["days"]] == [36, 35, 35]
+
+
+def test_the_blank_workbook_prints_on_the_width_of_a_page() -> None:
+    sheet = load_workbook(BytesIO(build_blank_workbook([("1", 1)]))).worksheets[0]
+    assert sheet.sheet_properties.pageSetUpPr and sheet.sheet_properties.pageSetUpPr.fitToPage
+    assert sheet.page_setup.fitToHeight == 0 and sheet["J7"].border.bottom.style
+    assert sheet["A1"].alignment.horizontal == sheet["B2"].alignment.horizontal
+
+
+WORDS = st.sampled_from(
+    [None, "SE", "mean", "total", "notes", "date", "size", "block", "visit 2", "Day 8", "5", "fl1"]
+) | st.text("abcdefgh /()", max_size=8)
+
+
+def rename(rows: Rows, column: int, word: str | None) -> list[Rows]:
+    rows[0][column] = word
+    return [rows]
+
+
+def name_a_tree(rows: Rows, _: int, word: str | None) -> list[Rows]:
+    return [[[word or "T", *row[1:]] if row[0] == 2 else row for row in rows]]
+
+
+def add_a_note(rows: Rows, at: int, word: str | None) -> list[Rows]:
+    rows.insert(7 * at, [*[None] * at, word])
+    return [rows]
+
+
+def insert_a_column(rows: Rows, at: int, word: str | None) -> list[Rows]:
+    return [[[*row[:at], None if k else word, *row[at:]] for k, row in enumerate(rows)]]
+
+
+def move_the_header_down(rows: Rows, by: int, _: str | None) -> list[Rows]:
+    rows.insert(by, rows.pop(0))
+    return [rows]
+
+
+def move_rows_aside(rows: Rows, at: int, _: str | None) -> list[Rows]:
+    return [[*rows[:25], *([*[None] * (at + 1), *row] for row in rows[25:])]]
+
+
+def move_rows_to_a_sheet(rows: Rows, column: int, word: str | None) -> list[Rows]:
+    return [rows[:25], *rename([[*rows[0]], *rows[25:]], column, word)]
+
+
+EDITS = [
+    *(rename, name_a_tree, add_a_note, insert_a_column),
+    *(move_the_header_down, move_rows_aside, move_rows_to_a_sheet),
+]
+Edit = tuple[Callable[[Rows, int, str | None], list[Rows]], int, str | None]
+
+
+@settings(max_examples=150)
+@given(st.lists(st.tuples(st.sampled_from(EDITS), st.integers(0, 5), WORDS), max_size=2))
+def test_after_any_edit_the_sizes_are_the_same_or_the_user_is_asked(
+    tmp_path_factory: pytest.TempPathFactory, edits: list[Edit]
+) -> None:
+    sheets = [make_rows()]
+    for edit, at, word in edits:
+        sheets[:1] = edit([[*row, *[None] * 6] for row in sheets[0]], at, word)
+    try:
+        table = read_calipers(save(tmp_path_factory.mktemp("edit"), *sheets))
+    except InputError:
+        return
+    assert list_sizes(table) == TIDY
+    filled = sum(bool(str(cell or "").strip()) for rows in sheets for row in rows for cell in row)
+    assert table.summary is not None
+    assert sum(table.summary.cells.values()) == filled
+    assert table.summary.cells[CellRole.SIZE] == 108
