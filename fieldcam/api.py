@@ -440,11 +440,11 @@ class Recommendation:
     """Whether to thin again. If it is too late to spray, `reason` says so."""
 
     code: str
-    """One of "thin_again", "on_target", "do_not_thin" and "none"."""
+    """One of "thin_again", "hand_thin", "on_target", "do_not_thin" and "none"."""
     reason: str
     """What to do, or what would allow a recommendation."""
     condition: str | None = None
-    """Set for "thin_again" without a spray date, as in "if you have not sprayed since May 13"."""
+    """Set for thinning without a spray date, as in "if you have not sprayed since May 13"."""
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)
@@ -478,7 +478,7 @@ class Forecast:
         from fieldcam.report.documents.growth import growth_document
 
         details = self.details
-        return _to_plain(growth_document(details.report, details.notes, details.trees))
+        return _to_plain(growth_document(details))
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet for a data frame.
@@ -581,9 +581,9 @@ class Calipers:
             >>> calipers = fieldcam.read_calipers("gala.csv")
             >>> forecast = calipers.forecast(bloom_clusters=70, target=110)
             >>> forecast
-            <Forecast thin_again, set 45%, 147 fruit/tree>
+            <Forecast hand_thin, set 45%, 147 fruit/tree>
             >>> forecast.recommendation.code
-            'thin_again'
+            'hand_thin'
         """
         from fieldcam.growth.crop import CropPlan, trunk_cm2
         from fieldcam.growth.report import compute_growth_report
@@ -608,7 +608,7 @@ class Calipers:
         report = compute_growth_report(
             table.observed, between, plan, sprays, date.today(), assumptions
         )
-        return Forecast(BlockForecast(report, table.notes))
+        return Forecast(BlockForecast(report, table.notes, summary=table.summary))
 
     def __repr__(self) -> str:
         block = self._table.record
@@ -617,7 +617,12 @@ class Calipers:
 
 
 def read_calipers(
-    path: StrPath, *, block: str | None = None, blank: str | None = None, dates: Iterable[Day] = ()
+    path: StrPath,
+    *,
+    block: str | None = None,
+    blank: str | None = None,
+    dates: Iterable[Day] = (),
+    roles: Mapping[str, Day] | None = None,
 ) -> Calipers:
     """Read a caliper table from a CSV, Excel or OpenDocument file.
 
@@ -629,6 +634,8 @@ def read_calipers(
         block: The block, variety or treatment to read, if the file has several.
         blank: What an empty cell means: "fallen" or "unmeasured". By default it is inferred.
         dates: The dates of the visits, if the table only numbers them.
+        roles: What parts of the file are, such as {"column F": "2026-05-26", "row 9": "ignore"}.
+            The error for a part that needs a role gives its name.
 
     Raises:
         InputError: If the file cannot be used. The message lists every problem with its cell.
@@ -647,6 +654,7 @@ def read_calipers(
         _check_path("path", path),
         _check_days("dates", dates),
         block=None if block is None else str(block),
+        roles={str(part): str(role) for part, role in (roles or {}).items()},
         assumptions=_check_assumptions(None if blank is None else {"blank": blank}),
     )
     return Calipers(table)

@@ -24,6 +24,7 @@ _QUESTIONS = {
     Question.BLANK: "what an empty cell of a caliper table means",
     Question.SKIPPED: "which clusters without any size in a caliper table were skipped; likely"
     " means those that the drop rate cannot explain",
+    Question.BARE_TREES: "what happened to a tree that alone is marked as having lost all fruit",
     Question.SUSPECT: "what to do with sizes that give unusual but possible growth",
     Question.UNSEEN: "how often fruitlets set that were not found; weak is half the average",
     Question.MATCHES: "what to do with uncertain matches between photos",
@@ -86,6 +87,27 @@ def add_question(parser: argparse._ActionsContainer, question: Question) -> None
     parser.add_argument(
         f"--{question}", dest=question, choices=list(question.answers), help=_QUESTIONS[question]
     )
+
+
+def add_roles(parser: Parser) -> None:
+    """Add `--role`, which says what a part of a caliper table is."""
+    parser.add_argument(
+        "--role",
+        dest="roles",
+        type=_parse_role,
+        action="append",
+        default=[],
+        metavar="PART=ROLE",
+        help='what a part of the table is, as in "column F=2026-05-26", "column B=cluster",'
+        ' "sheet Old=ignore" or "text lost=fallen" (can be repeated)',
+    )
+
+
+def _parse_role(text: str) -> tuple[str, str]:
+    part, _, role = text.rpartition("=")
+    if not (part.strip() and role.strip()):
+        raise argparse.ArgumentTypeError(f'{text!r} is not PART=ROLE, such as "column F=ignore"')
+    return part, role
 
 
 def add_json(parser: Parser) -> None:

@@ -14,6 +14,7 @@ from fieldcam.cli.arguments import (
     add_command,
     add_json,
     add_question,
+    add_roles,
 )
 from fieldcam.cli.common import choose_block, load_verified_models, open_data
 from fieldcam.cli.console import emit_either, narrate, show_progress
@@ -44,6 +45,7 @@ def register(commands: Subparsers[Parser]) -> None:
         help="a caliper table or workbook (default: the sizes entered in the app)",
     )
     add_question(parser, Question.BLANK)
+    add_roles(parser)
     parser.add_argument(
         "--sgbm",
         action="store_true",
@@ -82,7 +84,10 @@ def _read_table(arguments: argparse.Namespace) -> CaliperTable:
 
     answers = frozenset([Question.BLANK.answers[arguments.blank]] if arguments.blank else ())
     table = read_calipers(
-        arguments.calipers, block=arguments.block, assumptions=Assumptions(answers)
+        arguments.calipers,
+        block=arguments.block,
+        roles=dict(arguments.roles),
+        assumptions=Assumptions(answers),
     )
     if not table.observed.table.is_numbered:
         raise InputError(

@@ -14,6 +14,7 @@ from fieldcam.cli.arguments import (
     add_command,
     add_json,
     add_question,
+    add_roles,
     parse_day,
     parse_positive_number,
     warn_if_implausible,
@@ -44,6 +45,7 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="D1,D2,...",
         help="the visit dates, if the table only numbers its visits",
     )
+    add_roles(parser)
     parser.add_argument(
         "--associate",
         type=Association,
@@ -134,7 +136,7 @@ def _run_growth(arguments: argparse.Namespace) -> None:
     if arguments.report is not None:
         write_target(arguments.report, forecast.to_html().encode())
         narrate(f"Wrote {arguments.report}.")
-    lines = format_growth(forecast.details.report, forecast.details.notes, arguments.details)
+    lines = format_growth(forecast.details, arguments.details)
     emit_either(arguments.json, forecast.to_dict(), lines)
 
 
@@ -146,7 +148,10 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
     girth_mm = None if arguments.trunk is None else parse_girth_mm(arguments.trunk)
     _warn_about_implausible_options(arguments, girth_mm)
     calipers = fieldcam.read_calipers(
-        arguments.calipers, block=arguments.block, dates=arguments.dates
+        arguments.calipers,
+        block=arguments.block,
+        dates=arguments.dates,
+        roles=dict(arguments.roles),
     )
     forecast = calipers.forecast(
         bloom_clusters=arguments.bloom_clusters,
@@ -195,6 +200,7 @@ def _reject_table_options(arguments: argparse.Namespace) -> None:
     """
     given = {
         "--dates": arguments.dates,
+        "--role": arguments.roles,
         "--blank": arguments.blank,
         "--skipped": arguments.skipped,
         "--bloom-clusters": arguments.bloom_clusters,

@@ -7,6 +7,7 @@ from fieldcam._util.text import format_count
 from fieldcam.cli.console import format_table
 from fieldcam.growth.forecast import count_states
 from fieldcam.growth.report import GrowthReport
+from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import (
     Gauge,
     assumption_lines,
@@ -14,6 +15,7 @@ from fieldcam.report.growth_text import (
     figure_lines,
     format_recommendation,
     histogram_lines,
+    reading_lines,
     trend_lines,
 )
 from fieldcam.report.growth_warnings import format_warning
@@ -22,13 +24,9 @@ GAUGE_WIDTH = 60
 HISTOGRAM_ROWS = 12
 
 
-def format_growth(
-    growth: GrowthReport, notes: Sequence[str], details: bool = False
-) -> Iterator[str]:
-    """Format a growth report. `notes` lists the assumptions.
-
-    With `details`, the counts, the warnings in full and the clusters are included.
-    """
+def format_growth(forecast: BlockForecast, details: bool = False) -> Iterator[str]:
+    """Format a growth report; `details` adds the counts, the warnings in full and the clusters."""
+    growth, notes = forecast.report, forecast.notes
     yield format_recommendation(growth)
     yield ""
     crop_load, *other_figures = figure_lines(growth)
@@ -38,6 +36,8 @@ def format_growth(
     yield from (*other_figures, "", _format_subject(growth))
     warnings = [f"! {format_warning(each, details)}" for each in growth.warnings]
     yield from _format_section("Warnings", warnings)
+    if forecast.summary is not None:
+        yield from _format_section("What was read", [*reading_lines(forecast.summary)])
     bars = histogram_lines(growth.forecast, GAUGE_WIDTH, HISTOGRAM_ROWS)
     yield from _format_section("Predicted fruit set by visit", [*trend_lines(growth)])
     yield from _format_section("Fruitlets by growth in mm/day", [*bars])

@@ -29,13 +29,14 @@ from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import (
+    HEADLINES,
     Gauge,
     assumption_lines,
     basis_lines,
     format_condition,
-    format_headline,
     format_reason,
     key_figures,
+    reading_lines,
 )
 from fieldcam.report.growth_warnings import format_flag, format_warning, format_warnings
 from fieldcam.report.page import (
@@ -57,6 +58,7 @@ from fieldcam.types import SizeSource
 
 RECOMMENDATION_CLASSES = {
     RecommendationCode.THIN_AGAIN: "bad",
+    RecommendationCode.HAND_THIN: "bad",
     RecommendationCode.ON_TARGET: "good",
     RecommendationCode.DO_NOT_THIN: "bad",
     RecommendationCode.NONE: "open",
@@ -74,45 +76,26 @@ STATE_LABELS = {
 MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
 
 
-def render_forecast_page(forecast: BlockForecast) -> str:
-    """Render the growth report of a block's forecast."""
-    return render_growth_page(
-        forecast.report, forecast.notes, forecast.thumbnails, forecast.simulated, forecast.trees
-    )
-
-
-def render_growth_page(
-    report: GrowthReport,
-    notes: Sequence[str] = (),
-    thumbnails: Mapping[int, bytes] | None = None,
-    simulated: bool = False,
-    trees: Sequence[TreeForecast] = (),
-) -> str:
-    """Render the growth report: the recommendation and its figures, then collapsed details.
-
-    Args:
-        report: The growth report.
-        notes: The assumptions made while reading the data.
-        thumbnails: A JPEG of each cluster by tag, where available.
-        simulated: Whether to mark the page as simulated.
-        trees: The per-tree forecasts for the map.
-    """
-    forecast = report.forecast
+def render_forecast_page(details: BlockForecast) -> str:
+    """Render the growth report: the recommendation and its figures, then collapsed details."""
+    report, forecast = details.report, details.report.forecast
+    read = details.summary and section("What was read", bullet_list(reading_lines(details.summary)))
     title = f"Fruit set of {forecast.block.name}"
     parts = [
         _summary(report, title, _format_subtitle(report)),
-        side_by_side(_trend_section(report), _rate_section(forecast), _tree_section(trees)),
+        side_by_side(_trend_section(report), _rate_section(forecast), _tree_section(details.trees)),
+        read or Html(""),
         collapsed(
             "Details: warnings, counts, assumptions, clusters and method",
             _warnings_section(report),
             section("Counts", bullet_list(basis_lines(report))),
-            section("Assumptions", bullet_list([*assumption_lines(report), *notes])),
+            section("Assumptions", bullet_list([*assumption_lines(report), *details.notes])),
             _match_section(forecast),
-            _cluster_section(forecast, thumbnails or {}),
+            _cluster_section(forecast, details.thumbnails or {}),
             section("Method", bullet_list(_method_notes(forecast))),
         ),
     ]
-    return render_page(title, parts, simulated)
+    return render_page(title, parts, details.simulated)
 
 
 def _format_subtitle(report: GrowthReport) -> str:
@@ -147,7 +130,7 @@ def _summary(report: GrowthReport, title: str, subtitle: str) -> Html:
         "growth_summary.html",
         title=title,
         subtitle=subtitle,
-        headline=format_headline(recommendation),
+        headline=HEADLINES[recommendation.code],
         condition=format_condition(recommendation),
         tone=RECOMMENDATION_CLASSES[recommendation.code],
         reason=format_reason(report, names_options=False),
@@ -174,11 +157,15 @@ def _trend_section(report: GrowthReport) -> Html:
 
 
 def _rate_section(forecast: Forecast) -> Html:
+    if forecast.reference is None:
+        return Html("")
     caption = (
         "Fruitlets growing faster than the cutoff will set. Not shown:"
         f" {forecast.counts.fallen} dropped and {forecast.counts.not_seen} without a growth rate."
     )
-    return section("Growth rates", figure(plot_rate_histogram(forecast), caption))
+    return section(
+        "Growth rates", figure(plot_rate_histogram(forecast, forecast.reference), caption)
+    )
 
 
 def _tree_section(trees: Sequence[TreeForecast]) -> Html:
@@ -305,6 +292,8 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
             f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"
             " from the reference rate."
         )
+    if forecast.reference is None:
+        return
     measured, used = forecast.reference.measured_mm_per_day, forecast.reference.rate_mm_per_day
     if measured != used:
         yield (

@@ -20,6 +20,7 @@ from fieldcam.growth.recommendation import (
 )
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.io.calipers.summary import TableSummary
 from fieldcam.report.growth_warnings import (
     ANSWERS,
     QUESTIONS,
@@ -34,22 +35,15 @@ LABEL_WIDTH = 8
 JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE)
 HEADLINES = {
     RecommendationCode.THIN_AGAIN: "THIN AGAIN",
+    RecommendationCode.HAND_THIN: "HAND-THIN",
     RecommendationCode.ON_TARGET: "ON TARGET",
     RecommendationCode.DO_NOT_THIN: "DO NOT THIN",
     RecommendationCode.NONE: "NO RECOMMENDATION",
 }
-HAND_THIN = "HAND-THIN"
 _PLAN_OPTIONS = {
     WarningCode.NO_BLOOM_COUNT: "--bloom-clusters and --target",
     WarningCode.NO_TARGET: "--target",
 }
-
-
-def format_headline(recommendation: Recommendation) -> str:
-    """Return the recommendation in capitals, without its condition."""
-    is_heavy = recommendation.code is RecommendationCode.THIN_AGAIN
-    is_too_late = is_heavy and not recommendation.evidence.can_spray_in(0)
-    return HAND_THIN if is_too_late else HEADLINES[recommendation.code]
 
 
 def format_condition(recommendation: Recommendation) -> str | None:
@@ -60,7 +54,7 @@ def format_condition(recommendation: Recommendation) -> str | None:
 
 def format_recommendation(report: GrowthReport, names_options: bool = True) -> str:
     """Return the headline with its condition, followed by `format_reason`."""
-    parts = format_headline(report.recommendation), format_condition(report.recommendation)
+    parts = HEADLINES[report.recommendation.code], format_condition(report.recommendation)
     return f"{' '.join(filter(None, parts))}: {format_reason(report, names_options)}"
 
 
@@ -79,7 +73,7 @@ def format_reason(report: GrowthReport, names_options: bool = True) -> str:
         return " ".join(filter(None, sentences))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
-    if advice.code is RecommendationCode.THIN_AGAIN:
+    if advice.code.is_thinning:
         return f"Expect {difference} fruit/tree over the target. {_how_to_thin(advice.evidence)}"
     if advice.code is RecommendationCode.DO_NOT_THIN:
         return f"Expect a shortfall of {difference} fruit/tree."
@@ -189,16 +183,17 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
     """Yield the counts and rates behind a forecast."""
     counts, reference = report.forecast.counts, report.forecast.reference
     fallen = f" ({counts.fallen} already fallen)" if counts.fallen else ""
-    unknown = f", {counts.not_seen} estimated from their size" if counts.not_seen else ""
+    estimated = "unknown" if reference is None else "estimated from their size"
+    unknown = f", {counts.not_seen} {estimated}" if counts.not_seen else ""
     yield (
         f"{format_count(counts.initial, 'fruitlet')}: {counts.persist} set,"
         f" {counts.abscise} drop{fallen}{unknown}"
     )
-    rate = f"{reference.rate_mm_per_day:.2f} mm/day"
-    grew = (
-        f"The {reference.n} fastest grew {rate}" if reference.n else f"None grew the usual {rate}"
-    )
-    yield f"{grew}; the cutoff is {reference.cutoff_mm_per_day:.2f} mm/day"
+    if reference is not None:
+        yield (
+            f"The {reference.n} fastest grew {reference.rate_mm_per_day:.2f} mm/day; the cutoff is"
+            f" {reference.cutoff_mm_per_day:.2f} mm/day"
+        )
     if report.crop is not None and (area_cm2 := report.crop.plan.trunk_cm2) is not None:
         yield f"{report.crop.fruit / area_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
 
@@ -217,6 +212,18 @@ def assumption_lines(report: GrowthReport) -> Iterator[str]:
             for other in choice.alternatives
         )
         yield format_choice(choice) + "".join(others)
+
+
+def reading_lines(summary: TableSummary) -> Iterator[str]:
+    """Yield the counts and the mean size of each date of a file, and then what was left out."""
+    for each in summary.days:
+        counts = ((each.trees, "tree"), (each.clusters, "cluster"), (each.sizes, "size"))
+        listed = ", ".join(format_count(count, noun) for count, noun in counts if count is not None)
+        yield f"{each.day}: {listed}, mean {each.mean_mm:.1f} mm"
+    for part in summary.left_out:
+        yield f"Left out {part.part} ({format_count(part.cells, 'cell')}): {part.reason}"
+    if not summary.left_out:
+        yield "Nothing was left out"
 
 
 def _format_outcome(recommendation: Recommendation) -> str:
@@ -245,14 +252,14 @@ def trend_lines(report: GrowthReport) -> Iterator[str]:
 
 def histogram_lines(found: Forecast, columns: int, rows: int) -> Iterator[str]:
     """Yield a histogram of the growth rates as text, with the cutoff on the edge of a bin."""
-    cutoff = found.reference.cutoff_mm_per_day
     rates = [
         each.rate_mm_per_day
         for each in found.fruitlets
         if each.state in JUDGED and each.rate_mm_per_day is not None
     ]
-    if not rates:
+    if not rates or found.reference is None:
         return
+    cutoff = found.reference.cutoff_mm_per_day
     step = _choose_bin_width(rates, cutoff, rows)
     # Rounded, so that a rate exactly at the cutoff counts as abscising.
     bars = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)

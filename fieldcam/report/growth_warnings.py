@@ -39,6 +39,14 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "The scans of {clusters} were never finished ({items}).",
         "Finish or retake them.",
     ),
+    Code.BARE_TREE: (
+        "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",
+        "If the fruit really fell, answer the question about bare trees.",
+    ),
+    Code.IMPOSSIBLE_SIZES: (
+        "Left out {sizes} that no fruitlet has ({items}).",
+        "Check and correct.",
+    ),
     Code.SUSPECT_TREE: (
         "Tree {items} grew much faster than all others, or not at all, and was excluded.",
         "Check the instrument, and that no sizes were copied.",
@@ -84,6 +92,10 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "The fruitlets averaged {value:.1f} mm on the earlier visit; the model needs {limit:g} mm.",
         "Measure again in 3 to 7 days.",
     ),
+    Code.UNKNOWN_REFERENCE: (
+        "Too few fruitlets grew at a normal rate to serve as the reference.",
+        "The weather was cold, or nearly all fruit will drop. Measure again in a few days.",
+    ),
     Code.IMPLAUSIBLE_REFERENCE: (
         "The fastest fruitlets grew {value:.2f} mm/day, outside the usual"
         f" {PLAUSIBLE_MM_PER_DAY[0]}–{PLAUSIBLE_MM_PER_DAY[1]}.",
@@ -126,6 +138,9 @@ QUESTIONS = {
     Question.SKIPPED: QuestionText(
         "Clusters without any size", "Were the clusters without any size skipped?"
     ),
+    Question.BARE_TREES: QuestionText(
+        "Bare trees ({trees})", "Did these trees really lose every fruitlet, as after a frost?"
+    ),
     Question.SUSPECT: QuestionText("Unusual growth ({sizes})", "Are the unusual sizes right?"),
     Question.UNSEEN: QuestionText(
         "Not found ({fruitlets})", "What happened to the fruitlets that were not found?"
@@ -146,6 +161,8 @@ ANSWERS = {
     Assumption.SKIPPED_LIKELY: "some were skipped",
     Assumption.SKIPPED_NONE: "they have no fruit",
     Assumption.SKIPPED_ALL: "all were skipped",
+    Assumption.BARE_TREES_SKIPPED: "they were not measured",
+    Assumption.BARE_TREES_FALLEN: "all their fruit fell",
     Assumption.SUSPECT_EXCLUDE: "the sizes are wrong",
     Assumption.SUSPECT_KEEP: "the sizes are right",
     Assumption.UNSEEN_WEAK: "some fell and some are hidden",
@@ -164,6 +181,8 @@ def format_warning(warning: ForecastWarning, in_full: bool = True) -> str:
     """Return a warning and its remedy. Unless `in_full`, a long list is cut off."""
     typos = [format_typo(each) for each in warning.items if isinstance(each, Typo)]
     names = list(map(_name_item, warning.items))
+    if warning.code is Code.IMPOSSIBLE_SIZES:  # These are locations, which start with the file.
+        names = [each.partition(", ")[2].replace(",", "") for each in names]
     if not in_full and len(names) > MAX_LISTED:
         names[MAX_LISTED - 1 :] = [f"and {len(names) - MAX_LISTED + 1} more"]
     sentences = [
@@ -200,7 +219,7 @@ def format_choice(choice: Choice) -> str:
 
 
 def _count_nouns(count: int) -> dict[str, str]:
-    nouns = ("cluster", "fruitlet", "photo", "record", "size")
+    nouns = ("cluster", "fruitlet", "photo", "record", "size", "tree")
     return {f"{noun}s": format_count(count, noun) for noun in nouns}
 
 

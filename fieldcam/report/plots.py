@@ -18,6 +18,7 @@ import numpy as np
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState
+from fieldcam.growth.reference import Reference
 from fieldcam.report.page import Html
 from fieldcam.types import Floats
 
@@ -147,13 +148,13 @@ def plot_trend(trend: Sequence[Forecast], sprays: Sequence[date] = ()) -> Html:
     return render_svg(SIZE_IN, draw, "The forecast at each visit")
 
 
-def plot_rate_histogram(forecast: Forecast) -> Html:
+def plot_rate_histogram(forecast: Forecast, known: Reference) -> Html:
     """Plot a histogram of growth rates by state, with the reference and the cutoff."""
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
         rates = {name: _rates(forecast, states) for name, (states, *_) in _BARS.items()}
-        cutoff, reference = forecast.reference.cutoff_mm_per_day, forecast.reference.rate_mm_per_day
+        cutoff, reference = known.cutoff_mm_per_day, known.rate_mm_per_day
         edges = compute_bin_edges(np.concatenate(list(rates.values())), cutoff)
         below = np.zeros(len(edges) - 1)
         for name, (_, color, pattern) in _BARS.items():

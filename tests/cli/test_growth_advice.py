@@ -14,6 +14,8 @@ from fieldcam.errors import ExitCode
 
 TABLES = Path(__file__).parents[1] / "samples" / "forecast"
 ADVICE = TABLES.with_name("advice")
+HEAVY = {"thin_again", "hand_thin"}
+"""Which of these applies depends on today's date."""
 PLAN = ("--bloom-clusters", "70", "--target", "110")
 
 
@@ -33,7 +35,7 @@ def test_one_cell_does_not_reverse_the_advice(capsys: Capture) -> None:
 
 
 @pytest.mark.parametrize(
-    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "thin_again")]
+    ("blank", "fruit", "code"), [("fallen", 105, "on_target"), ("unmeasured", 127, "hand_thin")]
 )
 def test_blank_option_resolves_the_ambiguity(
     capsys: Capture, blank: str, fruit: int, code: str
@@ -47,7 +49,7 @@ def test_blank_option_resolves_the_ambiguity(
 
 def test_irrelevant_ambiguity_keeps_the_advice(capsys: Capture) -> None:
     found = growth(capsys, "blanks_and_one_dropped.csv", "--bloom-clusters", "70", "--target", "50")
-    assert found["recommendation"]["code"] == "thin_again"
+    assert found["recommendation"]["code"] == "hand_thin"
 
 
 def test_a_block_is_forecast_without_its_neighbor(capsys: Capture) -> None:
@@ -88,16 +90,13 @@ def test_block_interval_is_reported_and_never_has_zero_width(
     assert found["crop"]["interval90_fruit_per_tree"] == [67, 73]
 
 
-def test_a_hand_typed_sheet_needs_one_round_of_corrections(capsys: Capture, tmp_path: Path) -> None:
-    code, _, err = run(capsys, "growth", "--calipers", TABLES / "typed_by_hand.csv")
-    assert code == ExitCode.BAD_INPUT
-    assert sorted(re.findall(r"line (\d+)", err)) == ["21", "24"]
-    corrected = tmp_path / "corrected.csv"
-    text = (TABLES / "typed_by_hand.csv").read_text()
-    corrected.write_text(text.replace("41.6", "14.6").replace("111", "11.1"))
-    found = growth(capsys, corrected, "--bloom-clusters", "200", "--target", "50")
+def test_the_typos_of_a_hand_typed_sheet_are_left_out_and_named(capsys: Capture) -> None:
+    found = growth(
+        capsys, TABLES / "typed_by_hand.csv", "--bloom-clusters", "200", "--target", "50"
+    )
+    texts = " ".join(each["text"] for each in found["warnings"])
+    assert set(re.findall(r"line (\d+)", texts)) == {"21", "24"}
     assert (found["to"], found["initial"]) == ("2026-05-26", 23)
-    assert found["recommendation"]["cause"] == "too_few_clusters"
 
 
 @pytest.mark.parametrize(
@@ -164,12 +163,12 @@ def test_a_tree_with_a_systematic_error_is_named(
         ("overthinned", 400, 75, 53, {"do_not_thin", "none"}),
         ("overthinned", 400, 100, 53, {"do_not_thin"}),
         ("empty_clusters", 100, 129, 108, {"on_target", "do_not_thin"}),
-        ("skipped_clusters", 70, 70, 122, {"thin_again"}),
-        ("last_tree_not_measured", 70, 100, 124, {"thin_again"}),
+        ("skipped_clusters", 70, 70, 122, HEAVY),
+        ("last_tree_not_measured", 70, 100, 124, HEAVY),
         ("explicit_x", 157, 82, 69, {"on_target", "do_not_thin"}),
-        ("short_first_visit", 100, 70, 132, {"thin_again"}),
-        ("average_row", 70, 100, 122, {"thin_again"}),
-        ("king_and_laterals", 70, 100, 122, {"thin_again"}),
+        ("short_first_visit", 100, 70, 132, HEAVY),
+        ("average_row", 70, 100, 122, HEAVY),
+        ("king_and_laterals", 70, 100, 122, HEAVY),
     ],
 )
 def test_messy_tables_give_the_right_crop_load(
@@ -180,15 +179,15 @@ def test_messy_tables_give_the_right_crop_load(
     )
     assert found["crop"]["fruit_per_tree"] == pytest.approx(fruit, abs=2)
     assert found["recommendation"]["code"] in codes and not found["warnings"]
-    assert bool(found["recommendation"]["condition"]) is (codes == {"thin_again"})
+    assert bool(found["recommendation"]["condition"]) is (codes == HEAVY)
 
 
 def test_every_answer_about_skipped_clusters_gives_advice(capsys: Capture) -> None:
     options = ADVICE / "skipped_clusters.csv", "--bloom-clusters=70", "--target=100"
     assert growth(capsys, *options)["recommendation"]["question"] == "skipped"
-    answers = {"likely": "thin_again", "all": "thin_again", "none": "on_target"}
-    for answer, code in answers.items():
-        assert growth(capsys, *options, "--skipped", answer)["recommendation"]["code"] == code
+    answers = {"likely": HEAVY, "all": HEAVY, "none": {"on_target"}}
+    for answer, codes in answers.items():
+        assert growth(capsys, *options, "--skipped", answer)["recommendation"]["code"] in codes
 
 
 def test_an_unmeasured_tree_stays_unmeasured_if_blanks_mean_fallen(capsys: Capture) -> None:

@@ -13,7 +13,8 @@ from support.html import extract_page_text
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
-from fieldcam.report.growth_page import render_growth_page
+from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import format_reason
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.report.overlay import THUMBNAIL_PX, render_thumbnail
@@ -53,7 +54,9 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     found, crop = growth.forecast, growth.crop
     assert crop is not None
     text = extract_page_text(
-        render_growth_page(growth, ["Somebody guessed."], {8: JPEG_BYTES}, simulated=True)
+        render_forecast_page(
+            BlockForecast(growth, ("Somebody guessed.",), True, thumbnails={8: JPEG_BYTES})
+        )
     )
     assert f"{crop.fruit:.0f} fruit/tree" in text
     assert f"NO RECOMMENDATION {format_reason(growth)}" in text
@@ -75,7 +78,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     ids=["one fruitlet", "all will drop", "no growth"],
 )
 def test_small_blocks_have_a_page_too(growth: GrowthReport, verdict: str) -> None:
-    text = extract_page_text(render_growth_page(growth))
+    text = extract_page_text(render_forecast_page(BlockForecast(growth)))
     assert verdict in text
     assert "There is only one forecast so far" in text
 
@@ -94,9 +97,11 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     sure, other = fruitlet(5, "1", 8.0, 10.0), fruitlet(5, "2", 8.0, 11.0)
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
-    text = extract_page_text(render_growth_page(small(sure, replace(other, sightings=seen), leaf)))
+    text = extract_page_text(
+        render_forecast_page(BlockForecast(small(sure, replace(other, sightings=seen), leaf)))
+    )
     assert f"2: 8.0 → 11.0 excluded (check: 53% sure on {day_date(0)}; 53% sure" in text
-    assert "24.0 excluded (check: grew an implausible 4.0 mm/day up to" in text
+    assert "Excluded 1 size as implausible (tag 6 fruitlet 1)" in text
     assert "1: 8.0 → 10.0 will set" in text and "10.0 will set (" not in text
 
 
@@ -106,7 +111,7 @@ def test_unsized_fruitlet_is_not_called_unseen() -> None:
     unsized = FruitletRecord(5, "5", {**sizes, day_date(4): Sighting(Presence.SEEN)})
     hidden = FruitletRecord(5, "6", {**sizes, day_date(4): Sighting(Presence.NOT_SEEN)})
     found = small(fruitlet(5, "1", 8.0, 12.0), late, unsized, hidden, source=SizeSource.CAMERA)
-    text = extract_page_text(render_growth_page(found))
+    text = extract_page_text(render_forecast_page(BlockForecast(found)))
     assert "4: \N{EN DASH} → 14.3 no earlier size" in text
     assert "5: 8.0 → \N{EN DASH} no later size" in text
     assert "6: 8.0 → \N{EN DASH} unsized" in text
@@ -126,6 +131,6 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
 def test_plot_and_text_show_the_same_target() -> None:
     block = measured()
     text = extract_page_text(
-        render_growth_page(compute_growth_report(block, plan=CropPlan(100, 90.25)))
+        render_forecast_page(BlockForecast(compute_growth_report(block, plan=CropPlan(100, 90.25))))
     )
     assert text.count("target 90.25") == 2

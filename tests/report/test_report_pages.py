@@ -12,8 +12,9 @@ from support.factories.blocks import Measuring, measured_block
 
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
+from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.evaluation_page import render_evaluation_page
-from fieldcam.report.growth_page import render_growth_page
+from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.page import bullet_list, element, figure, section, table
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import SizeSource
@@ -33,7 +34,7 @@ onload = () => {
 
 def growth() -> str:
     record = measured_block(BlockPlan.plan(5, 12), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1)
-    return render_growth_page(compute_growth_report(record), trees=ROWS)
+    return render_forecast_page(BlockForecast(compute_growth_report(record), trees=tuple(ROWS)))
 
 
 def browsed(page: Path, *options: str) -> str:
@@ -84,6 +85,9 @@ def test_the_forecast_of_fifty_clusters_prints_on_two_pages(tmp_path: Path) -> N
     record = measured_block(BlockPlan.plan(5, 50), Measuring(SizeSource.CAMERA, (0, 4, 8)), 1)
     found = compute_growth_report(record, plan=CropPlan(70, 100, 14))
     page, printed = tmp_path / "page.html", tmp_path / "page.pdf"
-    page.write_text(render_growth_page(found, trees=ROWS, simulated=True), encoding="utf-8")
+    page.write_text(
+        render_forecast_page(BlockForecast(found, trees=tuple(ROWS), simulated=True)),
+        encoding="utf-8",
+    )
     browsed(page, f"--print-to-pdf={printed}")
     assert re.findall(rb"/Count (\d+)", printed.read_bytes()) == [b"2"]

@@ -1,20 +1,24 @@
 """The JSON document of `fieldcam growth --json`, and the GeoJSON (RFC 7946) tree map."""
 
-from collections.abc import Iterable, Sequence
-from dataclasses import asdict
+from collections.abc import Iterable
+from dataclasses import asdict, fields
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import Forecast, FruitletForecast, count_states
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.recommendation import Recommendation, RecommendationCode
+from fieldcam.growth.reference import Reference
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.trees import TreeForecast
+from fieldcam.io.calipers.summary import TableSummary
 from fieldcam.io.output import Json, round_optional
-from fieldcam.report.growth_text import format_condition, format_headline, format_reason
+from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.report.growth_text import HEADLINES, format_condition, format_reason
 from fieldcam.report.growth_warnings import format_choice, format_warning
 
 _VERDICTS = {
     RecommendationCode.THIN_AGAIN: "too_many",
+    RecommendationCode.HAND_THIN: "too_many",
     RecommendationCode.ON_TARGET: "on_target",
     RecommendationCode.DO_NOT_THIN: "too_few",
 }
@@ -75,29 +79,25 @@ def tree_coordinates(tree: TreeForecast) -> list[float] | None:
     return [round(degrees, DEGREE_DIGITS) for degrees in location]
 
 
-def growth_document(
-    report: GrowthReport, notes: Sequence[str], trees: Sequence[TreeForecast] = ()
-) -> Json:
-    """Return a block's growth report as JSON, with dates as YYYY-MM-DD.
-
-    The fields of the documented output contract come first. `notes` lists the assumptions made
-    while reading the data.
-    """
-    forecast = report.forecast
+def growth_document(details: BlockForecast) -> Json:
+    """Return a block's growth report as JSON, with dates as YYYY-MM-DD and None for unknowns."""
+    report, forecast = details.report, details.report.forecast
     reference = forecast.reference
+    unknown = dict.fromkeys(each.name for each in fields(Reference)) | {"n": 0}
     return {
         "block": forecast.block.name,
         "recommendation": _recommendation(report),
         "from": str(forecast.start.first),
         "to": str(forecast.end.first),
         "days": forecast.days,
-        "reference": asdict(reference),
-        "cutoff_mm_per_day": reference.cutoff_mm_per_day,
+        "reference": unknown if reference is None else asdict(reference),
+        "cutoff_mm_per_day": reference and reference.cutoff_mm_per_day,
         **asdict(forecast.counts),
         **_fruit_set(forecast),
         "warnings": _warnings(report),
         "assumptions": _assumptions(report.recommendation),
-        "notes": list(notes),
+        "notes": list(details.notes),
+        "read": details.summary and _reading(details.summary),
         "measured_by": forecast.block.source,
         "baseline": str(forecast.baseline.first),
         "from_days": [str(day) for day in forecast.start.days],
@@ -117,7 +117,8 @@ def growth_document(
             for tag, fruitlets in forecast.by_tag.items()
         ],
         "trees": [
-            tree_properties(each) | {"coordinates": tree_coordinates(each)} for each in trees
+            tree_properties(each) | {"coordinates": tree_coordinates(each)}
+            for each in details.trees
         ],
         "fruitlets": [_fruitlet(each) for each in forecast.fruitlets],
     }
@@ -128,10 +129,18 @@ def _recommendation(report: GrowthReport) -> Json:
     return {
         "code": advice.code,
         "reason": format_reason(report),
-        "headline": format_headline(advice),
+        "headline": HEADLINES[advice.code],
         "condition": format_condition(advice),
         "cause": advice.obstacle and advice.obstacle.code,
         "question": advice.question and advice.question.chosen.question,
+    }
+
+
+def _reading(summary: TableSummary) -> Json:
+    return {
+        "days": [asdict(each) | {"day": str(each.day)} for each in summary.days],
+        "cells": dict(summary.cells),
+        "left_out": [asdict(each) for each in summary.left_out],
     }
 
 
