@@ -168,9 +168,10 @@ def own_cache(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
 
 @pytest.fixture(autouse=True)
 def own_state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Keep the switches that the app remembers from the user and from other tests."""
+    """Keep the app's switches and reports from the user, and its switches from other tests."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.getbasetemp() / f"state-{uuid4()}"))
+        patch.setenv("XDG_DOCUMENTS_DIR", str(tmp_path_factory.getbasetemp()))
         yield
 
 

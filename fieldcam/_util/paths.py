@@ -29,6 +29,12 @@ def get_user_folder(which: UserFolder) -> Path | None:
     return folder
 
 
+def get_documents_folder() -> Path:
+    """Return the user's Documents folder, or the home folder if there is none."""
+    folder = get_user_folder(UserFolder.DOCUMENTS)
+    return folder if folder is not None and folder.is_dir() else Path.home()
+
+
 def get_temp_folder() -> Path:
     """Return the temporary folder without `tempfile`'s write test, which fails on a full disk."""
     return Path(os.environ.get("TMPDIR") or os.environ.get("TEMP") or "/tmp")

@@ -8,6 +8,7 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.paths import get_documents_folder
 from fieldcam.dataset.forecast import CachedCluster, build_block_report, track_clusters
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.warnings import WarningCode, warn_of, warn_of_count
@@ -20,7 +21,6 @@ from fieldcam.store.read_only import ReadOnlyStore, open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule
 from fieldcam.types import DataKind, EntryId
 
-REPORTS_FOLDER = "reports"
 Progress = Callable[[Iterable[CachedCluster], int], Iterable[CachedCluster]]
 """Passes the clusters through while showing progress; the second argument is their number."""
 
@@ -87,27 +87,29 @@ def forecast_stored_block(
 def write_block_report(
     folder: Path, block: EntryId, assumptions: Assumptions = NO_ASSUMPTIONS
 ) -> Path:
-    """Write a block's HTML report to `reports/BLOCK-DATE.html` in its data folder.
-
-    The date is that of the last visit. A report with the same name is replaced.
+    """Write a block's HTML report to the user's documents, and return its path.
 
     Raises:
         InputError: If the block has no forecast yet.
         StorageError: If the file cannot be written.
     """
-    from fieldcam.report.growth_page import render_forecast_page
-
     with closing(open_read_only(folder)) as store:
         forecast = forecast_stored_block(
             store, block, (None, None), None, None, assumptions=assumptions, with_thumbnails=True
         )
-    path = get_report_path(folder, forecast.block_name, forecast)
+    return write_report(get_documents_folder(), forecast.block_name, forecast)
+
+
+def write_report(folder: Path, name: str, forecast: BlockForecast) -> Path:
+    """Write or replace a file such as "Gala fruit set 2026-05-26.html", or raise StorageError.
+
+    The date is that of the last visit. `folder` should not be hidden, because a browser that is
+    installed as a snap cannot read hidden folders.
+    """
+    from fieldcam.report.growth_page import render_forecast_page
+
+    words = [" ".join(re.findall(r"[\w-]+", name))[:60], "simulated" * forecast.simulated]
+    last_visit = forecast.report.recommendation.evidence.visits[1]
+    path = folder / " ".join(filter(None, [*words, f"fruit set {last_visit}.html"]))
     write_durably(path, render_forecast_page(forecast).encode())
     return path
-
-
-def get_report_path(folder: Path, name: str, forecast: BlockForecast) -> Path:
-    """Return where a report belongs in a data folder, under a name that every system allows."""
-    stem = re.sub(r"[^\w-]+", "-", name).strip("-")[:60]
-    last_visit = forecast.report.recommendation.evidence.visits[1]
-    return folder / REPORTS_FOLDER / f"{stem}-{last_visit}.html"

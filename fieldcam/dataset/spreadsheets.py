@@ -6,7 +6,6 @@ adding visits to it. Only the answers about it are kept, in a file in the data f
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
 from datetime import date
 from pathlib import Path
@@ -15,11 +14,13 @@ from typing import TYPE_CHECKING, Self
 import msgspec
 
 from fieldcam._util.atomic import write_durably
-from fieldcam.dataset.block_report import get_report_path
+from fieldcam._util.paths import get_documents_folder
+from fieldcam.dataset.block_report import write_report
 from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
+from fieldcam.io.calipers.ledger import is_positional
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.types import SprayRecord
 
@@ -46,6 +47,20 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     baseline: date | None = None
     answered_version: int = 0
     """The file's modification time in ns when the user answered. A change voids the answers."""
+    roles: dict[str, str] = {}
+    """What parts of the file are; see `Roles`."""
+    roles_version: int = 0
+    """Like `answered_version`, but a change voids only the roles of parts named by position."""
+
+    def load_roles(self) -> dict[str, str]:
+        """Return the roles that still hold for the file as it is now."""
+        is_same = self._read_version() == self.roles_version
+        return {k: role for k, role in self.roles.items() if is_same or not is_positional(k)}
+
+    def with_role(self, part: str, role: str) -> Self:
+        """Return this record with a role for a part of the file, or without one if it is ""."""
+        roles = {name: each for name, each in (self.load_roles() | {part: role}).items() if each}
+        return msgspec.structs.replace(self, roles=roles, roles_version=self._read_version())
 
     def load_assumptions(self) -> Assumptions:
         """Return the answers about the data, or none if the file has changed since."""
@@ -99,7 +114,7 @@ def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     """Read a spreadsheet's sizes, raising InputError as `read_calipers` does."""
     from fieldcam.io.calipers.tables import read_calipers  # The app starts faster without it.
 
-    return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group)
+    return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group, roles=sheet.load_roles())
 
 
 def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> BlockForecast:
@@ -113,14 +128,14 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Bloc
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
     sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
-    return BlockForecast(report, table.notes)
+    return BlockForecast(report, table.notes, summary=table.summary)
 
 
-def write_spreadsheet_report(data: Path, sheet: Spreadsheet, today: date) -> Path:
-    """Write a spreadsheet's HTML report into the data folder, and return its path."""
-    from fieldcam.report.growth_page import render_forecast_page
-
-    forecast = forecast_spreadsheet(sheet, today)
-    path = get_report_path(data, re.sub(r"\.\w+\b", "", sheet.name, count=1), forecast)
-    write_durably(path, render_forecast_page(forecast).encode())
-    return path
+def write_spreadsheet_report(sheet: Spreadsheet, today: date) -> Path:
+    """Write a spreadsheet's HTML report beside it, or else in Documents, and return its path."""
+    forecast, path = forecast_spreadsheet(sheet, today), Path(sheet.path)
+    name = f"{path.stem} {sheet.group or ''}"
+    if not any(part.startswith(".") for part in path.parent.parts):
+        with suppress(StorageError):  # The folder may be read-only.
+            return write_report(path.parent, name, forecast)
+    return write_report(get_documents_folder(), name, forecast)

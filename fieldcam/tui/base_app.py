@@ -10,6 +10,7 @@ import signal
 from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from threading import Lock
@@ -23,6 +24,7 @@ from textual.dom import DOMNode
 from textual.driver import Driver
 from textual.events import Event, Key, Paste
 from textual.keys import _character_to_key
+from textual.message import Message
 from textual.widgets import Input
 from textual.worker import WorkerFailed
 
@@ -38,6 +40,13 @@ KEY_TIMEOUT_S = 2.0
 """A widget that never responds must not block the keyboard."""
 DEFAULT_APPEARANCE = Appearance()
 Result = TypeVar("Result")
+
+
+@dataclass
+class Dropped(Message):
+    """Text that was pasted outside a field, such as the path of a dropped file."""
+
+    text: str
 
 
 class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
@@ -58,12 +67,14 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         if not isinstance(event, Key | Paste) or event.is_forwarded:
             await super().on_event(event)
             return
+        # Outside a field, the letters of a pasted sentence or path would all be shortcuts.
         if isinstance(event, Paste) and not isinstance(self.focused, Input):
-            # Outside a field, the letters of a pasted sentence or path would all be shortcuts.
-            if self.expects_readings or len(event.text.strip()) == 1:
-                for character in event.text.replace("\r\n", "\r").replace("\n", "\r"):
-                    name = PASTED_KEYS.get(character) or _character_to_key(character)
-                    await self.on_event(Key(name, character))
+            if not self.expects_readings and len(event.text.strip()) != 1:
+                self.screen.post_message(Dropped(event.text))
+                return
+            for character in event.text.replace("\r\n", "\r").replace("\n", "\r"):
+                name = PASTED_KEYS.get(character) or _character_to_key(character)
+                await self.on_event(Key(name, character))
             return
         # Only a real terminal gives keys their true times.
         if isinstance(event, Key) and not self.is_headless:

@@ -19,8 +19,9 @@ from textual.widgets import OptionList
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.dataset.seasons import Season, load_spreadsheet_season, load_stored_seasons
 from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
+from fieldcam.errors import InputError
 from fieldcam.tui.appearance import Appearance, Tone
-from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.base_app import BaseApp, Dropped
 from fieldcam.tui.dialogs import spreadsheets as dialogs
 from fieldcam.tui.dialogs.basic import ChoiceDialog, NoticeDialog
 from fieldcam.tui.keys import list_key_commands
@@ -131,6 +132,13 @@ class StartScreen(FullScreen):
         """Ask for a spreadsheet and show its advice."""
         self._open(None)
 
+    def on_dropped(self, event: Dropped) -> None:
+        """Open a spreadsheet that was dropped on the window."""
+        try:
+            self._open(dialogs.parse_spreadsheet(event.text))
+        except InputError as error:
+            self.show_notice(Notice(str(error), bad=True))
+
     def action_new_block(self) -> None:
         """Leave for the Setup screen."""
         self.app.exit(BlockTask(Task.SET_UP))
@@ -154,9 +162,8 @@ class StartScreen(FullScreen):
         try:
             known = load_spreadsheets(self._data)
             sheet = sheet or await dialogs.ask_for_file(app)
-            sheet = sheet and await dialogs.complete_spreadsheet(app, sheet, known, today)
             # The last spray is confirmed every time, because advice that misses one is dangerous.
-            sheet = sheet and await dialogs.ask_crop(app, sheet, today)
+            sheet = sheet and await dialogs.review_spreadsheet(app, sheet, known, today)
             if sheet is not None:
                 save_spreadsheet(self._data, sheet)
                 await app.push_screen_wait(SpreadsheetScreen(self._data, sheet, today))

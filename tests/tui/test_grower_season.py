@@ -2,6 +2,8 @@
 
 import asyncio
 import os
+import re
+import shlex
 from collections.abc import Awaitable, Callable
 from datetime import date, timedelta
 from pathlib import Path
@@ -9,9 +11,11 @@ from typing import Any, NoReturn
 
 import numpy as np
 import pytest
+from msgspec.structs import replace as replace_fields
 from openpyxl import load_workbook
 from support.screens import SMALL, text_of
 from textual.app import App
+from textual.events import Paste
 from textual.pilot import Pilot
 from textual.widgets import Input
 
@@ -72,7 +76,7 @@ def use(app: App[Any], script: Callable[[Grower], Awaitable[object]]) -> object:
 
 @pytest.fixture
 def data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setattr("fieldcam.tui.dialogs.spreadsheets.get_user_folder", lambda _: tmp_path)
+    monkeypatch.setattr("fieldcam._util.paths.get_user_folder", lambda _: tmp_path)
     monkeypatch.setattr("fieldcam._util.system.open_in_browser", OPENED.append)
     with open_store(tmp_path / "Zoë's data", DataKind.FIELD) as store:
         return store.folder.path
@@ -118,7 +122,7 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
         await grower.press("Äpfel.xlsx", "enter")
         if not has_dates:
             await grower.fill_in("sizes for 2 visits", "5/18/2026, 5/22/2026")
-        await grower.press("Bloom per tree", "enter", "enter")
+        await grower.see("2026-05-22: 5 trees, 40 clusters, 200 sizes")
         await grower.fill_in("Last spray", "May 10")
         await grower.press("THIN AGAIN", "p")
         await grower.press("Wrote", "escape")
@@ -128,7 +132,7 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     measure(path, 1, SECOND if has_dates else None)
     before = path.read_bytes()
     use(start(data, SECOND), second_visit)
-    assert OPENED[-1] == data / "reports/Äpfel-2026-05-22.html"
+    assert OPENED[-1] == tmp_path / "Äpfel fruit set 2026-05-22.html"
     assert "THIN AGAIN" in OPENED[-1].read_text("utf-8")
     assert [each.sprayed_on for each in load_spreadsheets(data)] == [date(2026, 5, 10)]
     assert path.read_bytes() == before
@@ -268,3 +272,46 @@ def test_all_trees_of_a_block_are_not_taken_for_its_sample(data: Path) -> None:
         with pytest.raises(SetupConfirmationError):
             setup.set_trees(1200)
         assert not setup.get_state().trees
+
+
+def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
+    data: Path, tmp_path: Path
+) -> None:
+    path = tmp_path / "Zoë's gala.csv"
+    rows = (f"{k // 2},{k % 2},8.{k % 7},{9 + k % 2 * 2}.{k % 9}" for k in range(80))
+    path.write_text("\n".join(["cluster,fruit,2026-05-18,Day 4", *rows]))
+    app = start(data, SECOND)
+
+    async def script(grower: Grower) -> None:
+        await grower.see("WELCOME")
+        app.post_message(Paste(path.as_uri()))
+        await grower.press("column Day 4", "enter")
+        await grower.fill_in("On which date", "2026-05-21")
+        await grower.fill_in("2026-05-21: 40 clusters", "100", "80", "")
+        await grower.press("Crop load", "c")
+        await grower.press("What was read", "f2")
+        await grower.press("Date 2026-05-18", "enter")
+        await grower.press("Another date", "enter")
+        await grower.fill_in("On which date", "2026-05-17")
+        await grower.press("2026-05-17: 40 clusters", "enter")
+        await grower.see("Growth from May 17 to May 21")
+
+    use(app, script)
+    (sheet,) = load_spreadsheets(data)
+    assert sheet.with_role("column E", "ignore").load_roles().keys() > sheet.roles.keys()
+    stale = replace_fields(sheet.with_role("column E", "ignore"), roles_version=0)
+    assert stale.load_roles() == {"column Day 4": "2026-05-21", "date 2026-05-18": "2026-05-17"}
+
+
+@pytest.mark.parametrize(
+    "quote",
+    [
+        Path.as_uri,
+        lambda path: shlex.quote(str(path)) + " ",
+        lambda path: re.sub(r"([ '])", r"\\\1", str(path)) if os.sep == "/" else str(path),
+        lambda path: "& '" + str(path).replace("'", "''") + "'",
+    ],
+)
+def test_a_dropped_path_is_unquoted(tmp_path: Path, quote: Callable[[Path], str]) -> None:
+    (path := tmp_path / "Zoë's #1.csv").touch()
+    assert parse_path(quote(path)) == path

@@ -13,6 +13,7 @@ from support.factories.tracks import track_with, tracked_by_id
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam._util.paths import get_documents_folder
 from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
 from fieldcam.growth.report import GrowthReport
 from fieldcam.report.growth_text import Gauge
@@ -317,6 +318,5 @@ def test_report_is_written_from_the_palette(grown: Grown) -> None:
         assert "Wrote" in driven.text
 
     drive(LARGE, script)
-    (page,) = (grown.state.folder / "reports").iterdir()
-    assert page.name == f"North-{FIRST_DAY + timedelta(8)}.html"
+    (page,) = get_documents_folder().glob(f"North *fruit set {FIRST_DAY + timedelta(8)}.html")
     assert "NO RECOMMENDATION" in page.read_text()

@@ -1,10 +1,14 @@
 """Parsers for typed answers. Each raises InputError for invalid text."""
 
 import os
-import re
+import shlex
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import date, timedelta
 from pathlib import Path
+from socket import gethostname
+from urllib.parse import urlsplit
+from urllib.request import url2pathname
 
 from fieldcam._util.paths import expand_user
 from fieldcam._util.text import is_valid_name, normalize_name, parse_decimal
@@ -97,8 +101,20 @@ def parse_day(text: str, today: date | None = None) -> date:
 
 
 def parse_path(text: str) -> Path:
-    """Parse a file path, expanding `~` and undoing the quoting of a dragged or copied file."""
-    if not (name := text.strip().strip("\"'")):
+    """Parse a file path, expanding `~` and undoing the quoting of a dragged or copied file.
+
+    Terminals deliver such a file as a file: URI, with backslash escapes, or in the quotes of a
+    POSIX shell or of PowerShell.
+    """
+    written = text.strip().removeprefix("& ")
+    if not (name := written.strip("\"'")):
         raise InputError("Enter a file name.")
-    unescaped = re.sub(r"\\([^\w\\])", r"\1", name)
-    return expand_user(Path(unescaped if os.path.exists(unescaped) else name))  # noqa: PTH110 (it never raises)
+    if name.lower().startswith("file:"):
+        parts = urlsplit(name, allow_fragments=False)
+        host = "" if parts.netloc in ("", "localhost", gethostname()) else f"//{parts.netloc}"
+        return Path(url2pathname(host + parts.path))
+    readings = [text.strip(), name, name.replace("''", "'")]
+    with suppress(ValueError):  # A quote is not closed.
+        readings.append(" ".join(shlex.split(written)))
+    paths = [expand_user(Path(each)) for each in readings]
+    return next(filter(os.path.exists, paths), paths[1])  # Unlike `Path.exists`, it never raises.

@@ -1,6 +1,7 @@
 """Dialogs for typing or browsing to a local file or folder."""
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar, TypeVar
 
@@ -9,8 +10,8 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.widgets import DirectoryTree, Input
 
-from fieldcam._util.paths import expand_user
 from fieldcam.errors import InputError
+from fieldcam.tui.dialogs.answers import parse_path
 from fieldcam.tui.dialogs.basic import MAX_NOTE_CHARS, PromptDialog
 from fieldcam.tui.widgets.basic import BigButton, PlainText
 
@@ -75,11 +76,11 @@ class FileDialog(PromptDialog[Answer]):
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         """Open the typed path in the tree if it is a folder, and otherwise submit it."""
-        folder = expand_user(Path(event.value.strip() or "missing"))
-        if folder.is_dir():
-            self._open(folder)
-        else:
-            self.submit(event.value)
+        with suppress(InputError, OSError):  # Submitting reports the problem.
+            if (folder := parse_path(event.value)).is_dir():
+                self._open(folder)
+                return
+        self.submit(event.value)
 
     def on_directory_tree_file_selected(self, event: DirectoryTree.FileSelected) -> None:
         """Copy the selected file's path into the input field and submit it."""

@@ -1,78 +1,216 @@
 """The questions about a spreadsheet, and the dialogs that write a blank one."""
 
 import asyncio
+import os
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import date
 from functools import partial
 from pathlib import Path
+from typing import ClassVar
 
 from msgspec.structs import replace
-from textual.app import App
+from textual.app import App, ComposeResult
+from textual.binding import Binding, BindingType
+from textual.widgets import Input
 
 from fieldcam._util.atomic import check_new_target, write_target
-from fieldcam._util.paths import UserFolder, get_user_folder
+from fieldcam._util.paths import get_documents_folder
 from fieldcam._util.text import format_count
 from fieldcam.dataset.seasons import Season
 from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
-from fieldcam.errors import InputError, MissingDatesError, SeveralGroupsError
+from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.io.calipers.blank import build_blank_workbook
+from fieldcam.io.calipers.ledger import IGNORE, KEEP, STRUCK
+from fieldcam.io.calipers.summary import TableSummary
+from fieldcam.report.growth_text import reading_lines
 from fieldcam.session.setup import MAX_SAMPLED_TREES
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FileDialog
 from fieldcam.tui.dialogs.setup import BLOOM, TABLE_SUFFIXES, TARGET
+from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, titled
 from fieldcam.types.plausibility import format_setting_warning
 
 USUAL_TREES, USUAL_CLUSTERS = 5, 14
 """The sample of the UMass protocol."""
 MAX_CLUSTERS_PER_TREE = 100
+_DATE, _SIZE = "DATE", "SIZE"
+"""Stand-ins for the roles that have to be typed."""
+_MARKS = {"The fruitlet dropped": "fallen", "It was not measured": "unmeasured"}
+_ROLES = {
+    "column": {
+        "The sizes of one visit": _DATE,
+        "Leave it out": IGNORE,
+        "Trees": "tree",
+        "Clusters": "cluster",
+        "Fruitlet numbers": "fruit",
+        "Dates": "date",
+        "The sizes of all visits": "diameter",
+        "One fruitlet of each cluster": "fruit{}",
+    },
+    "sheet": {"Leave it out": IGNORE, "The sizes of one visit": _DATE},
+    "row": {"Leave it out": IGNORE},
+    "text": {**_MARKS, "A mistyped size": _SIZE},
+    STRUCK: {**_MARKS, "The sizes are right": KEEP},
+    "date": {"Another date": _DATE},
+}
+"""The roles to offer for each kind of part, which is the first word of its name."""
 
 
-def _get_documents_folder() -> Path:
-    folder = get_user_folder(UserFolder.DOCUMENTS)
-    return folder if folder is not None and folder.is_dir() else Path.home()
+class ReviewDialog(FormDialog[Spreadsheet | bool]):
+    """What was read from a file, above the form for the advice. F2 closes it with True."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("f2", "dismiss(True)", "Correct")]
+
+    def __init__(
+        self, summary: TableSummary, fields: Sequence[Field], make: Callable[..., Spreadsheet]
+    ) -> None:
+        question = "Flower clusters and apples per tree, and the last thinner spray, if any:"
+        super().__init__(question, fields, make)
+        self._summary = summary
+
+    def body(self) -> ComposeResult:
+        """Yield the summary and the form."""
+        lines = PlainText("\n".join(reading_lines(self._summary)))
+        panel = titled(ScrollPanel(lines, id="read"), "What was read")
+        panel.border_subtitle = "[@click=screen.dismiss(True)]F2 Correct which dates and columns[/]"
+        yield panel
+        yield from super().body()
+
+    def on_mount(self) -> None:
+        """Start in the last field if the form was filled in before, so that Enter accepts it."""
+        inputs = self.query(Input)
+        (inputs.last() if inputs.first().value else inputs.first()).focus()
+
+
+def parse_spreadsheet(text: str) -> Spreadsheet:
+    """Return the spreadsheet at a typed or dropped path, or raise InputError."""
+    if not os.path.isfile(path := answers.parse_path(text)):  # noqa: PTH113 (it never raises)
+        raise InputError(f"There is no file {path}.")
+    return Spreadsheet(str(path.resolve()))
 
 
 async def ask_for_file(app: App[object]) -> Spreadsheet | None:
     """Ask which spreadsheet to open. Like the others here, call this from a worker."""
-
-    def check(text: str) -> Spreadsheet:
-        if not (path := answers.parse_path(text)).is_file():
-            raise InputError(f"There is no file {path}.")
-        return Spreadsheet(str(path.resolve()))
-
     question = "Which spreadsheet has your measurements? If it is open, save it first."
-    dialog = FileDialog(question, check, TABLE_SUFFIXES, _get_documents_folder())
+    dialog = FileDialog(question, parse_spreadsheet, TABLE_SUFFIXES, get_documents_folder())
     return await app.push_screen_wait(dialog)
 
 
-async def complete_spreadsheet(
+async def review_spreadsheet(
     app: App[object], sheet: Spreadsheet, known: Sequence[Spreadsheet], today: date
 ) -> Spreadsheet | None:
-    """Ask for the block and the dates until a file can be read, or return None if canceled.
+    """Ask until a file can be read and the user accepts what was read; return None if canceled.
 
     The answers in `known` are reused for the same measurements.
 
     Raises:
-        InputError: If the file has a problem that no answer solves.
+        InputError: If the file cannot be opened.
     """
-    sheet = next((each for each in known if each.key == sheet.key), sheet)
-    while True:
+    current: Spreadsheet | None = next((each for each in known if each.key == sheet.key), sheet)
+    while current is not None:
+        sheet = current
         try:
-            await asyncio.to_thread(read_spreadsheet, sheet)
+            summary = (await asyncio.to_thread(read_spreadsheet, sheet)).summary
         except SeveralGroupsError as error:
             question = "This file has several blocks. Which one do you want advice for?"
-            if (index := await app.push_screen_wait(ChoiceDialog(question, error.names))) is None:
-                return None
-            sheet = replace(sheet, group=error.names[index])
-            sheet = next((each for each in known if each.key == sheet.key), sheet)
+            index = await app.push_screen_wait(ChoiceDialog(question, error.names))
+            current = None if index is None else replace(sheet, group=error.names[index])
+            current = next((each for each in known if current and each.key == current.key), current)
         except MissingDatesError as error:
             dates = await _ask_dates(app, error.visits, sheet.dates, today) if error.visits else ()
-            if dates is None:
-                return None
-            sheet = replace(sheet, dates=dates)
+            current = None if dates is None else replace(sheet, dates=dates)
+        except OpenPartsError as error:
+            part, problem = next(iter(error.parts.items()))
+            current = await _ask_role(app, sheet, part, f"{problem} What does it mean?", today)
+        except InputError as error:
+            current = await _correct(app, sheet, str(error), (), today)
         else:
+            assert summary is not None
+            answer = await _ask_crop(app, sheet, summary, today)
+            if not isinstance(answer, bool):
+                return answer
+            days = [each.day for each in summary.days]
+            current = await _correct(app, sheet, "", days, today) or sheet
+    return None
+
+
+async def _correct(
+    app: App[object], sheet: Spreadsheet, problem: str, days: Sequence[date], today: date
+) -> Spreadsheet | None:
+    """Offer to change a date or the role of any part. `problem` says why the file is unusable."""
+    from fieldcam.io.calipers.tables import list_parts
+
+    roles, parts = sheet.load_roles(), await asyncio.to_thread(list_parts, Path(sheet.path))
+    dates = [f"date {day}" for day in days if str(day) not in roles.values()]
+    parts = list(dict.fromkeys([*dates, *roles, *parts]))
+    lines = [
+        each[0].upper() + each[1:] + (f": {roles[each]}" if each in roles else "") for each in parts
+    ]
+    question = "What do you want to correct?"
+    if problem:
+        shown = problem.splitlines()
+        more = [f"… and {len(shown) - 5} more lines."] if shown[5:] else []
+        question = "\n".join([*shown[:5], *more, "Correct the file, or say what a part of it is:"])
+    if (index := await app.push_screen_wait(ChoiceDialog(question, lines))) is None:
+        return None
+    if sheet.dates and parts[index] in dates:
+        typed = await _ask_dates(app, len(sheet.dates), sheet.dates, today)
+        return replace(sheet, dates=typed or sheet.dates)
+    return await _ask_role(app, sheet, parts[index], f"What is {parts[index]}?", today) or sheet
+
+
+async def _ask_role(
+    app: App[object], sheet: Spreadsheet, part: str, question: str, today: date
+) -> Spreadsheet | None:
+    roles = sheet.load_roles()
+    offered = _ROLES[part.split()[0]] | ({"Let fieldcam decide": ""} if part in roles else {})
+    if (index := await app.push_screen_wait(ChoiceDialog(question, list(offered)))) is None:
+        return None
+    role = list(offered.values())[index].format(100 + len(roles))
+    typed: dict[str, tuple[str, str, Callable[[str], object]]] = {
+        _DATE: ("On which date was the visit?", "Date", partial(answers.parse_day, today=today)),
+        _SIZE: (question, "Diameter in mm", answers.parse_positive),
+    }
+    if role not in typed:
+        return sheet.with_role(part, role)
+    question, label, parse = typed[role]
+    value = await app.push_screen_wait(FormDialog[object](question, [Field(label)], parse))
+    return sheet if value is None else sheet.with_role(part, str(value))
+
+
+async def _ask_crop(
+    app: App[object], sheet: Spreadsheet, summary: TableSummary, today: date
+) -> Spreadsheet | bool | None:
+    """Show `summary` and ask for the bloom count, target and last spray, as `ReviewDialog` does."""
+
+    def parse_number(text: str) -> float | None:
+        return answers.parse_positive(text) if text.strip() else None
+
+    def parse_spray(text: str) -> date | None:
+        return answers.parse_day(text, today) if text.strip() else None
+
+    def apply(bloom: str, target: str, spray: str) -> Spreadsheet:
+        numbers = {"bloom_clusters": parse_number(bloom), "target_fruit": parse_number(target)}
+        return replace(sheet, **numbers, sprayed_on=parse_spray(spray))
+
+    def show(value: float | None) -> str:
+        return "" if value is None else f"{value:g}"
+
+    while True:
+        fields = [
+            Field("Bloom per tree", show(sheet.bloom_clusters), parse_number),
+            Field("Target per tree", show(sheet.target_fruit), parse_number),
+            Field("Last spray, as May 12", str(sheet.sprayed_on or ""), parse_spray),
+        ]
+        answer = await app.push_screen_wait(ReviewDialog(summary, fields, apply))
+        if not isinstance(answer, Spreadsheet):
+            return answer
+        sheet = answer
+        given = ((BLOOM, sheet.bloom_clusters), (TARGET, sheet.target_fruit))
+        warning = " ".join(filter(None, (format_setting_warning(*each) for each in given)))
+        if not warning or await app.push_screen_wait(ConfirmDialog(f"{warning} Keep it?")):
             return sheet
 
 
@@ -93,41 +231,6 @@ async def _ask_dates(
     return await app.push_screen_wait(FormDialog(question, [field], parse))
 
 
-async def ask_crop(app: App[object], sheet: Spreadsheet, today: date) -> Spreadsheet | None:
-    """Ask for the bloom count, the target and the last spray, or return None if canceled."""
-
-    def parse_number(text: str) -> float | None:
-        return answers.parse_positive(text) if text.strip() else None
-
-    def parse_spray(text: str) -> date | None:
-        return answers.parse_day(text, today) if text.strip() else None
-
-    def apply(bloom: str, target: str, spray: str) -> Spreadsheet:
-        numbers = {"bloom_clusters": parse_number(bloom), "target_fruit": parse_number(target)}
-        return replace(sheet, **numbers, sprayed_on=parse_spray(spray))
-
-    def show(value: float | None) -> str:
-        return "" if value is None else f"{value:g}"
-
-    question = (
-        "How many flower clusters did a tree have, and how many apples should it carry? Enter your"
-        " last thinner spray as in May 12, or leave it empty if there was none."
-    )
-    while True:
-        fields = [
-            Field("Bloom per tree", show(sheet.bloom_clusters), parse_number),
-            Field("Target per tree", show(sheet.target_fruit), parse_number),
-            Field("Last spray date", str(sheet.sprayed_on or ""), parse_spray),
-        ]
-        if (answered := await app.push_screen_wait(FormDialog(question, fields, apply))) is None:
-            return None
-        sheet = answered
-        given = ((BLOOM, sheet.bloom_clusters), (TARGET, sheet.target_fruit))
-        warning = " ".join(filter(None, (format_setting_warning(*each) for each in given)))
-        if not warning or await app.push_screen_wait(ConfirmDialog(f"{warning} Keep it?")):
-            return sheet
-
-
 async def write_blank(app: App[object], blocks: Sequence[Season]) -> Path | None:
     """Ask for a route and a file name, write a blank workbook, and return its path or None."""
 
@@ -137,7 +240,7 @@ async def write_blank(app: App[object], blocks: Sequence[Season]) -> Path | None
         return Season("fruitlets", route=tuple((str(n // count + 1), n + 1) for n in range(total)))
 
     def write(block: Season, text: str) -> Path:
-        path = _get_documents_folder() / answers.parse_path(text)
+        path = get_documents_folder() / answers.parse_path(text)
         path = path if path.suffix else path.with_suffix(".xlsx")
         check_new_target(path, ".xlsx", "it is an Excel workbook")
         write_target(path, build_blank_workbook(block.route))
@@ -154,5 +257,5 @@ async def write_blank(app: App[object], blocks: Sequence[Season]) -> Path | None
     if block is None:
         return None
     name = Field("File name", re.sub(r"[^\w-]+", "-", block.name) + f"-{date.today().year}.xlsx")
-    question = f"The spreadsheet will be saved in {_get_documents_folder()}."
+    question = f"The spreadsheet will be saved in {get_documents_folder()}."
     return await app.push_screen_wait(FormDialog(question, [name], partial(write, block)))

@@ -16,10 +16,11 @@ from fieldcam.dataset.spreadsheets import (
     save_spreadsheet,
     write_spreadsheet_report,
 )
-from fieldcam.errors import StorageError
+from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import Assumptions
 from fieldcam.report.block_forecast import BlockForecast
-from fieldcam.tui.dialogs.spreadsheets import ask_crop
+from fieldcam.report.growth_text import reading_lines
+from fieldcam.tui.dialogs.spreadsheets import review_spreadsheet
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.growth_screen import GrowthView
 from fieldcam.tui.text.notices import Notice
@@ -31,8 +32,8 @@ class SpreadsheetScreen(GrowthView):
 
     about = "This screen shows whether to spray again, and why. The spreadsheet is never changed."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("c", "crop", "Target", tooltip="Change the bloom count, target or last spray"),
-        Binding("r", "reload", "Reload", tooltip="Read the spreadsheet again"),
+        Binding("c", "crop", "Change", tooltip="Change the target, spray, dates or columns"),
+        Binding("r", "crop", "Reload", tooltip="Read the spreadsheet again"),
         Binding("p", "report", "Report", tooltip="Open the printable report"),
     ]
 
@@ -44,10 +45,10 @@ class SpreadsheetScreen(GrowthView):
         """Start computing the forecast."""
         self.show_bar(self._sheet.name, self._today, False, shutil.disk_usage(self._data).free)
         self.call_later(self.show_progress, f"Reading {self._sheet.name}.")
-        self.action_reload()
+        self._forecast()
 
     @work(exclusive=True, group="forecast")
-    async def action_reload(self) -> None:
+    async def _forecast(self) -> None:
         """Read the spreadsheet and show its forecast, or the reason why there is none."""
         try:
             forecast = await asyncio.to_thread(forecast_spreadsheet, self._sheet, self._today)
@@ -57,7 +58,8 @@ class SpreadsheetScreen(GrowthView):
             self.call_later(self._show_forecast, forecast)  # A closing screen drops this call.
 
     def _show_forecast(self, forecast: BlockForecast) -> None:
-        self.notes, self.assumptions = forecast.notes, self._sheet.load_assumptions()
+        read = reading_lines(forecast.summary) if forecast.summary else ()
+        self.notes, self.assumptions = (*read, *forecast.notes), self._sheet.load_assumptions()
         self.show_growth(forecast.report)
         if forecast.report.recommendation.question is not None and self.is_active:
             self.action_answer()
@@ -70,13 +72,16 @@ class SpreadsheetScreen(GrowthView):
 
     @work
     async def action_crop(self) -> None:
-        """Ask for the bloom count, the target and the last spray."""
-        if (sheet := await ask_crop(self.app, self._sheet, self._today)) is not None:
-            self._change(sheet)
+        """Read the file again, show what was read, and ask for the target and the last spray."""
+        try:
+            if sheet := await review_spreadsheet(self.app, self._sheet, (), self._today):
+                self._change(sheet)
+        except InputError as error:
+            self.show_growth(None, str(error))
 
     def _change(self, sheet: Spreadsheet) -> None:
         self._sheet = sheet
-        self.action_reload()
+        self._forecast()
         try:
             save_spreadsheet(self._data, sheet)
         except StorageError as error:
@@ -86,5 +91,5 @@ class SpreadsheetScreen(GrowthView):
     def action_report(self) -> None:
         """Write the report and open it in the browser."""
         self.call_later(self.show_notice, Notice("Writing the report …"))
-        given = self._data, self._sheet, self._today
+        given = self._sheet, self._today
         self.call_later(self.show_notice, publish_report(write_spreadsheet_report, *given))

@@ -12,11 +12,11 @@ from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.visits import group_visits
 from fieldcam.report.growth_text import (
+    HEADLINES,
     assumption_lines,
     basis_lines,
     figure_lines,
     format_condition,
-    format_headline,
     format_reason,
 )
 from fieldcam.report.growth_warnings import (
@@ -35,6 +35,7 @@ MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "<", "sure")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
 LOOKS = {
     RecommendationCode.THIN_AGAIN: (Tone.BAD, "!"),
+    RecommendationCode.HAND_THIN: (Tone.BAD, "!"),
     RecommendationCode.DO_NOT_THIN: (Tone.ASK, "!"),
     RecommendationCode.ON_TARGET: (Tone.GOOD, "✓"),
     RecommendationCode.NONE: (Tone.PLAIN, "?"),
@@ -50,7 +51,7 @@ def build_advice_band(growth: GrowthReport) -> Band:
         sentence = f"Only {condition}. {sentence} Press A to enter your last spray."
     elif advice.question is not None or plan is None or not plan.target_fruit:
         sentence += " Press A to answer."
-    return Band(tone, f"{symbol} {format_headline(advice)}", sentence)
+    return Band(tone, f"{symbol} {HEADLINES[advice.code]}", sentence)
 
 
 def list_figures(growth: GrowthReport) -> Iterator[tuple[float | None, str]]:
@@ -71,7 +72,7 @@ def list_figures(growth: GrowthReport) -> Iterator[tuple[float | None, str]]:
     else:
         now = max(evidence.visits[1], evidence.today or date.min)
         days = max(((window.closes_on or now) - now).days, 0)
-        yield days, f"more {'day' if days == 1 else 'days'}\ngood fruit {window.diameter_mm:.1f} mm"
+        yield days, f"more {'day' if days == 1 else 'days'}\nfruit now {window.diameter_mm:.1f} mm"
 
 
 def list_visit_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:

@@ -25,7 +25,7 @@ def format_due(season: Season, today: date) -> str:
             return "Open the advice and answer its question."
         if advice.code in (RecommendationCode.ON_TARGET, RecommendationCode.DO_NOT_THIN):
             return "No further spray is needed."
-        is_spray = advice.code is RecommendationCode.THIN_AGAIN
+        is_spray = advice.code.is_thinning
         if advice.evidence.window is not None and not advice.evidence.can_spray_in(0):
             too_late = "It is too late for chemical thinners."
             return f"{too_late} Thin by hand." if is_spray else too_late

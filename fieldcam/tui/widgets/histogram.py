@@ -29,7 +29,7 @@ class RateHistogram(Widget):
         (columns, rows), found = self.size, self._forecast
         judged = [each for each in found.fruitlets if each.state in JUDGED] if found else []
         rates = [each.rate_mm_per_day for each in judged if each.rate_mm_per_day is not None]
-        if found is None or not rates or rows < 4:
+        if found is None or found.reference is None or not rates or rows < 4:
             return Content()
         cutoff, room = found.reference.cutoff_mm_per_day, columns - AXIS_CELLS - 3
         for step in STEPS_MM_PER_DAY:
