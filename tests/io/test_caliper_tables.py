@@ -292,23 +292,6 @@ BAD = {
     WIDE.replace("1,17,2", "1,17,"): "gala.csv, line 3: the fruit has no name.",
     WIDE.replace("diam.2026-05-10", "diam.1"): "gala.csv, column diam.1: it would be left out",
     WIDE.replace("2026-05-10", "1").replace("2026-05-14", "2"): "gala.csv has numbered visits",
-    LONG.replace(
-        "diameter_mm", "diameter_cm"
-    ): "gala.csv: column diameter_cm appears to be in cent",
-    LONG.replace(
-        "diameter_mm", "diameter_in"
-    ): "gala.csv: column diameter_in appears to be in inches",
-    LONG.replace(
-        "diameter_mm", "diam (inch)"
-    ): "gala.csv: column diam_inch appears to be in inches",
-    LONG.replace("diameter_mm", "Size [in]"): "gala.csv: column size_in appears to be in inches",
-    LONG.replace(
-        "diameter_mm", "Diameter in inches"
-    ): "gala.csv: column diameter_inches appears to be",
-    LONG.replace(
-        "diameter_mm", "Diameter [\u00b5m]"
-    ): "gala.csv: column diameter_\u00b5m appears to be in micrometers",
-    WIDE.replace("diam.2026-05-10", "diam.2026-05-10 (in)"): "gala.csv: column diam.2026-05-10_in",
     LONG.replace("2026-05-14,17,1", "2026-05-14,17,"): "gala.csv, line 5, column diameter_mm: this",
     LONG.replace(
         "2026-05-14,17,1", "14/15/26,17,1"

@@ -272,3 +272,43 @@ def test_after_any_edit_the_sizes_are_the_same_or_the_user_is_asked(
     assert table.summary is not None
     assert sum(table.summary.cells.values()) == filled
     assert table.summary.cells[CellRole.SIZE] == 108
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        lambda mm: round(mm / 25.4, 3),
+        lambda mm: round(mm * 10),
+        lambda mm: f"{mm}/{mm + 0.1:.1f}",
+        lambda mm: f"26th: {mm}",
+    ],
+)
+def test_sizes_that_are_not_plain_millimeters_need_a_role(
+    tmp_path: Path, write: Callable[[float], object]
+) -> None:
+    heading, *rows = with_heading("Final")
+    changed = [heading, *([*row[:5], write(row[5])] for row in rows)]
+    assert find_open_parts(save(tmp_path, changed)) == ["column Final"]
+    assert find_open_parts(save(tmp_path, make_rows(), changed[1:])) == ["sheet S1"]
+
+
+@pytest.mark.parametrize(("unit", "mm"), [("(cm)", 10), ("[in]", 25.4), ("in inches", 25.4)])
+def test_a_unit_in_a_heading_is_converted(tmp_path: Path, unit: str, mm: float) -> None:
+    heading, *rows = with_heading(f"May 26 {unit}")
+    path = save(tmp_path, [heading, *([*row[:5], row[5] / mm] for row in rows)])
+    assert list_sizes(read_calipers(path)) == TIDY
+
+
+def test_a_column_that_calls_sized_fruitlets_fallen_needs_a_role(tmp_path: Path) -> None:
+    heading, *rows = make_rows()
+    path = save(tmp_path, [[*heading, "Status"], *([*row, "dropped"] for row in rows)])
+    assert find_open_parts(path) == ["column Status"]
+
+
+def test_ditto_marks_footnotes_and_tree_titles_are_read(tmp_path: Path) -> None:
+    heading, *rows = make_rows()
+    untidy: Rows = [heading[1:]]
+    for tree, cluster, fruit, first, *others in rows:
+        untidy += [[f"Tree {tree}"]] * (cluster % 4 == fruit == 1)
+        untidy.append(['"' if fruit > 1 else cluster % 4, fruit, f"{first} (russet)", *others])
+    assert list_sizes(read_calipers(save(tmp_path, untidy))) == TIDY

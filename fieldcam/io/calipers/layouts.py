@@ -15,8 +15,10 @@ from functools import lru_cache, partial
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
 from fieldcam.io.calipers.ledger import (
+    FALLEN,
     IGNORE,
     KEEP,
+    LATERAL,
     STRUCK,
     SUMMARY,
     Roles,
@@ -51,8 +53,8 @@ from fieldcam.io.tables.sheets import (
 )
 from fieldcam.types import Presence, SizeSource, normalize_fruit_name
 
-CLUSTER = ("cluster", "tag", "tag_id", "cluster_id", "spur", "spur_id")
-FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id")
+CLUSTER = ("cluster", "tag", "tag_id", "cluster_id", "spur", "spur_id", "cluster_tag")
+FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id", "apple")
 DATE = (
     "date",
     "day",
@@ -72,7 +74,7 @@ DIAM, STATE, CERTAINTY, MEASURED_BY, FLAGS_COLUMN = (
 )
 _WIDE = re.compile(r"(?:diam(?:eter)?|size|visit_?\d*)(?:_mm)?[._-]?(.+)")
 _FRUIT_COLUMN = re.compile(
-    r"(?:f|fl|fruit|fruitlet|l|lat|lateral)[._-]{0,2}\d{1,9}|k(?:ing)?_?(?:f|fruit|fruitlet)?",
+    r"(?:f|fl|fruit|fruitlet|l|lat|lateral|side)[._-]{0,2}\d{1,9}|k(?:ing)?_?(?:f|fruit|fruitlet)?",
     re.ASCII,
 )
 _REMARK = re.compile(
@@ -82,6 +84,7 @@ _REMARK = re.compile(
 )
 """What may accompany the date in a size column's heading, such as "(rain)" or "visit 3"."""
 _ORDINAL_VISIT = re.compile(r"(\d)(?:st|nd|rd|th)_(?:visit|measurement|reading)")
+_TREE_TITLE = re.compile(r"tree\W*(\d+)\W*", re.IGNORECASE)
 _CLUSTER_PREFIX = re.compile(r"^(?:c|cl|cluster|spur|tag)?[ #.-]*", re.IGNORECASE)
 _TRAIT, _TRAIT_VALUE = ("trait", "observation_variable_name"), "value"
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
@@ -90,7 +93,7 @@ LAYOUTS_HINT = (
     "Supported layouts: date,cluster,fruit,diameter_mm;"
     " tree,cluster,fruit,diam.2026-05-21 and so on; the same with diam.1 and so on;"
     " or tag,fl1,fl2 (or king,L1,L2) and so on, with a date column or one sheet per"
-    " date."
+    ' date. If your headings differ, say what they mean, as in --role "column B=cluster".'
 )
 
 
@@ -104,7 +107,6 @@ class Placeholder(IntEnum):
     FALLEN_TEXT = 4
 
 
-FALLEN = frozenset({"fallen", "fell", "dropped", "drop", "abscised", "shed", "gone", "thinned"})
 NOT_MEASURED = frozenset(
     {"not_measured", "nm", "n.m.", "not_seen", "hidden", "missed", "skipped", "?"}
     | {"not_recorded", "nr", "n.r.", "unknown", "unmeasured"}
@@ -121,6 +123,7 @@ PLACEHOLDERS = {
     **dict.fromkeys(("x", "xx", "\N{MULTIPLICATION SIGN}", "off"), Placeholder.MARK),
 }
 _DECIMAL = re.compile(r"([+-]?(?:\d{1,30}(?:[.,]\d*)?|[.,]\d+))(?:\s?mm)?", re.IGNORECASE)
+_FOOTNOTE = re.compile(r"(?<=\d) ?(?:\*+|\(([^\d?]*)\))$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,11 +155,13 @@ def parse_size_cell(text: str, location: str) -> SizeCell:
             f"{location}: the formula has no computed value.",
             "Open the workbook in a spreadsheet program and save it.",
         )
-    number = _DECIMAL.fullmatch(text)
+    note = _FOOTNOTE.search(text)
+    is_harmless = note and FALLEN.isdisjoint((note[1] or "").lower().split())
+    number = _DECIMAL.fullmatch(text[: note.start()] if note and is_harmless else text)
     if number is None:
         problem = f"{quote(text)} is not a diameter in mm."
         raise ask_for_role(
-            location, problem, f"text {text[:MAX_QUOTED_CHARS]}", "fallen", "unmeasured"
+            location, problem, f"text {text[:MAX_QUOTED_CHARS]}", "fallen", "unmeasured", "SIZE"
         )
     diameter_mm = float(number[1].replace(",", "."))
     return SizeCell(diameter_mm) if diameter_mm else SizeCell(placeholder=Placeholder.MARK)
@@ -194,9 +199,6 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
     """Return a nonempty sheet's caliper table, or None if it has no matching header.
 
     A column's role replaces its heading, and a sheet's role replaces the date in its title.
-
-    Raises:
-        InputError: If the sizes are in a unit other than millimeters.
     """
     day = roles.get(f"sheet {sheet.title}") or _find_date(sheet.title or "") or ""
     table = find_any_table(replace(sheet, day=day))
@@ -205,15 +207,15 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
     if given:
         names = [*table.names, *[""] * (max(given) + 1 - len(table.names))]
         for index, role in given.items():
-            names[index] = "" if role == IGNORE else column_names([role])[0]
+            special = {IGNORE: "", LATERAL: f"{LATERAL}{100 + index}"}
+            names[index] = special.get(role, column_names([role])[0])
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not _is_heading(table.names):
         return None
     trait = table.column(_TRAIT)
     if trait is not None and _TRAIT_VALUE in table.columns:
         table = _add_trait_columns(table, trait)
-    _reject_other_units(table)
-    return table
+    return _add_tree_column(table)
 
 
 def _add_trait_columns(table: Table, trait: str) -> Table:
@@ -227,7 +229,8 @@ def _add_trait_columns(table: Table, trait: str) -> Table:
         raise InputError(
             f"{table.name} has no trait for the fruitlet diameter.", "Name that trait diameter."
         )
-    _reject_other_units(replace(table, columns=dict.fromkeys(sizes, table.columns[_TRAIT_VALUE])))
+    if other := next(filter(_OTHER_UNIT.search, sizes), None):
+        raise InputError(f"{table.name}: the trait {other} is not in mm.", "Convert it to mm.")
     renamed = {DIAMETER[0]: _TRAIT_VALUE}
     if table.column(FRUIT) is None and all(map(_FRUIT_COLUMN.fullmatch, sizes)):
         renamed[FRUIT[0]] = trait
@@ -238,6 +241,20 @@ def _add_trait_columns(table: Table, trait: str) -> Table:
         )
         for row in table.rows
     )
+    return replace(table, columns=columns, rows=tuple(rows))
+
+
+def _add_tree_column(table: Table) -> Table:
+    """Turn rows that only say "Tree 2" into a column, if the table has none for the tree."""
+    titles = [_TREE_TITLE.fullmatch("".join(row.cells.values())) for row in table.rows]
+    if table.column(TREE) or not any(titles):
+        return table
+    above = filter(None, map(_TREE_TITLE.fullmatch, table.titles))
+    columns, rows = table.columns | {TREE[0]: 0}, []
+    tree = next((each[1] for each in above), "")
+    for row, title in zip(table.rows, titles, strict=True):
+        tree = title[1] if title else tree
+        rows += [] if title else [replace(row, columns=columns, cells=row.cells | {TREE[0]: tree})]
     return replace(table, columns=columns, rows=tuple(rows))
 
 
@@ -289,7 +306,7 @@ def visit_columns(table: Table) -> dict[str, str]:
     """Return the size columns, keyed by their visit's date or number."""
     found: dict[str, str] = {}
     for name in table.columns:
-        if (visit := _parse_visit_label(name)) is not None:
+        if (visit := _parse_visit_label(_OTHER_UNIT.sub("", name))) is not None:
             table.check_unique(name)
             if visit in found:
                 raise InputError(
@@ -306,7 +323,7 @@ def is_visit_number(visit: str) -> bool:
 
 def find_fruit_columns(table: Table) -> list[str]:
     """Return the columns that each hold one fruitlet of a cluster, such as fl1, or king and L1."""
-    found = [name for name in table.columns if _FRUIT_COLUMN.fullmatch(name)]
+    found = [name for name in table.columns if _FRUIT_COLUMN.fullmatch(_OTHER_UNIT.sub("", name))]
     for name in found:
         table.check_unique(name)
     return found
@@ -365,16 +382,6 @@ def _find_date(heading: str) -> str | None:
     return next(filter(is_date_like, rests), None)
 
 
-def _reject_other_units(table: Table) -> None:
-    """Raise InputError if a size column's heading names a unit other than millimeters."""
-    for name in table.columns:
-        unit = _OTHER_UNIT.search(name)
-        if unit is not None and _is_size_column(name):
-            problem = f"column {name} appears to be in {UNITS[unit[1]]}; fieldcam needs mm."
-            part = name_column(table, table.columns[name])[0]
-            raise ask_for_role(table.name, problem, part, IGNORE)
-
-
 @dataclass(frozen=True, slots=True)
 class CaliperCell:
     """One size cell, before its date and tree name are resolved against the whole file."""
@@ -427,7 +434,7 @@ def parse_cells(
     problems.add(*table.bad_rows)
     rows, merged = _fill_rows(table, cluster)
     columns_of = _detect_layout(table, dates)
-    sheet_tree = re.fullmatch(r"tree\W*(\d+)", table.sheet.title or "", re.IGNORECASE)
+    sheet_tree = _TREE_TITLE.fullmatch(table.sheet.title or "")
     cells = []
     for row in rows:
         # Sizes are parsed even in a row without a valid cluster, to report their problems too.
@@ -482,7 +489,8 @@ def _detect_layout(
         return partial(_wide_layout, table, _require_column(table, FRUIT), days)
     if fruit_columns := find_fruit_columns(table):
         return partial(_cluster_layout, table, fruit_columns)
-    return partial(_long_layout, table, _require_column(table, DIAMETER))
+    in_units = (name for name in table.columns if _OTHER_UNIT.sub("", name) in DIAMETER)
+    return partial(_long_layout, table, _require_column(table, [*DIAMETER, *in_units]))
 
 
 def _cluster_layout(table: Table, columns: Sequence[str], row: TableRow) -> Iterator[_SizeColumn]:
@@ -530,6 +538,8 @@ def _parse_size(
             problem = f"{text} is struck out, instead of being replaced by x or ?."
             raise ask_for_role(location, problem, STRUCK, "fallen", "unmeasured", KEEP)
         size = size if role == KEEP else parse_size_cell(role, "--role")
+    if size.diameter_mm is not None and (unit := _OTHER_UNIT.search(column.name)):
+        size = replace(size, diameter_mm=round(size.diameter_mm * UNITS[unit[1]], 3))
     if column.state:
         size = apply_state(size, row.cells[column.state], row.cell_location(column.state))
     if column.certainty and row.cells[column.certainty]:

@@ -13,13 +13,18 @@ from enum import StrEnum
 from itertools import groupby, pairwise
 from operator import itemgetter
 
-from fieldcam._util.text import format_count
 from fieldcam.errors import OpenPartsError
+from fieldcam.io.tables.dates import is_date_like
 from fieldcam.io.tables.headers import Table
 from fieldcam.io.tables.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column
 
 IGNORE, KEEP, STRUCK = "ignore", "keep", "struck-out"
 """The roles that leave a part out and that use struck-out sizes, and the name of those sizes."""
+LATERAL = "lateral"
+"""The role of a column that holds one more fruitlet of each cluster."""
+FALLEN = frozenset(
+    {"fallen", "fell", "fell_off", "dropped", "drop", "abscised", "shed", "gone", "thinned"}
+)
 LIKELY_SIZES_MM = (4.0, 50.0)
 """Numbers look like sizes if half of them are in this range, which most growth is below."""
 MIN_SAMPLE = 10
@@ -30,7 +35,13 @@ SUMMARY = re.compile(
     re.IGNORECASE,
 )
 _NUMBER = re.compile(r"([+-]?\d{1,9}(?:[.,]\d+)?)\s?(?:mm)?", re.IGNORECASE)
-_POSITION = re.compile(r"(?:column [a-z]{1,3}|row \d+)(?: of .*)?", re.IGNORECASE)
+_ANY_NUMBER = re.compile(r"(?<![\w.,-])-?\d{1,3}(?:[.,]\d+)?(?![\d:-]|st|nd|rd|th)")
+_NOT_A_SIZE = re.compile(
+    r"%|/ ?day|growth|rate|diff|change|gain|increase|delta|temp|time|lat\b|lon|gps|(?:\b|_)id\b",
+    re.I,
+)
+"""Headings that explain numbers, provided that these don't look like sizes in mm."""
+_POSITION = re.compile(r"(?:column [A-Z]{1,2}|row \d+)(?: of .*)?")
 
 
 class CellRole(StrEnum):
@@ -144,6 +155,8 @@ class Ledger:
         self.left_out: list[LeftOut] = []
         self.sizes: dict[int, list[float]] = {}
         """The sizes that were read from each column."""
+        self._last_sized: dict[int, int] = {}
+        """The column of the last size in each row."""
         self._open = {
             row.number: {k: text for k, text in enumerate(row.cells) if text} for row in sheet.rows
         }
@@ -155,6 +168,7 @@ class Ledger:
             if text := self._open[number].pop(index, ""):
                 count += 1
                 if role is CellRole.SIZE:
+                    self._last_sized[number] = index
                     self.sizes.setdefault(index, []).extend(_parse_numbers([text]))
         self.counts[role] += count
         return count
@@ -181,17 +195,21 @@ class Ledger:
     def close_sheet(self, read: Sequence[Sequence[float]]) -> Iterator[OpenPartsError]:
         """Leave out a sheet without a table, or yield an error if it has sizes not in `read`."""
         part = f"sheet {self.sheet.title}"
-        columns = [each for each in self._list_columns().values() if _looks_like_sizes(each)]
-        count = sum(len(each) for each in columns if not _is_copy(each, read))
+        columns = [each for each in self._list_columns().values() if _may_be_sizes(each, each[0])]
+        count = sum(len(each) for each in columns if not _is_copy(_parse_numbers(each), read))
         if count >= MIN_SAMPLE:
-            problem = f"{count} numbers look like sizes, but their headings or date are unknown."
+            problem = f"{count} cells may be sizes, but their headings or date are unknown."
             yield ask_for_role(self.sheet.name, problem, part, "DATE", IGNORE)
         self.leave_out(self.find(), part, Reason.COPY if columns and not count else Reason.NO_SIZES)
 
     def close_table(
-        self, table: Table, read: Sequence[Sequence[float]], has_fruit_columns: bool
+        self, table: Table, read: Sequence[Sequence[float]], has_fruit_rows: bool
     ) -> Iterator[OpenPartsError]:
-        """Leave out the rest of a table's sheet, and yield an error for each part with sizes."""
+        """Leave out the rest of a table's sheet, and yield an error for each part with sizes.
+
+        `read` holds the sizes of each column that was read. With `has_fruit_rows`, a row is one
+        fruitlet, and so a column of sizes is a visit.
+        """
         titles = [row.number for row in self.sheet.rows[: table.header.start]]
         worded = [number for number in titles if not _parse_numbers(self._open[number].values())]
         self.claim(self.find(worded), CellRole.HEADING)
@@ -209,28 +227,38 @@ class Ledger:
                 problem = "these numbers look like sizes, but belong to no fruitlet."
                 yield ask_for_role(self.sheet.row_location(number), problem, part, IGNORE)
             self.leave_out(cells, part, Reason.NO_SIZES)
-        for index, numbers in self._list_columns().items():
+        for index, texts in self._list_columns().items():
             part, reason = name_column(table, index)[0], Reason.NO_SIZES
+            location = f"{self.sheet.name}, {part.removesuffix(f' of {self.sheet.title}')}"
+            heading, numbers = "".join(table.names[index : index + 1]), _parse_numbers(texts)
             # A size that was typed one cell too far pushes the next one out of the table.
             is_overflow = index == len(table.names) and any(map(_is_likely, numbers))
             if _is_copy(numbers, read):
                 reason = Reason.COPY
-            elif has_fruit_columns and SUMMARY.search(part):
+            elif not has_fruit_rows and SUMMARY.search(heading.replace("_", " ")):
                 reason = Reason.SUMMARY
-            elif is_overflow or (_looks_like_sizes(numbers) and "%" not in part):
-                problem = f"it would be left out, but has {format_count(len(numbers), 'number')}"
-                role = f"fruit{100 + index}" if has_fruit_columns else "DATE"
-                location = f"{self.sheet.name}, {part.removesuffix(f' of {self.sheet.title}')}"
-                yield ask_for_role(location, f"{problem} like sizes.", part, role, IGNORE)
+            elif is_overflow or _may_be_sizes(texts, heading):
+                problem = "it would be left out, but has numbers that may be sizes."
+                roles = ("DATE",) if has_fruit_rows else (LATERAL, "DATE")
+                yield ask_for_role(location, problem, part, *roles, IGNORE)
+            elif self._count_sized_but_fallen(index) >= MIN_SAMPLE:
+                problem = "it says that fruitlets dropped, but they have sizes instead of an x."
+                yield ask_for_role(location, problem, part, IGNORE)
             self.leave_out(self.find(column=index), part, reason)
 
-    def _list_columns(self) -> dict[int, list[float]]:
-        """Return the numbers among the cells without a role, for each column with such cells."""
+    def _count_sized_but_fallen(self, index: int) -> int:
+        """Count the rows that a column calls fallen, although the last visit has their size."""
+        last = max(self.sizes, default=None)
+        rows = (self._open[number] for number, at in self._last_sized.items() if at == last)
+        return sum(not FALLEN.isdisjoint(row.get(index, "").lower().split()) for row in rows)
+
+    def _list_columns(self) -> dict[int, list[str]]:
+        """Return the texts of the cells without a role, for each column with such cells."""
         columns: dict[int, list[str]] = {}
         for cells in self._open.values():
             for index, text in cells.items():
                 columns.setdefault(index, []).append(text)
-        return {index: _parse_numbers(texts) for index, texts in sorted(columns.items())}
+        return dict(sorted(columns.items()))
 
 
 def _parse_numbers(texts: Iterable[str]) -> list[float]:
@@ -247,12 +275,21 @@ def _is_copy(numbers: Sequence[float], read: Sequence[Sequence[float]]) -> bool:
     return len(numbers) >= MIN_SAMPLE and numbers in read
 
 
-def _looks_like_sizes(numbers: Sequence[float]) -> bool:
-    """Return whether a column's numbers could be diameters, rather than labels or growth."""
+def _may_be_sizes(texts: Sequence[str], heading: str) -> bool:
+    """Return whether a column could hold diameters: in mm, in another unit, or among words."""
+    numbers = _parse_numbers(texts)
     likely = list(filter(_is_likely, numbers))
-    if 2 * len(likely) < len(numbers):
-        return False
+    enough = 1 if any(each % 1 for each in likely) else MIN_SAMPLE
+    if len(likely) >= max(len(numbers) / 2, enough) and "%" not in heading:
+        return not _are_labels(numbers)
+    found = (_ANY_NUMBER.findall(text) for text in texts if not is_date_like(text))
+    others = _parse_numbers(each[-1] for each in found if each)
+    return len(others) >= MIN_SAMPLE and not (_NOT_A_SIZE.search(heading) or _are_labels(others))
+
+
+def _are_labels(numbers: Sequence[float]) -> bool:
+    """Return whether numbers mostly repeat, like a tree's trunk size, or count up."""
     steps = [after - before for before, after in pairwise(numbers)]
-    if any(each % 1 for each in likely):  # A tree's trunk size is repeated on all its rows.
-        return steps.count(0) <= 0.8 * len(steps)
-    return len(likely) >= MIN_SAMPLE and steps.count(0) + steps.count(1) < 0.75 * len(steps)
+    if any(each % 1 for each in numbers):
+        return steps.count(0) > 0.8 * len(steps)
+    return steps.count(0) + steps.count(1) >= 0.6 * len(steps)

@@ -85,7 +85,12 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
         median_mm = median(each.diameter_mm or 0.0 for each in sized)
         if not MIN_MEDIAN_MM <= median_mm <= SIZES_MM[1]:
             message = f"the median size on {day} is {median_mm:.3g}. Are the sizes in cm or inches?"
-            problems.add(InputError(f"{name}: {message}", "fieldcam needs millimeters."))
+            problems.add(
+                InputError(
+                    f"{name}: {message}",
+                    "Convert them to mm, or end their headings with (cm) or (in).",
+                )
+            )
     problems.add(*_stray_dates(by_day))
     if len({each.source for each in sizes}) > 1:
         message = f"{name} mixes camera and caliper sizes, which have different errors."
@@ -149,7 +154,8 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
             reported.add(fruit)
             yield InputError(
                 f"{each.location}: fruit {each.fruit} of cluster {each.cluster} on {each.day}"
-                f" is already in {_shorten_location(locations[key], each.location)}."
+                f" is already in {_shorten_location(locations[key], each.location)}.",
+                "" if each.tree else 'If a column names the tree, pass --role "column A=tree".',
             )
         locations[key] = each.location
 

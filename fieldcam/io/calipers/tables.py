@@ -20,11 +20,11 @@ from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos
 from fieldcam.io.calipers.groups import is_group_heading, select_group
 from fieldcam.io.calipers.layouts import (
+    FRUIT,
     LAYOUTS_HINT,
     CaliperCell,
     find_any_table,
     find_caliper_table,
-    find_fruit_columns,
     get_other_trait,
     has_dates,
     is_known_column,
@@ -238,7 +238,7 @@ def _close_ledgers(name: str, ledgers: Ledgers, tables: Sequence[Table], is_pars
         if not is_parsed:
             rows = {row.number for row in table.rows}
             ledger.claim([cell for cell in ledger.find() if cell[0] not in rows], CellRole.IGNORED)
-        problems.add(*ledger.close_table(table, read, bool(find_fruit_columns(table))))
+        problems.add(*ledger.close_table(table, read, table.column(FRUIT) is not None))
     problems.raise_if_any()
 
 

@@ -14,11 +14,12 @@ from fieldcam.io.tables.dates import is_date_like
 from fieldcam.io.tables.sheets import Sheet, SheetRow, normalize_label, parse_whole_number, quote
 
 UNITS = {
-    "cm": "centimeters",
-    **dict.fromkeys(("in", "inch", "inches", '"', "\u2033"), "inches"),
-    **dict.fromkeys(("um", "\u00b5m", "\u03bcm"), "micrometers"),
+    "cm": 10.0,
+    **dict.fromkeys(("in", "inch", "inches", '"', "\u2033"), 25.4),
+    **dict.fromkeys(("um", "\u00b5m", "\u03bcm"), 0.001),
 }
-"""The names of the length units other than mm that headers may contain."""
+"""The length in mm of each other unit that a heading may name."""
+DITTO_MARKS = frozenset({'"', "''", "\u3003", "\u201d", "ditto"})
 _ANY_UNIT = "|".join(("mm", *UNITS))
 _UNIT = re.compile(rf"[(\[]?({_ANY_UNIT})[)\]]?")
 _UNIT_SUFFIX = re.compile(rf"(?: in)?(?:[._, ]*[(\[]|[., ]+)({_ANY_UNIT})[)\]]?$")
@@ -280,8 +281,10 @@ def _fill_rows(rows: Sequence[TableRow], rule: FillRule) -> Iterator[TableRow]:
     """Yield the rows with empty cells filled from the row above, as `rule` allows."""
     above: dict[str, str] = {}
     for row in rows:
-        inherited = dict(_inherited_values(row.cells, above, rule)) if above else {}
-        filled = replace(row, cells=row.cells | inherited) if inherited else row
+        labels = (*rule.nested, *rule.independent) if above else ()
+        cells = row.cells | {name: above[name] for name in labels if row.cells[name] in DITTO_MARKS}
+        inherited = dict(_inherited_values(cells, above, rule)) if above else {}
+        filled = replace(row, cells=cells | inherited)
         yield filled
         above = filled.cells
 

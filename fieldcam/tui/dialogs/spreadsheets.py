@@ -21,7 +21,7 @@ from fieldcam.dataset.seasons import Season
 from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.io.calipers.blank import build_blank_workbook
-from fieldcam.io.calipers.ledger import IGNORE, KEEP, STRUCK
+from fieldcam.io.calipers.ledger import IGNORE, KEEP, LATERAL, STRUCK
 from fieldcam.io.calipers.summary import TableSummary
 from fieldcam.report.growth_text import reading_lines
 from fieldcam.session.setup import MAX_SAMPLED_TREES
@@ -47,7 +47,7 @@ _ROLES = {
         "Fruitlet numbers": "fruit",
         "Dates": "date",
         "The sizes of all visits": "diameter",
-        "One fruitlet of each cluster": "fruit{}",
+        "One fruitlet of each cluster": LATERAL,
     },
     "sheet": {"Leave it out": IGNORE, "The sizes of one visit": _DATE},
     "row": {"Leave it out": IGNORE},
@@ -168,7 +168,7 @@ async def _ask_role(
     offered = _ROLES[part.split()[0]] | ({"Let fieldcam decide": ""} if part in roles else {})
     if (index := await app.push_screen_wait(ChoiceDialog(question, list(offered)))) is None:
         return None
-    role = list(offered.values())[index].format(100 + len(roles))
+    role = list(offered.values())[index]
     typed: dict[str, tuple[str, str, Callable[[str], object]]] = {
         _DATE: ("On which date was the visit?", "Date", partial(answers.parse_day, today=today)),
         _SIZE: (question, "Diameter in mm", answers.parse_positive),
