@@ -1,4 +1,8 @@
-"""Measuring balls of known diameter with the fruit pipeline, and estimating its bias from them.
+"""Measuring balls of known diameter, and estimating a camera's bias from them.
+
+The networks only find the balls. They have learned the shape of fruitlets, so their outlines would
+add a bias that is not the camera's. A ball's edge is instead traced in both images, where it is a
+cone of rays. The two cones' axes meet at its center, and their opening gives its diameter.
 
 Balls in one photo share its lighting and blur, so their errors are correlated. Confidence intervals
 therefore use the larger of the ordinary and the cluster-robust standard error, with the photos as
@@ -10,6 +14,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 import numpy as np
+from scipy.ndimage import gaussian_filter1d, map_coordinates
 from scipy.special import stdtrit
 
 from fieldcam.errors import InputError, ModelError
@@ -18,6 +23,8 @@ from fieldcam.types import (
     Calibration,
     Expectation,
     Floats,
+    Fruitlet,
+    ImageU8,
     Reason,
     ReasonCode,
     Settings,
@@ -43,6 +50,10 @@ MAX_SCALE_ERROR = 2.0
 """If some objects are within this factor of the true diameter, the balls are among those."""
 MAX_DEVIATION = 0.15
 """An object whose size differs from the median by more than this fraction is not a ball."""
+EDGE_RAYS, EDGE_STEP_PX, EDGE_REACH = 90, 0.25, 0.2
+"""The edge is sought in this many directions, within this fraction of the expected radius."""
+MAX_ROUGHNESS, MAX_MISMATCH = 0.02, 0.03
+"""The limits on the edge's scatter and on the difference between the images, per radius."""
 MIN_RANGE_SPAN = 0.1
 """The distances must vary by this fraction of their mean to show a trend."""
 
@@ -50,7 +61,7 @@ MIN_RANGE_SPAN = 0.1
 def measure_balls(
     pipeline: Pipeline, name: str, pair: StereoPair, calibration: Calibration
 ) -> tuple[list[BallSize], list[Reason]]:
-    """Size the round objects anywhere in a rectified pair, as if they were fruit.
+    """Size the round objects anywhere in a rectified pair.
 
     The detector was trained on fruit and may be unsure about a bead. Its weak detections are
     therefore measured too, as if an operator had pointed at them.
@@ -74,12 +85,73 @@ def measure_balls(
             new = pipeline.measure_at(pair, result, point_px)
             if new is not None and not any(new.mask.iou(each.mask) > 0.3 for each in found):
                 found.append(new)
-    sizes = [
-        BallSize(name, each.diameter_mm, each.range_mm)
-        for each in found
-        if each.diameter_mm is not None and each.range_mm is not None
-    ]
-    return sizes, problems
+    spheres = filter(None, (fit_sphere(pair, calibration, each) for each in found))
+    return [BallSize(name, *each) for each in spheres], problems
+
+
+def fit_sphere(
+    pair: StereoPair, calibration: Calibration, found: Fruitlet
+) -> tuple[float, float] | None:
+    """Return a detected ball's diameter and its center's depth in mm, or None if it is no ball."""
+    if found.diameter_mm is None or found.range_mm is None:
+        return None
+    radius_px = found.diameter_mm / 2 * calibration.px_per_mm(found.range_mm)
+    shift_px = calibration.disparity_px(found.range_mm + found.diameter_mm / 3)
+    centers_px = np.array(found.center_px) - [(0, 0), (shift_px, 0)]
+    left, right = (
+        _fit_cone(image, calibration, center_px, radius_px)
+        for image, center_px in zip((pair.left, pair.right), centers_px, strict=True)
+    )
+    if left is None or right is None:
+        return None
+    axes, sines = np.array([left[0], right[0]]), np.array([left[1], right[1]])
+    slopes = axes[:, 0] / axes[:, 2]
+    if slopes[0] <= slopes[1]:
+        return None
+    depth_mm = calibration.baseline_mm / (slopes[0] - slopes[1])
+    radii_mm = depth_mm / axes[:, 2] * sines
+    is_consistent = np.ptp(radii_mm) < MAX_MISMATCH * radii_mm.mean()
+    return (float(radii_mm.sum()), float(depth_mm)) if is_consistent else None
+
+
+def _fit_cone(
+    image: ImageU8, calibration: Calibration, center_px: Floats, radius_px: float
+) -> tuple[Floats, float] | None:
+    """Trace a ball's edge; return the (3,) unit axis of its rays and the sine of their angle."""
+    angles = np.linspace(0, 2 * np.pi, EDGE_RAYS, endpoint=False)
+    directions = np.stack([np.cos(angles), np.sin(angles)], axis=1)
+    for reach in (EDGE_REACH, EDGE_REACH / 2):
+        reach_px = max(reach * radius_px, 4.0)
+        radii_px = np.arange(radius_px - reach_px, radius_px + reach_px, EDGE_STEP_PX)
+        x, y = (center_px + directions[:, None] * radii_px[:, None]).transpose(2, 0, 1)
+        channels = np.atleast_3d(image).transpose(2, 0, 1)
+        profiles = [
+            map_coordinates(each, [y, x], float, order=1, mode="nearest") for each in channels
+        ]
+        slopes = gaussian_filter1d(profiles, 0.5 / EDGE_STEP_PX, order=1, mode="nearest")
+        strength = np.square(slopes).sum(axis=0)
+        # The centroid of the strongest step, which is finer than its peak.
+        is_near = np.abs(radii_px - radii_px[strength.argmax(axis=1), None]) < 1.5
+        weights = is_near * strength**2 + 1e-12
+        edge_px = center_px + directions * (weights @ radii_px / weights.sum(axis=1))[:, None]
+        rays = calibration.back_project(edge_px, np.ones(EDGE_RAYS))
+        rays /= np.linalg.norm(rays, axis=1, keepdims=True)
+        is_used = np.ones(EDGE_RAYS, bool)
+        for _ in range(8):  # Shadows and touching balls hide a part of the edge.
+            scaled_axis = np.linalg.lstsq(rays[is_used], np.ones(is_used.sum()))[0]
+            cosine = min(1 / float(np.linalg.norm(scaled_axis)), 1.0)
+            errors = np.abs(
+                np.arccos((rays @ scaled_axis * cosine).clip(-1, 1)) - np.arccos(cosine)
+            )
+            is_used = errors <= 2.5 * np.median(errors)
+        axis, sine = scaled_axis * cosine, float(np.sqrt(1 - cosine**2))
+        if axis[2] <= 0 or np.median(errors) > EDGE_REACH * sine:
+            return None
+        center_px, radius_px = (
+            calibration.project(axis),
+            sine * calibration.focal_px / axis[2] ** 1.5,
+        )
+    return (axis, sine) if np.median(errors) < MAX_ROUGHNESS * sine else None
 
 
 def compute_accuracy(sizes: Sequence[BallSize], true_diameter_mm: float) -> AccuracyResult:
