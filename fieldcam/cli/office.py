@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
-from fieldcam.cli.sync import add_accept_unsigned, format_pull_result, reconcile, retire_fingerprint
+from fieldcam.cli.sync import format_pull_result, reconcile, retire_fingerprint
 from fieldcam.errors import MissingExtraError
 
 if TYPE_CHECKING:
@@ -28,7 +28,6 @@ def _register_ingest(actions: Subparsers[Parser]) -> None:
         actions, "ingest", "import the data that the laptops have synced", _run_ingest
     )
     parser.add_argument("inbox", metavar="INBOX", help="the folder that the laptops sync to")
-    add_accept_unsigned(parser)
     parser = add_command(actions, "name", "name a device and accept its data", _run_name)
     parser.add_argument(
         "device", metavar="FINGERPRINT", help="as `fieldcam sync --status` shows it on the laptop"
@@ -68,7 +67,7 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
                 " office. If it replaces that one, run `fieldcam office retire` with the old"
                 " fingerprint."
             )
-        found = ingest_inbox(store, inbox, arguments.accept_unsigned)
+        found = ingest_inbox(store, inbox)
         for line in (*format_pull_result(found), *reconcile(store)):
             narrate(line)
         update_fruitlet_numbers(store)

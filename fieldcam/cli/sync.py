@@ -61,16 +61,6 @@ def register(commands: Subparsers[Parser]) -> None:
         metavar="FINGERPRINT",
         help="with --pull, accept this device's data without asking; can be repeated",
     )
-    add_accept_unsigned(parser)
-
-
-def add_accept_unsigned(parser: Parser) -> None:
-    """Add `--accept-unsigned`."""
-    parser.add_argument(
-        "--accept-unsigned",
-        action="store_true",
-        help="this once, accept the logs of version 0.1.0, which anyone could have written",
-    )
 
 
 def _run_sync(arguments: argparse.Namespace) -> None:
@@ -85,12 +75,10 @@ def _run_sync(arguments: argparse.Namespace) -> None:
     named = normalize_address
     if arguments.pull:
         confirmed = frozenset(map(parse_fingerprint, arguments.trust))
-        exchange = partial(_pull, confirmed=confirmed, accept_unsigned=arguments.accept_unsigned)
+        exchange = partial(_pull, confirmed=confirmed)
         named = normalize_existing_address
-    elif arguments.trust or arguments.accept_unsigned:
-        raise InputError(
-            "--trust and --accept-unsigned need --pull.", "To trust an office, use --trust-office."
-        )
+    elif arguments.trust:
+        raise InputError("--trust needs --pull.", "To trust an office, use --trust-office.")
     if arguments.trust_office is not None:
         trust_office(open_existing_folder(data).path, parse_fingerprint(arguments.trust_office))
     if arguments.retire is not None:
@@ -206,7 +194,7 @@ def _push(data: Path, target: str) -> None:
         narrate(f"Run `fieldcam backup {target}` to verify all files there.")
 
 
-def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: bool) -> None:
+def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
     """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
     from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
@@ -227,7 +215,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str], accept_unsigned: b
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
     with open_numbered_store(data, kind) as store:
-        trust = Trust(_make_confirmation(store, confirmed), accept_unsigned)
+        trust = Trust(_make_confirmation(store, confirmed))
         # The receipts say which devices were retired, and after the pull, what is confirmed.
         if read_trusted_offices(data):
             refresh_remote_state(store.folder.path, store.database, transport, target)

@@ -56,14 +56,12 @@ class RowOutcome(Enum):
     """The row is not what its device signed."""
     UNTRUSTED = auto()
     """The row is of version 0.1.0, and the device that signed it since is not trusted."""
-    UNSIGNED = auto()
 
 
 STORED = (RowOutcome.NEW, RowOutcome.KNOWN, RowOutcome.CONFLICT)
 SKIP_REASONS = {
     RowOutcome.FORGED: "with an invalid signature, which means tampering or corruption",
     RowOutcome.UNTRUSTED: "of version 0.1.0 signed by a device that is not admitted",
-    RowOutcome.UNSIGNED: "of version 0.1.0 without a signature; see --accept-unsigned",
     RowOutcome.DEFERRED: "waiting for related rows that have not arrived",
 }
 
@@ -74,8 +72,6 @@ class Trust:
 
     admits: Callable[[EntryId], bool]
     """Tells whether the signatures of a device count."""
-    accepts_unsigned: bool = False
-    """Whether to accept the rows of version 0.1.0, which anyone could have written."""
 
     def check(self, device: EntryId, row: LogRow, signer: EntryId | None) -> RowOutcome | None:
         """Return why a row of a device's log is not accepted, or None if it is.
@@ -84,9 +80,6 @@ class Trust:
         """
         # Recovery replaces a lost device row, which says nothing about the orchard.
         needs_own_key = has_key(device) and row.kind != "device"
-        if row.signature is None:
-            unsigned = None if self.accepts_unsigned else RowOutcome.UNSIGNED
-            return RowOutcome.FORGED if has_key(device) else unsigned
         if signer is None or (needs_own_key and signer != device):
             return RowOutcome.FORGED
         if self.admits(signer):
@@ -125,7 +118,7 @@ class IngestResult:
 def ingest_rows(database: Database, key: SigningKey, log: RowBatch, trust: Trust) -> IngestResult:
     """Ingest the valid rows of a log file, and mark it ingested once all of them are stored.
 
-    `key` signs the accepted rows of version 0.1.0 and the rows that are moved to a forked device.
+    `key` signs the rows that are moved to a forked device.
     """
     found: Counter[RowOutcome] = Counter()
     invalid = []

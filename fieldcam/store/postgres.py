@@ -21,7 +21,6 @@ from psycopg.conninfo import conninfo_to_dict
 from sqlite_utils import Database
 
 from fieldcam.errors import InputError, RemoteError, RemoteUnreachableError
-from fieldcam.store import upgrade
 from fieldcam.store.connection import fetch_rows, get_database_path, translate_sqlite_errors
 from fieldcam.store.rows.registry import KIND_BY_TABLE
 from fieldcam.store.schema import build_living_test, build_views, get_schema_version
@@ -38,8 +37,6 @@ _WITHOUT_PASSWORD = (
 )
 _WITH_PASSWORD = "Put the password in ~/.pgpass as HOST:PORT:*:USER:PASSWORD, readable only by you."
 _BEFORE_REASON = re.compile(r"^.* failed: (?:FATAL:  |fe_sendauth: )?")
-_OLD_COMMENT = re.compile(rf"(\d{{1,9}}) ({'|'.join(DataKind)}) ([0-9a-f]{{16}})")
-"""Version 0.1.0 kept this state in the schema's comment, which an administrator may edit."""
 Grant = tuple[str, str | None, bool]
 """A view, a role that may read it (None for everyone), and whether it may pass that right on."""
 _DERIVED_TABLES: tuple[LiteralString, ...] = (
@@ -312,11 +309,12 @@ def _prepare(connection: Connection, schema: MirrorSchema, kind: DataKind) -> bo
         "CREATE TABLE IF NOT EXISTS mirror_state (version int, kind text, digest text)"
     )
     state = connection.execute("SELECT version, kind, digest FROM mirror_state").fetchone()
-    if state is None:
-        query = "SELECT obj_description(to_regnamespace(%s), 'pg_namespace')"
-        old = _OLD_COMMENT.fullmatch(_fetch_one(connection, query, SCHEMA)[0] or "")
-        state = (0, kind, "") if old is None else (old[1], old[2], "")
-    version, mirror_kind, digest = state
+    if _fetch_one(connection, "SELECT to_regclass('reading')") != (None,):
+        raise RemoteError(
+            "The mirror was created by fieldcam 0.1.0.",
+            "Update it once with fieldcam 0.3.0, or choose an empty database.",
+        )
+    version, mirror_kind, digest = state or (0, kind, "")
     if mirror_kind != kind:
         raise InputError(
             f"This mirror holds {mirror_kind} captures and cannot store {kind} ones.",
@@ -338,8 +336,6 @@ def _upgrade_tables(connection: Connection, schema: MirrorSchema) -> list[Grant]
         " AND relnamespace = to_regnamespace(%s) AND privilege_type = 'SELECT'",
         [SCHEMA],
     ).fetchall()
-    if _fetch_one(connection, "SELECT to_regclass('reading')") != (None,):
-        _upgrade(connection)
     names = sql.SQL(", ").join(map(sql.Identifier, schema.views))
     connection.execute(sql.SQL("DROP VIEW IF EXISTS {}").format(names))
     for table in schema.tables:
@@ -349,22 +345,6 @@ def _upgrade_tables(connection: Connection, schema: MirrorSchema) -> list[Grant]
     return grants
 
 
-def _upgrade(connection: Connection) -> None:
-    """Rename the tables and columns of a mirror that version 0.1.0 made."""
-    views = connection.execute("SELECT viewname FROM pg_views WHERE schemaname = %s", [SCHEMA])
-    if old := [sql.Identifier(name) for (name,) in views if upgrade.is_old_view(name)]:
-        # Without CASCADE, so that a reader's own views are never dropped silently.
-        connection.execute(sql.SQL("DROP VIEW {}").format(sql.SQL(", ").join(old)))
-    columns = connection.execute(
-        "SELECT table_name, array_agg(column_name::text) FROM information_schema.columns"
-        " JOIN pg_tables ON (schemaname, tablename) = (table_schema, table_name)"
-        " WHERE table_schema = %s GROUP BY table_name",
-        [SCHEMA],
-    )
-    for statement in upgrade.upgrade_statements({table: names for table, names in columns}):
-        connection.execute(statement.encode())
-
-
 def _finish(
     connection: Connection, schema: MirrorSchema, kind: DataKind, grants: list[Grant]
 ) -> None:
@@ -372,11 +352,11 @@ def _finish(
     for each in (*schema.indexes, *schema.views.values()):
         connection.execute(each.encode())
     for view, role, is_grantable in grants:
-        if (name := upgrade.rename_view(view)) in schema.views:
+        if view in schema.views:
             grantee = sql.SQL("PUBLIC") if role is None else sql.Identifier(role)
             option = sql.SQL(" WITH GRANT OPTION" if is_grantable else "")
             connection.execute(
-                sql.SQL("GRANT SELECT ON {} TO {}{}").format(sql.Identifier(name), grantee, option)
+                sql.SQL("GRANT SELECT ON {} TO {}{}").format(sql.Identifier(view), grantee, option)
             )
     connection.execute("DELETE FROM mirror_state")
     connection.execute(

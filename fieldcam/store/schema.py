@@ -1,7 +1,7 @@
 """Creating the database schema, and bringing an existing database up to date.
 
-`schema.sql` creates the tables of a new database. `fieldcam.store.upgrade` converts one that
-version 0.1.0 wrote. SQLite's `user_version` holds the schema version.
+`schema.sql` creates the tables of a new database. It adds the missing ones to a
+database of version 0.2.0 or 0.3.0. SQLite's `user_version` holds the schema version.
 """
 
 import re
@@ -17,8 +17,7 @@ from sqlite_utils import Database
 
 from fieldcam._util import system
 from fieldcam._util.atomic import translate_disk_errors
-from fieldcam.errors import DatabaseVersionError, StorageError
-from fieldcam.store import upgrade
+from fieldcam.errors import DatabaseVersionError
 from fieldcam.store.connection import (
     APPLICATION_ID,
     check_application_id,
@@ -26,7 +25,7 @@ from fieldcam.store.connection import (
     translate_sqlite_errors,
     write_transaction,
 )
-from fieldcam.store.journal import add_missing_checksums, create_trigger
+from fieldcam.store.journal import create_trigger
 from fieldcam.store.merging import DERIVED_TABLES, refresh_derived_tables
 from fieldcam.store.rows.annotations import Decision, FruitletMark, TagCorrection
 from fieldcam.store.rows.base import Row, select_merged_tree
@@ -37,10 +36,8 @@ from fieldcam.store.rows.walk import ResultRow
 _LATEST_FIRST = "ORDER BY item.logical_time DESC, item.at_utc DESC, item.id DESC LIMIT 1"
 """Selects the highest logical time, then the later wall-clock time, then the ID."""
 SCHEMA_VERSION = 12
-_RELEASES = {9: "0.1.0", 10: "0.2.0.dev0", 11: "0.3.0"}
-"""The last version that wrote each earlier schema. Version 0.2.0 wrote schema 11 too."""
-_ADDED_COLUMNS = {"entry": ("vector_clock", "checksum", "signature"), "local_device": ("origin",)}
-"""The text columns that older versions of these tables lack."""
+OLDEST_SCHEMA_VERSION = 11
+"""The schema of versions 0.2.0 and 0.3.0."""
 
 
 def select_latest(kind: type[Row], condition: str) -> str:
@@ -409,14 +406,14 @@ def migrate(database: Database, path: Path, *, keep_copy: bool = True) -> None:
             # Another process may have migrated the file while this one waited for the lock.
             version = get_schema_version(database)
             if 0 < version < SCHEMA_VERSION and keep_copy:
-                _copy_database(path, path.with_name(f"{path.name}.{_RELEASES[version]}"))
+                _copy_database(path, path.with_name(f"{path.name}.0.3.0"))
             if version < SCHEMA_VERSION:
-                _build_schema(database, version)
+                _build_schema(database)
     renew_views(database)
 
 
 def check_version(database: Database, path: Path) -> None:
-    """Raise `StorageError` if a database is another program's, too new, or older than 0.1.0."""
+    """Raise `StorageError` if a database is another program's, too new, or older than 0.2.0."""
     with translate_sqlite_errors(path):
         check_application_id(database, path)
         version = get_schema_version(database)
@@ -426,10 +423,10 @@ def check_version(database: Database, path: Path) -> None:
             f" this one supports up to {SCHEMA_VERSION}).",
             "Update fieldcam on this machine.",
         )
-    if 0 < version < upgrade.OLD_SCHEMA_VERSION:
-        raise StorageError(
-            f"{path} was written by a development version of fieldcam (schema version {version}).",
-            "Open it once with fieldcam 0.1.0, and then with this version.",
+    if 0 < version < OLDEST_SCHEMA_VERSION:
+        raise DatabaseVersionError(
+            f"{path} was written by fieldcam 0.1.0 (schema {version}), and was not changed.",
+            f'To upgrade it, run `fieldcam --data "{path.parent}" recover --yes` with 0.3.0.',
         )
 
 
@@ -443,17 +440,11 @@ def is_schema_current(database: Database) -> bool:
     return get_schema_version(database) >= SCHEMA_VERSION and not find_stale_views(database)
 
 
-def _build_schema(database: Database, version: int) -> None:
-    """Upgrade the tables of this schema version, and add missing tables, indexes and triggers."""
+def _build_schema(database: Database) -> None:
+    """Add the missing tables, indexes and triggers."""
     script = (files("fieldcam.store") / "schema.sql").read_text(encoding="utf-8")
-    if version == upgrade.OLD_SCHEMA_VERSION:
-        upgrade.upgrade_tables(database)
     for statement in _split_statements(script):
         database.execute(re.sub(r"(?m)^CREATE \w+", r"\g<0> IF NOT EXISTS", statement))
-    for table, names in _ADDED_COLUMNS.items():
-        for name in (each for each in names if each not in database[table].columns_dict):
-            database.execute(f"ALTER TABLE {table} ADD COLUMN {name} TEXT")
-    add_missing_checksums(database, key=None)
     if database["fruitlet_number"].exists():
         # Operators have seen these numbers, and today's tracker might choose others.
         database.execute("INSERT OR IGNORE INTO inherited_number SELECT * FROM fruitlet_number")

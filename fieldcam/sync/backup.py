@@ -29,7 +29,7 @@ from fieldcam.sync.layout import (
     get_object_path,
     is_intact,
 )
-from fieldcam.sync.logs import InvalidLogError, parse_log
+from fieldcam.sync.logs import InvalidLogError, drop_superseded, parse_log
 from fieldcam.sync.pull import detect_data_kind
 from fieldcam.sync.push import push_folder
 from fieldcam.sync.remotes import load_remote_state
@@ -119,14 +119,15 @@ def verify_backup(target: Path, progress: ProgressWrapper = iter) -> VerifyRepor
 
 def _read_logs(transport: FolderTransport) -> _LogContents:
     """Read all logs with the parser and the checks that a pull uses, trusting every signer."""
-    found, trust = _LogContents(), Trust(lambda signer: True, accepts_unsigned=True)
+    found, trust = _LogContents(), Trust(lambda signer: True)
     names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
     kind = detect_data_kind(transport) or DataKind.FIELD
+    refused = {}
     for name in names:
         try:
             rows = parse_log(name, read_untrusted(transport.folder / name.path, LOG), kind).rows
         except (InvalidLogError, InputError) as error:
-            found.messages.append(f"{name.path} cannot be restored: {error}.")
+            refused[name] = str(error)
             continue
         valid = [
             row
@@ -144,6 +145,8 @@ def _read_logs(transport: FolderTransport) -> _LogContents:
     for device in numbers.ranges:
         for first, last in numbers.find_gaps(device):
             found.messages.append(f"Records {first} to {last} of device {device[:8]} are missing.")
+    for name, why in drop_superseded(refused, names).items():
+        found.messages.append(f"{name.path} cannot be restored: {why}.")
     return found
 
 

@@ -6,11 +6,10 @@ Logs are untrusted. Tables and columns are looked up in this version's registry 
 the file.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 from itertools import groupby
-from typing import Any
 
 import msgspec
 from sqlite_utils import Database
@@ -18,14 +17,14 @@ from sqlite_utils import Database
 from fieldcam.store.ingest import RowBatch
 from fieldcam.store.log_rows import LogRow
 from fieldcam.store.queries.devices import fetch_log_rows
-from fieldcam.store.schema import SCHEMA_VERSION
-from fieldcam.store.upgrade import upgrade_row
+from fieldcam.store.schema import OLDEST_SCHEMA_VERSION, SCHEMA_VERSION
 from fieldcam.sync.layout import LogName, SeqRanges, is_object_name
 from fieldcam.types import DataKind, EntryId
 
 LOG_FORMAT = 2
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
 INCOMPLETE_LOG = "it is incomplete, and will be read again"
+OLD_LOG = "it was written by fieldcam 0.1.0; pull it with 0.3.0 and --accept-unsigned first"
 _UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 MAX_ROWS, MAX_RESULTS = 2000, 25
 """A result takes about 100 KB, and an interrupted transfer resumes after the last file."""
@@ -90,12 +89,14 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
         is_complete = content.count(b"\n") >= name.last - name.first + 2
         raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
     header = parse_header(content)
+    if header.schema < OLDEST_SCHEMA_VERSION:
+        raise InvalidLogError(OLD_LOG)
     if header.data is not data:
         raise InvalidLogError(
             f"it contains {header.data} photos, which cannot be mixed with {data} ones"
         )
     try:
-        rows = _decode_rows(content.partition(b"\n")[2], header.schema)
+        rows = tuple(msgspec.json.Decoder(LogRow).decode_lines(content.partition(b"\n")[2]))
     except _UNREADABLE as error:
         raise InvalidLogError("it contains invalid records") from error
     if header.device != name.device or not _has_expected_seqs(name, rows):
@@ -105,12 +106,19 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
     return RowBatch(name.path, name.device, rows)
 
 
-def _decode_rows(lines: bytes, schema: int) -> tuple[LogRow, ...]:
-    """Decode a log's JSON lines, upgrading the rows if they use an older schema version."""
-    if schema == SCHEMA_VERSION:
-        return tuple(msgspec.json.Decoder(LogRow).decode_lines(lines))
-    old_rows = msgspec.json.Decoder(dict[str, Any]).decode_lines(lines)
-    return tuple(msgspec.convert(upgrade_row(row), LogRow) for row in old_rows)
+def drop_superseded(
+    refused: Mapping[LogName, str], listed: Iterable[LogName]
+) -> dict[LogName, str]:
+    """Return the refusals, except of 0.1.0 logs whose rows the upgraded laptop has sent again."""
+    newer = [name for name in listed if name not in refused]
+
+    def is_superseded(old: LogName) -> bool:
+        next_seq = old.first
+        for name in sorted(each for each in newer if each.device == old.device):
+            next_seq = max(next_seq, name.last + 1) if name.first <= next_seq else next_seq
+        return next_seq > old.last
+
+    return {name: why for name, why in refused.items() if why != OLD_LOG or not is_superseded(name)}
 
 
 def _has_expected_seqs(name: LogName, rows: Sequence[LogRow]) -> bool:

@@ -119,15 +119,14 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
         yield store
 
 
-def ingest_inbox(store: Store, inbox: Inbox, accept_unsigned: bool = False) -> PullResult:
+def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     """Ingest the new files in an inbox and write a receipt for each device.
 
-    A read-only inbox is not an error. Its receipts are written on a later run. `accept_unsigned`
-    also ingests the logs of version 0.1.0 that are there now.
+    A read-only inbox is not an error. Its receipts are written on a later run.
     """
     # A laptop that is also the office admits itself.
     admitted = get_admitted_devices(store.database)
-    result = pull_remote(store, inbox, Trust(admitted.__contains__, accept_unsigned))
+    result = pull_remote(store, inbox, Trust(admitted.__contains__))
     data, key = store.folder.path, store.identity.key
     earlier = (each.written_at for each in read_office_receipts(data).values() if each.written_at)
     header = Receipt(

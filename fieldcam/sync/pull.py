@@ -33,7 +33,7 @@ from fieldcam.store.recovery.orphans import has_pulled_files
 from fieldcam.store.signing import format_fingerprint, has_key
 from fieldcam.store.store import Store
 from fieldcam.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
-from fieldcam.sync.logs import InvalidLogError, parse_header, parse_log
+from fieldcam.sync.logs import InvalidLogError, drop_superseded, parse_header, parse_log
 from fieldcam.sync.state import read_kept_logs, read_retired
 from fieldcam.sync.transport import Transport, get_regular_file_size
 from fieldcam.types import DataKind, EntryId
@@ -196,6 +196,8 @@ def _pull_rows(
     while waiting and result.new > before:
         before = result.new
         waiting = _ingest_logs(store, trust, waiting, folder, result)
+    ingested = filter(None, map(LogName.parse, get_ingested_logs(store.database)))
+    result.refused = drop_superseded(result.refused, ingested)
 
 
 def _ingest_logs(
@@ -219,7 +221,7 @@ def _ingest_logs(
             continue
         result.new += arrived.rows[RowOutcome.NEW]
         result.ingested[name] = arrived
-        if arrived.rows[RowOutcome.DEFERRED] or arrived.rows[RowOutcome.UNSIGNED]:
+        if arrived.rows[RowOutcome.DEFERRED]:
             waiting.append(name)
         else:
             (folder / name.path).unlink()

@@ -171,7 +171,7 @@ def user_version(version: int) -> Callable[[Path], object]:
 
 UNREADABLE: dict[str, tuple[Callable[[Path], object], str]] = {
     "newer": (user_version(99), "newer version of fieldcam"),
-    "older": (user_version(1), "development version"),
+    "older": (user_version(1), "with 0.3.0"),
     "damaged": (lambda folder: (folder / DATABASE_NAME).write_bytes(b"x" * 5000), "corrupted"),
     "missing": (lambda folder: (folder / DATABASE_NAME).unlink(), "no database"),
 }

@@ -11,7 +11,7 @@ import pytest
 from postgres_server import postgres
 from sample_annotations import add_every_annotation
 from support.cli import Capture, assert_one_line_error, run
-from support.walks.stored import StoredWalk, small_store, unpack_old_version
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode, FieldcamError, InputError, RemoteError, RemoteUnreachableError
 from fieldcam.store.connection import fetch_rows
@@ -186,24 +186,11 @@ def test_command_never_prints_a_password(capsys: Capture, tmp_path: Path) -> Non
     assert SECRET not in found[2]
 
 
-def test_a_mirror_made_by_version_0_1_0_is_upgraded(tmp_path: Path, address: str) -> None:
-    folder = unpack_old_version(tmp_path) / "laptop"
+def test_a_mirror_made_by_version_0_1_0_is_refused(walk: StoredWalk, address: str) -> None:
     with psycopg.connect(address, autocommit=True) as connection:
-        connection.execute((tmp_path / "mirror.sql").read_bytes())
-    with small_store(folder) as store:
-        update_mirror(store.database, DataKind.FIELD, address)
-    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        assert connection.execute("SELECT count(*) FROM measurements").fetchone() == (72,)
-        assert connection.execute("SELECT to_regclass('reading')").fetchone() == (None,)
-
-
-def test_a_readers_view_that_stops_an_upgrade_is_named(tmp_path: Path, address: str) -> None:
-    folder = unpack_old_version(tmp_path) / "laptop"
-    with psycopg.connect(address, autocommit=True) as connection:
-        connection.execute((tmp_path / "mirror.sql").read_bytes())
-        connection.execute("CREATE VIEW public.mine AS SELECT * FROM fieldcam.fruitlet_now")
-    with small_store(folder) as store, pytest.raises(RemoteError, match=r"view public\.mine"):
-        update_mirror(store.database, DataKind.FIELD, address)
+        connection.execute("CREATE SCHEMA fieldcam; CREATE TABLE fieldcam.reading (id text)")
+    with pytest.raises(RemoteError, match=r"0\.3\.0"):
+        update_mirror(walk.store.database, DataKind.FIELD, address)
 
 
 def test_restored_folder_is_mirrored_completely(tmp_path: Path, address: str) -> None:

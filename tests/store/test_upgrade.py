@@ -1,8 +1,8 @@
-"""Data folders, inboxes and backups that version 0.1.0 (commit 29b97d0) wrote.
+"""Data that version 0.1.0 wrote: refused as it is, but usable once 0.3.0 has upgraded it.
 
-The archive holds two laptops, an inbox with their logs, an office that has ingested the first, and
-a backup. `laptop` has three visits; `annotated` has rows of every kind. The JSON and CSV files are
-the output of version 0.1.0, and mirror.sql is a dump of its PostgreSQL mirror of `laptop`.
+The archive holds two laptops that `fieldcam recover --yes` upgraded, and an inbox and a backup with
+their old logs. `laptop` has three visits; `annotated` has rows of every kind. The JSON and CSV
+files are the output of version 0.1.0.
 """
 
 import csv
@@ -15,14 +15,15 @@ from typing import Any
 
 import pytest
 from support.cli import Capture, run
-from support.sync import Laptop, Office, content
+from support.sync import Laptop, content
 from support.walks.stored import small_store, unpack_old_version
 
 import fieldcam
-from fieldcam.errors import ExitCode, StorageError
+from fieldcam.errors import ExitCode
 from fieldcam.io.block_tables import FRUITLET_COLUMNS
-from fieldcam.store.recovery.repair import recover
 from fieldcam.store.recovery.verify import verify_folder
+from fieldcam.sync.backup import verify_backup
+from fieldcam.sync.logs import OLD_LOG
 
 FORECAST_KEYS = ("initial", "persist", "abscise", "set_pct_of_initial")
 
@@ -48,11 +49,9 @@ def assert_same_forecast(old: Path, folder: Path) -> None:
     assert actual["crop"]["fruit_per_tree"] == pytest.approx(expected["crop"]["fruit_per_tree"])
 
 
-@pytest.mark.parametrize("folder", ["laptop", "office"])
 @pytest.mark.integration
-def test_an_old_folder_is_read_without_being_changed(
-    old: Path, folder: str, capsys: Capture
-) -> None:
+def test_an_old_folder_is_read_without_being_changed(old: Path, capsys: Capture) -> None:
+    folder = "laptop"
     before = (old / folder / "fieldcam.db").read_bytes()
     assert_same_forecast(old, old / folder)
     for command in (("verify",), ("sync", "--status"), ("export", "csv", old / "new.csv")):
@@ -62,15 +61,15 @@ def test_an_old_folder_is_read_without_being_changed(
 
 def test_upgrading_keeps_a_copy_and_the_forecast(old: Path) -> None:
     database = old / "laptop" / "fieldcam.db"
-    entries = query(database, "SELECT id, turn FROM entry ORDER BY id")
+    entries = query(database, "SELECT id, logical_time FROM entry ORDER BY id")
     small_store(old / "laptop").close()
     upgraded = set(query(database, "SELECT id, logical_time FROM entry"))
     assert set(entries) <= upgraded
     # On any machine but the one that wrote the sample, the folder registers a new device.
     devices = {device for (device,) in query(database, "SELECT id FROM device")}
     assert {entry for entry, _ in upgraded - set(entries)} <= devices
-    copy = database.with_name("fieldcam.db.0.1.0")
-    assert query(copy, "SELECT id, turn FROM entry ORDER BY id") == entries
+    copy = database.with_name("fieldcam.db.0.3.0")
+    assert query(copy, "SELECT id, logical_time FROM entry ORDER BY id") == entries
     assert_same_forecast(old, old / "laptop")
     assert verify_folder(old / "laptop").is_ok
 
@@ -102,62 +101,36 @@ def test_annotations_and_reasons_survive(old: Path, capsys: Capture) -> None:
     at = FRUITLET_COLUMNS.index("fruitlet")
     end, marks, capture = map(FRUITLET_COLUMNS.index, ("state", "marks", "capture"))
     photographed = [row[:at] + row[at + 2 : end] for row in after if row[capture]]
-    assert photographed == [row[:at] + row[at + 1 :] for row in before[:-1]]
+    colors = FRUITLET_COLUMNS.index("range_mm")  # Two columns of colors came after it.
+    kept = [row[:at] + row[at + 1 : colors] + row[colors + 2 :] for row in before[:-1]]
+    assert photographed == kept
     # The last row was a count of one hidden fruitlet. Each missing fruitlet now has a row.
     assert sorted(row[marks] for row in after if not row[capture]) == ["", "", "hidden"]
 
 
-def test_a_failed_upgrade_changes_nothing(old: Path) -> None:
-    database = old / "laptop" / "fieldcam.db"
-    query(database, "CREATE TABLE block_alias (in_the_way)")
-    with pytest.raises((StorageError, sqlite3.OperationalError)):
-        small_store(old / "laptop")
-    assert query(database, "PRAGMA user_version") == [(9,)]
-    assert query(database, "SELECT count(*) FROM reading_now") == [(12,)]
-
-
-def test_custom_view_does_not_block_upgrade(old: Path) -> None:
-    database = old / "laptop" / "fieldcam.db"
-    query(database, "CREATE VIEW mine AS SELECT * FROM capture_now")
-    small_store(old / "laptop").close()
-    assert query(database, "SELECT count(*) FROM sqlite_schema WHERE name = 'mine'") == [(1,)]
-
-
-@pytest.mark.parametrize("source", ["inbox", "backup"])
-def test_old_logs_give_the_same_rows_as_an_upgraded_database(old: Path, source: str) -> None:
-    spare = Laptop(old / "spare")
-    assert not spare.pull(old / source).new
-    spare.pull(old / source, accept_unsigned=True)
-    pulled = content(spare.path)
-    for name in ("laptop", "annotated") if source == "inbox" else ("laptop",):
-        # Some other rows have control characters, which neither version accepts from a log.
-        kinds = "'reading', 'association_word', 'missing_word', 'caliper_identity', 'visit_day'"
-        ids = query(old / name / "fieldcam.db", f"SELECT id FROM entry WHERE kind IN ({kinds})")
-        small_store(old / name).close()
-        upgraded = content(old / name)
-        assert [pulled[key] for (key,) in ids] == [upgraded[key] for (key,) in ids]
-
-
-def test_rows_sent_by_both_versions_agree_at_the_office(old: Path) -> None:
-    laptop, office, inbox = Laptop(old / "laptop"), Office(old / "office"), old / "new inbox"
+@pytest.mark.parametrize("remote", ["inbox", "backup"])
+def test_old_logs_are_refused_until_the_upgraded_laptop_sends_them_again(
+    old: Path, remote: str
+) -> None:
+    laptop, spare = Laptop(old / "laptop"), Laptop(old / "spare")
+    before = spare.pull(old / remote)
+    assert not before.new and set(before.refused.values()) == {OLD_LOG}
     laptop.walk(11, days_later=12)
-    laptop.send(inbox)
-    office.admit(laptop)
-    assert office.ingest(inbox).conflicts == 0
-    assert content(office.path).keys() >= content(laptop.path).keys()
+    laptop.send(old / remote)
+    assert len(spare.pull(old / remote).refused) == len(before.refused) - 1
+    assert content(spare.path).keys() >= content(laptop.path).keys()
+    assert verify_backup(old / remote).is_ok == (remote == "backup")
 
 
-def test_a_corrupt_old_database_is_salvaged(old: Path) -> None:
-    database = old / "annotated" / "fieldcam.db"
-    ((page,),) = query(database, "SELECT rootpage FROM sqlite_schema WHERE name = 'event_visit'")
-    ((page_bytes,),) = query(database, "PRAGMA page_size")
-    matches = query(database, "SELECT * FROM association_word ORDER BY id")
-    with database.open("r+b") as file:
-        file.seek((page - 1) * page_bytes)
-        file.write(b"\xff" * page_bytes)
-    repaired = recover(old / "annotated").repair
-    assert repaired is not None and repaired.lost == 0
-    assert query(database, "SELECT * FROM fruitlet_match ORDER BY id") == matches
+@pytest.mark.parametrize("command", ["verify", "growth", "recover --yes", "sync --status"])
+def test_a_folder_that_was_not_upgraded_is_refused_untouched(
+    old: Path, capsys: Capture, command: str
+) -> None:
+    database = old / "laptop" / "fieldcam.db"
+    before = database.with_name("fieldcam.db.0.1.0").replace(database).read_bytes()
+    code, _, err = run(capsys, "--data", old / "laptop", *command.split())
+    assert code == ExitCode.STORAGE and "0.3.0" in err and "recover --yes" in err
+    assert database.read_bytes() == before
 
 
 def test_flat_views_support_common_queries(old: Path) -> None:

@@ -63,11 +63,9 @@ class Laptop:
             steps = push_folder(store.folder, store.database, open_remote(str(target)), str(target))
             return list(steps)
 
-    def pull(self, target: Path | str, accept_unsigned: bool = False) -> PullResult:
+    def pull(self, target: Path | str) -> PullResult:
         with self.opened() as store:
-            return pull_remote(
-                store, open_remote(str(target)), Trust(lambda device: True, accept_unsigned)
-            )
+            return pull_remote(store, open_remote(str(target)), Trust(lambda device: True))
 
     def get_sync_status(self) -> SyncStatus:
         with self.opened() as store:

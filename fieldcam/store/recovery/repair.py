@@ -53,7 +53,6 @@ from fieldcam.store.rows.base import Draft, EntryReason
 from fieldcam.store.rows.orchard import Operator
 from fieldcam.store.store import Store, open_unchecked
 from fieldcam.store.temp_copy import open_pristine
-from fieldcam.store.upgrade import find_table_name, upgrade_row
 from fieldcam.types import DataKind
 
 SQLITE_COMMAND = "sqlite3"
@@ -202,9 +201,7 @@ def _iter_entries(source: Database) -> Iterator[RawRow]:
     seen = set()
     for order in ("ASC", "DESC"):
         with suppress(sqlite3.DatabaseError):
-            for row in map(
-                upgrade_row, source.query(f"SELECT * FROM entry ORDER BY rowid {order}")
-            ):
+            for row in source.query(f"SELECT * FROM entry ORDER BY rowid {order}"):
                 if row["id"] in seen:
                     break
                 if _is_intact(row) and isinstance(row["logical_time"], int):
@@ -213,10 +210,10 @@ def _iter_entries(source: Database) -> Iterator[RawRow]:
 
 
 def _read_row(source: Database, entry: RawRow) -> RawRow | None:
-    sql = f"SELECT * FROM {find_table_name(source, entry['kind'])} WHERE id = ?"
+    sql = f"SELECT * FROM {entry['kind']} WHERE id = ?"
     with suppress(sqlite3.DatabaseError):
         found = next(iter(source.query(sql, [entry["id"]])), None)
-        return upgrade_row(found) if found is not None and _is_intact(found) else None
+        return found if found is not None and _is_intact(found) else None
     return None
 
 

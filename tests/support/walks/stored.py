@@ -66,8 +66,8 @@ def small_store(path: Path, clock: SteppingClock | None = None) -> Store:
 
 
 def unpack_old_version(folder: Path) -> Path:
-    """Unpack the data that version 0.1.0 wrote (see store/test_upgrade.py), and return `folder`."""
-    archive = Path(__file__).parents[2] / "samples" / "written_by_0.1.0.tar.xz"
+    """Unpack the data that version 0.3.0 upgraded (see test_upgrade.py), and return `folder`."""
+    archive = Path(__file__).parents[2] / "samples" / "upgraded_by_0.3.0.tar.xz"
     shutil.unpack_archive(archive, folder)
     return folder
 
