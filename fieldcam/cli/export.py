@@ -16,19 +16,15 @@ from fieldcam.errors import FieldcamError, InputError
 if TYPE_CHECKING:
     from sqlite_utils import Database
 
-    from fieldcam.dataset.export import ColorLookup
     from fieldcam.io.block_tables import TableRow
     from fieldcam.store.read_only import ReadOnlyStore
     from fieldcam.types import (
         BlockRecord,
         BlockSummary,
         CaptureRecord,
-        EntryId,
         ImageU8,
         ReviewedCapture,
     )
-    from fieldcam.types.images import ColorRatio
-    from fieldcam.types.serialization import ResultSchema
 
     FileBuilder = Callable[[Iterable[tuple[ReviewedCapture, ImageU8]]], Iterator[tuple[str, bytes]]]
 
@@ -52,11 +48,6 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     table.add_argument(
         "--captures", type=Path, metavar="CSV", help="also write a table of all photos"
-    )
-    table.add_argument(
-        "--colors",
-        action="store_true",
-        help="add each fruitlet's red/green ratio, which does not measure ripeness",
     )
     wide = add_command(
         formats, "wide", "export a row for each fruitlet and a column for each visit", _run_wide
@@ -102,12 +93,9 @@ def _run_csv(arguments: argparse.Namespace) -> None:
     annotations: list[TableRow] = []
     captures: list[TableRow] = []
     with open_data(arguments.data) as store:
-        colors: ColorLookup = (
-            _make_color_lookup(store) if arguments.colors else lambda capture, result: {}
-        )
         for block in _select_blocks(arguments, store):
             records = list_block_captures(store.database, block.id)
-            rows += iter_fruitlet_rows(store.database, block, records, colors)
+            rows += iter_fruitlet_rows(store.database, block, records)
             if arguments.annotations is not None:
                 annotations += iter_annotation_rows(store.database, block, records)
             if arguments.captures is not None:
@@ -119,24 +107,6 @@ def _run_csv(arguments: argparse.Namespace) -> None:
         if target is not None:
             write_target(target, format_csv_table(names, written).encode())
             narrate(f"Wrote {format_count(len(written), 'row')} to {target}.")
-
-
-def _make_color_lookup(store: ReadOnlyStore) -> ColorLookup:
-    """Return a function that measures the red/green ratio of each fruitlet in a capture.
-
-    For an unreadable capture, the function reports the error on stderr and returns an empty
-    mapping.
-    """
-    from fieldcam.dataset.images import measure_fruit_colors
-
-    def look_up(capture: EntryId, result: ResultSchema) -> dict[int, ColorRatio]:
-        try:
-            return measure_fruit_colors(store.database, capture, result)
-        except FieldcamError as error:
-            narrate(f"Cannot measure the colors in photo {capture}: {error}")
-            return {}
-
-    return look_up
 
 
 def _run_wide(arguments: argparse.Namespace) -> None:

@@ -100,7 +100,7 @@ def _iter_outcomes(
         start_analysis(WorkerConfig(None, data=path), path) as analysis,
     ):
         _check_dates(store.database, arguments.block, found)
-        options = ImportOptions(found.checksums, arguments.accept_confirm, arguments.tag_size_mm)
+        options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
         for each in import_pairs(store, Block(arguments.block), analysis, found.captures, options):
             if isinstance(each, ImportedScan):
                 scans.append(each)

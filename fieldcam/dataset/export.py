@@ -1,6 +1,6 @@
 """The data of stored blocks for export, with all annotations applied."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from sqlite_utils import Database
@@ -20,8 +20,6 @@ from fieldcam.store.queries.history import (
 from fieldcam.store.queries.measurements import get_fruit_names
 from fieldcam.tracking.tracks import Track
 from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
-from fieldcam.types.images import ColorRatio
-from fieldcam.types.serialization import ResultSchema
 
 
 def list_block_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
@@ -62,15 +60,10 @@ def load_reviewed_capture(database: Database, record: CaptureRecord) -> Reviewed
     return ReviewedCapture(record, replace(result, fruitlets=fruitlets), names)
 
 
-ColorLookup = Callable[[EntryId, ResultSchema], Mapping[int, ColorRatio]]
-"""A function that returns the colors of a capture's fruitlets."""
-
-
 def iter_fruitlet_rows(
     database: Database,
     block: BlockSummary,
     records: Sequence[CaptureRecord],
-    colors: ColorLookup,
 ) -> Iterator[TableRow]:
     """Yield a table row for each fruitlet in these captures, unseen, or measured with calipers."""
     clusters = load_block_tracks(database, block.id)
@@ -84,7 +77,7 @@ def iter_fruitlet_rows(
         else:
             parsed = fetch_packed_result(database, record.result.id)
             names = get_fruit_names(database, record.result.id)
-            yield from builder.fruitlet_rows(record, parsed, names, colors(record.id, parsed))
+            yield from builder.fruitlet_rows(record, parsed, names)
     for cluster in clusters:
         for track in cluster.tracks:
             yield from builder.rows_without_photo(cluster.tag_id, track)

@@ -1,4 +1,4 @@
-"""Rectified images of stored captures, and the thumbnails and colors derived from them.
+"""Rectified images of stored captures, and the thumbnails derived from them.
 
 The UI process must not import this module, because it loads OpenCV.
 """
@@ -28,8 +28,6 @@ from fieldcam.types import (
     SavedCapture,
     StereoPair,
 )
-from fieldcam.types.images import ColorRatio, compute_red_green_ratio
-from fieldcam.types.serialization import ResultSchema
 
 
 def load_rectified_left(database: Database, capture: EntryId, calibration: Calibration) -> ImageU8:
@@ -120,21 +118,3 @@ def _number_fruitlets(
     numbers = get_numbers(tracked.tracks)
     refs = {FruitletRef(capture.result, each.id): each for each in result.fruitlets}
     return {str(numbers[ref]): each for ref, each in refs.items() if ref in numbers}
-
-
-def measure_fruit_colors(
-    database: Database, capture: EntryId, result: ResultSchema
-) -> dict[int, ColorRatio]:
-    """Return the red/green ratio of the pixels in each fruitlet's mask, by fruitlet ID.
-
-    Fruitlets for which no ratio can be computed are omitted. Ratios are computed on demand, so old
-    captures have them too. Raises the errors of `load_rectified_pair`.
-    """
-    left = load_rectified_left(database, capture, result.calibration)
-    found = {}
-    for fruitlet in result.fruitlets:
-        mask = fruitlet.mask.to_value()
-        ratio = compute_red_green_ratio(left[mask.region.slices][mask.window])
-        if ratio is not None:
-            found[fruitlet.id] = ratio
-    return found

@@ -11,8 +11,7 @@ from enum import StrEnum
 from itertools import groupby
 
 from fieldcam.errors import AnalysisError, InputError, WorkerStoppedError
-from fieldcam.io.capture_folders import NO_CHECKSUMS, CaptureFile
-from fieldcam.io.checksums import Checksums
+from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.pair_files import PairFiles, read_pair_files
 from fieldcam.session.actions.scans import StoredScan
 from fieldcam.session.blocks import set_tag_size
@@ -183,8 +182,6 @@ class ImportedScan:
 class ImportOptions:
     """The options for importing a folder of pairs."""
 
-    checksums: Checksums = NO_CHECKSUMS
-    """The expected checksums of the images."""
     accepts_confirm: bool = False
     """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
     tag_size_mm: float | None = None
@@ -211,7 +208,7 @@ def import_pairs(
     intake = PairWriter(store, block)
     for _, group in groupby(files, key=lambda file: (file.day, file.tag_id)):
         last = None
-        for outcome in _import_views(intake, reader, group, options.checksums):
+        for outcome in _import_views(intake, reader, group):
             last = last if outcome.storage is StorageOutcome.SKIPPED else outcome.file
             yield outcome
         if last is not None:
@@ -219,12 +216,12 @@ def import_pairs(
 
 
 def _import_views(
-    intake: PairWriter, reader: CaptureAnalyzer, files: Iterable[CaptureFile], checksums: Checksums
+    intake: PairWriter, reader: CaptureAnalyzer, files: Iterable[CaptureFile]
 ) -> Iterator[ImportOutcome]:
     """Store and analyze the pairs of one scan."""
     for file in files:
         try:
-            pair = _read_files(file, checksums)
+            pair = read_pair_files(file)
         except InputError as error:
             yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
             continue
@@ -248,14 +245,6 @@ def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -
     if not has_warning:
         intake.store.transact(scan.finish)
     return ImportedScan(file, listed, bool(listed.used) and not has_warning)
-
-
-def _read_files(file: CaptureFile, checksums: Checksums) -> PairFiles:
-    """Read a pair's files and verify them against the folder's checksums."""
-    pair = read_pair_files(file)
-    for path, content in pair.contents(file):
-        checksums.check(path, content)
-    return pair
 
 
 def _analyze_pair(

@@ -19,7 +19,6 @@ from fieldcam.types import (
     SizeSource,
     is_untagged,
 )
-from fieldcam.types.images import ColorRatio
 from fieldcam.types.serialization import FruitletSchema, ResultSchema
 
 FRUITLET_COLUMNS = (
@@ -28,7 +27,7 @@ FRUITLET_COLUMNS = (
     "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "corrected", "notes",
     "fruitlet", "detection", "fruit", "in_target", "marks",
     "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
-    "flags", "visible_fraction", "score", "range_mm", "red_over_green", "red_over_green_spread",
+    "flags", "visible_fraction", "score", "range_mm",
     "x_px", "y_px", "method", "stereo", "software_version", "simulated",
     "capture", "result", "left_file", "right_file", "without_tag",
     "state", "scan_diameter_mm", "scan_sd_mm",
@@ -74,11 +73,10 @@ class BlockRows:
         record: CaptureRecord,
         result: ResultSchema | None = None,
         names: Mapping[int, str] | None = None,
-        colors: Mapping[int, ColorRatio] | None = None,
     ) -> Iterator[TableRow]:
         """Yield a row for each fruitlet of a capture, or a single row if it has none.
 
-        `names` and `colors` hold the fruit names and color ratios by fruitlet ID.
+        `names` holds the fruit names by fruitlet ID.
         """
         cells = self._cluster_cells(record.tag_id, record.day) | _capture_cells(record)
         if record.result is None or result is None:
@@ -103,7 +101,6 @@ class BlockRows:
                 "calipers_mm": self.calipers_mm.get((record.tag_id, record.day, fruit)),
                 **self._scan_cells(record.tag_id, record.day, seen.number),
                 **_fruitlet_cells(seen, detected[seen.id]),
-                **_color_cells((colors or {}).get(seen.id)),
             }
         if not record.result.fruitlets:
             yield cells
@@ -237,14 +234,4 @@ def _fruitlet_cells(seen: FruitletSummary, detected: FruitletSchema) -> TableRow
         "range_mm": round_optional(detected.range_mm, 1),
         "x_px": round_optional(x_px, 1),
         "y_px": round_optional(y_px, 1),
-    }
-
-
-def _color_cells(ratio: ColorRatio | None) -> TableRow:
-    """Return the red-to-green color ratio columns, or none if the ratio is unknown."""
-    if ratio is None:
-        return {}
-    return {
-        "red_over_green": round_optional(ratio.median, 3),
-        "red_over_green_spread": round_optional(ratio.spread, 3),
     }

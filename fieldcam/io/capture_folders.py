@@ -27,7 +27,6 @@ from fieldcam._util.limits import RIG_FILE, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.errors import InputError
-from fieldcam.io.checksums import Checksums, is_checksum_list, read_checksums
 from fieldcam.types import HIGHEST_TAG_ID
 
 _Shared = TypeVar("_Shared")
@@ -37,7 +36,6 @@ RECORDING_FOLDER = re.compile(r"(\d{1,6})_([12]\d{3}(?:-\d{2}){5})", re.ASCII)
 DATED_CALIBRATION = re.compile(r"\d{4}_\d{2}_\d{2}", re.ASCII)
 IMAGE_SUFFIXES = frozenset({".png", ".jpg", ".jpeg", ".tif", ".tiff", ".pgm", ".ppm"})
 CALIBRATION_FOLDER = "camera_info"
-NO_CHECKSUMS = Checksums()
 DAY_STARTS_AT_HOUR = 4
 """The authors recorded at night, so earlier hours belong to the previous day."""
 SIDES = ("left", "right")
@@ -99,8 +97,6 @@ class CaptureFolder:
     captures: tuple[CaptureFile, ...]
     """Sorted by day, tag and view."""
     problems: tuple[FolderProblem, ...]
-    checksums: Checksums = NO_CHECKSUMS
-    """The checksums listed for its files."""
 
 
 Found = Iterator[CaptureFile | FolderProblem]
@@ -113,12 +109,7 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
             f"The folder {folder} does not exist.", "Specify the folder that contains the captures."
         )
     try:
-        checksums = read_checksums(folder)
         found = list(_read_members(folder))
-        found += [
-            FolderProblem(path, f"{path.name} is listed in {name} but is missing.")
-            for path, name in checksums.missing()
-        ]
     except OSError as error:
         raise InputError(f"Cannot read {folder}: {error.strerror}.") from error
     captures = sorted(item for item in found if isinstance(item, CaptureFile))
@@ -128,7 +119,7 @@ def read_capture_folder(folder: Path) -> CaptureFolder:
             f"{folder} contains no captures.",
             "Expected <YYYY-MM-DD>/<tag>_<n>_left.png and _right.png.",
         )
-    return CaptureFolder(tuple(captures), tuple(problems), checksums)
+    return CaptureFolder(tuple(captures), tuple(problems))
 
 
 def list_visible(folder: Path) -> list[Path]:
@@ -200,7 +191,7 @@ def _parse_time(text: str, pattern: str) -> datetime | None:
 
 
 def _is_sidecar(path: Path) -> bool:
-    return path.name in CALIBRATION_NAMES or is_checksum_list(path)
+    return path.name in CALIBRATION_NAMES
 
 
 def _find_calibration(*folders: Path) -> Path | None:

@@ -1,6 +1,5 @@
 """Loading and validation of a recorded pair's files before they are imported."""
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -23,13 +22,6 @@ class PairFiles:
     calibration: bytes
     is_side_by_side: bool = False
     """Whether `left` and `right` are the same file, which holds both views."""
-
-    def contents(self, file: CaptureFile) -> Iterator[tuple[Path, bytes]]:
-        """Yield the path and content of each of the capture's files."""
-        yield file.left, self.left.content
-        yield file.right, self.right.content
-        if file.calibration is not None:
-            yield file.calibration, self.calibration
 
     @property
     def pixel_format(self) -> PixelFormat:

@@ -492,30 +492,3 @@ def check_size(size_px: tuple[int, int], calibrated_px: tuple[int, int]) -> None
             f"The image is {actual} pixels, but the calibration is for {expected}.",
             "Use the calibration of the camera that took the image.",
         )
-
-
-@dataclass(frozen=True, slots=True)
-class ColorRatio:
-    """Statistics of the per-pixel ratio of red to green.
-
-    The ratio depends on the flash, the sensor's filters and the white balance. It is comparable
-    only for one camera at one setting, and does not measure ripeness.
-    """
-
-    median: float
-    spread: float
-    """The interquartile range."""
-
-
-def compute_red_green_ratio(pixels: npt.NDArray[np.uint8]) -> ColorRatio | None:
-    """Compute the red/green ratio of (N, 3) RGB pixels, ignoring saturated and black ones.
-
-    Returns:
-        The ratio, or None if too few pixels remain or the image is monochrome.
-    """
-    red, green = pixels[:, 0].astype(np.float64), pixels[:, 1].astype(np.float64)
-    known = (red < CLIPPED) & (green < CLIPPED) & (green > 0)
-    if known.sum() < MIN_PIXELS or (pixels == pixels[:, :1]).all():
-        return None
-    low, median, high = np.percentile(red[known] / green[known], (25, 50, 75))
-    return ColorRatio(float(median), float(high - low))

@@ -1,9 +1,8 @@
-"""`fieldcam export csv` with its tables of annotations, captures and colors."""
+"""`fieldcam export csv` with its tables of annotations and captures."""
 
 import csv
 from pathlib import Path
 
-import numpy as np
 import pytest
 from support.cli import Capture, assert_one_line_error, run
 from support.walks.grown import grown_field
@@ -12,7 +11,6 @@ from support.walks.untagged import untagged_field
 
 from fieldcam.errors import ExitCode
 from fieldcam.store.rows.annotations import Note
-from fieldcam.types.images import compute_red_green_ratio
 
 
 @pytest.fixture
@@ -79,18 +77,3 @@ def test_two_tables_cannot_have_same_path(capsys: Capture, tmp_path: Path, optio
     done = run(capsys, "export", "csv", out, option, same)
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert "was specified for two tables" in done[2] and not out.exists()
-
-
-def test_red_green_ratio_excludes_saturated_pixels() -> None:
-    pixels = np.tile(np.array([[60, 120, 30], [255, 120, 30], [90, 0, 30]], np.uint8), (30, 1))
-    found = compute_red_green_ratio(pixels)
-    assert found is not None and (found.median, found.spread) == (0.5, 0.0)
-
-
-@pytest.mark.parametrize(
-    "pixels",
-    [np.full((40, 3), 80), np.full((19, 3), (60, 120, 30)), np.full((40, 3), (255, 255, 30))],
-    ids=["gray", "few", "saturated"],
-)
-def test_ratio_is_unknown_without_color(pixels: np.ndarray) -> None:
-    assert compute_red_green_ratio(pixels.astype(np.uint8)) is None

@@ -1,6 +1,5 @@
 """Recorded pairs are stored intact, once and under the right tag, on any number of runs."""
 
-import hashlib
 import os
 import random
 import signal
@@ -83,7 +82,7 @@ def run(
 def import_found(
     store: Store, found: CaptureFolder, analyst: FakeAnalyst | Encoding, block: str = "North"
 ) -> list[ImportOutcome]:
-    reader, options = ImmediateAnalyzer(analyst), ImportOptions(found.checksums)
+    reader, options = ImmediateAnalyzer(analyst), ImportOptions()
     every = import_pairs(store, Block(block), reader, found.captures, options)
     return [each for each in every if isinstance(each, ImportOutcome)]
 
@@ -389,44 +388,6 @@ def test_simulated_folder_rejects_recorded_pairs(tmp_path: Path, folder: Path) -
         with pytest.raises(StorageError, match="simulated captures only"):
             run(demo, folder, FakeAnalyst())
         assert captures(demo) == [] and list(demo.objects.iter_paths()) == []
-
-
-SUMS = {
-    "SHA256SUMS": ("sha256", "{sum}  {name}"),
-    "md5sums.txt": ("md5", "{sum} *./{name}"),
-    "manifest-sha512.txt": ("sha512", "SHA512 ({name}) = {sum}"),
-    "walk.sha1": ("sha1", "{sum}  {name}\r"),
-}
-
-
-@pytest.mark.parametrize("name", SUMS)
-@pytest.mark.parametrize("place", ["", "2026-05-21", ".."])
-def test_file_with_wrong_checksum_is_skipped(
-    store: Store, folder: Path, name: str, place: str
-) -> None:
-    algorithm, line = SUMS[name]
-    beside = (folder / place).resolve()
-    files = [path for path in sorted(folder.rglob("*.png")) if path.is_relative_to(beside)]
-    lines = [
-        line.format(
-            sum=hashlib.new(algorithm, path.read_bytes()).hexdigest(),
-            name=path.relative_to(beside),
-        )
-        for path in files
-    ]
-    (beside / name).write_text("\n".join(lines), newline="")
-    write_image(folder / f"{THREE[0]}_left.png", 77)
-    (folder / f"{THREE[1]}_left.png").unlink()
-    (folder / f"{THREE[1]}_right.png").unlink()
-    found = read_capture_folder(folder)
-    assert [problem.text for problem in found.problems] == [
-        f"18_1_{side}.png is listed in {name} but is missing." for side in ("left", "right")
-    ]
-    outcomes = import_found(store, found, FakeAnalyst())
-    assert count_outcomes(outcomes) == {"added": 1, "skipped": 1}
-    assert outcomes[0].problem.startswith(
-        f"17_1_left.png is corrupted: it does not match its checksum in {name}"
-    )
 
 
 def test_good_original_repairs_corrupt_copy(store: Store, folder: Path) -> None:
