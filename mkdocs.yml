@@ -47,7 +47,6 @@ nav:
       - how-to/import-and-reprocess.md
       - how-to/import-networks.md
       - how-to/fine-tune-segmentation.md
-      - how-to/fine-tune-stereo.md
       - how-to/train-networks.md
   - Reference:
       - reference/screens.md

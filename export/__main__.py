@@ -1,9 +1,11 @@
 """Train, convert and evaluate the networks. Run `python -m export COMMAND --help` for options."""
 
 import argparse
+import ast
 import os
 import sys
 from importlib import import_module
+from pathlib import Path
 
 COMMANDS = {
     "render-orchard": (
@@ -12,10 +14,11 @@ COMMANDS = {
     ),
     "render-windows": ("data.render_windows", "render training windows of the simulated orchard"),
     "render-sweeps": ("data.render_sweeps", "render clusters from five angles on two days"),
+    "download-frames": ("data.frames", "download and rebuild the eight real frames of fruitlets"),
     "make-masks": ("data.segmentation.teacher", "turn box labels into masks with SAM 2.1"),
     "adapt": ("train.adapt", "adapt the detector to the photos of a data folder"),
     "train-segmentation": ("train.segmentation", "train or fine-tune Mask R-CNN"),
-    "train-stereo": ("train.stereo", "train or fine-tune RAFT-Stereo"),
+    "train-stereo": ("train.stereo", "train RAFT-Stereo on rendered pairs"),
     "convert-backbone": ("convert.backbone", "download DINOv2 and convert it to the backbone"),
     "convert-segmentation": (
         "convert.segmentation",
@@ -40,6 +43,8 @@ COMMANDS = {
     ),
     "evaluate-crowding": ("evaluate.crowding", "count the scans that follow the right cluster"),
     "evaluate-ablation": ("evaluate.ablation", "measure the effect of each sizing correction"),
+    "evaluate-adapt": ("evaluate.adaptation", "measure what adapt gains on unfamiliar fruit"),
+    "evaluate-speed": ("evaluate.speed", "time the analysis of one pair"),
     "capture-study": (
         "evaluate.study_captures",
         "scan the clusters of the simulated growth study",
@@ -49,7 +54,6 @@ COMMANDS = {
         "reproduce the paper's tables on the simulated growth study",
     ),
     "tune-uncertainty": ("evaluate.tune_uncertainty", "fit the size uncertainty model"),
-    "benchmark": ("benchmarks.runner", "measure speed and memory against the paper's method"),
 }
 """The module and summary of each command. Modules load on demand, since many need PyTorch."""
 
@@ -66,9 +70,12 @@ def main() -> int:
     try:
         module = import_module(f"export.{COMMANDS[name][0]}")
     except ModuleNotFoundError as error:
-        parser.error(
-            f"{name} needs {error.name}. Install it with `pip install -e '.[export,simulator]'`."
-        )
+        remedy = f"{name} needs {error.name}. Install it with `pip install -e '.[export]'`."
+        if {"-h", "--help"}.isdisjoint(sys.argv):
+            parser.error(remedy)
+        source = Path(__file__).parent.joinpath(*COMMANDS[name][0].split(".")).with_suffix(".py")
+        print(ast.get_docstring(ast.parse(source.read_text("utf-8"))), remedy, sep="\n\n")
+        return 0
     # Each command parses the remaining arguments itself.
     sys.argv[:2] = [f"{parser.prog} {name}"]
     status: int | None = module.main()

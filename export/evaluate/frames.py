@@ -1,15 +1,15 @@
 """Count the real fruitlets that fieldcam measures in the published frames of the paper's camera.
 
-`python -m export evaluate-frames FOLDER [--models DIR] [--tag ID] [--overlays DIR]` reads left
-images and their `labels.json`. The frames have no right images, so each is laid on a plane at its
-tag's range. This tests the search region, detection, outlines and the verdict, but not depth.
+The frames have no right images, so each is laid on a plane at its tag's range. This tests the
+search region, detection, outlines and the verdict, but not depth. A result is called held out only
+if the network's own record shows that it was not trained on the frames.
 """
 
 import argparse
 import math
 import sys
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import cv2
@@ -17,15 +17,16 @@ import numpy as np
 from scipy.optimize import linear_sum_assignment
 
 from export.common import format_markdown_table, run_command
-from export.data.frames import FRAME_CAMERA, Frame, FrameFruitlet, read_frames
+from export.data.frames import FRAME_CAMERA, FRAMES, Frame, FrameFruitlet, is_held_out, read_frames
 from export.evaluate.photos import add_noise
 from fieldcam.cli.arguments import Parser, parse_count
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image, write_png
 from fieldcam.report.overlay import draw_overlay
 from fieldcam.types import AnalysisResult, Fruitlet, ImageU8, Status, StereoPair
-from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.segmentation import MIN_FAINT_SCORE, Segmenter
 
 MATCH_WIDTHS, MIN_MATCH_PX = 0.7, 18.0
 """A detection is a labeled fruitlet if their centers are nearer than the larger of these."""
@@ -44,6 +45,8 @@ class FrameOutcome:
     frame: Frame
     result: AnalysisResult
     pointed: AnalysisResult
+    ranked: tuple[tuple[float, bool], ...]
+    """The score of each detection, faint or not, in the labeled area, and whether it is right."""
 
     def match(self, result: AnalysisResult) -> list[tuple[FrameFruitlet, Fruitlet]]:
         """Pair labels and detections one to one by the distance between their centers."""
@@ -71,9 +74,8 @@ class FrameOutcome:
         found = [each for label, each in pairs if label.clear]
         members = [each for each in found if each.in_target]
         matched = [each for _, each in pairs]
-        false = sum(
-            self._is_labeled_area(each) for each in self.result.target if each not in matched
-        )
+        unmatched = (each for each in self.result.target if each not in matched)
+        false = sum(_is_labeled_area(frame, each.center_px) for each in unmatched)
         status = self.result.verdict.status
         return {
             "frames": 1,
@@ -87,13 +89,6 @@ class FrameOutcome:
             and frame.tag_range_mm >= MIN_RANGE_MM,
             "false ACCEPT": status is Status.ACCEPT and (false > 0 or len(members) < clear),
         }
-
-    def _is_labeled_area(self, fruitlet: Fruitlet) -> bool:
-        frame, at_px = self.frame, fruitlet.center_px
-        px_per_mm = FRAME_CAMERA.px_per_mm(frame.tag_range_mm)
-        tag_px = np.mean(frame.tag_corners, axis=0)[:2]
-        fruit_px = min(math.dist(at_px, each.center_px) for each in frame.fruitlets)
-        return fruit_px < LABELED_MM * px_per_mm or math.dist(at_px, tag_px) < CARD_MM * px_per_mm
 
 
 def lay_on_plane(left: ImageU8, frame: Frame) -> StereoPair:
@@ -112,11 +107,47 @@ def lay_on_plane(left: ImageU8, frame: Frame) -> StereoPair:
     return add_noise(left, np.where(card[..., None], warped, right).astype(np.uint8))
 
 
+def _is_labeled_area(frame: Frame, at_px: tuple[float, float]) -> bool:
+    px_per_mm = FRAME_CAMERA.px_per_mm(frame.tag_range_mm)
+    tag_px = np.mean(frame.tag_corners, axis=0)[:2]
+    fruit_px = min(math.dist(at_px, each.center_px) for each in frame.fruitlets)
+    return fruit_px < LABELED_MM * px_per_mm or math.dist(at_px, tag_px) < CARD_MM * px_per_mm
+
+
+def rank_detections(
+    segmenter: Segmenter, image: ImageU8, frame: Frame
+) -> Iterator[tuple[float, bool]]:
+    """Yield each score in the labeled area, and whether it is the best for a clear fruitlet.
+
+    Detections of unclear fruitlets are neither right nor wrong, and are left out.
+    """
+    px_per_mm, free = FRAME_CAMERA.px_per_mm(frame.tag_range_mm), list(frame.fruitlets)
+    found = segmenter.segment(image, None, px_per_mm).instances
+    for each in sorted(found, key=lambda each: -each.score):
+        x, y = np.reshape(each.box_px, (2, 2)).mean(axis=0).tolist()
+        label = min(free, key=lambda label: math.dist(label.center_px, (x, y)), default=None)
+        reach_px = max(MATCH_WIDTHS * label.width_px, MIN_MATCH_PX) if label else 0.0
+        if label and math.dist(label.center_px, (x, y)) < reach_px:
+            free.remove(label)
+            yield from [(each.score, True)] * label.clear
+        elif _is_labeled_area(frame, (x, y)):
+            yield each.score, False
+
+
+def compute_average_precision(ranked: Iterable[tuple[float, bool]], labeled: int) -> float:
+    """Return the area under the interpolated precision-recall curve (Everingham et al. 2010)."""
+    is_right = np.array([each for _, each in sorted(ranked, key=lambda each: -each[0])], bool)
+    precisions = np.cumsum(is_right) / np.arange(1, len(is_right) + 1)
+    return float(np.maximum.accumulate(precisions[::-1])[::-1][is_right].sum() / labeled)
+
+
 def measure_frames(
-    pipeline: Pipeline, folder: Path, tag: int | None = None, overlays: Path | None = None
+    models: Models, folder: Path, tag: int | None = None, overlays: Path | None = None
 ) -> Iterator[FrameOutcome]:
     """Analyze a folder's frames, or those of one tag, and optionally write their overlays."""
-    for name, frame in read_frames(folder).items():
+    pipeline = Pipeline.from_models(models)
+    eager = Segmenter.from_model(replace(models.segmentation, score_threshold=MIN_FAINT_SCORE))
+    for name, frame in read_frames().items():
         if tag in (None, frame.tag):
             pair = lay_on_plane(read_image(folder / name), frame)
             points = [each.center_px for each in frame.fruitlets if each.clear]
@@ -124,9 +155,9 @@ def measure_frames(
             if overlays is not None:
                 overlays.mkdir(parents=True, exist_ok=True)
                 write_png(overlays / name, draw_overlay(pair.left, result, name))
-            yield FrameOutcome(
-                frame, result, pipeline.analyze(pair, FRAME_CAMERA, manual_px=points)
-            )
+            pointed = pipeline.analyze(pair, FRAME_CAMERA, manual_px=points)
+            ranked = tuple(rank_detections(eager, pair.left, frame))
+            yield FrameOutcome(frame, result, pointed, ranked)
 
 
 def format_frame_table(columns: Mapping[str, Sequence[FrameOutcome]]) -> str:
@@ -135,6 +166,9 @@ def format_frame_table(columns: Mapping[str, Sequence[FrameOutcome]]) -> str:
     for outcomes in columns.values():
         counts = [each.count() for each in outcomes]
         cells = {label: str(sum(each[label] for each in counts)) for label in counts[0]}
+        ranked = (each for outcome in outcomes for each in outcome.ranked)
+        average = compute_average_precision(ranked, int(cells["clearly visible fruitlets"]))
+        cells["average precision (AP)"] = f"{average:.2f}"
         errors = [error for each in outcomes for error in each.compute_width_errors(each.result)]
         cells["width against the labels: bias"] = f"{np.mean(errors):+.1%}" if errors else "-"
         cells["width against the labels: MAE"] = f"{np.abs(errors).mean():.1%}" if errors else "-"
@@ -144,22 +178,25 @@ def format_frame_table(columns: Mapping[str, Sequence[FrameOutcome]]) -> str:
 
 
 def measure_held_out(runs: Path, folder: Path) -> dict[str, list[FrameOutcome]]:
-    """Measure the frames with networks that were not trained on them.
+    """Measure the frames with each training run in `runs` that is named `no-frames*`.
 
-    `runs` holds the training runs `no-frames` and, for each tag, `without-TAG`.
+    Raises:
+        InputError: If there is no such run, or one has no record that it never saw the frames.
     """
-
-    def measure(run: str, tag: int | None) -> list[FrameOutcome]:
-        pipeline = Pipeline.from_models(find_models(named=runs / run))
-        return list(measure_frames(pipeline, folder, tag))
-
-    tags = sorted({frame.tag for frame in read_frames(folder).values()})
-    return {
-        "trained without any frame": measure("no-frames", None),
-        "trained on the other tags": [
-            each for tag in tags for each in measure(f"without-{tag}", tag)
-        ],
-    }
+    columns = {}
+    for run in sorted(runs.glob("no-frames*")):
+        models = find_models(named=run)
+        if not is_held_out(models.segmentation.metadata):
+            raise InputError(
+                f"{run} may have been trained on the frames, so its result is not held out.",
+                "Train it with --start fresh and without --frames.",
+            )
+        columns[f"held out ({run.name})"] = list(measure_frames(models, folder))
+    if not columns:
+        raise InputError(
+            f"{runs} has no run named no-frames.", "See docs/how-to/train-networks.md."
+        )
+    return columns
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -169,19 +206,24 @@ def main(argv: list[str] | None = None) -> int:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("folder", type=Path, help="folder with the frames and labels.json")
+    parser.add_argument(
+        "folder", type=Path, nargs="?", default=FRAMES, help="output of download-frames"
+    )
+    parser.add_argument("--runs", type=Path, metavar="DIR", help="also test these held-out runs")
     parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
     parser.add_argument("--tag", type=parse_count, metavar="ID", help="use only this tag's frames")
     parser.add_argument("--overlays", type=Path, metavar="DIR", help="folder for annotated images")
 
     def run() -> None:
         options = parser.parse_args(argv)
-        pipeline = Pipeline.from_models(find_models(named=options.models))
-        outcomes = list(measure_frames(pipeline, options.folder, options.tag, options.overlays))
+        models, tag = find_models(named=options.models), options.tag
+        if not options.folder.is_dir():
+            raise InputError(f"{options.folder} does not exist.", "Run `make download-frames`.")
+        outcomes = list(measure_frames(models, options.folder, tag, options.overlays))
         if not outcomes:
-            raise InputError(
-                f"{options.folder} has no such frames.", "Check --tag and labels.json."
-            )
-        sys.stdout.write(format_frame_table({"": outcomes}))
+            raise InputError(f"No frame has the tag {tag}.")
+        label = "held out" if is_held_out(models.segmentation.metadata, tag) else "not held out"
+        columns = measure_held_out(options.runs, options.folder) if options.runs else {}
+        sys.stdout.write(format_frame_table(columns | {label: outcomes}))
 
     return run_command(run)

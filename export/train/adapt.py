@@ -3,7 +3,8 @@
 `python -m export adapt --data DIR` trains the detector on the accepted photos of most clusters and
 tests it on the others. If it makes fewer errors than the network in use, it is installed in the
 data folder, and all stored photos are analyzed again, so that the change cannot look like growth.
-The mask branch, which decides the sizes, is not trained.
+The mask branch, which decides the sizes, is not trained. With a network of your own, give its
+weights with `--start`.
 
 An interrupted run continues when it is started again. `--undo` returns to the previous network.
 """
@@ -15,6 +16,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import torch
@@ -24,7 +26,9 @@ from sqlite_utils import Database
 from export.common import format_comparison, run_command, split_fold
 from export.convert.segmentation import BUNDLED_WEIGHTS, export_network
 from export.data.segmentation.clusters import ClusterPhoto, cut_cluster, make_cluster_source
-from export.models.mask_rcnn import load_weights
+from export.data.segmentation.dataset import compute_fingerprint, record_seen
+from export.models.mask_rcnn import FruitletMaskRCNN, load_weights
+from export.train.resume import add_device_argument
 from export.train.segmentation_metrics import score_segmenter, score_windows
 from export.train.segmentation_trainer import Schedule, cache_crops, train_detector
 from fieldcam._util.atomic import write_durably
@@ -109,12 +113,35 @@ def _load_photo(database: Database, record: CaptureRecord) -> ClusterPhoto | Non
     )
 
 
-def adapt(data: Path, steps: int, threads: int) -> None:
+def fit_detector(
+    start: Path, photos: Sequence[ClusterPhoto], schedule: Schedule, backbone: Backbone, work: Path
+) -> tuple[FruitletMaskRCNN, dict[str, Any]]:
+    """Return the weights `start` with their detector trained on photos, and their new metadata.
+
+    The features and checkpoints are kept in the folder `work`.
+    """
+    source = make_cluster_source(photos)
+    crops = cache_crops(source, min(CROPS_PER_PHOTO * len(photos), MAX_CROPS), backbone, work)
+    model, metadata = load_weights(start)
+    train_detector(model, [(crops, 1.0)], schedule, work)
+    is_bundled = start == BUNDLED_WEIGHTS
+    return model, record_seen(metadata, "detector", [source]) | {"has_bundled_masks": is_bundled}
+
+
+def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> None:
     """Train and test a detector on a data folder's photos, and install it if it is better.
 
     Raises:
-        InputError: If the folder has too few clusters with accepted photos.
+        InputError: If the folder has too few clusters with accepted photos, or if it has a custom
+            network but `start` does not name its weights.
     """
+    current = find_models(data).segmentation
+    is_custom = current.origin is Origin.USER and not current.metadata.get("has_bundled_masks")
+    if is_custom and start is None:
+        raise InputError(
+            f"{data} uses a network of your own, whose mask branch would be replaced.",
+            "Pass its weights, the model.safetensors of train-segmentation, with --start.",
+        )
     clusters = run_query(data, load_clusters)
     if len(clusters) < MIN_CLUSTERS:
         raise InputError(
@@ -130,12 +157,11 @@ def adapt(data: Path, steps: int, threads: int) -> None:
         f"Training on {format_count(len(train), 'photo')}, with {len(held_out)} held out.\n"
     )
     torch.set_num_threads(threads)
-    source, backbone = make_cluster_source(train), Backbone.from_file(BACKBONE_PATH, threads)
-    work = user_cache_path("fieldcam") / "adapt" / f"{source.fingerprint}-{steps}"
-    crops = cache_crops(source, min(CROPS_PER_PHOTO * len(train), MAX_CROPS), backbone, work)
-    model, metadata = load_weights(BUNDLED_WEIGHTS)
-    train_detector(model, [(crops, 1.0)], Schedule(steps, RATE), work)
-    current, windows = find_models(data).segmentation, [each.window for each in held_out]
+    start, backbone = start or BUNDLED_WEIGHTS, Backbone.from_file(BACKBONE_PATH, threads)
+    run = compute_fingerprint([make_cluster_source(train).fingerprint, start, schedule])
+    work = user_cache_path("fieldcam") / "adapt" / run
+    model, metadata = fit_detector(start, train, schedule, backbone, work)
+    windows = [each.window for each in held_out]
     before = score_segmenter(Segmenter.from_model(current), windows)
     after = score_windows(model, backbone, windows)
     sys.stdout.write(format_comparison("photos", before.by_label, after.by_label))
@@ -181,7 +207,12 @@ def _run(options: argparse.Namespace) -> None:
     if options.undo and (not pending.exists() or (pending.parent / PREVIOUS_NAME).exists()):
         undo(data)
     elif not pending.exists():
-        adapt(data, options.steps, options.threads)
+        adapt(
+            data,
+            options.start,
+            Schedule(options.steps, RATE, device=options.device),
+            options.threads,
+        )
     if pending.exists():
         if run_fieldcam(["--data", str(data), "reprocess", "--use"]):
             raise StorageError(
@@ -199,6 +230,10 @@ def main(argv: Sequence[str] | None = None) -> int:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--data", type=Path, metavar="DIR", help="the data folder")
+    parser.add_argument(
+        "--start", type=Path, metavar="WEIGHTS", help="initial weights (default: the bundled ones)"
+    )
+    add_device_argument(parser)
     parser.add_argument("--undo", action="store_true", help="return to the previous network")
     parser.add_argument(
         "--steps", type=parse_positive_count, default=300, help="training steps (default: 300)"

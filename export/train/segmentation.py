@@ -11,7 +11,10 @@ again continues where it stopped.
 import argparse
 import sys
 from collections.abc import Sequence
+from copy import deepcopy
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import torch
 
@@ -24,6 +27,7 @@ from export.data.segmentation.dataset import (
     make_pasted_source,
     make_photo_source,
     make_rendered_source,
+    record_seen,
 )
 from export.data.segmentation.labels import (
     LabeledImage,
@@ -33,8 +37,15 @@ from export.data.segmentation.labels import (
 )
 from export.data.shards import find_shards
 from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
+from export.train.resume import add_device_argument
 from export.train.segmentation_metrics import score_windows
-from export.train.segmentation_trainer import Schedule, cache_crops, train_detector, train_masks
+from export.train.segmentation_trainer import (
+    CachedCrop,
+    Schedule,
+    cache_crops,
+    train_detector,
+    train_masks,
+)
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, parse_positive_number
 from fieldcam.errors import InputError
 from fieldcam.vision.backbone import Backbone
@@ -45,7 +56,7 @@ MASK_WEIGHTS = {"photo": 0.14, "rendered": 0.62, "pasted": 0.24}
 """The relative number of crops from each source that is present."""
 MAX_CLUSTER_CROPS = 800
 """More crops of a few frames add nothing."""
-MAX_SCORED_IMAGES = 40
+MAX_SCORED_IMAGES, MAX_CURVE_IMAGES = 40, 10
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -56,8 +67,7 @@ def main(argv: list[str] | None = None) -> int:
 def _train(options: argparse.Namespace) -> None:
     torch.set_num_threads(options.threads)
     torch.manual_seed(options.seed)
-    is_fresh = str(options.start) == FRESH
-    model, metadata = (FruitletMaskRCNN().eval(), {}) if is_fresh else load_weights(options.start)
+    model, metadata = _load_start(options)
     photos: Sequence[LabeledImage] = ()
     held_out: Sequence[LabeledImage] = ()
     if options.labels is not None:
@@ -65,19 +75,36 @@ def _train(options: argparse.Namespace) -> None:
         images = load_labeled_images(options.labels, classes)
         photos, held_out = split_images(images, options.folds, options.fold)
     box_sources, mask_sources = _find_sources(options, photos)
-    if is_fresh and not (mask_sources and options.mask_steps and options.detector_steps):
+    if str(options.start) == FRESH and options.mask_steps and not mask_sources:
         raise InputError(
-            "A new network needs masks, and steps for both of its parts.",
-            "Add masks with `python -m export make-masks`, or start from trained weights.",
+            "A new mask branch needs masks.",
+            "Add them with `python -m export make-masks`, or pass --mask-steps 0.",
         )
     backbone = Backbone.from_file(BACKBONE_PATH, options.threads)
     scored = held_out[:MAX_SCORED_IMAGES]
     before = score_windows(model, backbone, (each.read() for each in scored))
+    schedule = Schedule(
+        options.detector_steps, options.rate, options.batch, options.seed, options.device
+    )
+
+    def validate() -> dict[str, float | None]:
+        windows = (each.read() for each in scored[:MAX_CURVE_IMAGES])
+        return (
+            score_windows(deepcopy(model).cpu().eval(), backbone, windows).by_label
+            if scored
+            else {}
+        )
+
     if options.detector_steps:
-        _train_detector(model, box_sources, backbone, options)
+        crops = _cache_sources(box_sources, backbone, options)
+        train_detector(model, crops, schedule, options.out, validate)
+        metadata = record_seen(metadata, "detector", box_sources)
     if options.mask_steps and mask_sources:
-        schedule = Schedule(options.mask_steps, options.rate, options.batch, options.seed)
-        train_masks(model, [(s, MASK_WEIGHTS[s.name]) for s in mask_sources], schedule, options.out)
+        weighted = [(each, MASK_WEIGHTS[each.name]) for each in mask_sources]
+        train_masks(
+            model, weighted, replace(schedule, steps=options.mask_steps), options.out, validate
+        )
+        metadata = record_seen(metadata, "masks", mask_sources)
     save_weights(model, metadata, options.out / "model.safetensors")
     path = export_network(model, metadata, options.out)
     advice = "To use the network, run"
@@ -87,6 +114,20 @@ def _train(options: argparse.Namespace) -> None:
         if not after.is_better_than(before):
             advice = "The new network is not better than before. To use it anyway, run"
     sys.stdout.write(f"{advice}: fieldcam models add segmentation {path}\n")
+
+
+def _load_start(options: argparse.Namespace) -> tuple[FruitletMaskRCNN, dict[str, Any]]:
+    """Return the initial model and its metadata. A fresh one keeps the parts without steps."""
+    if str(options.start) != FRESH:
+        return load_weights(options.start)
+    model, metadata = load_weights(BUNDLED_WEIGHTS)
+    fresh = FruitletMaskRCNN().eval()
+    for part, steps in (("detector", options.detector_steps), ("masks", options.mask_steps)):
+        if steps:
+            setattr(model, part, getattr(fresh, part))
+            metadata["seen"][part] = []
+    # The calibration of the sizes belongs to the bundled mask branch.
+    return model, {"seen": metadata["seen"]} if options.mask_steps else metadata
 
 
 def _find_sources(
@@ -101,22 +142,18 @@ def _find_sources(
         rendered = [make_rendered_source(shards), *(make_pasted_source(shards, s) for s in boxes)]
         boxes, masks = boxes + rendered, masks + rendered
     if options.frames:
-        frames = read_frames(options.frames).items()
-        kept = [
-            load_frame(options.frames, *each) for each in frames if each[1].tag != options.skip_tag
-        ]
-        boxes += [make_cluster_source(kept)] if kept else []
+        frames = {k: f for k, f in read_frames().items() if f.tag != options.skip_tag}
+        cut = [load_frame(options.frames, *each) for each in frames.items()]
+        boxes.append(replace(make_cluster_source(cut), seen=tuple(frames)))
     if not boxes:
         raise InputError("No training data was given.", "Specify a folder of labeled images.")
     return boxes, masks
 
 
-def _train_detector(
-    model: FruitletMaskRCNN,
-    sources: Sequence[Source],
-    backbone: Backbone,
-    options: argparse.Namespace,
-) -> None:
+def _cache_sources(
+    sources: Sequence[Source], backbone: Backbone, options: argparse.Namespace
+) -> list[tuple[list[CachedCrop], float]]:
+    """Return the cached crops of each source, with its weight in the batches."""
     # Adding frames must not change the other counts, whose features may be cached already.
     total = sum(DETECTOR_WEIGHTS[each.name] for each in sources if each.name != "cluster")
     cache, crops = options.cache or options.out / "features", []
@@ -127,8 +164,7 @@ def _train_detector(
             min(options.crops, MAX_CLUSTER_CROPS) if is_cluster else options.crops * weight / total
         )
         crops.append((cache_crops(source, max(round(count), 1), backbone, cache), weight))
-    schedule = Schedule(options.detector_steps, options.rate, options.batch, options.seed)
-    train_detector(model, crops, schedule, options.out)
+    return crops
 
 
 def _build_parser() -> Parser:
@@ -152,8 +188,10 @@ def _build_parser() -> Parser:
         "--start",
         type=Path,
         default=BUNDLED_WEIGHTS,
-        help=f"initial weights (default: the bundled ones), or {FRESH} to train from scratch",
+        help=f"initial weights (default: the bundled ones), or {FRESH} for random ones in the"
+        " parts that are trained",
     )
+    add_device_argument(parser)
     for name, parse, default, meaning in (
         ("--crops", parse_positive_count, 1500, "crops whose features are cached, 0.4 MB each"),
         ("--detector-steps", parse_count, 400, "training steps of the detector"),

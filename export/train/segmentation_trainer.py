@@ -8,7 +8,7 @@ and a run that is started again continues where it stopped.
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, replace
 from io import BytesIO
 from pathlib import Path
 from threading import Event
@@ -23,7 +23,7 @@ from export.models.checkpoints import WeightsError
 from export.models.detector import IGNORED, PATCH_UNITS, Target
 from export.models.mask_rcnn import FruitletMaskRCNN
 from export.train.optimizer import Muon
-from export.train.resume import handle_stop_signals, open_checkpoint, save_checkpoint
+from export.train.resume import append_line, handle_stop_signals, open_checkpoint, save_checkpoint
 from fieldcam._util.atomic import write_durably
 from fieldcam.cli.console import format_time_left
 from fieldcam.vision.backbone import Backbone
@@ -36,6 +36,9 @@ WARMUP_STEPS = 40
 CLIP_NORM = 5.0
 WEIGHT_DECAY = 0.05
 CHECKPOINT_EVERY_S = 60.0
+VALIDATIONS = 5
+Validate = Callable[[], Mapping[str, float | None]]
+"""A function that scores the model in training on held-out images."""
 CachedCrop = tuple[Tensor, Target]
 """A crop's (C, h, w) float16 features, and its target in the detector's coordinates."""
 
@@ -48,6 +51,7 @@ class Schedule:
     rate: float
     batch: int = 16
     seed: int = 1
+    device: str = "cpu"
 
     def compute_rate(self, step: int) -> float:
         """Return the learning rate of a step, counting from zero."""
@@ -92,6 +96,7 @@ def train_detector(
     crops: Sequence[tuple[Sequence[CachedCrop], float]],
     schedule: Schedule,
     folder: Path,
+    validate: Validate = dict,
 ) -> None:
     """Train the detector on groups of cached crops, each with its weight in the batches.
 
@@ -108,10 +113,12 @@ def train_detector(
         batch = torch.stack([each.float() for each in features]).contiguous(
             memory_format=torch.channels_last
         )
-        return model.detector.compute_losses(batch, list(targets))
+        return model.detector.compute_losses(
+            batch.to(schedule.device), _move(targets, schedule.device)
+        )
 
     contents = [features.numpy().tobytes() for group, _ in crops for features, _ in group[:5]]
-    _fit(model.detector, compute_losses, schedule, folder / "detector.pt", contents)
+    _fit(model.detector, compute_losses, schedule, folder / "detector.pt", contents, validate)
 
 
 def train_masks(
@@ -119,6 +126,7 @@ def train_masks(
     sources: Sequence[tuple[Source, float]],
     schedule: Schedule,
     folder: Path,
+    validate: Validate = dict,
 ) -> None:
     """Train the mask branch on sources of masks, each with its weight in the batches.
 
@@ -134,10 +142,12 @@ def train_masks(
         targets = [
             make_target(each) | {"masks": torch.from_numpy(each.masks) / 255} for each in samples
         ]
-        return model.compute_mask_losses(images.float(), targets)
+        return model.compute_mask_losses(
+            images.float().to(schedule.device), _move(targets, schedule.device)
+        )
 
     contents = [source.fingerprint for source, _ in sources]
-    _fit(model.masks, compute_losses, schedule, folder / "masks.pt", contents)
+    _fit(model.masks, compute_losses, schedule, folder / "masks.pt", contents, validate)
 
 
 def _fit(
@@ -146,31 +156,41 @@ def _fit(
     schedule: Schedule,
     checkpoint: Path,
     contents: Sequence[object],
+    validate: Validate,
 ) -> None:
-    """Run or resume a schedule. `contents` identifies the data, so other runs are not resumed."""
-    part.to(memory_format=torch.channels_last).train()
-    optimizer = Muon(part.parameters(), lr=schedule.rate, weight_decay=WEIGHT_DECAY)
+    """Run or resume a schedule, logging the loss and validation curves beside the checkpoint.
+
+    `contents` identifies the data, so that other runs are not resumed.
+    """
     # Bytes, because a sum would depend on the number of threads.
     start = [each.detach().numpy().tobytes() for each in part.parameters()]
-    run, first = compute_fingerprint([*contents, asdict(schedule), start]), 0
+    part.to(schedule.device).to(memory_format=torch.channels_last).train()
+    optimizer = Muon(part.parameters(), lr=schedule.rate, weight_decay=WEIGHT_DECAY)
+    run, first = compute_fingerprint([*contents, replace(schedule, device=""), start]), 0
     if checkpoint.exists():
         with open_checkpoint(checkpoint) as saved:
             first = saved[run]  # Another run's checkpoint lacks this key, and is rejected.
             part.load_state_dict(saved["model"])
             optimizer.load_state_dict(saved["optimizer"])
     # Without hardware support, bfloat16 is much slower than float32.
-    is_fast = torch.cpu.get_capabilities().get("avx512_bf16", False)
+    is_fast = schedule.device == "cpu" and torch.cpu.get_capabilities().get("avx512_bf16", False)
     stop, started_s = Event(), time.monotonic()
     saved_s, recent = started_s, []
     with handle_stop_signals(stop.set):
         for step in range(first, schedule.steps):
             rng = np.random.default_rng([schedule.seed, step])
             torch.manual_seed(int(rng.integers(2**31)))
-            with torch.autocast("cpu", torch.bfloat16, enabled=is_fast):
+            with (
+                torch.autocast("cpu", torch.bfloat16, enabled=is_fast),
+                torch.device(schedule.device),
+            ):
                 losses = compute_losses(rng)
             if losses:
                 recent.append(_update(optimizer, losses, schedule.compute_rate(step)))
             done, now_s = step + 1, time.monotonic()
+            if done * VALIDATIONS % schedule.steps < VALIDATIONS:
+                line = {"step": done, "loss": recent[-1] if recent else None, **validate()}
+                append_line(checkpoint.with_suffix(".jsonl"), line)
             if stop.is_set() or done == schedule.steps or now_s - saved_s > CHECKPOINT_EVERY_S:
                 state = {"model": part.state_dict(), "optimizer": optimizer.state_dict()}
                 save_checkpoint({run: done, **state}, checkpoint)
@@ -184,7 +204,11 @@ def _fit(
                 saved_s, recent = now_s, []
             if stop.is_set():
                 raise KeyboardInterrupt
-    part.eval()
+    part.cpu().eval()
+
+
+def _move(targets: Sequence[Target], device: str) -> list[Target]:
+    return [{name: value.to(device) for name, value in each.items()} for each in targets]
 
 
 def _update(optimizer: Muon, losses: Mapping[str, Tensor], rate: float) -> float:

@@ -1,30 +1,21 @@
-"""Fine-tune RAFT-Stereo on custom pairs, or train it as the bundled network was.
+"""Train RAFT-Stereo on rendered pairs, as the bundled network was.
 
-To fine-tune, run `python -m export train-stereo PAIRS --out lab`. PAIRS is a folder of rectified
-pairs, with or without ground-truth disparities, or a fieldcam data folder. The output is an ONNX
-file for `fieldcam models add stereo`.
-
-To train the whole network, run `python -m export train-stereo --data export/.cache/orchard
---photographs PHOTOGRAPHS --out export/.cache/stereo --start weights.safetensors`.
-
-Both modes resume from the last checkpoint when they are run again.
+docs/how-to/train-networks.md has the commands. A run that is started again continues from its last
+checkpoint.
 """
 
 import argparse
 from pathlib import Path
 
-from export.common import FRESH, WEIGHTS, add_fold_arguments, run_command
+from export.common import FRESH, WEIGHTS, run_command
 from export.data.segmentation.yolo import find_label_files, try_read_image
 from export.data.shards import check_shards
 from export.models.raft import BUNDLED, RaftStereo
-from export.train.stereo_finetune import train_on_pairs
+from export.train.resume import add_device_argument
 from export.train.stereo_state import load_network
 from export.train.stereo_trainer import RenderedPairSource, StereoConfig, StereoTrainer
 from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count, parse_positive_number
 from fieldcam.errors import InputError
-
-CROP_STEP = 32
-"""Crop sizes must be a multiple of this, because of the network's coarsest level."""
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -33,10 +24,6 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _train(options: argparse.Namespace) -> None:
-    if options.pairs is None and options.data is None:
-        raise InputError("No training data was given.", "Specify a folder of stereo pairs.")
-    if options.crop % CROP_STEP:
-        raise InputError(f"Invalid crop size of {options.crop} px. Use a multiple of {CROP_STEP}.")
     start = None if str(options.start) == FRESH else options.start
     network = load_network(start)[0] if start else RaftStereo(BUNDLED)
     config = StereoConfig(
@@ -48,10 +35,8 @@ def _train(options: argparse.Namespace) -> None:
         seed=options.seed,
         threads=options.threads,
         bfloat16=options.bfloat16,
+        device=options.device,
     )
-    if options.pairs is not None:
-        train_on_pairs(options, config, network)
-        return
     check_shards(options.data)
     pairs = RenderedPairSource(
         options.data,
@@ -97,29 +82,20 @@ def _build_parser() -> Parser:
         action="store_true",
         help="use bfloat16, which is faster on CPUs that support it",
     )
-    finetuning = parser.add_argument_group("fine-tuning on custom pairs")
-    finetuning.add_argument("pairs", type=Path, nargs="?", help="folder of stereo pairs")
-    finetuning.add_argument(
-        "--batch", type=parse_positive_count, default=4, help="pairs per training step"
+    add_device_argument(parser)
+    parser.add_argument(
+        "--data", type=Path, required=True, help="folder of rendered shards, with train/ and val/"
     )
-    finetuning.add_argument("--crop", type=parse_positive_count, default=192, metavar="PX",
-                     help="side length of training crops, at half resolution")  # fmt: skip
-    add_fold_arguments(finetuning, "pair")
-    _add_full_training_arguments(parser.add_argument_group("full training"))
-    return parser
-
-
-def _add_full_training_arguments(group: argparse._ArgumentGroup) -> None:
-    group.add_argument("--data", type=Path, help="folder of rendered shards, with train/ and val/")
-    group.add_argument(
+    parser.add_argument(
         "--drawn-share", type=float, default=0.5, help="fraction of synthetic 2D pairs"
     )
-    group.add_argument(
+    parser.add_argument(
         "--photographs", type=Path, help="folder whose */images are used as textures"
     )
-    group.add_argument(
+    parser.add_argument(
         "--workers", type=parse_count, default=1, help="number of data loader processes"
     )
+    return parser
 
 
 if __name__ == "__main__":

@@ -26,8 +26,6 @@ class Progress:
     seconds: float = 0.0
     best: float = math.inf
     """The lowest validation objective so far."""
-    since_best: int = 0
-    """The number of validations since the best one."""
 
 
 class TrainingState:

@@ -1,11 +1,11 @@
 """The stereo training loop, and the rendered data on which the bundled network trains.
 
-A run ends when its time is used up or validation stops improving.
+A run ends when its time is used up. Its loss and validation curves are logged in stereo.jsonl.
 """
 
 import sys
 from collections.abc import Iterable, Iterator
-from dataclasses import asdict, dataclass, fields
+from dataclasses import asdict, dataclass, fields, replace
 from pathlib import Path
 from time import monotonic
 from typing import Any, Protocol
@@ -14,7 +14,6 @@ import torch
 from torch.utils.data import DataLoader, Subset
 
 from export.data.shards import list_shards
-from export.data.stereo.custom_dataset import UnlabeledBatch
 from export.data.stereo.dataset import (
     StereoBatch,
     StereoBatches,
@@ -25,9 +24,7 @@ from export.models.raft import RaftStereo
 from export.train.optimizer import freeze_batch_norms, update_average
 from export.train.resume import append_line, handle_stop_signals, warn_on_storage_error
 from export.train.stereo_loss import (
-    ReprojectionLoss,
     StereoLoss,
-    compute_reprojection_loss,
     compute_stereo_loss,
 )
 from export.train.stereo_state import EMA_DECAY, TrainingState, load_network, save_network
@@ -36,8 +33,6 @@ from fieldcam.cli.console import format_time_left
 SAVE_EVERY_S = 120.0
 REPORT_EVERY = 10
 CLIP_NORM = 1.0
-Batch = StereoBatch | UnlabeledBatch
-Loss = StereoLoss | ReprojectionLoss
 SYNTHETIC_VALIDATION_PAIRS, RENDERED_VALIDATION_PAIRS = 6, 12
 """The numbers of synthetic and rendered pairs in each validation."""
 
@@ -57,8 +52,7 @@ class StereoConfig:
     threads: int = 1
     bfloat16: bool = False
     measure_every_s: float = 600.0
-    patience: int | None = None
-    """Validations without improvement before stopping early, or None to use all the time."""
+    device: str = "cpu"
 
     def to_metadata(self) -> dict[str, Any]:
         """Return the settings that affect the weights as plain values, without paths."""
@@ -81,7 +75,7 @@ class Validation:
 class PairSource(Protocol):
     """The training and validation data of a run."""
 
-    def batches(self, first: int) -> Iterable[Batch]:
+    def batches(self, first: int) -> Iterable[StereoBatch]:
         """Yield batches endlessly, starting at batch number `first`."""
         ...
 
@@ -100,7 +94,9 @@ class StereoTrainer:
         self.config, self._pairs = config, pairs
         config.out.mkdir(parents=True, exist_ok=True)
         self.state = TrainingState(
-            network.to(memory_format=torch.channels_last), config.rate, config.seed
+            network.to(config.device).to(memory_format=torch.channels_last),
+            config.rate,
+            config.seed,
         )
         self.checkpoint = config.out / "stereo.pt"
         self.weights = config.out / "stereo.safetensors"
@@ -112,10 +108,8 @@ class StereoTrainer:
 
     @property
     def finished(self) -> bool:
-        """Whether the time is used up or validation has stopped improving."""
-        progress, patience = self.state.progress, self.config.patience
-        late = progress.seconds >= 60 * self.config.minutes
-        return late or (patience is not None and progress.since_best >= patience)
+        """Whether the time is used up."""
+        return self.state.progress.seconds >= 60 * self.config.minutes
 
     def stop(self) -> None:
         """Request a stop after the current step."""
@@ -149,7 +143,7 @@ class StereoTrainer:
         if not self.stopped:
             self._validate()  # also retries if an earlier attempt failed here on a full disk
 
-    def _step(self, batch: Batch) -> None:
+    def _step(self, batch: StereoBatch) -> None:
         """Perform one update, with the learning rate set by the elapsed time."""
         progress, config = self.state.progress, self.config
         fraction = progress.seconds / (60 * config.minutes)
@@ -180,9 +174,7 @@ class StereoTrainer:
             inherited = load_network(self.config.start)[1] if self.config.start else {}
             metadata = inherited | {"recipe": config, "quality": validation.quality}
             save_network(self.state.average, metadata, self.weights)
-            progress.best, progress.since_best = validation.objective, 0
-        else:
-            progress.since_best += 1
+            progress.best = validation.objective
 
     def _report(self, status: str) -> None:
         progress = self.state.progress
@@ -190,27 +182,29 @@ class StereoTrainer:
         sys.stderr.write(f"step {progress.batches}: {status}{left}{' at most' if left else ''}\n")
 
 
+def _move(batch: StereoBatch, model: RaftStereo) -> StereoBatch:
+    device = next(model.parameters()).device
+    return replace(batch, **{f.name: getattr(batch, f.name).to(device) for f in fields(batch)})
+
+
 def train_step(
     state: TrainingState,
-    batch: Batch,
+    batch: StereoBatch,
     iterations: int,
     fixed_norms: bool = False,
     bfloat16: bool = False,
-) -> Loss:
+) -> StereoLoss:
     """Update the network and its average once, skipping non-finite gradients.
 
     `fixed_norms` freezes the batch normalization statistics, as fine-tuning requires.
     """
     state.model.train()
+    batch = _move(batch, state.model)
     if fixed_norms:
         freeze_batch_norms(state.model)
     with torch.autocast("cpu", torch.bfloat16, enabled=bfloat16):
         prediction = state.model(batch.left.float(), batch.right.float(), iterations)
-    loss: Loss
-    if isinstance(batch, StereoBatch):
-        loss = compute_stereo_loss(prediction, batch)
-    else:
-        loss = compute_reprojection_loss(prediction, batch)
+    loss = compute_stereo_loss(prediction, batch)
     state.optimizer.zero_grad(set_to_none=True)
     loss.total.backward()  # type: ignore[no-untyped-call]
     norm = torch.nn.utils.clip_grad_norm_(state.model.parameters(), CLIP_NORM)
@@ -275,7 +269,7 @@ def measure_errors(
     """Return end-point errors of matched pixels (input px) and the confidence accuracy."""
     model.eval()
     errors, hits, signed = [], [], []
-    for batch in batches:
+    for batch in (_move(each, model) for each in batches):
         found, logit = model.predict(batch.left.float(), batch.right.float(), iterations)
         used = batch.decided & (batch.matched > 0)
         errors.append((found - batch.disparity).abs()[used])

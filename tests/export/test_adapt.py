@@ -6,15 +6,21 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+import torch
 
+from export.convert.segmentation import BUNDLED_WEIGHTS
+from export.models.mask_rcnn import load_weights, save_weights
 from export.train import adapt
+from export.train.segmentation_trainer import Schedule
 from fieldcam.camera.simulated import SimulatedCamera
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.store.read_only import run_query
 from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.store import open_store
 from fieldcam.types import MarkKind
+from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
+    BACKBONE_PATH,
     NetworkRole,
     Origin,
     add_model,
@@ -80,7 +86,8 @@ def test_better_network_is_installed_for_all_visits_and_can_be_undone(
     previous = install_blind_network(data)
     with monkeypatch.context() as interrupted:
         interrupted.setattr(adapt, "run_fieldcam", lambda _: 130)
-        assert run(data) != 0
+        assert run(data) == 2  # It would replace the mask branch of that network.
+        assert run(data, "--start", str(BUNDLED_WEIGHTS)) == 4
     adapted = find_models(data).segmentation.sha256
     assert adapted != previous and get_networks_in_results(data) == {previous}
     assert run(data) == 0
@@ -113,3 +120,18 @@ def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
             store.append(FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, fruitlet))
     after = load()
     assert after != before and all(new >= old for old, new in zip(before, after, strict=True))
+
+
+def test_the_detector_learns_and_the_mask_branch_stays(data: Path, tmp_path: Path) -> None:
+    model, metadata = load_weights(BUNDLED_WEIGHTS)
+    with torch.no_grad():
+        next(model.masks.parameters()).add_(0.25)
+    save_weights(model, metadata, start := tmp_path / "own.safetensors")
+    photos = [each for photos in run_query(data, adapt.load_clusters).values() for each in photos]
+    backbone, schedule = Backbone.from_file(BACKBONE_PATH), Schedule(3, 1e-2, batch=2)
+    adapted, about = adapt.fit_detector(start, photos[:1], schedule, backbone, tmp_path)
+    for part, is_same in (("masks", True), ("detector", False)):
+        before, after = (getattr(each, part).parameters() for each in (model, adapted))
+        assert all(map(torch.equal, before, after)) == is_same
+    assert len(about["seen"]["detector"]) > len(metadata["seen"]["detector"])
+    assert len((tmp_path / "detector.jsonl").read_text().splitlines()) == 3

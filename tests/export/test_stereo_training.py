@@ -255,8 +255,9 @@ def test_a_stopped_run_leaves_a_checkpoint(tmp_path: Path) -> None:
     assert again.progress.batches == 3
 
 
-def test_early_stopping_keeps_the_best_weights(tmp_path: Path) -> None:
-    recipe = training.StereoConfig(tmp_path, measure_every_s=0.0, patience=2)
+def test_the_best_weights_are_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(training, "monotonic", count(0.0, 15.0).__next__)
+    recipe = training.StereoConfig(tmp_path, minutes=1, measure_every_s=0.0)
     run = training.StereoTrainer(recipe, Flat(), raft.RaftStereo(TINY))
     run.train()
     assert run.finished and run.state.progress.batches == 4

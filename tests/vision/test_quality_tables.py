@@ -1,11 +1,8 @@
-"""The ablation and benchmark tables report what was measured."""
+"""The ablation table reports what was measured."""
 
 import pytest
 from synthetic_fruit import CAMERA, Fruit, draw
 
-from export.benchmarks.machine import MASKED_FEATURES, describe_machine, find_cpu_classes
-from export.benchmarks.runner import format_report
-from export.benchmarks.tables import CANDIDATES, PAPER
 from export.evaluate.ablation import DEFAULT, LABELS, build_sizing_variants, format_table
 from export.evaluate.sizes import Outcome
 from fieldcam.types import Region
@@ -55,53 +52,3 @@ def test_ablation_enables_and_omits_each_correction_once() -> None:
         assert by_way[DEFAULT].diameter_mm == size_fruitlet(each).diameter_mm
         outlines = {size.outline for size in by_way.values()}
         assert len(outlines) >= 4
-
-
-def test_benchmark_table_sums_the_paper_networks() -> None:
-    def figures(stage: str, ms: float, mib: float) -> dict[str, object]:
-        return {
-            "stages_ms": {stage: ms},
-            "median_ms": ms,
-            "worst_ms": ms + 1,
-            "cpu_ms": 2 * ms,
-            "peak_mib": mib,
-        }
-
-    measured = {
-        PAPER[0]: figures("segmentation", 4000.0, 900.0),
-        PAPER[1]: figures("stereo", 90000.0, 3000.0) | {"note": ", 8 iterations, one run"},
-        "default@avx2": figures("stereo", 500.0, 300.0),
-    }
-    result = {
-        "machine": describe_machine(),
-        "threads": 2,
-        "load_after": 0.1,
-        "shortened": "8 iterations instead of 32",
-        "times": measured,
-        "left out": {"avx_vnni": "this processor has no avx_vnni"},
-        "memory": [{"pairs": 50, "MiB": 301.7}],
-    }
-    lines = list(format_report(result))
-    assert any("SHORTENED" in line and "instead of 32" in line for line in lines)
-    assert "fieldcam size on avx2 takes 0.0053 of the time of the paper's two networks." in lines
-    assert "Skipped avx_vnni: this processor has no avx_vnni." in lines
-    assert lines[-1] == "| 50 | 302 |"
-    segmentation, stereo, _, both = (line for line in lines if "000" in line or "avx2 |" in line)
-    assert CANDIDATES[PAPER[1]] in stereo
-    assert cells(segmentation)[1:3] == ["", "4,000"]
-    expected = ["", "4,000", "90,000", "0", "94,000", "94,002", "188,000", "", "3,900"]
-    assert cells(both)[1:] == expected
-
-
-def test_the_machine_is_described() -> None:
-    about = describe_machine()
-    assert about["cores"] >= 1
-    assert {type(about[label]) for label in ("AVX-512", "AMX")} == {bool}
-
-
-def test_machine_emulates_its_own_class_and_lists_the_rest() -> None:
-    played, left_out = find_cpu_classes(frozenset({"avx2", "avx512f"}))
-    assert [each.name for each in played] == ["avx512f"] and not played[0].environment
-    assert "no avx_vnni" in left_out["avx_vnni"] and "cannot mask" in left_out["avx2"]
-    assert [each.name for each in find_cpu_classes(frozenset())[0]] == [""]
-    assert set(left_out) | {"avx512f"} == {"avx512_vnni", *MASKED_FEATURES}

@@ -3,14 +3,24 @@
 The detector was trained on these frames, so they guard against regressions and prove no accuracy.
 """
 
+import shutil
 from dataclasses import replace
+from functools import partial
+from http.server import HTTPServer, SimpleHTTPRequestHandler
 from pathlib import Path
+from threading import Thread
 
 import numpy as np
 import pytest
 
-from export.data.frames import FRAME_CAMERA, read_frames
-from export.evaluate.frames import lay_on_plane, measure_frames
+from export.data.frames import FRAME_CAMERA, download_frames, is_held_out, read_frames
+from export.evaluate.frames import (
+    compute_average_precision,
+    lay_on_plane,
+    measure_frames,
+    measure_held_out,
+)
+from fieldcam.errors import InputError, RemoteError
 from fieldcam.io.images import read_image
 from fieldcam.types import ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
@@ -23,8 +33,8 @@ def pipeline() -> Pipeline:
 
 
 @pytest.mark.parametrize("tag", [159, pytest.param(272, marks=pytest.mark.integration), 350])
-def test_clear_fruitlets_are_measured(pipeline: Pipeline, real: Path, tag: int) -> None:
-    outcomes = list(measure_frames(pipeline, real / "fruitlets", tag))
+def test_clear_fruitlets_are_measured(real: Path, tag: int) -> None:
+    outcomes = list(measure_frames(find_models(), real / "fruitlets", tag))
     counts = [each.count() for each in outcomes]
     total = {label: sum(each[label] for each in counts) for label in counts[0]}
     assert total["measured in the tag's cluster"] >= 0.7 * total["clearly visible fruitlets"]
@@ -39,9 +49,49 @@ def test_darkest_frame_is_usable_unless_it_is_darkened(
     pipeline: Pipeline, real: Path, divisor: int, is_too_dark: bool
 ) -> None:
     name = "part003_tag272_b.png"
-    frame = read_frames(real / "fruitlets")[name]
+    frame = read_frames()[name]
     pair = lay_on_plane(read_image(real / "fruitlets" / name), frame)
     dimmed = replace(pair, left=pair.left // divisor, right=pair.right // divisor)
     verdict = pipeline.analyze(dimmed, FRAME_CAMERA).verdict
     assert (verdict.status is Status.RETAKE) == is_too_dark
     assert (ReasonCode.TOO_DARK in [each.code for each in verdict.reasons]) == is_too_dark
+
+
+@pytest.mark.integration
+def test_downloaded_figures_give_the_same_frames(real: Path, tmp_path: Path) -> None:
+    served = Path(shutil.copytree(real / "fruitlet_figures", tmp_path / "served"))
+    with HTTPServer(
+        ("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=served)
+    ) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        source = f"http://127.0.0.1:{server.server_port}"
+        download_frames(tmp_path / "frames", source)
+        first = min(served.rglob("*.png"))
+        first.chmod(0o644)
+        first.write_bytes(b"changed")
+        for address in (source, f"{source}/missing"):
+            with pytest.raises(RemoteError):
+                download_frames(tmp_path / "none", address)
+        server.shutdown()
+    assert not (tmp_path / "none").exists()
+    for name in (
+        f"{folder}{each}" for each in read_frames() for folder in ("", "inpainted_pixels/")
+    ):
+        made, expected = (
+            read_image(each / name) for each in (tmp_path / "frames", real / "fruitlets")
+        )
+        assert np.array_equal(made, expected), name
+
+
+def test_a_network_is_held_out_only_if_its_record_says_so(tmp_path: Path) -> None:
+    one_tag = {"seen": {"detector": ["photo", "full000_tag159_a.png"], "masks": []}}
+    assert [is_held_out(one_tag, tag) for tag in (159, 272, None)] == [False, True, False]
+    assert not is_held_out({}) and not is_held_out({"seen": {"detector": []}})
+    shutil.copytree(find_models().segmentation.path.parent, tmp_path / "no-frames")
+    with pytest.raises(InputError, match="not held out"):
+        measure_held_out(tmp_path, tmp_path)
+
+
+def test_average_precision_uses_the_best_precision_at_each_recall() -> None:
+    ranked = [(0.6, True), (0.9, True), (0.8, False), (0.7, True), (0.1, False)]
+    assert compute_average_precision(ranked, labeled=4) == pytest.approx((1 + 0.75 + 0.75) / 4)

@@ -4,10 +4,12 @@ import hashlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 from zipfile import BadZipFile
 
 import numpy as np
 
+from export.data.frames import UNKNOWN, read_frames
 from export.data.segmentation.augment import jitter
 from export.data.segmentation.compositing import paste, read_foreground, sample_square
 from export.data.segmentation.crops import (
@@ -34,6 +36,8 @@ class Source:
     """A hash that changes with the images and labels, so that cached crops are not reused."""
     draw_window: Callable[[np.random.Generator], Window | None]
     """A function that returns a random window, or None if its file is unreadable."""
+    seen: tuple[str, ...] = ()
+    """The file names of the published frames that it shows."""
 
     def draw_crop(self, settings: CropSettings, rng: np.random.Generator) -> Sample:
         """Cut a random crop from a random window, and vary its lighting and sharpness.
@@ -66,6 +70,16 @@ def compute_fingerprint(parts: Iterable[object]) -> str:
     return digest.hexdigest()[:16]
 
 
+def record_seen(metadata: dict[str, Any], part: str, sources: Sequence[Source]) -> dict[str, Any]:
+    """Return a network's metadata with the sources added to what one of its parts has seen.
+
+    If the earlier training of the part is unknown, the record stays incomplete, and says so.
+    """
+    seen = metadata.get("seen", {})
+    names = {name for each in sources for name in (f"{each.name} {each.fingerprint}", *each.seen)}
+    return metadata | {"seen": seen | {part: sorted(names.union(seen.get(part, [UNKNOWN])))}}
+
+
 def make_rendered_source(shards: Sequence[Path]) -> Source:
     """Return a source of the windows that `render-windows` wrote."""
     return Source(
@@ -81,6 +95,7 @@ def make_photo_source(photos: Sequence[LabeledImage]) -> Source:
         "photo",
         compute_fingerprint([*photos, *(each.path for each in photos)]),
         lambda rng: photos[int(rng.integers(len(photos)))].read(),
+        tuple(read_frames().keys() & {each.path.name for each in photos}),
     )
 
 
@@ -93,4 +108,5 @@ def make_pasted_source(shards: Sequence[Path], photos: Source) -> Source:
         window, foreground = read_foreground(shards[int(rng.integers(len(shards)))], rng)
         return paste(window, foreground, sample_square(background, len(foreground), rng), rng)
 
-    return Source("pasted", compute_fingerprint([*shards, photos.fingerprint]), draw_window)
+    fingerprint = compute_fingerprint([*shards, photos.fingerprint])
+    return Source("pasted", fingerprint, draw_window, photos.seen)

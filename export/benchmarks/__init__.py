@@ -1,1 +1,0 @@
-"""Speed and memory benchmarks of fieldcam and of alternatives, run with `make bench`."""

@@ -1,0 +1,69 @@
+"""Measure what `adapt` gains on fruit that the bundled detector misses.
+
+Striped and infrared clusters are rendered and labeled exactly, as a careful operator would. The
+detector is adapted to some, and then tested on others.
+"""
+
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import torch
+
+from export.common import format_markdown_table, run_command
+from export.convert.segmentation import BUNDLED_WEIGHTS
+from export.data.render_orchard import write_capture
+from export.data.rendered import RenderedPair, read_truth
+from export.data.segmentation.clusters import ClusterPhoto, cut_cluster
+from export.evaluate.out_of_distribution import CACHE, VariantJob
+from export.models.mask_rcnn import load_weights
+from export.train.adapt import RATE, fit_detector
+from export.train.segmentation_metrics import score_windows
+from export.train.segmentation_trainer import Schedule
+from fieldcam.cli.arguments import Parser, parse_positive_count
+from fieldcam.report.scoring import WELL_VISIBLE
+from fieldcam.vision.backbone import Backbone
+from fieldcam.vision.model_registry import BACKBONE_PATH
+
+SEED = 8_600_000
+LOOKS = ("striped", "infrared")
+
+
+def render_cluster(number: int) -> ClusterPhoto | None:
+    """Render a cluster and label its clearly visible fruitlets, or return None if it has none."""
+    job = VariantJob(SEED + number, 1, 0, 2.0 * (number % 3), look=LOOKS[number % len(LOOKS)])
+    write_capture(job, CACHE / job.name)
+    pair, truth = RenderedPair.load(CACHE / job.name), read_truth(CACHE / job.name)
+    fruitlets = truth["fruitlets"]
+    clear = [f for f in fruitlets if f["in_target"] and f["visible_fraction"] >= WELL_VISIBLE]
+    if not clear:
+        return None
+    others = np.reshape([each["box_px"] for each in fruitlets if each not in clear], (-1, 4))
+    px_per_mm = pair.calibration.px_per_mm(truth["tag_range_mm"])
+    boxes_px = np.array([each["box_px"] for each in clear])
+    return cut_cluster(pair.images.left, boxes_px, np.zeros((0, 2)), px_per_mm, unknown_px=others)
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Print the counts before and after adapting, and return the exit status."""
+    parser = Parser(prog="python -m export evaluate-adapt", description=__doc__)
+    for name, default in (("--clusters", 12), ("--steps", 300), ("--threads", 2)):
+        parser.add_argument(name, type=parse_positive_count, default=default)
+
+    def run() -> None:
+        options = parser.parse_args(argv)
+        torch.set_num_threads(options.threads)
+        photos = list(filter(None, map(render_cluster, range(2 * options.clusters))))
+        train, test = photos[: options.clusters], photos[options.clusters :]
+        backbone = Backbone.from_file(BACKBONE_PATH, options.threads)
+        work = Path("export/.cache/adapt") / f"{options.clusters}-{options.steps}"
+        schedule = Schedule(options.steps, RATE)
+        adapted, _ = fit_detector(BUNDLED_WEIGHTS, train, schedule, backbone, work)
+        rows = []
+        for label, model in (("bundled", load_weights(BUNDLED_WEIGHTS)[0]), ("adapted", adapted)):
+            boxes = score_windows(model, backbone, (each.window for each in test)).boxes
+            rows.append([label, boxes.true, boxes.matched, boxes.found - boxes.matched])
+        sys.stdout.write(format_markdown_table(["detector", "fruitlets", "found", "false"], *rows))
+
+    return run_command(run)
