@@ -78,7 +78,7 @@ _FRUIT_COLUMN = re.compile(
     re.ASCII,
 )
 _REMARK = re.compile(
-    r"\(.*?\)|\b[ap]\.?m\b\.?$|\b(?:diam(?:eter)?|sizes?|mm|measure(?:d|ment)|reading|on)\b\.?"
+    r"\(.*?\)|\b[ap]\.?m\b\.?$|\b(?:diam(?:eter)?|sizes?|mm|measured|measurement|reading|on)\b\.?"
     r"|\b(?:visit|week) ?#?\d\b(?![-./]\d)"
     r"|\b\d(?:st|nd|rd|th) (?=visit|measurement|reading)(?:visit)?"
 )
