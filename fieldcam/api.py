@@ -684,7 +684,7 @@ class Block:
 
         database = self._folder.store.database
         captures = list_block_captures(database, self._summary.id)
-        rows = iter_fruitlet_rows(database, self._summary, captures, lambda capture, form: {})
+        rows = iter_fruitlet_rows(database, self._summary, captures)
         return [_to_plain({name: row.get(name) for name in FRUITLET_COLUMNS}) for row in rows]
 
     def forecast(
