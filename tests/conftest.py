@@ -22,6 +22,7 @@ from hypothesis import HealthCheck, settings
 from support.cli import CAMERA_INFO, HEIGHT, WIDTH
 from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
+from support.genicam import OPEN_MAPS
 from support.prerequisites import skip_unless_required
 from support.processes import stop_inheriting_signal_handling
 from support.supervisor import PATIENT, TESTS, Watch, Watched
@@ -115,6 +116,13 @@ def usb_bus(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> UsbBus:
     monkeypatch.setattr(usb.core, "find", lambda **how: find(**how | {"backend": backend}))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return bus
+
+
+@pytest.fixture(autouse=True)
+def close_node_maps() -> Iterator[None]:
+    """Stop the subprocesses that `support.genicam.node_map` has started."""
+    with OPEN_MAPS:
+        yield
 
 
 @pytest.fixture

@@ -81,15 +81,11 @@ MAX_YAML_PARTS = 50_000
 MAX_YAML_DEPTH = 20
 
 MAX_FEATURE_ELEMENTS = 100_000
-"""Per feature file, with structures expanded. The largest known file has 29,000."""
+"""Per feature file. The largest known file has 29,000."""
 MAX_XML_DEPTH = 32
 """The nesting limit for feature files and workbook XML."""
-MAX_FORMULA_CHARS, MAX_FORMULA_TEXT = 20_000, 500_000
-"""Characters per formula and in all formulas. The longest known formula has 2,052."""
-MAX_NODE_VISITS = 100_000
-"""Node visits per feature access. The most expensive known feature takes 1,141."""
-MAX_LISTING_CPU_S = 3.0
-"""For listing all features, which takes half a second for a real camera."""
+MAX_LISTING_S = 60.0
+"""For listing all features, which takes a few thousand register accesses."""
 
 MAX_TEXT_BYTES = 16 * MIB
 """Per CSV table."""

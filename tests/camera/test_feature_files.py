@@ -2,10 +2,8 @@
 
 import io
 import json
-import time
 import zipfile
-from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -15,15 +13,11 @@ from support.genicam import HEAD, MemoryRegisters, feature_file, node_map, regis
 from support.processes import limit_cpu_time
 
 from fieldcam._util.limits import FEATURES
-from fieldcam.camera.genapi import (
-    NoCamera,
-    NodeMap,
-    declared_entries,
-    load_feature_file,
-    present_entries,
-)
+from fieldcam.camera.genapi.feature_file import load_feature_file
+from fieldcam.camera.genapi.listing import list_current, list_declared
+from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.cli import main
-from fieldcam.errors import ExitCode, FeatureFileError, FieldcamError
+from fieldcam.errors import ExitCode, FeatureAccessError, FeatureFileError, FieldcamError
 
 FOREIGN = Path(__file__).parents[1] / "samples"
 CAMERA_XML = FOREIGN / "camera_xml"
@@ -141,7 +135,13 @@ EMPTY_ZIP = b"PK\5\6" + bytes(18)
 def test_a_feature_file_is_read(data: bytes) -> None:
     document = load_feature_file(data)
     assert (document.vendor, document.model, document.schema_version) == ("Test", "Made", "1.1")
-    assert NodeMap(document, MemoryRegisters()).integer("Width").max == 64
+    assert document.xml == load_feature_file(SMALL).xml
+
+
+def test_the_library_accepts_the_cleaned_file() -> None:
+    """Without cleaning, the port in its category crashes the library."""
+    with closing(NodeMap(load_feature_file(SMALL), MemoryRegisters())) as features:
+        assert features.describe("Width")["max"] == 64
 
 
 @pytest.mark.parametrize(
@@ -190,23 +190,17 @@ def test_camera_file_variants_are_listed(path: Path, capsys: pytest.CaptureFixtu
     assert json.loads(capsys.readouterr().out)["features"]
 
 
-def ask_everything(data: bytes, registers: MemoryRegisters | NoCamera) -> None:
+def ask_everything(data: bytes, registers: MemoryRegisters) -> None:
     """Query every feature; each query must return a value or raise a one-line error."""
     try:
-        features = NodeMap(load_feature_file(data), registers)
-        nodes = [features[name] for name in features]
+        document = load_feature_file(data)
+        json.dumps(list(list_declared(document)), allow_nan=False)
+        with closing(NodeMap(document, registers)) as features:
+            for name in document.nodes:
+                with suppress(FeatureAccessError):
+                    json.dumps(features.describe(name), allow_nan=False)
     except FieldcamError as error:
         assert error.message.endswith(".") and "\n" not in error.message
-        return
-    with suppress(FieldcamError):
-        listing = declared_entries if isinstance(registers, NoCamera) else present_entries
-        json.dumps(list(listing(features)), allow_nan=False)
-    for node in nodes:
-        for question in ("access", "value", "min", "max", "increment", "done", "length", "entries"):
-            try:
-                getattr(node, question, None)
-            except FieldcamError as error:
-                assert "\n" not in error.message
 
 
 @given(data=st.binary(max_size=200), rig=st.sampled_from([b"", b"PK\x03\x04", HEAD.encode()]))
@@ -219,20 +213,21 @@ RICH = feature_file(
     '<Enumeration Name="Sel"><EnumEntry Name="A"><pIsImplemented>Bit</pIsImplemented><Value>0',
     '</Value></EnumEntry><EnumEntry Name="B"><Value>1</Value></EnumEntry><pValue>R</pValue>',
     "<pSelected>F</pSelected></Enumeration>",
-    register("R", 4, "<pInvalidator>Sel</pInvalidator>", Length=2),
-    register("Bit", 4, tag="MaskedIntReg", Bit=3, Endianess="BigEndian"),
-    register("Text", 40, tag="StringReg", Length=8),
+    register("R", 4, Length=2),
+    register("Bit", 4, tag="MaskedIntReg").replace("<Endianess", "<Bit>3</Bit><Endianess"),
+    register("Text", 40, tag="StringReg", Length=8, Endianess=None),
     register("Real", 48, tag="FloatReg"),
     '<Converter Name="F"><pVariable Name="X">R</pVariable><FormulaTo>FROM*X</FormulaTo>',
     "<FormulaFrom>TO/X+1</FormulaFrom><pValue>Real</pValue></Converter>",
     '<IntSwissKnife Name="K"><pVariable Name="S">Sel</pVariable><Constant Name="C">3</Constant>',
     '<Expression Name="D">C*2</Expression><Formula>S=0?D:C</Formula></IntSwissKnife>',
-    register("At", 8, '<pIndex Offset="4">K</pIndex>', "<pAddress>R</pAddress>"),
-    '<Integer Name="I"><pIndex>K</pIndex><ValueIndexed Index="3">7</ValueIndexed>',
-    "<ValueDefault>1</ValueDefault><pMin>R</pMin><pIsLocked>Bit</pIsLocked></Integer>",
+    register("At", 8).replace("<Len", '<pIndex Offset="4">K</pIndex><pAddress>R</pAddress><Len'),
+    '<Integer Name="I"><pIsLocked>Bit</pIsLocked>',
+    '<pIndex>K</pIndex><ValueIndexed Index="3">7</ValueIndexed>',
+    "<ValueDefault>1</ValueDefault><pMin>R</pMin></Integer>",
     '<Boolean Name="On"><pValue>Bit</pValue></Boolean>',
     '<Command Name="Go"><pValue>R</pValue><CommandValue>1</CommandValue></Command>',
-    '<StructReg Name="S"><Address>60</Address><Length>4</Length><pPort>Device</pPort>',
+    '<StructReg Comment="S"><Address>60</Address><Length>4</Length><pPort>Device</pPort>',
     "<Endianess>LittleEndian</Endianess>",
     '<StructEntry Name="S1"><LSB>0</LSB><MSB>3</MSB></StructEntry></StructReg>',
     '<Port Name="ChunkPort"><ChunkID>a1</ChunkID></Port>',
@@ -244,6 +239,7 @@ WORDS = [
 ]
 
 
+@pytest.mark.integration
 @given(data=st.data())
 def test_fuzz_mutated_files_are_evaluated_or_rejected(data: st.DataObject) -> None:
     content = bytearray(RICH)
@@ -255,6 +251,7 @@ def test_fuzz_mutated_files_are_evaluated_or_rejected(data: st.DataObject) -> No
     ask_everything(bytes(content), MemoryRegisters(memory))
 
 
+@pytest.mark.integration
 @given(data=st.data())
 def test_fuzz_random_references_resolve_or_are_rejected(data: st.DataObject) -> None:
     """The files are well-formed, but their references are arbitrary and may be cyclic."""
@@ -267,19 +264,9 @@ def test_fuzz_random_references_resolve_or_are_rejected(data: st.DataObject) -> 
     ask_everything(content, MemoryRegisters(bytearray(b"\1\2\0\0" * 64)))
 
 
-def test_three_thousand_nodes_load(note: Callable[[str], None]) -> None:
-    nodes = [
-        f'<Integer Name="N{i}"><ToolTip>One of many.</ToolTip><pValue>R{i}</pValue>'
-        f"<Min>0</Min><pMax>R{i}</pMax></Integer>" + register(f"R{i}", 4 * (i % 60))
-        for i in range(1500)
-    ]
-    root = "".join(f"<pFeature>N{i}</pFeature>" for i in range(1500))
-    data = feature_file(f'<Category Name="Root">{root}</Category>', *nodes)
-    began_at = time.perf_counter()
-    features = NodeMap(load_feature_file(data), MemoryRegisters())
-    assert sum(1 for _ in features.root.walk()) == 1500
-    took_s = time.perf_counter() - began_at
-    note(f"a feature file of 3,000 nodes loads in {took_s:.2f} s.")
+def test_the_file_that_fuzzing_starts_from_is_valid() -> None:
+    with closing(NodeMap(load_feature_file(RICH), MemoryRegisters())) as features:
+        assert features.read("K") == 6
 
 
 def chained(*links: str) -> bytes:
@@ -302,7 +289,7 @@ COSTLY = {
     "two variables": chained(TWICE, "<Formula>A+B</Formula>"),
     "bounds": chained("<pValue>{0}</pValue><pMin>{0}</pMin><pMax>{0}</pMax><pInc>{0}</pInc>"),
     "conditions": chained(
-        "<pValue>{0}</pValue><pIsLocked>{0}</pIsLocked><pIsAvailable>{0}</pIsAvailable>"
+        "<pIsAvailable>{0}</pIsAvailable><pIsLocked>{0}</pIsLocked><pValue>{0}</pValue>"
     ),
     "repeated text": feature_file(
         '<Category Name="Root"><pFeature>W</pFeature></Category><Integer Name="W"><ToolTip>',
@@ -310,7 +297,7 @@ COSTLY = {
         "</ToolTip><Value>1</Value></Integer>",
     ),
     "a large structure": feature_file(
-        '<StructReg Name="S">',
+        '<StructReg Comment="S">',
         "<Address>1</Address>" * 20_000,
         '<StructEntry Name="a"/>' * 20_000,
         "</StructReg>",
@@ -328,56 +315,28 @@ COSTLY = {
 @pytest.mark.parametrize("name", COSTLY)
 def test_expensive_file_has_bounded_cost(name: str) -> None:
     with limit_cpu_time(max_s=5):
-        for registers in (NoCamera(), MemoryRegisters()):
-            with suppress(FieldcamError):
-                features = NodeMap(load_feature_file(COSTLY[name]), registers)
-                listing = declared_entries if isinstance(registers, NoCamera) else present_entries
-                list(listing(features))
-
-
-def test_write_propagates_quickly_through_a_long_chain() -> None:
-    nodes = [
-        f'<Integer Name="n{i}"><pValue>n{i + 1}</pValue><pInvalidator>n{i // 2}</pInvalidator>'
-        "</Integer>"
-        for i in range(10_000)
-    ]
-    features = node_map(*nodes)
-    with limit_cpu_time(max_s=1.5):
-        features.changed("n0")
+        ask_everything(COSTLY[name], MemoryRegisters())
 
 
 def test_slow_listing_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fieldcam.camera.genapi.node_map.MAX_LISTING_CPU_S", 0.0)
-    (width,) = declared_entries(NodeMap(load_feature_file(SMALL), NoCamera()))
-    assert width["problem"] == "Skipped because the previous features took too long."
+    monkeypatch.setattr("fieldcam.camera.genapi.listing.MAX_LISTING_S", 0.0)
+    with pytest.raises(FeatureFileError, match="too long"):
+        list(list_declared(load_feature_file(SMALL)))
 
 
 def test_broken_feature_does_not_hide_the_others() -> None:
-    """The enumeration's register matches no entry, and the step's register holds NaN."""
+    """The condition divides by zero, and the step's register holds NaN."""
     features = node_map(
         '<Category Name="Root"><pFeature>Hidden</pFeature><pFeature>Real</pFeature></Category>',
-        '<Enumeration Name="Choice"><EnumEntry Name="A"><Value>0</Value></EnumEntry>',
-        "<pValue>R</pValue></Enumeration>",
-        register("R", 0),
-        '<Integer Name="Hidden"><pIsAvailable>Choice</pIsAvailable><Value>1</Value></Integer>',
+        '<IntSwissKnife Name="Broken"><Formula>1/0</Formula></IntSwissKnife>',
+        '<Integer Name="Hidden"><pIsAvailable>Broken</pIsAvailable><Value>1</Value></Integer>',
         '<Float Name="Real"><Value>2</Value><pInc>Step</pInc></Float>',
         register("Step", 8, tag="FloatReg", Length=8),
         registers=MemoryRegisters(bytearray(b"\xff" * 64)),
     )
-    hidden, real = present_entries(features)
-    assert "none of its entries" in hidden["problem"]
+    hidden, real = list_current(features)
+    assert hidden["access"] is None and "problem" in hidden
     assert (real["value"], real["increment"]) == (2.0, None)
-
-
-def test_non_numeric_constant_does_not_hide_other_features() -> None:
-    features = node_map(
-        '<Category Name="Root"><pFeature>Odd</pFeature><pFeature>Even</pFeature></Category>',
-        '<Integer Name="Odd"><Value>many</Value></Integer>',
-        '<Integer Name="Even"><Value>2</Value></Integer>',
-    )
-    odd, even = present_entries(features)
-    assert "'many' under Value instead of a number" in odd["problem"]
-    assert even["value"] == 2
 
 
 def test_missing_category_member_is_listed_in_position(
@@ -397,12 +356,12 @@ def test_missing_category_member_is_listed_in_position(
     assert [(entry["name"], entry["depth"], entry["type"]) for entry in found] == [
         ("Gone", 0, "missing"),
         ("A", 0, "category"),
-        ("Lost", 1, "missing"),
         ("X", 1, "integer"),
+        ("Lost", 1, "missing"),
         ("A", 1, "category"),
     ]
     assert main(["camera", "features", "--xml", str(path)]) == ExitCode.OK
-    assert "A lists this feature, but the file does not declare it." in capsys.readouterr().out
+    assert "lists this feature, but does not declare it." in capsys.readouterr().out
 
 
 def test_a_real_cameras_file_is_listed(

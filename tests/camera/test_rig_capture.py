@@ -15,7 +15,7 @@ from support.emulated_camera.features import LINES, STROBE_LINE
 from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape
 from support.emulated_rig import DEADLINE_S, DISPARITY, HEIGHT, QUICK, SMALL, WIDTH, Bench
 
-from fieldcam.camera.genapi import CommandFeature, NodeMap, Registers
+from fieldcam.camera.genapi.node_map import NodeMap, Registers
 from fieldcam.camera.rig import cameras as rig_cameras
 from fieldcam.camera.rig.device import camera_log
 from fieldcam.camera.rig.monitors import IdleTimer
@@ -225,17 +225,17 @@ def test_earlier_settings_do_not_persist(bench: Bench) -> None:
 def test_disconnect_on_trigger_is_reported_as_low_power(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    usual = NodeMap.command
+    usual = NodeMap.execute
 
-    def command(features: NodeMap, name: str) -> CommandFeature:
+    def execute(features: NodeMap, name: str) -> None:
         if name == rig_cameras.FIRE:
             raise CameraUnpluggedError("The camera is gone.")
-        return usual(features, name)
+        usual(features, name)
 
     # The other camera is slow to time out.
     monkeypatch.setattr(rig_cameras, "SLICE_S", 0.1)
     with bench.opened() as rig:
-        monkeypatch.setattr(NodeMap, "command", command)
+        monkeypatch.setattr(NodeMap, "execute", execute)
         with pytest.raises(CameraPowerError):
             rig.capture(DEADLINE_S)
 

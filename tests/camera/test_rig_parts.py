@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from support.genicam import MemoryRegisters, enumeration, node_map, register
 
-from fieldcam.camera.genapi import NodeMap
+from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.camera.rig import monitors
 from fieldcam.camera.rig.cameras import RigCamera
 from fieldcam.camera.rig.device import (
@@ -172,11 +172,11 @@ def test_flash_is_disabled_with_an_available_line_source() -> None:
     for sources, extra, left, (mode, level) in cases:
         features, registers = line_features(*sources, extra=extra)
         adjust(features, plan_preview(features, "Line1", 5000.0))
-        assert features.enumeration("LineSource").value == left
+        assert features.read("LineSource") == left
         assert (registers.memory[0], registers.memory[8], registers.memory[12]) == (1, mode, level)
         assert adjust(features, plan_flash(RigSettings())).warnings == []
-        assert features.enumeration("LineSource").value == "ExposureActive"
-        assert features.enumeration("LineMode").value == "Output"
+        assert features.read("LineSource") == "ExposureActive"
+        assert features.read("LineMode") == "Output"
 
 
 def test_disabling_the_flash_changes_no_other_line() -> None:
@@ -209,7 +209,7 @@ def test_a_refused_write_names_its_feature() -> None:
         "The camera refused to set Gain: access denied."
     ]
     with pytest.raises(CameraRefusedError, match="refused to set TriggerMode: access denied"):
-        features.enumeration("TriggerMode").value = "On"
+        features.write("TriggerMode", "On")
 
 
 @given(st.floats(0, 255), st.floats(20, MAX_PREVIEW_US))

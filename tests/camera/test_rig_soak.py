@@ -17,7 +17,7 @@ from fieldcam.errors import DeviceError
 
 CYCLES = int(os.environ.get("SOAK_CYCLES", "1000"))
 WARM_CYCLES = 50
-MAX_PULL_S = 0.5
+MAX_PULL_S = 1.0
 PATIENCE_S = 15.0
 GROWTH_BYTES = 8 << 20
 

@@ -155,7 +155,8 @@ def test_broken_newest_description_falls_back_to_an_older_one(tmp_path: Path) ->
     described = load_description(
         opened(scripted), sort_newest_first(manifest(scripted, *entries)), tmp_path
     )
-    assert described.document.model == "Old"  # It is also wrongly marked as zipped.
+    described.features.close()
+    assert described.features.document.model == "Old"  # It is also wrongly marked as zipped.
     assert described.note.startswith(
         "An older description file is being used. The feature file is not valid"
     )
@@ -175,7 +176,8 @@ def test_feature_file_replaces_an_unreadable_description(tmp_path: Path) -> None
         load_description(opened(scripted), entries, tmp_path, given)
     given.write_bytes(GOOD)
     described = load_description(opened(scripted), entries, tmp_path, given)
-    assert described.document.model == "Old"
+    described.features.close()
+    assert described.features.document.model == "Old"
     assert described.note.startswith("Using maker.xml: The feature file is not valid XML")
 
 
@@ -184,7 +186,8 @@ def test_self_describing_camera_does_not_need_the_feature_file(tmp_path: Path) -
     scripted.put(FILE, GOOD)
     entries = sort_newest_first(manifest(scripted, entry(GOOD, file_format=5)))
     described = load_description(opened(scripted), entries, tmp_path, tmp_path / "none")
-    assert (described.document.model, described.note) == ("Old", "")
+    described.features.close()
+    assert (described.features.document.model, described.note) == ("Old", "")
 
 
 def test_description_is_read_once_and_cached(tmp_path: Path) -> None:

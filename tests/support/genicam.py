@@ -1,14 +1,18 @@
 """Small GenICam feature files, and in-memory registers to bind them to."""
 
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
 
-from fieldcam.camera.genapi import NodeMap, load_feature_file
+from fieldcam.camera.genapi.feature_file import load_feature_file
+from fieldcam.camera.genapi.node_map import NodeMap
 
 HEAD = (
     '<RegisterDescription ModelName="Made" VendorName="Test" SchemaMajorVersion="1" '
     'SchemaMinorVersion="1" xmlns="http://www.genicam.org/GenApi/Version_1_1">'
 )
 DEVICE = '<Port Name="Device"/>'
+OPEN_MAPS = ExitStack()
+"""A fixture closes these after each test."""
 
 
 @dataclass
@@ -31,7 +35,8 @@ def feature_file(*nodes: str) -> bytes:
 
 
 def node_map(*nodes: str, registers: MemoryRegisters | None = None) -> NodeMap:
-    return NodeMap(load_feature_file(feature_file(*nodes)), registers or MemoryRegisters())
+    document = load_feature_file(feature_file(*nodes))
+    return OPEN_MAPS.enter_context(closing(NodeMap(document, registers or MemoryRegisters())))
 
 
 def register(

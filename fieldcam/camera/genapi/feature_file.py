@@ -1,4 +1,4 @@
-"""Parsing of a camera's plain or zipped GenICam XML feature file.
+"""Unzipping and cleaning of a camera's plain or zipped GenICam XML feature file.
 
 The file comes from an untrusted device, so its packed and unpacked size, element count and nesting
 are limited, and entities are not expanded. Otherwise parsing is lenient, because users cannot fix a
@@ -8,25 +8,18 @@ camera's file.
 from __future__ import annotations
 
 import codecs
-import math
 import re
 import struct
 import zlib
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from copy import deepcopy
+from dataclasses import dataclass
+from xml.etree.ElementTree import Element, tostring
 from xml.parsers import expat
 
-from fieldcam._util.limits import (
-    FEATURES,
-    MAX_FEATURE_ELEMENTS,
-    MAX_FORMULA_TEXT,
-    MAX_XML_DEPTH,
-    MIB,
-)
-from fieldcam.camera.genapi.arithmetic import MAX_FLOAT, MAX_INT, MIN_INT, Number
+from fieldcam._util.limits import FEATURES, MAX_FEATURE_ELEMENTS, MAX_XML_DEPTH, MIB
 from fieldcam.errors import FeatureFileError
 
-MAX_ADDRESS = 2**64 - 1
 FILE_START, LIST_START, EMPTY_START = b"PK\x03\x04", b"PK\x01\x02", b"PK\x05\x06"
 MAX_MEMBERS, MAX_TRIED = 64, 4
 ROOT = b"RegisterDescription"
@@ -46,92 +39,16 @@ _MAX_PREAMBLE = 4000
 _CONTROLS = re.compile("[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f\\ufffe\\uffff]")
 """Characters that XML does not allow."""
 _STRAY_AMPERSAND = re.compile(r"&(?!(?:amp|lt|gt|quot|apos|#\d{1,7}|#x[0-9A-Fa-f]{1,6});)")
-FORMULA_TAGS = ("Formula", "Expression")
-"""The tag prefixes of elements that contain a formula."""
-_NOT_INHERITED = ("StructEntry", "Extension", "ToolTip", "Description", "DisplayName")
-"""The children of a StructReg that its entries do not inherit."""
-
-
-@dataclass(slots=True, eq=False)
-class Element:
-    """An XML element without namespaces."""
-
-    tag: str
-    attributes: dict[str, str]
-    children: list[Element] = field(default_factory=list)
-    text: str = ""
-    """The element's own text, stripped."""
-
-    @property
-    def name(self) -> str:
-        """The node's name, or empty if the element is not a node."""
-        return self.attributes.get("Name", "")
-
-    def first(self, *tags: str) -> Element | None:
-        """Return the first child with one of these tags."""
-        return next((child for child in self.children if child.tag in tags), None)
-
-    def all(self, *tags: str) -> Iterator[Element]:
-        """Iterate over the children with one of these tags, in file order."""
-        return (child for child in self.children if child.tag in tags)
-
-    def child_text(self, tag: str, default: str = "") -> str:
-        """Return the text of the first child with this tag."""
-        child = self.first(tag)
-        return default if child is None else child.text
-
-
-def parse_integer(element: Element) -> int:
-    """Parse an element's text as an integer, clamped to the signed 64-bit range."""
-    return max(MIN_INT, min(MAX_INT, _integer(element)))
-
-
-def parse_address(element: Element) -> int:
-    """Parse an element's text as a 64-bit address."""
-    return _integer(element) & MAX_ADDRESS
-
-
-def parse_number(element: Element) -> Number:
-    """Parse an element's text as an integer or float, clamping infinity to the largest float."""
-    try:
-        return parse_integer(element)
-    except FeatureFileError:
-        return max(-MAX_FLOAT, min(MAX_FLOAT, _float(element)))
-
-
-def _integer(element: Element) -> int:
-    """Parse an element's text as a decimal or hexadecimal integer, without clamping."""
-    text = element.text
-    if len(text) > 40:
-        raise _make_number_error(element)
-    try:
-        return int(text, 16) if "x" in text.lower() else int(text)
-    except ValueError:
-        value = _float(element)
-    if not value.is_integer():
-        raise _make_number_error(element)
-    return int(value)  # Some files write integers as 1e+06 or 4.0.
-
-
-def _float(element: Element) -> float:
-    """Parse an element's text as a float, raising FeatureFileError if invalid or NaN."""
-    try:
-        value = float(element.text)
-    except ValueError as error:
-        raise _make_number_error(element) from error
-    if math.isnan(value):
-        raise _make_number_error(element)
-    return value
-
-
-def _make_number_error(element: Element) -> FeatureFileError:
-    """Build the error for an XML element whose text should be a number but is not."""
-    return FeatureFileError(
-        f"The camera's feature file has {element.text[:40]!r} under {element.tag} instead"
-        " of a number."
-    )
-
-
+_NULL_GUID = "00000000-0000-0000-0000-000000000000"
+_ROOT_ATTRIBUTES = {
+    **dict.fromkeys(("ModelName", "VendorName", "StandardNameSpace"), "None"),
+    **dict.fromkeys(("SchemaMajorVersion", "MajorVersion"), "1"),
+    **dict.fromkeys(("SchemaSubMinorVersion", "MinorVersion", "SubMinorVersion"), "0"),
+    **dict.fromkeys(("ProductGuid", "VersionGuid"), _NULL_GUID),
+}
+"""Valid values for the attributes that the schema requires, but that affect no feature."""
+_UNEVALUATED_TAGS = ("pFeature", "Extension", "ToolTip", "Description", "DisplayName", "Visibility")
+"""Only listings need these elements, so a fault in them need not reach the strict library."""
 ZIP_SIGNATURES = (FILE_START, EMPTY_START)
 
 
@@ -309,7 +226,7 @@ class _TreeBuilder:
     def __init__(self) -> None:
         self._root: Element | None = None
         self._open: list[tuple[Element, list[str]]] = []
-        self._elements = self._formula_text = 0
+        self._elements = 0
         self._parser = expat.ParserCreate("utf-8")
         self._parser.buffer_text = True
         # A DOCTYPE is allowed, but declarations would enable entity expansion.
@@ -343,21 +260,17 @@ class _TreeBuilder:
             raise FeatureFileError(
                 "The feature file has too many elements or is nested too deeply."
             )
-        element = Element(tag.rpartition(":")[2], attributes)
+        plain = {k: v for k, v in attributes.items() if ":" not in k and k != "xmlns"}
+        element = Element(tag.rpartition(":")[2], plain)
         if self._open:
-            self._open[-1][0].children.append(element)
+            self._open[-1][0].append(element)
         else:
             self._root = element
         self._open.append((element, []))
 
     def _end(self, _tag: str) -> None:
-        """Handle a closing XML tag by storing its text, enforcing the formula length limit."""
         element, pieces = self._open.pop()
         element.text = "".join(pieces).strip()
-        if element.tag.startswith(FORMULA_TAGS):
-            self._formula_text += len(element.text)
-            if self._formula_text > MAX_FORMULA_TEXT:
-                raise FeatureFileError("The feature file's formulas are too long.")
 
     def _text(self, text: str) -> None:
         self._open[-1][1].append(text)
@@ -372,7 +285,11 @@ class FeatureFile:
     schema_version: str
     """The GenApi schema version, such as 1.1."""
     nodes: Mapping[str, Element]
-    """The nodes by name. Structure entries become MaskedIntReg nodes, and groups are flattened."""
+    """The nodes by name, including those in groups and structures."""
+    device_ports: tuple[str, ...]
+    """The ports that stand for the camera's registers, and not for chunks or events."""
+    xml: str
+    """The file without the flaws that cameras are known to have, for the `genicam` library."""
 
 
 def load_feature_file(data: bytes) -> FeatureFile:
@@ -399,43 +316,31 @@ def extract_xml(data: bytes) -> bytes:
 
 
 def _build_feature_file(root: Element) -> FeatureFile:
-    """Collect the vendor, model, schema version and nodes from the XML root element."""
-    attributes = root.attributes
-    # The last declaration of a name wins, as in other implementations.
-    nodes = {element.name: element for element in _iter_nodes(root)}
-    return FeatureFile(
-        vendor=attributes.get("VendorName", ""),
-        model=attributes.get("ModelName", ""),
-        schema_version=".".join(
-            attributes.get(f"Schema{part}Version", "?") for part in ("Major", "Minor")
-        ),
-        nodes=nodes,
+    # The last declaration of a name wins, as in other implementations. Structures have no name.
+    declared = {each.get("Name", str(id(each))): each for each in _iter_ungrouped(root)}
+    major, minor = (root.get(f"Schema{part}Version", "?") for part in ("Major", "Minor"))
+    known_minor = "0" if minor == "0" else "1"
+    namespace = f"http://www.genicam.org/GenApi/Version_1_{known_minor}"
+    clean = Element(root.tag, _ROOT_ATTRIBUTES, SchemaMinorVersion=known_minor, xmlns=namespace)
+    clean.extend(deepcopy(list(declared.values())))
+    for element in list(clean.iter()):
+        element[:] = [child for child in element if child.tag not in _UNEVALUATED_TAGS]
+    nodes = {name: each for name, each in declared.items() if each.tag != "StructReg"}
+    for structure in (each for each in declared.values() if each.tag == "StructReg"):
+        access = structure.findall("AccessMode")[:1]
+        for entry in structure.findall("StructEntry"):
+            entry.extend(access if entry.find("AccessMode") is None else [])
+            nodes[entry.get("Name", "")] = entry
+    ports = (
+        name
+        for name, node in nodes.items()
+        if node.tag == "Port" and not any(each.tag.endswith("ID") for each in node)
     )
+    vendor, model = root.get("VendorName", ""), root.get("ModelName", "")
+    xml = tostring(clean, "us-ascii").decode()
+    return FeatureFile(vendor, model, f"{major}.{minor}", nodes, tuple(ports), xml)
 
 
-def _iter_nodes(parent: Element) -> Iterator[Element]:
-    """Yield the named node elements, flattening `Group` and expanding `StructReg`."""
-    for element in parent.children:
-        if element.tag == "Group":
-            yield from _iter_nodes(element)
-        elif element.tag == "StructReg":
-            yield from _expand_structure(element)
-        elif element.name:
-            yield element
-
-
-def _expand_structure(structure: Element) -> Iterator[Element]:
-    """Expand a `StructReg` element into one register element per `StructEntry`.
-
-    Each inherits the structure's shared children.
-    """
-    shared = [child for child in structure.children if child.tag not in _NOT_INHERITED]
-    entries = list(structure.all("StructEntry"))
-    if len(entries) * len(shared) > MAX_FEATURE_ELEMENTS:
-        raise FeatureFileError(
-            f"The feature file's structure {structure.name or 'without a name'} is too large."
-        )
-    for entry in entries:
-        own = {child.tag for child in entry.children}
-        children = entry.children + [child for child in shared if child.tag not in own]
-        yield Element("MaskedIntReg", entry.attributes, children)
+def _iter_ungrouped(parent: Element) -> Iterator[Element]:
+    for element in parent:
+        yield from _iter_ungrouped(element) if element.tag == "Group" else [element]

@@ -10,14 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 from threading import Event
 
-from fieldcam.camera.genapi import NodeMap
 from fieldcam.camera.rig.features import (
     Adjustment,
     AdjustmentResult,
     Need,
     adjust,
-    has_feature,
-    read_feature,
 )
 from fieldcam.camera.rig.pairing import SideFrame
 from fieldcam.camera.usb3vision.bootstrap import (
@@ -71,7 +68,7 @@ class RigCamera:
         described = camera.description(cache, feature_file)
         self.note = described.note
         """A warning if the camera's newest description could not be used."""
-        self.features = NodeMap(described.document, camera.registers)
+        self.features = described.features
         self._stream = camera.stream()
         self._samples: deque[ClockSample] = deque(maxlen=CLOCK_SAMPLES)
         self._latched_s = float("-inf")
@@ -102,24 +99,21 @@ class RigCamera:
         """Reset the camera to its power-on user set and discard all cached feature values."""
         started = "UserSetDefault"
         name = (
-            str(read_feature(self.features, started))
-            if has_feature(self.features, started)
-            else "Default"
+            str(self.features.read(started)) if self.features.is_available(started) else "Default"
         )
-        self.features.enumeration("UserSetSelector").value = name
-        self.features.command("UserSetLoad").run(LOAD_S)
-        self.features.invalidate_all()
+        self.features.write("UserSetSelector", name)
+        self.features.run("UserSetLoad", LOAD_S)
 
     def start(self) -> None:
         """Arm the host's stream and start acquisition."""
         adjust(self.features, [STREAMING])
         self._stream.arm()
-        self.features.command(START).execute()
+        self.features.execute(START)
 
     def stop(self) -> None:
         """Stop acquisition, ignoring cameras that refuse because they are already stopped."""
         with suppress(MissingFeatureError, FeatureAccessError, CameraRefusedError):
-            self.features.command(STOP).execute()
+            self.features.execute(STOP)
         self._stream.disarm()
         adjust(self.features, [STOPPED])
 
@@ -143,8 +137,9 @@ class RigCamera:
         return fit_clock(self._samples) if self._samples else None
 
     def ping(self) -> None:
-        """Raise CameraUnpluggedError if the camera is disconnected."""
+        """Raise DeviceError if the camera is disconnected or its node map has crashed."""
         read_u32(self._camera.registers, 0)
+        self.features.is_available(START)
 
     def fire(self) -> None:
         """Trigger once. If the acknowledgment is lost, the frames show whether it fired.
@@ -155,7 +150,7 @@ class RigCamera:
         self.ping()
         self.fired_s = time.monotonic()
         with suppress(CameraUnresponsiveError), self._camera.registers.without_retries():
-            self.features.command(FIRE).execute()
+            self.features.execute(FIRE)
 
     def receive(
         self, blocks: int, fired_ns: int | None, ends_s: float, canceled: Event
@@ -195,8 +190,8 @@ class RigCamera:
         Errors are raised only if the camera is unreachable; other read errors appear in the text.
         """
         try:
-            if has_feature(self.features, name):
-                return [f"{name} {read_feature(self.features, name)}"]
+            if self.features.is_available(name):
+                return [f"{name} {self.features.read(name)}"]
         except (CameraUnresponsiveError, CameraUnpluggedError):
             raise
         except DeviceError as error:
@@ -229,11 +224,11 @@ class RigCamera:
         """
         with suppress(CameraRefusedError):
             return latch_clock(self._camera.registers)
-        if not has_feature(self.features, "TimestampLatch"):
+        if not self.features.is_available("TimestampLatch"):
             return None
         return sample_clock(
-            self.features.command("TimestampLatch").execute,
-            lambda: self.features.integer("TimestampLatchValue").value,
+            lambda: self.features.execute("TimestampLatch"),
+            lambda: self.features.read_integer("TimestampLatchValue"),
         )
 
 

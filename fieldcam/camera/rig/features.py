@@ -7,23 +7,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from fieldcam.camera.genapi import (
-    BooleanFeature,
-    EnumerationFeature,
-    FloatFeature,
-    IntegerFeature,
-    NodeMap,
-)
+from fieldcam.camera.genapi.node_map import NodeMap, Value
 from fieldcam.camera.rig.settings import RigSettings
 from fieldcam.errors import (
     CameraRefusedError,
     FeatureAccessError,
-    FeatureFileError,
     MissingFeatureError,
 )
 
-Value = int | float | bool | str
-Numbers = BooleanFeature | FloatFeature | IntegerFeature
 READBACK_TOLERANCE = 0.01
 """The relative tolerance of a value that is read back, because cameras round to their clock."""
 OFF = "Off"
@@ -78,16 +69,11 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
     """
     done = AdjustmentResult()
     for each in wanted:
-        if each.need is Need.IF_PRESENT and not has_feature(features, each.name):
+        if each.need is Need.IF_PRESENT and not features.is_available(each.name):
             continue
         try:
             found = _set(features, each)
-        except (
-            MissingFeatureError,
-            FeatureAccessError,
-            CameraRefusedError,
-            FeatureFileError,
-        ) as error:
+        except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
             if each.need is Need.MUST:
                 raise
             warning = _prefix_entry(each, error.message)
@@ -99,11 +85,6 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
     return done
 
 
-def has_feature(features: NodeMap, name: str) -> bool:
-    """Return whether the camera has a feature and it is currently available."""
-    return name in features and features[name].available
-
-
 def _prefix_entry(wanted: Adjustment, message: str) -> str:
     """Prefix a message with the selector entry, unless the message already names it."""
     if wanted.selector is None or wanted.selector[1] in message:
@@ -113,47 +94,16 @@ def _prefix_entry(wanted: Adjustment, message: str) -> str:
 
 def _set(features: NodeMap, wanted: Adjustment) -> Value:
     """Apply one adjustment, setting its selector first, and return the value read back."""
-    if wanted.selector is not None and has_feature(features, wanted.selector[0]):
-        features.enumeration(wanted.selector[0]).value = _choose_entry(
-            features, wanted, *wanted.selector
-        )
-    feature = features[wanted.name]
-    if not feature.readable or not _is_close(read_feature(features, wanted.name), wanted.value):
-        _write(features, wanted.name, wanted.value)
-        feature.refresh()
-    return read_feature(features, wanted.name) if feature.readable else wanted.value
-
-
-def _choose_entry(features: NodeMap, wanted: Adjustment, selector: str, entry: str) -> str:
-    """Return `entry` or the first alternative that the camera's selector offers.
-
-    If it offers none of them, `entry` is returned.
-    """
-    offered = features.enumeration(selector).symbols
-    return next((each for each in (entry, *wanted.alternative_entries) if each in offered), entry)
-
-
-def _write(features: NodeMap, name: str, value: Value) -> None:
-    """Write a value to an enumeration, Boolean or numeric feature.
-
-    Booleans and "On"/"Off" are interchangeable. Raise MissingFeatureError if the feature's type
-    does not accept the value.
-    """
-    feature, plain = features[name], _normalize_switch(value)
-    if isinstance(feature, EnumerationFeature):
-        feature.value = ("Off", "On")[value] if isinstance(value, bool) else str(value)
-    elif isinstance(feature, Numbers) and not isinstance(plain, str):
-        feature.assign(plain)
-    else:
-        raise MissingFeatureError(f"The camera's feature {name} does not accept {value}.")
-
-
-def read_feature(features: NodeMap, name: str) -> Value:
-    """Read a simple feature, raising MissingFeatureError or FeatureAccessError."""
-    feature = features[name]
-    if isinstance(feature, EnumerationFeature | Numbers):
-        return feature.value
-    raise MissingFeatureError(f"The camera's feature {name} has no simple value.")
+    if wanted.selector is not None and features.is_available(wanted.selector[0]):
+        selector, entry = wanted.selector
+        offered = features.list_choices(selector)
+        usable = (each for each in (entry, *wanted.alternative_entries) if each in offered)
+        features.write(selector, next(usable, entry))
+    is_readable = features.is_readable(wanted.name)
+    if is_readable and _is_close(found := features.read(wanted.name), wanted.value):
+        return found
+    features.write(wanted.name, wanted.value)
+    return features.read(wanted.name) if is_readable else wanted.value
 
 
 def _is_close(found: Value, wanted: Value) -> bool:
@@ -210,15 +160,13 @@ def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[Adjus
     if not line:
         raise FeatureAccessError("The rig fires its flash on its own.")
     selector = ("LineSelector", line)
-    if has_feature(features, selector[0]):
+    if features.is_available(selector[0]):
         adjust(features, [Adjustment(*selector, need=Need.MUST)])
-    sources = (
-        features.enumeration("LineSource").symbols if has_feature(features, "LineSource") else ()
-    )
+    sources = features.list_choices("LineSource") if features.is_available("LineSource") else ()
     low = next((source for source in sources if source.startswith(USER_OUTPUT)), None)
     if OFF in sources:
         dark = [Adjustment("LineSource", OFF, selector, Need.MUST)]
-    elif low is not None and has_feature(features, "UserOutputValue"):
+    elif low is not None and features.is_available("UserOutputValue"):
         dark = [
             Adjustment("UserOutputValue", False, ("UserOutputSelector", low), Need.MUST),
             Adjustment("LineSource", low, selector, Need.MUST),

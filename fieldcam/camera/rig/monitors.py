@@ -5,9 +5,9 @@ import threading
 import time
 from collections.abc import Callable
 
-from fieldcam.camera.genapi import NodeMap
+from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import Adjustment, adjust, has_feature
+from fieldcam.camera.rig.features import Adjustment, adjust
 from fieldcam.errors import CameraRefusedError, DeviceError
 
 EVENT_WAIT_S = 0.1
@@ -82,7 +82,7 @@ def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
     features, name = camera.features, f"{line}RisingEdge"
     if not _has_event(features, name):
         return None
-    others = [e for e in features.enumeration("EventSelector").symbols if e != name]
+    others = [e for e in features.list_choices("EventSelector") if e != name]
     # Events left enabled by a crashed program would look like presses.
     wanted = [Adjustment(NOTIFICATION, False, ("EventSelector", other)) for other in others]
     wanted.append(Adjustment(NOTIFICATION, True, ("EventSelector", name)))
@@ -119,16 +119,14 @@ def detect_by_polling(
 
 def is_line_high(features: NodeMap, line: str) -> bool:
     """Read a line's level, raising MissingFeatureError if the camera does not report it."""
-    features.enumeration("LineSelector").value = line
-    status = features.boolean("LineStatus")
-    status.refresh()
-    return status.value
+    features.write("LineSelector", line)
+    return bool(features.read_integer("LineStatus"))
 
 
 def _has_event(features: NodeMap, name: str) -> bool:
-    if not has_feature(features, "EventSelector") or NOTIFICATION not in features:
+    if not features.is_available("EventSelector") or NOTIFICATION not in features.document.nodes:
         return False
-    return name in features.enumeration("EventSelector").symbols
+    return name in features.list_choices("EventSelector")
 
 
 class IdleTimer:

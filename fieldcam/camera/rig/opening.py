@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import CameraRole, has_feature, plan_setup
+from fieldcam.camera.rig.features import CameraRole, plan_setup
 from fieldcam.camera.rig.pairing import (
     LAYOUT_DESCRIPTIONS,
     PAIRINGS,
@@ -179,10 +179,9 @@ def _detect_layout(settings: RigSettings, units: Sequence[RigCamera]) -> StereoL
 def _image_geometry(unit: RigCamera) -> tuple[tuple[int, int], int]:
     """Return the image's width and height and the number of image sources."""
     features = unit.features
-    size_px = features.integer("Width").value, features.integer("Height").value
-    return size_px, features.integer("SourceCount").value if has_feature(
-        features, "SourceCount"
-    ) else 1
+    size_px = features.read_integer("Width"), features.read_integer("Height")
+    has_sources = features.is_available("SourceCount")
+    return size_px, features.read_integer("SourceCount") if has_sources else 1
 
 
 def _choose_leader(settings: RigSettings, units: Sequence[RigCamera]) -> RigCamera:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.camera.genapi.registers import Registers
+from fieldcam.camera.genapi.node_map import Registers
 from fieldcam.camera.usb3vision.control import HEADER_BYTES, WRITE_OVERHEAD_BYTES, ChannelLimits
 from fieldcam.errors import CameraRefusedError, UnsupportedCameraError
 

@@ -6,7 +6,7 @@ camera's manifest. A cached file whose hash no longer matches is fetched again.
 
 import hashlib
 from collections.abc import Iterable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
@@ -17,8 +17,8 @@ from usb.backend import IBackend
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import FEATURES, read_untrusted
 from fieldcam._util.paths import UserFolder, get_temp_folder, get_user_folder
-from fieldcam.camera.genapi import FeatureFile, load_feature_file
-from fieldcam.camera.genapi.registers import Registers
+from fieldcam.camera.genapi.feature_file import load_feature_file
+from fieldcam.camera.genapi.node_map import NodeMap, Registers
 from fieldcam.camera.usb3vision.bootstrap import (
     ManifestEntry,
     read_bootstrap,
@@ -49,9 +49,9 @@ from fieldcam.errors import (
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Description:
-    """A camera's parsed feature file."""
+    """A camera's features, which their owner must close."""
 
-    document: FeatureFile
+    features: NodeMap
     note: str = ""
     """A warning if it is not the camera's own newest file."""
 
@@ -82,26 +82,26 @@ def load_description(
             older = (
                 f"An older description file is being used. {errors[0].message}" if errors else ""
             )
-            return Description(document, older)
+            return Description(NodeMap(document, registers), older)
         except (UnsupportedCameraError, CameraRefusedError, FeatureFileError) as error:
             errors.append(error)
     first_error = errors[0]
     if fallback is None:
         raise UnsupportedCameraError(first_error.message, first_error.hint) from first_error
-    return _load_fallback(fallback, first_error)
+    return _load_fallback(registers, fallback, first_error)
 
 
-def _load_fallback(path: Path, first_error: FieldcamError) -> Description:
+def _load_fallback(registers: Registers, path: Path, first_error: FieldcamError) -> Description:
     """Load a local feature file after the camera's own failed with `first_error`."""
     try:
-        document = load_feature_file(read_untrusted(path, FEATURES))
+        features = NodeMap(load_feature_file(read_untrusted(path, FEATURES)), registers)
     except InputError as error:
         raise UnsupportedCameraError(
             f"{first_error.message} The feature file named in camera.toml is also unreadable:"
             f" {error.message}",
             error.hint,
         ) from error
-    return Description(document, f"Using {path.name}: {first_error.message}")
+    return Description(features, f"Using {path.name}: {first_error.message}")
 
 
 def fetch_description(registers: Registers, entry: ManifestEntry, cache: Path) -> bytes:
@@ -228,7 +228,7 @@ class OpenCamera:
 
     def __init__(self, link: UsbLink) -> None:
         """Read the bootstrap registers. If that raises a DeviceError, the link stays open."""
-        self._link = link
+        self._link, self._node_maps = link, ExitStack()
         self.speed = link.speed
         self.registers = ControlChannel(link.control_out, link.control_in)
         self._bootstrap = read_bootstrap(self.registers)
@@ -238,7 +238,9 @@ class OpenCamera:
     def description(self, cache: Path, fallback: Path | None = None) -> Description:
         """Load the camera's features, using `fallback` if its own file is unreadable."""
         entries = sort_newest_first(read_manifest(self.registers, self._bootstrap.manifest_address))
-        return load_description(self.registers, entries, cache, fallback)
+        described = load_description(self.registers, entries, cache, fallback)
+        self._node_maps.callback(described.features.close)
+        return described
 
     def stream(self) -> ImageStream:
         """Return the camera's unarmed image stream. Use only one at a time."""
@@ -253,6 +255,7 @@ class OpenCamera:
 
     def close(self) -> None:
         """Release the camera. No thread may still be reading from it."""
+        self._node_maps.close()
         self._link.close()
 
     def __enter__(self) -> Self:

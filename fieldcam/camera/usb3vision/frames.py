@@ -18,7 +18,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.camera.genapi.registers import Registers
+from fieldcam.camera.genapi.node_map import Registers
 from fieldcam.camera.usb3vision.bootstrap import Sirm, write_u32
 from fieldcam.camera.usb3vision.control import GencpStatus, describe_status
 from fieldcam.camera.usb3vision.transport import MAX_PACKET_BYTES, Bytes, round_up

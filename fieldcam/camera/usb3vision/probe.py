@@ -11,7 +11,9 @@ import usb.core
 import usb.util
 from usb.backend import IBackend
 
-from fieldcam.camera.genapi import Entry, NodeMap, Registers, extract_xml, present_entries
+from fieldcam.camera.genapi.feature_file import extract_xml
+from fieldcam.camera.genapi.listing import list_current
+from fieldcam.camera.genapi.node_map import Entry, Registers
 from fieldcam.camera.usb3vision.bootstrap import (
     ManifestEntry,
     read_bootstrap,
@@ -230,9 +232,9 @@ def _fill_report(channel: ControlChannel, cache: Path, report: CameraReport) -> 
             report.description = extract_xml(report.description)
         found = load_description(channel, entries, cache)
         report.problems += [found.note] if found.note else []
-        features = NodeMap(found.document, channel)
-        for entry in present_entries(features):
-            report.features.append(entry)
+        with closing(found.features):
+            for entry in list_current(found.features):
+                report.features.append(entry)
 
 
 @contextmanager

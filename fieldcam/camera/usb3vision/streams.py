@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import numpy as np
 
-from fieldcam.camera.genapi.registers import Registers
+from fieldcam.camera.genapi.node_map import Registers
 from fieldcam.camera.usb3vision.bootstrap import read_sirm, read_u32, write_u32
 from fieldcam.camera.usb3vision.control import HEADER
 from fieldcam.camera.usb3vision.frames import (

@@ -14,7 +14,8 @@ from fieldcam.cli.console import emit, emit_json, format_table, get_screen_width
 from fieldcam.errors import FeatureFileError, UnsupportedCameraError
 
 if TYPE_CHECKING:
-    from fieldcam.camera.genapi import Entry, FeatureFile
+    from fieldcam.camera.genapi.feature_file import FeatureFile
+    from fieldcam.camera.genapi.node_map import Entry
 
 NEEDS_CAMERA = "(needs the camera)"
 """Shown for values that can only be read from a camera's registers."""
@@ -70,10 +71,11 @@ def _run_features(arguments: argparse.Namespace) -> None:
 def _read_from_file(path: Path) -> tuple[FeatureFile, list[Entry]]:
     """Parse a GenICam XML file and return it with the features that it declares."""
     from fieldcam._util.limits import FEATURES, read_untrusted
-    from fieldcam.camera.genapi import NoCamera, NodeMap, declared_entries, load_feature_file
+    from fieldcam.camera.genapi.feature_file import load_feature_file
+    from fieldcam.camera.genapi.listing import list_declared
 
     document = load_feature_file(read_untrusted(path, FEATURES))
-    return document, list(declared_entries(NodeMap(document, NoCamera())))
+    return document, list(list_declared(document))
 
 
 def _read_from_camera(serial: str | None) -> tuple[FeatureFile, list[Entry]]:
@@ -81,13 +83,13 @@ def _read_from_camera(serial: str | None) -> tuple[FeatureFile, list[Entry]]:
 
     An invalid XML file is reported as an unsupported camera.
     """
-    from fieldcam.camera.genapi import NodeMap, present_entries
+    from fieldcam.camera.genapi.listing import list_current
     from fieldcam.camera.usb3vision.devices import get_cache_folder, open_attached
 
     with open_attached(choose_camera(serial)) as camera:
         try:
-            document = camera.description(get_cache_folder()).document
-            return document, list(present_entries(NodeMap(document, camera.registers)))
+            features = camera.description(get_cache_folder()).features
+            return features.document, list(list_current(features))
         except FeatureFileError as error:
             raise UnsupportedCameraError(error.message, error.hint) from error
 
