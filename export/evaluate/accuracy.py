@@ -1,10 +1,8 @@
 """Write the accuracy page: results on real photos first, then on rendered pairs.
 
-`python -m export evaluate-accuracy --real REAL --calipered APPLES --out PAGE.md` measures
-the networks that `fieldcam size` would use, end to end. REAL holds the folders `fruitlets`,
-`tomato_green` and `apples_green`. APPLES is a copy of
-github.com/ECOPOM/Positioning_MetroAgriFor2024, which states no license, so you must download it
-yourself. A data set that is not given is reported as not measured.
+`python -m export evaluate-accuracy REAL --out PAGE.md` measures the networks that `fieldcam size`
+would use, end to end. REAL holds the folders `fruitlets`, `tomato_green` and `apples_green`, which
+docs/reference/data-sets.md describes. The held-out detectors come from `make train-held-out`.
 
 Missing rendered pairs are rendered first and cached, which takes about 20 minutes.
 """
@@ -61,12 +59,12 @@ Flash frames of three tagged clusters from the paper's camera (Freeman and Kanto
 2503.03200). Each is laid on a plane, so this tests the search region, detection, outlines and the
 verdict, but not depth. The labeled widths were read by eye and are good to about 6%.
 
-The bundled detector was trained on these frames, so its column proves little. The second column
-tests each tag with a detector that was trained on the other two, which is the figure for the same
-camera and orchard. **The first column is the best guide to another orchard.** It is still
-optimistic, because the simulator was modeled on these frames, and we looked at them while choosing
-the training data and the thresholds. The mask branch, which decides the widths, was never trained
-on them.
+The bundled detector was trained on these frames, so its column proves little. **The held-out
+columns are the best guide to another orchard.** Their detectors were trained from random weights
+with two seeds, and have seen no frame ([how to repeat this](../how-to/reproduce-results.md)). They
+are still optimistic, because the simulator was modeled on these frames, and we looked at them while
+choosing the training data and the thresholds. The mask branch, which decides the widths, was never
+trained on them. AP matches detections to labels by their centers, because the labels have no boxes.
 """
 TOMATOES = """\
 ### Green tomatoes
@@ -76,14 +74,6 @@ round fruitlets. The networks have never seen a tomato. Each photo is laid on a 
 detection and outlines but not depth. The errors include those of the hand-drawn outlines. These
 photos guided earlier versions, and we checked them during this one. A click is up to 10% of the
 fruit's width off its center.
-"""
-CALIPERED = """\
-### Apples measured with calipers
-
-Mature apples on an artificial tree, from Simini et al. (2024), against the mean of two caliper
-diameters. The right image is warped from their depth map, and the scene is scaled down four times.
-The errors include those of their depth camera, which reads about 3% too far, and the differences
-between an apple's width in the image and its diameters. The stated sd covers neither.
 """
 APPLES = """\
 ### Detection of green apples
@@ -159,7 +149,7 @@ def evaluate_boxes(models: Models, folder: Path) -> str:
         found = [instance.box_px for instance in segmenter.segment(image).instances]
         scores.append(boxes.score_boxes(found, true))
     if not scores:
-        raise InputError(f"{folder} has no photos.", "Give the folder that contains it as --real.")
+        raise InputError(f"{folder} has no photos.", "See docs/reference/data-sets.md.")
     total = boxes.total(scores)
     row = ["apples", len(scores), total.true, f"{total.precision:.2f}", f"{total.recall:.2f}"]
     return format_markdown_table(["", "photos", "fruit", "precision", "recall"], row)
@@ -229,17 +219,7 @@ def evaluate_spans(pipeline: Pipeline, folders: Sequence[Path]) -> str:
     return format_errors(errors_mm, measured)
 
 
-def evaluate_frames(pipeline: Pipeline, folder: Path, runs: Path | None) -> str:
-    """Return the table for the real frames, with the held-out training `runs` if they are given."""
-    held_out = {} if runs is None else frames.measure_held_out(runs, folder)
-    return frames.format_frame_table(
-        held_out | {"bundled": list(frames.measure_frames(pipeline, folder))}
-    )
-
-
-def iter_sections(
-    models: Models, real: Path | None, runs: Path | None, calipered: Path | None, clusters: int
-) -> Iterator[str]:
+def iter_sections(models: Models, real: Path, runs: Path, clusters: int) -> Iterator[str]:
     """Measure everything, and yield the page's paragraphs and tables in order.
 
     `clusters` is the number of pairs of each out-of-distribution variant.
@@ -251,19 +231,13 @@ def iter_sections(
         f"Measured with fieldcam {__version__}. Networks: {hashes}.\n",
         FRAMES,
     )
-    missing = "Not measured, because `--{}` was not given.\n".format
-    yield evaluate_frames(pipeline, real / "fruitlets", runs) if real else missing("real")
+    held_out = frames.measure_held_out(runs, real / "fruitlets")
+    bundled = list(frames.measure_frames(models, real / "fruitlets"))
+    yield frames.format_frame_table(held_out | {"bundled": bundled})
     yield from ("## Other real fruit\n", TOMATOES)
     with_clicks = models.segmentation.backbone_sha256 is not None
-    yield evaluate_widths(pipeline, real / "tomato_green", with_clicks) if real else missing("real")
-    yield CALIPERED
-    if calipered:
-        comparisons = list(photos.measure_calipered_apples(pipeline, calipered))
-        yield format_comparisons({"automatic": comparisons})
-    else:
-        yield missing("calipered")
-    yield APPLES
-    yield evaluate_boxes(models, real / "apples_green") if real else missing("real")
+    yield evaluate_widths(pipeline, real / "tomato_green", with_clicks)
+    yield from (APPLES, evaluate_boxes(models, real / "apples_green"))
     yield Path(__file__).with_name("scans.md").read_text(encoding="utf-8")
     yield RENDERED
     yield evaluate_rendered(pipeline, {"flash": VALIDATION, "daylight": DAYLIGHT_VALIDATION})
@@ -280,9 +254,10 @@ def main(argv: list[str] | None = None) -> int:
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--real", type=Path, help="folder with the real photos")
-    parser.add_argument("--runs", type=Path, help="folder of training runs that omit real frames")
-    parser.add_argument("--calipered", type=Path, help="folder with the calipered apples")
+    parser.add_argument("real", type=Path, help="folder with the real photos")
+    parser.add_argument(
+        "--runs", type=Path, default=Path("export/.cache/runs"), help="folder of held-out runs"
+    )
     parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
     parser.add_argument(
         "--clusters",
@@ -294,13 +269,8 @@ def main(argv: list[str] | None = None) -> int:
 
     def run() -> None:
         options, sections = parser.parse_args(argv), []
-        for section in iter_sections(
-            find_models(named=options.models),
-            options.real,
-            options.runs,
-            options.calipered,
-            options.clusters,
-        ):
+        models = find_models(named=options.models)
+        for section in iter_sections(models, options.real, options.runs, options.clusters):
             print(section, file=sys.stderr if options.out else sys.stdout, flush=True)
             sections.append(section)
         if options.out:

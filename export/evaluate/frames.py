@@ -193,9 +193,7 @@ def measure_held_out(runs: Path, folder: Path) -> dict[str, list[FrameOutcome]]:
             )
         columns[f"held out ({run.name})"] = list(measure_frames(models, folder))
     if not columns:
-        raise InputError(
-            f"{runs} has no run named no-frames.", "See docs/how-to/train-networks.md."
-        )
+        raise InputError(f"{runs} has no run named no-frames.", "Run `make train-held-out`.")
     return columns
 
 

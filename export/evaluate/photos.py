@@ -1,18 +1,14 @@
-"""Measure fruit in single real photos, end to end, against reference outlines or calipers.
+"""Measure fruit in single real photos, end to end, against reference outlines.
 
-We have no real stereo pairs of fruit, so each photo is turned into a pair. A photo with
-reference outlines is laid on a plane, which tests detection and outlines but not depth. A photo
-with a depth map is warped into a right image.
+We have no real stereo pairs of fruit, so each photo is laid on a plane to make a pair. This tests
+detection and outlines, but not depth.
 """
 
-import csv
-import json
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 
-import cv2
 import msgspec
 import numpy as np
 
@@ -42,10 +38,6 @@ CENTER_DEPTH_WIDTHS = 0.35
 CLICK_ERROR_WIDTHS = 0.1
 SETTINGS = Settings(stereo=Matcher.SGBM, whole_image=True)
 """Block matching is exact on a plane, so the errors are those of the segmentation network."""
-CALIPERED_CAMERA = (1362.9, 562.758, 955.758)
-"""The focal length and principal point, in pixels, of the camera of Simini et al. (2024)."""
-CALIPERED_SHRINK = 4.0
-"""Their scene is scaled down, so that a 60 mm apple at 1.5 m becomes a fruitlet at 375 mm."""
 
 
 class Reference(msgspec.Struct, frozen=True):
@@ -153,70 +145,6 @@ def measure_with_clicks(
         if before.error is None
     ]
     return scene.measure(pipeline, clicks) if clicks else list(automatic)
-
-
-def measure_calipered_apples(pipeline: Pipeline, folder: Path) -> Iterator[Comparison]:
-    """Compare sizes with the mean of two caliper diameters of each apple of Simini et al. (2024).
-
-    `folder` is a copy of github.com/ECOPOM/Positioning_MetroAgriFor2024. Each scene was
-    photographed up to six times, and only its first photo is used.
-
-    Raises:
-        InputError: If the folder does not hold that data set.
-    """
-    table, scenes = folder / "data/ground_truth_lab_data.csv", sorted(folder.glob("data/?D/1_*"))
-    if not table.is_file() or not scenes:
-        raise InputError(
-            f"{folder} does not contain the calipered apples.",
-            "Download github.com/ECOPOM/Positioning_MetroAgriFor2024 and give its top folder.",
-        )
-    rows = {row["item"]: row for row in csv.DictReader(table.read_text("utf-8-sig").splitlines())}
-    for scene in scenes:
-        name = scene.name.partition("_")[2]
-        trial = name.rpartition("_")[0]
-        pair, calibration = _warp_by_depth(scene / f"color_{name}.png", scene / f"depth_{name}.png")
-        settings = replace(SETTINGS, stereo=Matcher.RAFT)
-        fruitlets = pipeline.analyze(pair, calibration, None, settings).fruitlets
-        for label in json.loads((scene / f"annot_{name}.json").read_bytes())["objects"]:
-            row = rows.get(label["description"], {})
-            diameters = [row.get(f"{trial}_{column}") for column in ("d1", "d2")]
-            if label["classTitle"] != "Apple" or not all(diameters):
-                continue
-            true_mm = np.array(diameters, float).mean() / CALIPERED_SHRINK
-            corners = np.array(label["points"]["exterior"], float)
-            corners[:, 0] += calibration.cx_px - CALIPERED_CAMERA[1]  # the padding
-            reach_px = MATCH_WIDTHS * float(np.ptp(corners, axis=0).min())
-            fruitlet = _find_nearest(fruitlets, corners.mean(axis=0), reach_px)
-            size_mm = fruitlet.diameter_mm if fruitlet else None
-            yield Comparison(name, fruitlet, None if size_mm is None else size_mm / true_mm - 1)
-
-
-def _warp_by_depth(color: Path, depth: Path) -> tuple[StereoPair, Calibration]:
-    """Build a pair from a color image and its aligned depth in mm.
-
-    The left quarter of the pair is padding, so that the right image shows every fruit too.
-    """
-    photo, depth_mm = read_image(color), cv2.imread(str(depth), cv2.IMREAD_ANYDEPTH)
-    if depth_mm is None or depth_mm.shape != photo.shape[:2]:
-        raise InputError(f"{depth} is not a depth image for {color.name}.", "Download it again.")
-    padding = photo.shape[1] // 3
-    left = np.pad(photo, ((0, 0), (padding, 0), (0, 0)))
-    range_mm = np.pad(depth_mm, ((0, 0), (padding, 0))) / CALIPERED_SHRINK
-    focal_px, cx_px, cy_px = CALIPERED_CAMERA
-    height, width = range_mm.shape
-    calibration = Calibration(width, height, focal_px, cx_px + padding, cy_px, BASELINE_MM)
-    disparity_px = calibration.disparity_px(np.where(range_mm > 0, range_mm, range_mm.max()))
-    # Move the disparities to the right image, nearest last, and then sample the colors there.
-    rows, columns = np.unravel_index(np.argsort(disparity_px, axis=None), disparity_px.shape)
-    moved = np.rint(columns - disparity_px[rows, columns]).astype(int)
-    rows, columns, moved = (each[moved >= 0] for each in (rows, columns, moved))
-    in_right = np.zeros(disparity_px.shape, np.float32)
-    in_right[rows, moved] = disparity_px[rows, columns]
-    in_right = np.asarray(cv2.medianBlur(in_right, 3), np.float32)
-    y, x = np.mgrid[:height, :width].astype(np.float32)
-    right = np.asarray(cv2.remap(left, x + in_right, y, cv2.INTER_LINEAR), np.uint8)
-    right[in_right == 0] = 0
-    return add_noise(left, right), calibration
 
 
 def add_noise(left: ImageU8, right: ImageU8) -> StereoPair:
