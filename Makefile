@@ -11,83 +11,108 @@ INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
 # One more worker than there are cores, because tests also wait for I/O.
 WORKERS ?= $(shell expr $$(nproc) + 1)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
+# docs/reference/data-sets.md describes this folder.
+REAL ?= ../shared/real
+RENDER := $(BIN)/python -m export render-windows --close --out export/.cache/close
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint test-integration test-export test-marked fuzz coverage mutants torture \
-	bench measure accuracy cameras study advice reference screenshots docs
+.PHONY: $(shell awk -F: '/^[a-z-]+:/ {print $$1}' Makefile)
 
-demo: $(VENV)/.demo-ready
+help: ## List the targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-19s %s\n", $$1, $$2}' Makefile
+
+demo: $(VENV)/.demo-ready ## Open the app on a simulated orchard
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
 
-test: lint
+test: lint ## Lint the code, then run the fast tests
 	$(PYTEST) $(PYTEST_ARGS)
 
-lint: $(VENV)/.test-ready
+lint: $(VENV)/.test-ready ## Check style, spelling, types and imports
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/codespell
 	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
 
-test-integration: $(VENV)/.test-ready
+test-integration: $(VENV)/.test-ready ## Run the slower tests
 	$(PYTEST) -m 'integration and not workflow and not slow' $(PYTEST_ARGS)
 
-test-export: $(VENV)/.export-ready
+test-export: $(VENV)/.export-ready ## Test the training code (installs PyTorch, 5 GB)
 	$(BIN)/mypy export $(wildcard tests/export/*.py)
 	$(BIN)/python -m pytest -m export $(PYTEST_ARGS)
 
 # pyproject.toml lists the markers.
-test-marked: $(VENV)/.test-ready
+test-marked: $(VENV)/.test-ready ## Run the tests with a marker, such as MARK=windows
 	$(BIN)/python -m pytest --ignore tests/export --timeout 3600 -m '$(or $(MARK),slow)' $(PYTEST_ARGS)
 
-fuzz: $(VENV)/.test-ready
+fuzz: $(VENV)/.test-ready ## Feed random input to the file readers
 	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
 
-coverage: $(VENV)/.audit-ready
+measure-coverage: $(VENV)/.audit-ready ## Measure the tests' branch coverage
 	$(BIN)/coverage erase
 	$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or windows)' $(PYTEST_ARGS)
 	$(BIN)/coverage combine --quiet
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.branches
 
-mutants: $(VENV)/.audit-ready
+test-mutants: $(VENV)/.audit-ready ## Check that the tests notice planted bugs
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.mutants $(MUTANTS_ARGS)
 
-torture: $(VENV)/.test-ready
+test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no data
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
-bench: $(VENV)/.export-ready
-	$(BIN)/python -m export benchmark $(BENCH_ARGS)
+bench: $(VENV)/.test-ready ## Time the analysis and a whole walk
+	$(BIN)/python -m export evaluate-speed
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.uvc_walk
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.hand_walk
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.hand_walk --sloppy
 
-# SCRIPT names a module of tests/benchmarks.
-measure: $(VENV)/.test-ready
-	PYTHONPATH=tests $(BIN)/python -m benchmarks$(SCRIPT:%=.%) $(MEASURE_ARGS)
+run-benchmark: $(VENV)/.test-ready ## Run SCRIPT=NAME from tests/benchmarks
+	PYTHONPATH=tests $(BIN)/python -m benchmarks$(SCRIPT:%=.%) $(SCRIPT_ARGS)
 
-accuracy: $(VENV)/.demo-ready
-	$(BIN)/python -m export evaluate-accuracy --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
+download-frames: $(VENV)/.demo-ready ## Download the eight real frames of fruitlets
+	$(BIN)/python -m export download-frames
 
-cameras: $(VENV)/.demo-ready
+train-held-out: $(VENV)/.export-ready ## Train two detectors that never see those frames
+	@test -d $(REAL)/fruit || { echo "$(REAL)/fruit is missing; see docs/reference/data-sets.md." >&2; exit 2; }
+	$(RENDER) --first 4000 --count 175
+	$(RENDER) --first 504000 --count 130 --randomize
+	$(RENDER) --first 800000 --count 130 --randomize --young
+	$(RENDER) --first 602000 --count 130 --daylight
+	$(RENDER) --first 701000 --count 30 --daylight --randomize
+	$(RENDER) --first 802000 --count 35 --daylight --randomize --young
+	for seed in 1 2; do \
+		$(BIN)/python -m export train-segmentation $(REAL)/fruit --folds 100 --start fresh \
+			--rendered export/.cache/close --cache export/.cache/features --crops 9000 \
+			--detector-steps 2000 --mask-steps 0 --rate 2e-3 --threads 1 --seed $$seed \
+			--out export/.cache/runs/no-frames-$$seed $(TRAIN_ARGS) || exit; \
+	done
+
+measure-accuracy: $(VENV)/.demo-ready ## Rewrite the accuracy page from the photos in REAL=DIR
+	$(BIN)/python -m export evaluate-accuracy $(REAL) --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
+
+compare-cameras: $(VENV)/.demo-ready ## Compare the supported cameras on rendered pairs
 	$(BIN)/python -m export evaluate-cameras
 
-study: $(VENV)/.test-ready
+run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (10 hours)
 	$(BIN)/python -m export capture-study $(STUDY_ARGS)
 	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
 
-advice: $(VENV)/.test-ready
+measure-advice: $(VENV)/.test-ready ## Count wrong advice on messy simulated blocks
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
 
-reference: $(VENV)/.demo-ready
+update-reference: $(VENV)/.demo-ready ## Regenerate the command reference
 	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
 
-screenshots: $(VENV)/.test-ready
+update-screenshots: $(VENV)/.test-ready ## Regenerate the screenshots and the README's recording
 	PYTHONPATH=tests $(BIN)/python -m screenshots
 
-docs: $(VENV)/.docs-ready
+docs: $(VENV)/.docs-ready ## Build the documentation in build/docs
 	$(BIN)/mkdocs build
+
+study: run-study ## Short for run-study
+advice: measure-advice ## Short for measure-advice
 
 # An interrupted setup leaves no marker file, so it is repeated.
 $(VENV)/.created:

@@ -1,6 +1,6 @@
 """Regenerate the docs' screenshots, the README's recording and the tutorial's output.
 
-`make screenshots` runs the demo in xterm on a virtual display, and needs Xvfb, xterm and xdotool.
+`make update-screenshots` runs the demo on a virtual display, and needs Xvfb, xterm and xdotool.
 The views are rendered beforehand, so the recording has the pace of a real camera.
 """
 

@@ -37,7 +37,7 @@ OUT_OF_DISTRIBUTION_CLUSTERS = 4
 INTRODUCTION = """\
 # Accuracy
 
-<!-- Written by `make accuracy`. Do not edit. -->
+<!-- Written by `make measure-accuracy`. Do not edit. -->
 
 **We have no caliper readings and no real stereo pairs of fruitlets.** This page starts with the
 only real fruitlets that we have, in eight single frames. It continues with other real fruit, and

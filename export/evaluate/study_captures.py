@@ -1,6 +1,6 @@
 """Scan the clusters of the simulated growth study, moving the camera as the app asks.
 
-`nice make study`, or `python -m export capture-study [--clusters N] [--views N]`, saves each
+`nice make run-study`, or `python -m export capture-study [--clusters N] [--views N]`, saves each
 cluster's results and ground truth as one file under export/.cache/study. Images are not saved,
 because the seeds reproduce them. An interrupted run resumes where it stopped. Clusters are
 interleaved across the sets, so a partial run holds the first clusters of every set.

@@ -1,4 +1,4 @@
-"""Print a Markdown table of the app's latency and resource use (`make measure`).
+"""Print a Markdown table of the app's latency and resource use (`make run-benchmark`).
 
 Usage: PYTHONPATH=tests python -m benchmarks [--only points times idle captures networks]
 """

@@ -1,4 +1,4 @@
-"""Print each package's branch coverage from the data that `make coverage` collected."""
+"""Print each package's branch coverage from the data that `make measure-coverage` collected."""
 
 import sys
 from collections import Counter

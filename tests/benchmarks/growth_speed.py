@@ -1,4 +1,4 @@
-"""Time to open the Growth screen on a large block (`make measure SCRIPT=growth_speed`).
+"""Time to open the Growth screen on a large block (`make run-benchmark SCRIPT=growth_speed`).
 
 The block consists of synthetic results derived from the simulated orchard's ground truth, without
 images.

@@ -1,4 +1,4 @@
-"""Mutation tests of the forecast, the recommendation, sizing and the verdict (`make mutants`).
+"""Mutation tests of the forecast, the recommendation, sizing and the verdict (`make test-mutants`).
 
 cosmic-ray supplies the mutations. Places in the code are sampled first, and then one mutation of
 each, because otherwise most mutants would be absurd operators, such as `>>` for `+`. Each mutant

@@ -1,4 +1,4 @@
-"""Calibration accuracy on rendered boards (`make measure SCRIPT=sweep_calibrations`).
+"""Calibration accuracy on rendered boards (`make run-benchmark SCRIPT=sweep_calibrations`).
 
 Rigs are sampled from the range of the published calibrations and rendered at full size under
 several conditions. The exit status is 1 if a goal is missed.

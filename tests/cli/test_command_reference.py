@@ -13,7 +13,7 @@ PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
 
 
 def test_page_matches_generated_reference() -> None:
-    assert PAGE.read_text() == build_reference(), "run `make reference`"
+    assert PAGE.read_text() == build_reference(), "run `make update-reference`"
 
 
 def test_page_lists_every_command_and_exit_status() -> None:

@@ -1,4 +1,4 @@
-"""A short version of the sync test in `make torture`."""
+"""A short version of the sync test in `make test-torture`."""
 
 import pytest
 from hypothesis import settings

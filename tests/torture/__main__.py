@@ -1,4 +1,4 @@
-"""Run all stress tests at full length (`make torture`) and print a Markdown table.
+"""Run all stress tests at full length (`make test-torture`) and print a Markdown table.
 
 Usage: `cd tests && python -m torture [--kills N] [--faults N] [--full N] [--every N] [--seed N]
 [--sync N] [--only kills faults full cuts sync]`.

@@ -25,7 +25,7 @@ TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, uniqu
 WHICH = st.integers(0, 1)
 MAX_LAPTOPS = 4
 HAPPENED: Counter[str] = Counter()
-"""Event counts over all runs in this process, for the table of `make torture`."""
+"""Event counts over all runs in this process, for the table of `make test-torture`."""
 
 
 class CutTransport(FolderTransport):

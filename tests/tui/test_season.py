@@ -32,7 +32,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:
 
 
 def test_tutorial_shows_current_output(folder: Path, tmp_path: Path) -> None:
-    """If this fails, run `make screenshots`."""
+    """If this fails, run `make update-screenshots`."""
     text = TUTORIAL.read_text(encoding="utf-8")
     assert len(OUTPUT.findall(text)) == 2
     assert regenerate_tutorial(copytree(folder, tmp_path / "season")) == text

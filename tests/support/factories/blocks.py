@@ -15,7 +15,7 @@ from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighti
 FIRST_DAY = date(2026, 5, 10)
 NOT_SEEN_BY_CAMERA = 0.1
 NOT_SEEN_PERSISTING, NOT_SEEN_ABSCISING, NOT_SEEN_FALLEN = 0.04, 0.1, 0.28
-"""The rates in `make study` with one photo per cluster. A drop behind a leaf goes unconfirmed."""
+"""The rates in the study with one photo per cluster. A drop behind a leaf goes unconfirmed."""
 
 
 @dataclass(frozen=True, slots=True)
