@@ -23,7 +23,6 @@ from support.cli import CAMERA_INFO, HEIGHT, WIDTH
 from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
 from support.genicam import OPEN_MAPS
-from support.prerequisites import skip_unless_required
 from support.processes import stop_inheriting_signal_handling
 from support.supervisor import PATIENT, TESTS, Watch, Watched
 from support.synthetic_tags import tag_cells
@@ -72,8 +71,16 @@ def pytest_configure() -> None:
 def real() -> Path:
     """The folder of third-party photographs, stereo pairs and calibrations."""
     if not REAL.is_dir():
-        skip_unless_required(f"the real cases are not at {REAL}")
+        pytest.skip(f"{REAL} is missing; see docs/reference/data-sets.md")
     return REAL
+
+
+@pytest.fixture(scope="session")
+def real_frames(request: pytest.FixtureRequest) -> Path:
+    """The eight real frames of fruitlets, from `make download-frames` or the `real` folder."""
+    from export.data.frames import FRAMES
+
+    return FRAMES if FRAMES.is_dir() else Path(request.getfixturevalue("real"), "fruitlets")
 
 
 @pytest.fixture(scope="session")
@@ -238,7 +245,7 @@ def pipeline(monkeypatch: pytest.MonkeyPatch) -> FakePipeline:
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
-        if "real" in getattr(item, "fixturenames", ()):
+        if {"real", "real_frames"}.intersection(getattr(item, "fixturenames", ())):
             item.add_marker("real")
 
 

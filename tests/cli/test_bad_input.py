@@ -13,13 +13,10 @@ import pytest
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.io.images import write_png
+from fieldcam.simulator import BlockPlan, SimulatedCapture, render_capture
 from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.model_registry import BUNDLED_FOLDER, Models, find_models
 from fieldcam.vision.pipeline import Pipeline
-
-pytest.importorskip("embreex", reason="the simulator extra is not installed")
-
-from fieldcam.simulator import BlockPlan, SimulatedCapture, render_capture
 
 pytestmark = pytest.mark.integration
 

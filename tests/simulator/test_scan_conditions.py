@@ -1,9 +1,6 @@
 """Scans are simulated with sway, close neighbors and shrinking fruitlets."""
 
 import numpy as np
-import pytest
-
-pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
 from fieldcam.simulator.plan import BlockPlan
 from fieldcam.simulator.scene import build_scene, lay_out_cluster

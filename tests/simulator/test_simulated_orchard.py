@@ -6,8 +6,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-pytest.importorskip("embreex", reason="the simulator extra is not installed")
-
 from fieldcam.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
 from fieldcam.simulator.materials import tag_image
 from fieldcam.simulator.meshes import MeshPart, join_meshes

@@ -4,7 +4,6 @@ import gc
 import os
 import shutil
 import sqlite3
-import stat
 from collections.abc import Callable
 from contextlib import closing
 from datetime import timedelta
@@ -12,6 +11,7 @@ from pathlib import Path
 from threading import Thread
 
 import pytest
+from support.read_only_folders import read_only
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
 from fieldcam.errors import (
@@ -316,19 +316,12 @@ def test_another_process_can_read(tmp_path: Path) -> None:
         follower.close()
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root may write to any folder")
 def test_read_only_folder(tmp_path: Path) -> None:
-    small_store(tmp_path).close()
-    modes = {p: stat.S_IMODE(p.stat().st_mode) for p in (tmp_path, *tmp_path.iterdir())}
-    try:
-        for path, mode in modes.items():
-            path.chmod(mode & ~0o222)
+    small_store(tmp_path / "data").close()
+    with read_only(tmp_path / "data") as folder:
         with pytest.raises(StorageError) as found:
-            small_store(tmp_path)
+            small_store(folder)
         assert found.value.hint
-        reader = connect_read_only(tmp_path / "fieldcam.db")
+        reader = connect_read_only(folder / "fieldcam.db")
         assert fetch_rows(reader, "SELECT count(*) AS n FROM device") == [{"n": 1}]
         reader.close()
-    finally:
-        for path, mode in modes.items():
-            path.chmod(mode)

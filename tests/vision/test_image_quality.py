@@ -151,7 +151,6 @@ def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
 
 @pytest.mark.parametrize("fraction", [0.2, 1.0])
 def test_simulated_leaf_occludes_the_tag_in_both_images(fraction: float) -> None:
-    pytest.importorskip("embreex")
     from fieldcam.simulator import BlockPlan, Faults
     from fieldcam.simulator.capture import draw_shot, get_calibration
     from fieldcam.simulator.render import find_tag_occluders

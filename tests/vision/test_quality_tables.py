@@ -1,6 +1,5 @@
 """The ablation table reports what was measured."""
 
-import pytest
 from synthetic_fruit import CAMERA, Fruit, draw
 
 from export.evaluate.ablation import DEFAULT, LABELS, build_sizing_variants, format_table
@@ -9,8 +8,6 @@ from fieldcam.types import Region
 from fieldcam.vision.clustering import compute_cloud
 from fieldcam.vision.outline import build_observations
 from fieldcam.vision.sizing import SizingParameters, size_fruitlet
-
-pytest.importorskip("embreex", reason="the simulator extra is not installed")
 
 
 def outcome(name: str, errors_mm: dict[int, float]) -> Outcome:

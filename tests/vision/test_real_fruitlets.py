@@ -33,8 +33,8 @@ def pipeline() -> Pipeline:
 
 
 @pytest.mark.parametrize("tag", [159, pytest.param(272, marks=pytest.mark.integration), 350])
-def test_clear_fruitlets_are_measured(real: Path, tag: int) -> None:
-    outcomes = list(measure_frames(find_models(), real / "fruitlets", tag))
+def test_clear_fruitlets_are_measured(real_frames: Path, tag: int) -> None:
+    outcomes = list(measure_frames(find_models(), real_frames, tag))
     counts = [each.count() for each in outcomes]
     total = {label: sum(each[label] for each in counts) for label in counts[0]}
     assert total["measured in the tag's cluster"] >= 0.7 * total["clearly visible fruitlets"]
@@ -46,11 +46,11 @@ def test_clear_fruitlets_are_measured(real: Path, tag: int) -> None:
 
 @pytest.mark.parametrize(("divisor", "is_too_dark"), [(1, False), (8, True)])
 def test_darkest_frame_is_usable_unless_it_is_darkened(
-    pipeline: Pipeline, real: Path, divisor: int, is_too_dark: bool
+    pipeline: Pipeline, real_frames: Path, divisor: int, is_too_dark: bool
 ) -> None:
     name = "part003_tag272_b.png"
     frame = read_frames()[name]
-    pair = lay_on_plane(read_image(real / "fruitlets" / name), frame)
+    pair = lay_on_plane(read_image(real_frames / name), frame)
     dimmed = replace(pair, left=pair.left // divisor, right=pair.right // divisor)
     verdict = pipeline.analyze(dimmed, FRAME_CAMERA).verdict
     assert (verdict.status is Status.RETAKE) == is_too_dark

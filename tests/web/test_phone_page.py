@@ -16,8 +16,6 @@ from typing import Any
 import cv2
 import numpy as np
 import pytest
-
-pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse
 from server_process import serving
 from support.walks.stored import StoredWalk, small_store

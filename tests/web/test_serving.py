@@ -13,21 +13,17 @@ from typing import TypeAlias
 from unittest.mock import AsyncMock
 
 import pytest
-from textual_serve.app_service import AppService
-from textual_serve.download_manager import DownloadManager
-
-from fieldcam.web.server import BrowserApp
-
-pytest.importorskip("textual_serve", reason="the extra `serve` is not installed")
 from aiohttp import ClientSession, ClientWebSocketResponse, WSServerHandshakeError, web
 from aiohttp.test_utils import TestClient, TestServer
 from server_process import serving
 from support.walks.stored import StoredWalk, small_store
+from textual_serve.app_service import AppService
+from textual_serve.download_manager import DownloadManager
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.web.access import MAX_ATTEMPTS, Gate, get_page_url, is_local_host, listen
-from fieldcam.web.server import MAX_SCREENS, TOKEN_COOKIE, PhoneServer, redirect_logs
+from fieldcam.web.server import MAX_SCREENS, TOKEN_COOKIE, BrowserApp, PhoneServer, redirect_logs
 
 pytestmark = pytest.mark.integration
 
