@@ -62,6 +62,7 @@ SERIAL = st.text(st.characters(min_codepoint=33, max_codepoint=126), min_size=1,
 @given(left=SERIAL, right=SERIAL)
 @example(left="0", right="'")
 @example(left='"', right="\\")
+@example(left="DS", right="KB4")  # These are also the names of lens models.
 def test_serial_numbers_round_trip(
     tmp_path_factory: pytest.TempPathFactory, left: str, right: str
 ) -> None:

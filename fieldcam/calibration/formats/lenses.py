@@ -92,7 +92,8 @@ def check_lens(document: CalibrationDocument, distortion: Array) -> None:
                 UNSUPPORTED_LENS_HINT,
             )
     for name, entry in document.entries.items():
-        if isinstance(entry, str) and _normalize_model_name(entry) in UNSUPPORTED_MODELS:
+        may_be_model = isinstance(entry, str) and "serial" not in name
+        if may_be_model and _normalize_model_name(str(entry)) in UNSUPPORTED_MODELS:
             raise document.make_error(
                 f"describes a lens that is not a pinhole model ({name}: {entry}).",
                 UNSUPPORTED_LENS_HINT,
