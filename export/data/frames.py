@@ -96,6 +96,7 @@ def download_frames(folder: Path, source: str = SOURCE) -> None:
         assert figure is not None
         prefix = path.partition("_")[0] + Path(path).stem
         names = sorted(name for name in read_frames() if name.startswith(prefix))
+        (folder / "inpainted_pixels").mkdir(parents=True, exist_ok=True)
         for name, half in zip(names, np.hsplit(figure, 2), strict=True):
             lines = 255 * (half == LINE_COLOR).all(axis=2).astype(np.uint8)
             frame = cv2.inpaint(half, lines, INPAINT_RADIUS_PX, cv2.INPAINT_NS)
