@@ -221,7 +221,8 @@ def reading_lines(summary: TableSummary) -> Iterator[str]:
         listed = ", ".join(format_count(count, noun) for count, noun in counts if count is not None)
         yield f"{each.day}: {listed}, mean {each.mean_mm:.1f} mm"
     for part in summary.left_out:
-        yield f"Left out {part.part} ({format_count(part.cells, 'cell')}): {part.reason}"
+        example = f"; it says {part.example}" if part.example else ""
+        yield f"Left out {part.part} ({format_count(part.cells, 'cell')}): {part.reason}{example}"
     if not summary.left_out:
         yield "Nothing was left out"
 

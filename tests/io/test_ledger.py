@@ -312,3 +312,45 @@ def test_ditto_marks_footnotes_and_tree_titles_are_read(tmp_path: Path) -> None:
         untidy += [[f"Tree {tree}"]] * (cluster % 4 == fruit == 1)
         untidy.append(['"' if fruit > 1 else cluster % 4, fruit, f"{first} (russet)", *others])
     assert list_sizes(read_calipers(save(tmp_path, untidy))) == TIDY
+
+
+@pytest.mark.parametrize(
+    ("heading", "text"), [("Dropped?", "yes"), ("fell", "x"), ("Notes", "unsprayed check tree")]
+)
+def test_a_column_that_contradicts_the_sizes_is_a_question(
+    tmp_path: Path, heading: str, text: str
+) -> None:
+    header, *rows = make_rows()
+    path = save(tmp_path, [[*header, heading], *rows[:24], *([*row, text] for row in rows[24:])])
+    assert find_open_parts(path) == [f"column {heading}"]
+    assert list_sizes(read_calipers(path, roles={f"column {heading}": "ignore"})) == TIDY
+
+
+def test_an_ignored_note_is_quoted(tmp_path: Path) -> None:
+    header, first, *rows = make_rows()
+    table = read_calipers(save(tmp_path, [[*header, "Notes"], [*first, "measured late"], *rows]))
+    assert table.summary is not None
+    assert [each.example for each in table.summary.left_out] == ["'measured late'"]
+
+
+def test_a_name_in_the_middle_of_a_table_may_be_another_block(tmp_path: Path) -> None:
+    rows = make_rows()
+    path = save(tmp_path, [["Gala"], *rows[:13], ["Fuji"], *rows[13:]])
+    (part,) = find_open_parts(path)
+    assert list_sizes(read_calipers(path, roles={part: "ignore"})) == TIDY
+    counts = [len(list_sizes(read_calipers(path, block=name))) for name in ("Gala", "Fuji")]
+    assert counts == [12, 24]
+
+
+def test_stacked_visits_joined_labels_and_a_side_table_are_read(tmp_path: Path) -> None:
+    header, *rows = make_rows()
+    stacked: Rows = []
+    for index, day in enumerate(DAYS):
+        stacked += [[f"Measured {day:%B %d, %Y} - sunny"], [*header[:3], "size"]]
+        stacked += [[*row[:3], row[3 + index]] for row in rows]
+    joined = [header[1:], *([f"T{row[0]}-C{row[1] % 4}", *row[2:]] for row in rows)]
+    beside = [[*header, None, "tree", "bloom"], [*rows[0], None, 1, 66], *rows[1:]]
+    for layout in (stacked, joined, beside):
+        table = read_calipers(save(tmp_path, layout))
+        assert list_sizes(table) == TIDY
+        assert len(set(table.record.tree_of.values())) == 3

@@ -8,15 +8,19 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import SeveralGroupsError
 from fieldcam.io.calipers.layouts import CLUSTER, DATE, is_known_column, visit_columns
+from fieldcam.io.calipers.ledger import IGNORE, ask_for_role, name_position
 from fieldcam.io.tables.dates import is_date_like, strip_time
 from fieldcam.io.tables.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
-from fieldcam.io.tables.sheets import normalize_label
+from fieldcam.io.tables.sheets import normalize_label, quote
 
 MAX_LISTED_GROUPS = 30
+MAX_NAME_WORDS = 4
+"""A longer text in a row of its own is a note, and not the name of a block."""
 _GROUP_COLUMN = re.compile(
     r"(?:(?:apple|orchard|spray|thinning)_)?"
     r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|thinner|group"
@@ -29,7 +33,7 @@ _NOT_A_GROUP = re.compile(
 """Columns that divide the clusters of one block."""
 MIN_GROUP_CLUSTERS = 20
 """A column with any other heading defines groups if each of its values has this many clusters."""
-_PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|visit|week|day|date|measurement)\W*\d+", re.I)
+_PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|page|visit|week|day|date|measurement)\W*\d+", re.I)
 """Sheet titles that divide one block, such as "Tree 3"."""
 _SEPARATOR = " / "
 _UNNAMED = "(blank)"
@@ -55,7 +59,7 @@ def select_group(
     Raises:
         InputError: If `wanted` does not select exactly one group. The message lists the groups.
     """
-    tables = [_with_section_column(table) for table in tables]
+    tables = [_with_section_column(table, wanted) for table in tables]
     row_groups = [
         list(_row_groups(table, sheet_group, wanted))
         for table, sheet_group in zip(tables, _sheet_groups(tables), strict=True)
@@ -105,17 +109,35 @@ def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
     return exact or [group for group in groups if whole in _key(group) or parts <= set(_key(group))]
 
 
-def _with_section_column(table: Table) -> Table:
-    """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column."""
+def _with_section_column(table: Table, wanted: str | None) -> Table:
+    """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column.
+
+    Raises:
+        OpenPartsError: If the first rows have no such name, so that a later one may be a note.
+    """
 
     def title(row: TableRow) -> str:
-        first, *others = row.cells.values()
+        first, *others = (text for name, text in row.cells.items() if name in table.names)
         is_name = any(map(str.isalpha, first)) and not is_date_like(first)
         return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
 
-    if not table.rows or not title(table.rows[0]) or "block" in table.columns:
+    if not table.rows or "block" in table.columns:
         return table
-    rows, section = [], ""
+    rows, section = [], table.titles[-1] if table.titles else ""
+    if not title(table.rows[0]):
+        # A name above an empty cell is that of a tree, and is filled down.
+        pairs = pairwise(table.rows[:-MIN_GROUP_CLUSTERS])
+        above = (row for row, below in pairs if next(iter(below.cells.values())))
+        row = next((each for each in above if 0 < len(title(each).split()) <= MAX_NAME_WORDS), None)
+        if row is None or any(map(is_group_heading, table.columns)):
+            return table
+        if wanted is None:
+            problem = (
+                f"{quote(title(row))} may begin another block. If so, write the first block's name"
+                " in a row below the headings."
+            )
+            part = name_position(table.sheet, f"row {row.number}")[0]
+            raise ask_for_role(row.location, problem, part, IGNORE)
     for row in table.rows:
         if name := title(row):
             section = name

@@ -84,7 +84,8 @@ _REMARK = re.compile(
 )
 """What may accompany the date in a size column's heading, such as "(rain)" or "visit 3"."""
 _ORDINAL_VISIT = re.compile(r"(\d)(?:st|nd|rd|th)_(?:visit|measurement|reading)")
-_TREE_TITLE = re.compile(r"tree\W*(\d+)\W*", re.IGNORECASE)
+_TREE_TITLE = re.compile(r"tree\W*(\d+)\W*?(?:\(.*\))?", re.IGNORECASE)
+_TREE_AND_CLUSTER = re.compile(r"(?:t|tree) ?(\d+)[ ,./_-]*(c[a-z]* ?\d+)", re.IGNORECASE)
 _CLUSTER_PREFIX = re.compile(r"^(?:c|cl|cluster|spur|tag)?[ #.-]*", re.IGNORECASE)
 _TRAIT, _TRAIT_VALUE = ("trait", "observation_variable_name"), "value"
 _OTHER_UNIT = re.compile(rf"_({'|'.join(UNITS)})$")
@@ -204,18 +205,30 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
     table = find_any_table(replace(sheet, day=day))
     width = max(len(row.cells) for row in sheet.rows) if roles else 0
     given = {k: role for k in range(width) if (role := roles.get(*name_column(table, k)))}
-    if given:
-        names = [*table.names, *[""] * (max(given) + 1 - len(table.names))]
-        for index, role in given.items():
-            special = {IGNORE: "", LATERAL: f"{LATERAL}{100 + index}"}
-            names[index] = special.get(role, column_names([role])[0])
+    names = [*_hide_side_table(table.names), *[""] * (max(given, default=0) + 1 - len(table.names))]
+    for index, role in given.items():
+        special = {IGNORE: "", LATERAL: f"{LATERAL}{100 + index}"}
+        names[index] = special.get(role, column_names([role])[0])
+    if tuple(names) != table.names:
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not _is_heading(table.names):
         return None
     trait = table.column(_TRAIT)
     if trait is not None and _TRAIT_VALUE in table.columns:
         table = _add_trait_columns(table, trait)
-    return _add_tree_column(table)
+    # Only named fruitlets reveal a title that was not understood, by occurring twice on one date.
+    if not has_dates(table) and (table.column(FRUIT) or find_fruit_columns(table)):
+        table = _add_title_column(table, DATE, lambda text: _find_date(text.partition(" - ")[0]))
+    return _add_title_column(_split_cluster_labels(table), TREE, _find_tree)
+
+
+def _hide_side_table(names: Sequence[str]) -> Sequence[str]:
+    """Blank the headings of a list of trees beside the table, which leaves it to the ledger."""
+    for gap in (index for index, name in enumerate(names) if not name):
+        own, beside = names[:gap], names[gap:]
+        if set(TREE).intersection(own, beside) and not any(map(_is_size_column, beside)):
+            return [*own, *[""] * len(beside)]
+    return names
 
 
 def _add_trait_columns(table: Table, trait: str) -> Table:
@@ -244,17 +257,43 @@ def _add_trait_columns(table: Table, trait: str) -> Table:
     return replace(table, columns=columns, rows=tuple(rows))
 
 
-def _add_tree_column(table: Table) -> Table:
-    """Turn rows that only say "Tree 2" into a column, if the table has none for the tree."""
-    titles = [_TREE_TITLE.fullmatch("".join(row.cells.values())) for row in table.rows]
-    if table.column(TREE) or not any(titles):
+def _add_title_column(
+    table: Table, names: Sequence[str], parse: Callable[[str], str | None]
+) -> Table:
+    """Turn rows that only say "Tree 2" or "May 19" into a column, unless the table has it.
+
+    `parse` returns the value in a title, or None if the text is no such title.
+    """
+    # The bar keeps the numbers in several cells from looking like a date.
+    texts = ("|".join(filter(None, row.cells.values())) for row in table.rows)
+    titles = [parse(text[:MAX_HEADING_CHARS]) for text in texts]
+    if table.column(names) or not any(titles):
         return table
-    above = filter(None, map(_TREE_TITLE.fullmatch, table.titles))
-    columns, rows = table.columns | {TREE[0]: 0}, []
-    tree = next((each[1] for each in above), "")
+    above = (parse(text[:MAX_HEADING_CHARS]) for text in reversed(table.titles))
+    columns, rows, value = table.columns | {names[0]: 0}, [], next(filter(None, above), "")
     for row, title in zip(table.rows, titles, strict=True):
-        tree = title[1] if title else tree
-        rows += [] if title else [replace(row, columns=columns, cells=row.cells | {TREE[0]: tree})]
+        if title:
+            value = title
+        else:
+            rows.append(replace(row, columns=columns, cells=row.cells | {names[0]: value}))
+    return replace(table, columns=columns, rows=tuple(rows))
+
+
+def _find_tree(title: str) -> str | None:
+    return match[1] if (match := _TREE_TITLE.fullmatch(title)) else None
+
+
+def _split_cluster_labels(table: Table) -> Table:
+    """Split labels such as T2-C14 into a tree and a cluster, if the table has no tree column."""
+    if table.column(TREE) or (cluster := table.column(CLUSTER)) is None:
+        return table
+    labels = [_TREE_AND_CLUSTER.fullmatch(row.cells[cluster]) for row in table.rows]
+    if not any(labels):
+        return table
+    columns, rows = table.columns | {TREE[0]: table.columns[cluster]}, []
+    for row, label in zip(table.rows, labels, strict=True):
+        parts = {TREE[0]: label[1], cluster: label[2]} if label else {TREE[0]: ""}
+        rows.append(replace(row, columns=columns, cells=row.cells | parts))
     return replace(table, columns=columns, rows=tuple(rows))
 
 
@@ -434,7 +473,7 @@ def parse_cells(
     problems.add(*table.bad_rows)
     rows, merged = _fill_rows(table, cluster)
     columns_of = _detect_layout(table, dates)
-    sheet_tree = _TREE_TITLE.fullmatch(table.sheet.title or "")
+    sheet_tree = _find_tree(table.sheet.title or "")
     cells = []
     for row in rows:
         # Sizes are parsed even in a row without a valid cluster, to report their problems too.
@@ -449,7 +488,7 @@ def parse_cells(
                 continue  # The row only names the tree or the date of those below.
             tag = row.integer(cluster, "cluster") if tag is None else tag
             if sheet_tree and not tree.tree:
-                tree = replace(tree, tree=normalize_label(sheet_tree[1]))
+                tree = replace(tree, tree=normalize_label(sheet_tree))
             cells += [_make_cell(row, tree, tag, *size) for size in sizes]
     return cells, merged
 

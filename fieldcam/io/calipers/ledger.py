@@ -16,7 +16,7 @@ from operator import itemgetter
 from fieldcam.errors import OpenPartsError
 from fieldcam.io.tables.dates import is_date_like
 from fieldcam.io.tables.headers import Table
-from fieldcam.io.tables.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column
+from fieldcam.io.tables.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column, quote
 
 IGNORE, KEEP, STRUCK = "ignore", "keep", "struck-out"
 """The roles that leave a part out and that use struck-out sizes, and the name of those sizes."""
@@ -41,6 +41,7 @@ _NOT_A_SIZE = re.compile(
     re.I,
 )
 """Headings that explain numbers, provided that these don't look like sizes in mm."""
+_CONTROL = re.compile(r"\b(?:un|not )(?:sprayed|treated|thinned)|^control\b|check tree$", re.I)
 _POSITION = re.compile(r"(?:column [A-Z]{1,2}|row \d+)(?: of .*)?")
 
 
@@ -73,6 +74,8 @@ class LeftOut:
     part: str
     reason: Reason
     cells: int
+    example: str | None = None
+    """The most frequent text of a part without sizes, so that a note that matters is seen."""
 
 
 class Roles:
@@ -157,6 +160,8 @@ class Ledger:
         """The sizes that were read from each column."""
         self._last_sized: dict[int, int] = {}
         """The column of the last size in each row."""
+        self._labeled: set[int] = set()
+        """The columns that have labels."""
         self._open = {
             row.number: {k: text for k, text in enumerate(row.cells) if text} for row in sheet.rows
         }
@@ -167,7 +172,9 @@ class Ledger:
         for number, index in cells:
             if text := self._open[number].pop(index, ""):
                 count += 1
-                if role is CellRole.SIZE:
+                if role is CellRole.LABEL:
+                    self._labeled.add(index)
+                elif role is CellRole.SIZE:
                     self._last_sized[number] = index
                     self.sizes.setdefault(index, []).extend(_parse_numbers([text]))
         self.counts[role] += count
@@ -180,10 +187,12 @@ class Ledger:
             return [(number, column) for number in numbers if column in self._open[number]]
         return [(number, index) for number in numbers for index in self._open[number]]
 
-    def leave_out(self, cells: Iterable[Address], part: str, reason: Reason) -> None:
+    def leave_out(self, cells: Sequence[Address], part: str, reason: Reason) -> None:
         """Ignore cells for a reason."""
+        texts = Counter(self._open[number].get(index, "") for number, index in cells)
         if count := self.claim(cells, CellRole.IGNORED):
-            self.left_out.append(LeftOut(part, reason, count))
+            example = texts.most_common(1)[0][0] if reason is Reason.NO_SIZES else None
+            self.left_out.append(LeftOut(part, reason, count, example and quote(example)))
 
     def leave_out_rows(self, numbers: Sequence[int], reason: Reason) -> None:
         """Ignore what remains of some rows for a reason."""
@@ -241,16 +250,24 @@ class Ledger:
                 problem = "it would be left out, but has numbers that may be sizes."
                 roles = ("DATE",) if has_fruit_rows else (LATERAL, "DATE")
                 yield ask_for_role(location, problem, part, *roles, IGNORE)
-            elif self._count_sized_but_fallen(index) >= MIN_SAMPLE:
+            elif self._count_sized_but_fallen(index, heading) >= MIN_SAMPLE:
                 problem = "it says that fruitlets dropped, but they have sizes instead of an x."
                 yield ask_for_role(location, problem, part, IGNORE)
-            self.leave_out(self.find(column=index), part, reason)
+            elif 0 < len(list(filter(_CONTROL.search, texts))) < len(table.rows):
+                problem = "it marks some fruitlets as an unsprayed control, which is another block."
+                yield ask_for_role(location, problem, part, IGNORE)
+            cells = self.find(column=index)
+            part = name_cells(self.sheet, cells) if index in self._labeled else part
+            self.leave_out(cells, part, reason)
 
-    def _count_sized_but_fallen(self, index: int) -> int:
+    def _count_sized_but_fallen(self, index: int, heading: str) -> int:
         """Count the rows that a column calls fallen, although the last visit has their size."""
         last = max(self.sizes, default=None)
         rows = (self._open[number] for number, at in self._last_sized.items() if at == last)
-        return sum(not FALLEN.isdisjoint(row.get(index, "").lower().split()) for row in rows)
+        texts = [row.get(index, "").lower() for row in rows]
+        if FALLEN.intersection(re.findall(r"[a-z]+", heading)):  # Such as "Dropped?"
+            return sum(text not in ("", "no", "n", "0", "false", "-") for text in texts)
+        return sum(not FALLEN.isdisjoint(re.findall(r"[a-z]+", text)) for text in texts)
 
     def _list_columns(self) -> dict[int, list[str]]:
         """Return the texts of the cells without a role, for each column with such cells."""

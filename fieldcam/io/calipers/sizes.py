@@ -88,7 +88,8 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
             problems.add(
                 InputError(
                     f"{name}: {message}",
-                    "Convert them to mm, or end their headings with (cm) or (in).",
+                    "Convert them to mm, or end their headings with (cm) or (in), in the file or"
+                    f' as in --role "column D={day} (in)".',
                 )
             )
     problems.add(*_stray_dates(by_day))

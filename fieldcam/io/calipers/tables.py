@@ -57,7 +57,7 @@ from fieldcam.io.calipers.typos import format_typo
 from fieldcam.io.tables.dates import Calendar, DateCell, parse_dates
 from fieldcam.io.tables.headers import Table, TableRow
 from fieldcam.io.tables.readers import read_sheets
-from fieldcam.io.tables.sheets import Problems
+from fieldcam.io.tables.sheets import MAX_PER_PART, Problems
 from fieldcam.types import BlockRecord, SizeSource
 
 Ledgers = Mapping[str | None, Ledger]
@@ -130,7 +130,8 @@ def read_calipers(
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
         problems.add(*(InputError(format_typo(each)) for each in find_season_typos(record)))
-        problems.add(*(InputError(f"{each}: no fruitlet has this size.") for each in impossible))
+        listed = impossible[:MAX_PER_PART]  # In another unit, every size is impossible.
+        problems.add(*(InputError(f"{each}: no fruitlet has this size.") for each in listed))
     problems.raise_if_any()
     notes += [*calendar.notes, tree_note, renumbering, *_collect_notes(name, numbered)]
     notes += [
