@@ -216,7 +216,7 @@ def test_a_database_older_than_0_1_0_is_rejected(tmp_path: Path) -> None:
     small_store(tmp_path).close()
     with closing(sqlite3.connect(tmp_path / "fieldcam.db")) as connection:
         connection.execute("PRAGMA user_version=3")
-    with pytest.raises(StorageError, match="development version"):
+    with pytest.raises(StorageError, match="schema 3"):
         small_store(tmp_path)
 
 

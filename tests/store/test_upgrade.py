@@ -91,7 +91,8 @@ def test_an_upgraded_schema_equals_a_new_one(old: Path, tmp_path: Path) -> None:
 def test_annotations_and_reasons_survive(old: Path, capsys: Capture) -> None:
     small_store(old / "annotated").close()
     reasons = query(old / "annotated" / "fieldcam.db", "SELECT DISTINCT reason FROM entry")
-    assert {reason for (reason,) in reasons} == {None, "rebuilt", "adopted", "comparison"}
+    unpacked = "was copied or restored"
+    assert {reason for (reason,) in reasons} == {None, "rebuilt", "adopted", "comparison", unpacked}
     run(capsys, "--data", old / "annotated", "export", "csv", old / "new.csv")
     before, after = (
         list(csv.reader(re.sub("[\0\t ]", "", (old / name).read_text()).splitlines()))[1:]

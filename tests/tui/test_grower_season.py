@@ -149,7 +149,7 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     async def script(grower: Grower) -> None:
         await grower.press("Open a spreadsheet", "o")
         await grower.fill_in("Which spreadsheet", str(tmp_path / "bad.csv"))
-        await grower.press("'big' is not a diameter", "enter")
+        await grower.press("'big' is not a diameter", "escape")
         await grower.press("Open a spreadsheet", "o")
         await grower.fill_in("Which spreadsheet", str(tmp_path / "two.csv"))
         await grower.press("several blocks", "down", "enter")

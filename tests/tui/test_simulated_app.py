@@ -108,6 +108,7 @@ def test_one_key_jumps_to_the_next_visit_and_then_to_the_advice(
 
     async def script(driven: AppDriver) -> None:
         for title in ("Walk", "Growth"):
+            await driven.send(AIM)
             await driven.press("j")
             assert driven.title == title and row.today == date(2026, 5, 25)
 

@@ -125,7 +125,7 @@ def verdict(
         for row, each in zip(LAST_VISIT, result.target, strict=False)
     )
     step = NextStep.CONFIRM if fruitlets < len(LAST_VISIT) else NextStep.DONE
-    listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, used=("reading",))
+    listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, 40, used=("reading",))
     return replace(AIM, shown=shown.with_numbers(listed.numbers), fruitlets=listed)
 
 
