@@ -143,11 +143,11 @@ def run_job(job: Job) -> None:
     for each in scan_cluster(job.study_set.plan_block(), job.cluster, DAYS, job.max_views):
         shot, sgbm = each.shot, Settings(stereo=Matcher.SGBM)
         other = _load_pipeline().analyze(shot.pair, shot.calibration, each.expectation, sgbm)
-        readings = {
-            matcher: {"result": dump_result(found), "ids": identify_detections(found, shot)}
+        results = {
+            str(matcher): {"result": dump_result(found), "ids": identify_detections(found, shot)}
             for matcher, found in ((Matcher.RAFT, each.view.result), (Matcher.SGBM, other))
         }
-        views.append({"id": each.view.id, "day": each.day, **readings})
+        views.append({"id": each.view.id, "day": each.day, **results})
     write_durably(job.path, gzip.compress(json.dumps(views).encode(), 5))
 
 

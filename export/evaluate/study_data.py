@@ -30,7 +30,7 @@ def load_study_clusters(jobs: Sequence[Job], matcher: Matcher) -> Iterator[Named
     for job in jobs:
         saved = json.loads(gzip.decompress(job.path.read_bytes()))
         views: dict[int, list[View]] = {day: [] for day in DAYS}
-        names = {}
+        names: dict[FruitletRef, str] = {}
         for each in saved:
             view, ids = View(each["id"], load_result(each[matcher]["result"])), each[matcher]["ids"]
             views[each["day"]].append(view)
