@@ -359,6 +359,12 @@ def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) ->
         await driven.send(live_frame(Guide.MOVE, TAG))
         if style is ImageStyle.BLOCKS:
             check_golden("walk-live-120x36", driven.text)
+        else:  # On video, rings would be misplaced at any angle but that of the last photo.
+            assert not driven.get_drawn("#main").placed
+            assert state.shown and state.shown.result and state.shown.result.tag
+            frame = live_frame(Guide.MOVE, TAG)
+            seen = replace(frame.cue.seen, tags=(state.shown.result.tag,))
+            await driven.send(replace(frame, cue=replace(frame.cue, seen=seen)))
         for text, number in (("1", 1), ("3?", 3)):
             await driven.click_ring("#main", text)
             assert table.picked_number == number
