@@ -5,11 +5,10 @@ measured.
 """
 
 import argparse
-import json
 import signal
 import sys
 import zlib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from tempfile import gettempdir
 from typing import Any, TypeVar
@@ -27,8 +26,6 @@ WEIGHTS = Path(__file__).parent / "weights"
 """The weights of the bundled networks, which are the default starting point."""
 FRESH = "fresh"
 """The value of `--start` that means training from scratch."""
-VALIDATIONS_PER_STAGE = 6
-"""The number of validations in a stage that uses its full time budget."""
 Item = TypeVar("Item")
 
 
@@ -97,25 +94,6 @@ def split_fold(
     )
     held_out = shuffled[fold - 1 :: folds]
     return tuple(each for each in shuffled if each not in held_out), tuple(held_out)
-
-
-def record_split(checkpoint: Path, train: Iterable[str], held_out: Iterable[str]) -> None:
-    """Record the training and held-out file names next to a run's checkpoint.
-
-    Raises:
-        InputError: If the existing run used a different split, so it may have trained on images
-            that are now held out.
-    """
-    parts = {"train": train, "held_back": held_out}
-    names = {part: sorted(Path(name).name for name in each) for part, each in parts.items()}
-    path, encoded = checkpoint.with_name("fold.json"), json.dumps(names, indent=2).encode() + b"\n"
-    if not (checkpoint.exists() and path.exists()):
-        write_durably(path, encoded)
-    elif path.read_bytes() != encoded:
-        raise InputError(
-            f"{path.parent} contains a run with different images or a different validation split.",
-            "Choose another folder with --out.",
-        )
 
 
 def format_comparison(

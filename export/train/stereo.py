@@ -67,7 +67,7 @@ def _build_parser() -> Parser:
     parser.add_argument("--out", type=Path, required=True, help="folder for checkpoints and output")
     parser.add_argument("--start", type=Path, default=WEIGHTS / "stereo.safetensors",
                         help=f"initial weights (default: the bundled ones), or {FRESH}"
-                        " to train" " from scratch")  # fmt: skip
+                        " to train from scratch")  # fmt: skip
     parser.add_argument("--minutes", type=parse_positive_number, default=40.0,
                         help="maximum total minutes (default: %(default)g)")  # fmt: skip
     parser.add_argument("--iterations", type=parse_positive_count, default=4,

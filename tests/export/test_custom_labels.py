@@ -9,7 +9,6 @@ import numpy as np
 import pytest
 from pycocotools import mask as coco_mask
 
-from export.common import record_split
 from export.data.segmentation import crops as windows
 from export.data.segmentation.coco import CocoSample
 from export.data.segmentation.labels import has_masks, load_labeled_images, split_images
@@ -285,17 +284,7 @@ def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> N
         load_labeled_images(coco(tmp_path, label(), label(image_id=2)))
 
 
-def test_run_resumes_only_with_the_same_fold(tmp_path: Path) -> None:
-    checkpoint = tmp_path / "last.pt"
-    record_split(checkpoint, ["b"], ["a"])
-    record_split(checkpoint, ["a"], ["b"])  # Nothing has been trained yet.
-    checkpoint.touch()
-    record_split(checkpoint, ["moved/a"], ["moved/b"])
-    with pytest.raises(InputError, match="different images"):
-        record_split(checkpoint, ["a", "c"], ["b"])
-
-
-@pytest.mark.parametrize("expected", ["--batch=0", "--threads=0", "--rate=-1", "--seed=-1"])
+@pytest.mark.parametrize("expected", ["--device=none", "--threads=0", "--rate=-1", "--seed=-1"])
 def test_invalid_numbers_are_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, expected: str
 ) -> None:

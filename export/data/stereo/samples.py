@@ -118,17 +118,6 @@ def mirror_pair(sample: StereoSample) -> StereoSample:
     return swapped.at(slice(None), slice(None, None, -1))
 
 
-def find_unoccluded(disparity: FloatMap) -> BoolMask:
-    """Return an (h, w) mask of known disparities that are unoccluded in the right view."""
-    width = disparity.shape[1]
-    columns = np.rint(np.arange(width) - np.nan_to_num(disparity)).astype(np.intp)
-    inside = (columns >= 0) & (columns < width) & np.isfinite(disparity)
-    rows = np.arange(len(disparity))[:, None]
-    nearest = _warp_to_right(disparity)[rows, np.clip(columns, 0, width - 1)]
-    occluded = np.nan_to_num(nearest) > np.nan_to_num(disparity) + AGREEMENT_PX
-    return np.asarray(inside & ~occluded, np.bool_)
-
-
 def _warp_to_right(disparity: FloatMap) -> FloatMap:
     """Warp (h, w) disparities to the right view with a z-buffer; NaN marks holes."""
     height, width = disparity.shape
