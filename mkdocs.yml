@@ -48,6 +48,7 @@ nav:
       - how-to/import-networks.md
       - how-to/fine-tune-segmentation.md
       - how-to/train-networks.md
+      - how-to/reproduce-results.md
   - Reference:
       - reference/screens.md
       - reference/cli.md
@@ -55,8 +56,10 @@ nav:
       - reference/sql.md
       - reference/file-formats.md
       - reference/configuration.md
+      - reference/data-sets.md
   - Explanation:
       - explanation/method.md
+      - explanation/paper.md
       - explanation/accuracy.md
       - explanation/sizing-errors.md
       - explanation/model-card.md
