@@ -34,6 +34,7 @@ PYTHON = (sys.executable, "-P")
 MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
 _LENGTH = struct.Struct(">I")
+_MIN_PIPE_BYTES = 512
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9
 """A process that has not exited this long after being killed is abandoned."""
@@ -206,15 +207,18 @@ class Subprocess:
         # A large message does not fit in the pipe, so a frozen process would block this forever.
         watchdog = threading.Timer(timeout_s or threading.TIMEOUT_MAX, self.kill)
         watchdog.daemon = True
-        watchdog.start()
+        data = pickle.dumps(message)
+        if may_block := len(data) > _MIN_PIPE_BYTES:
+            watchdog.start()
         try:
-            self._requests.write(pickle.dumps(message))
+            self._requests.write(data)
             self._requests.flush()
         except OSError as error:
             raise self._make_exit_error() from error
         finally:
-            watchdog.cancel()
-            watchdog.join()
+            if may_block:
+                watchdog.cancel()
+                watchdog.join()
 
     def _read(self, pipe: IO[bytes]) -> None:
         """Move replies from the pipe to the output queue until it closes or is misused."""

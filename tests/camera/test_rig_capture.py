@@ -184,8 +184,9 @@ def test_cameras_without_a_timestamp_latch_work(
 ) -> None:
     monkeypatch.setattr(rig_cameras, "latch_clock", refused)
     if not latched:
+        usual = NodeMap.is_available
         monkeypatch.setattr(
-            rig_cameras, "has_feature", lambda features, name: name != "TimestampLatch"
+            NodeMap, "is_available", lambda own, name: name != "TimestampLatch" and usual(own, name)
         )
     with bench.opened() as rig:
         assert_pair(rig.capture(DEADLINE_S))
