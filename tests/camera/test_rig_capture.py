@@ -40,6 +40,7 @@ from fieldcam.errors import (
 )
 from fieldcam.types import PixelFormat, RawPair
 
+pytestmark = pytest.mark.integration
 BRIEF_S = 0.15
 
 
@@ -64,6 +65,7 @@ def assert_pair(pair: RawPair) -> None:
 
 
 @pytest.mark.parametrize("shape", Shape)
+@pytest.mark.workflow
 def test_every_layout_gives_pairs_and_previews(tmp_path: Path, shape: Shape) -> None:
     bench = Bench(tmp_path, shape)
     with bench.opened() as rig:
@@ -111,7 +113,6 @@ OUTCOMES: list[tuple[Fault, type[DeviceError]]] = [
 ]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(("fault", "leaf"), OUTCOMES, ids=lambda value: str(value))
 def test_corrupt_pair_is_reported_and_the_next_is_intact(
     bench: Bench, fault: Fault, leaf: type[DeviceError]
@@ -141,7 +142,6 @@ HARMLESS = (
 )
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("fault", HARMLESS)
 def test_recovered_fault_needs_no_retake_or_second_flash(bench: Bench, fault: Fault) -> None:
     with bench.opened() as rig:
@@ -274,7 +274,6 @@ def test_missing_camera_is_named(bench: Bench) -> None:
         bench.finder.open_rig()
 
 
-@pytest.mark.integration
 def test_unresponsive_camera_is_released_quickly_and_recovers(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -399,7 +398,6 @@ def test_timer_controls_the_flash_duration(bench: Bench) -> None:
         assert 0.4 < half / rig.capture(DEADLINE_S).left.mean() < 0.65
 
 
-@pytest.mark.integration
 def test_line_trigger_returns_the_frame_already_taken(bench: Bench) -> None:
     with bench.opened(QUICK + 'trigger = "Line0"\nshutter_line = "Line0"\n') as rig:
         taken: list[RawPair] = []
@@ -437,7 +435,6 @@ def wait_until(true: Callable[[], bool]) -> None:
         time.sleep(0.01)
 
 
-@pytest.mark.integration
 def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
     with bench.opened(QUICK + "rest_after_s = 1\n") as rig:
         rig.capture(DEADLINE_S)
@@ -447,7 +444,6 @@ def test_idle_rig_is_released_and_reopened_on_capture(bench: Bench) -> None:
         assert bench.backend.open_handles == 2
 
 
-@pytest.mark.integration
 def test_camera_added_while_idle_is_not_adopted(bench: Bench) -> None:
     with bench.opened(QUICK + "rest_after_s = 1\n") as rig:
         rig.capture(DEADLINE_S)

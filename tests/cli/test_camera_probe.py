@@ -39,6 +39,7 @@ from fieldcam.camera.usb3vision.pyusb_transport import UDEV_RULE
 from fieldcam.cli import main
 from fieldcam.errors import CameraRefusedError, ExitCode
 
+pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
 
 

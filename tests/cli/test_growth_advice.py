@@ -12,6 +12,7 @@ from support.cli import Capture, run
 
 from fieldcam.errors import ExitCode
 
+pytestmark = pytest.mark.integration
 TABLES = Path(__file__).parents[1] / "samples" / "forecast"
 ADVICE = TABLES.with_name("advice")
 HEAVY = {"thin_again", "hand_thin"}

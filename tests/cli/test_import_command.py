@@ -27,6 +27,7 @@ from fieldcam.types import Reason, ReasonCode, Status
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
 
+pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
 THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
 PUT_IT = ". Put calibration.yml in the folder being imported."

@@ -70,6 +70,7 @@ from fieldcam.types.serialization import EncodedResult
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
 
+pytestmark = pytest.mark.integration
 THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
 
 
@@ -110,6 +111,7 @@ def store(tmp_path: Path) -> Store:
     return small_store(tmp_path / "data")
 
 
+@pytest.mark.workflow
 def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: Path) -> None:
     analyst = FakeAnalyst()
     outcomes = run(store, folder, analyst)
@@ -347,7 +349,6 @@ def import_in_subprocess(data: Path, folder: Path) -> int:
     return child
 
 
-@pytest.mark.integration
 def test_killed_import_is_resumed(tmp_path: Path) -> None:
     stems = [f"2026-05-{day}/{tag}_1" for day in (21, 25) for tag in range(12)]
     folder, data = write_pairs(tmp_path / "season", stems, ".ppm"), tmp_path / "data"

@@ -32,6 +32,8 @@ from fieldcam.store.rows.fruit import ManualMatch
 from fieldcam.store.store import Store
 from fieldcam.types import Expectation, FruitletSummary, MarkKind, SavedCapture
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def store(tmp_path: Path) -> Iterator[Store]:

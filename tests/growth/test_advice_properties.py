@@ -21,6 +21,7 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Question
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.types import SizeSource
 
+pytestmark = pytest.mark.integration
 SIZES = st.integers(10, 300).map(lambda tenths: str(tenths / 10))
 CELLS = st.one_of(SIZES, SIZES, st.sampled_from(["", "", "x", "0", "-", "NA", "?", "8", "12"]))
 ANSWERS = st.fixed_dictionaries(
@@ -28,7 +29,6 @@ ANSWERS = st.fixed_dictionaries(
 )
 
 
-@pytest.mark.integration
 @settings(max_examples=150)
 @given(
     gaps=st.lists(st.integers(1, 9), min_size=1, max_size=3),

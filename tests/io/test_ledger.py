@@ -255,6 +255,7 @@ EDITS = [
 Edit = tuple[Callable[[Rows, int, str | None], list[Rows]], int, str | None]
 
 
+@pytest.mark.integration
 @settings(max_examples=150)
 @given(st.lists(st.tuples(st.sampled_from(EDITS), st.integers(0, 5), WORDS), max_size=2))
 def test_after_any_edit_the_sizes_are_the_same_or_the_user_is_asked(

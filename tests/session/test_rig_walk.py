@@ -22,6 +22,7 @@ from fieldcam.store.store import Store
 from fieldcam.types.commands import FinishScan, RestartAnalysis, Shoot
 from fieldcam.types.events import CameraFailed, CameraReady, Changed, Saved, VerdictReady
 
+pytestmark = pytest.mark.integration
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
 
 
@@ -114,7 +115,6 @@ def test_unplugging_loses_one_capture_and_walk_continues(walk: RigWalk) -> None:
     assert walk.shoot().capture.calibration is not None
 
 
-@pytest.mark.integration
 def test_idle_rig_is_detected_as_lost_and_reconnected(
     walk: RigWalk, monkeypatch: pytest.MonkeyPatch
 ) -> None:

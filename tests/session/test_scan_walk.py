@@ -43,6 +43,7 @@ from fieldcam.types.events import (
 from fieldcam.types.scans import MAX_VIEWS, NextStep
 from fieldcam.types.state import WalkState
 
+pytestmark = pytest.mark.integration
 MOVES = (NextStep.LEFT, NextStep.RIGHT)
 ALL, NUMBER = later(ring()), 3
 """The fruitlets of the second visit, and the number of the one that `without` leaves out."""
@@ -329,6 +330,7 @@ def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> Non
     assert list_actions(second) == [None, Action.RETAKE]
 
 
+@pytest.mark.workflow
 def test_two_clusters_are_scanned_without_a_command(
     first: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:

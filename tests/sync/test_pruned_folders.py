@@ -26,6 +26,7 @@ from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.recovery.verify import verify_folder
 from fieldcam.store.store import Store
 
+pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
 
 

@@ -18,6 +18,7 @@ from fieldcam.sync.push import push_folder
 from fieldcam.sync.remotes import open_remote
 from fieldcam.sync.state import load_all_states
 
+pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
 
 

@@ -35,6 +35,7 @@ from fieldcam.types import DataKind
 from fieldcam.types.events import Listener
 from fieldcam.types.state import WorkerConfig
 
+pytestmark = pytest.mark.integration
 FIRST, SECOND = date(2026, 5, 18), date(2026, 5, 22)
 OPENED: list[Path] = []
 """The pages that a browser would have shown."""
@@ -98,7 +99,7 @@ def measure(path: Path, visit: int, heading: date | None) -> None:
     book.save(path)
 
 
-@pytest.mark.parametrize("has_dates", [True, pytest.param(False, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("has_dates", [True, False])
 def test_blank_spreadsheet_leads_to_advice_and_a_report(
     data: Path, tmp_path: Path, has_dates: bool
 ) -> None:
@@ -138,7 +139,6 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
     assert path.read_bytes() == before
 
 
-@pytest.mark.integration
 def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     data: Path, tmp_path: Path
 ) -> None:
@@ -160,7 +160,6 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
     assert [each.group for each in load_spreadsheets(data)] == ["Fuji"]
 
 
-@pytest.mark.integration
 def test_question_about_the_data_is_asked_once_until_the_file_changes(
     data: Path, tmp_path: Path
 ) -> None:
@@ -194,7 +193,6 @@ def test_dragged_file_name_is_understood(tmp_path: Path) -> None:
     assert {parse_path(text) for text in (escaped, f"'{path}' ", f'"{path}"')} == {path}
 
 
-@pytest.mark.integration
 def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
     def fail_to_open() -> NoReturn:
         raise CameraUnpluggedError("No camera.")
@@ -274,6 +272,7 @@ def test_all_trees_of_a_block_are_not_taken_for_its_sample(data: Path) -> None:
         assert not setup.get_state().trees
 
 
+@pytest.mark.workflow
 def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
     data: Path, tmp_path: Path
 ) -> None:

@@ -10,6 +10,7 @@ from textual.events import Key
 from fieldcam.tui.dialogs.basic import Field, FormDialog
 from fieldcam.types.commands import SkipCluster, WriteNote
 
+pytestmark = pytest.mark.integration
 NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
 
 

@@ -65,6 +65,7 @@ from fieldcam.types.events import (
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 
+pytestmark = pytest.mark.integration
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
 
 
@@ -126,7 +127,6 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     assert asked == [Strike(2), Strike(1), Strike(5)]
 
 
-@pytest.mark.integration
 def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
@@ -147,7 +147,6 @@ def test_corrections_need_a_photo() -> None:
     assert not drive(SMALL, script).walk.asked
 
 
-@pytest.mark.integration
 def test_confirmation_ignores_keys_meant_for_walk() -> None:
     """Pressing Enter twice or Space once too often never accepts an unseen capture."""
     insisted: list[str] = []
@@ -167,7 +166,6 @@ def test_confirmation_ignores_keys_meant_for_walk() -> None:
     assert insisted == ["yes"]
 
 
-@pytest.mark.integration
 def test_confirmation_can_be_answered_by_mouse() -> None:
     insisted: list[str] = []
 
@@ -239,7 +237,6 @@ def test_late_keys_do_not_close_another_screen() -> None:
     drive(SMALL, script)
 
 
-@pytest.mark.integration
 def test_ctrl_c_shows_the_quit_key() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
@@ -296,6 +293,7 @@ def test_each_cue_sounds_once_unless_muted(tmp_path: Path) -> None:
     assert drive(SMALL, script).sound.played == [Tune.CLOSER, Tune.PHOTO, Tune.LEFT, Tune.DONE]
 
 
+@pytest.mark.workflow
 def test_question_is_answered_by_buttons_or_a_remote(tmp_path: Path) -> None:
     asking = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
     *sized, last = verdict(tmp_path, Status.ACCEPT).fruitlets.fruitlets
@@ -346,7 +344,6 @@ def test_switches_are_remembered() -> None:
     assert found == [default, (StartPreview(False), "fieldcam-light", False), default]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
 def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) -> None:
     async def script(driven: AppDriver) -> None:
@@ -382,7 +379,7 @@ def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) ->
     assert asked == [MeasureAt(state.shown.id, missing.expected.center_px)]
 
 
-@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.integration)])
+@pytest.mark.parametrize("seed", [1, 2])
 def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> None:
     """Random views, answers, clicks and undos go through the screen, the session and the store."""
     rng, tallies = random.Random(seed), set[str]()
