@@ -65,6 +65,7 @@ with two seeds, and have seen no frame ([how to repeat this](../how-to/reproduce
 are still optimistic, because the simulator was modeled on these frames, and we looked at them while
 choosing the training data and the thresholds. The mask branch, which decides the widths, was never
 trained on them. AP matches detections to labels by their centers, because the labels have no boxes.
+A false ACCEPT is an accepted photo with a missing or false fruitlet, which later views must settle.
 """
 TOMATOES = """\
 ### Green tomatoes
