@@ -74,7 +74,9 @@ class ReviewDialog(FormDialog[Spreadsheet | bool]):
         """Yield the summary and the form."""
         lines = PlainText("\n".join(reading_lines(self._summary)))
         panel = titled(ScrollPanel(lines, id="read"), "What was read")
-        panel.border_subtitle = "[@click=screen.dismiss(True)]F2 Correct which dates and columns[/]"
+        panel.border_subtitle = (
+            "[@click=screen.dismiss(True)]F2 Change which dates and columns are used[/]"
+        )
         yield panel
         yield from super().body()
 
