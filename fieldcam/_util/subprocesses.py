@@ -120,9 +120,10 @@ class Wakeup:
 class Subprocess:
     """A running subprocess that answers one request at a time.
 
-    On Linux, the process is killed when the thread that started it ends. Methods that wait raise
-    SubprocessExitedError if the process has died, ProtocolError if its output is invalid, and
-    ShutdownError once the wakeup is closed.
+    On Linux, a process that calls `prepare_child` dies with the thread that started it.
+
+    Methods that wait raise SubprocessExitedError if the process has died, ProtocolError if its
+    output is invalid, and ShutdownError once the wakeup is closed.
     """
 
     def __init__(
@@ -329,7 +330,7 @@ def prepare_child(parent_pid: int) -> None:
 
 
 def serve(answer: Callable[[Any], bytes]) -> None:
-    """Answer the parent's requests until it closes the pipe. Call `prepare_child` first.
+    """Answer the parent's requests until it closes the pipe.
 
     The pipes are moved off stdin and stdout, so that what a library prints goes to the log.
     """

@@ -410,3 +410,8 @@ def test_bad_file_gives_a_one_line_error(
         path.write_bytes(content)
     assert main(["camera", "features", "--xml", str(path)]) == ExitCode.BAD_INPUT
     assert phrase in capsys.readouterr().err
+
+
+def test_a_dangling_reference_is_listed_as_a_problem() -> None:
+    (entry,) = list_declared(load_feature_file(SMALL.replace(b">WidthMax<", b">Nope<")))
+    assert "Nope" in entry["problem"]

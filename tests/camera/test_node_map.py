@@ -96,10 +96,22 @@ def test_a_node_map_outlives_the_thread_that_opened_it() -> None:
 def test_a_real_cameras_file_is_evaluated(real: Path) -> None:
     class Ones(MemoryRegisters):
         def read(self, address: int, length: int) -> bytes:
-            return (1).to_bytes(length, "little")
+            return b"\xff" * length if length <= 8 else bytes(length)  # Longer ones hold text.
 
     document = load_feature_file((real / "genicam" / "PGR_BlackflyS_16S2M.xml").read_bytes())
     with closing(NodeMap(document, Ones())) as features:
         entries = {each["name"]: each for each in list_current(features)}
     assert (entries["SensorWidth"]["value"], entries["ExposureTime"]["unit"]) == (1440, "us")
     assert not [each for each in entries.values() if "problem" in each]
+
+
+def test_a_huge_register_is_not_requested_from_the_camera() -> None:
+    huge = register("Text", 0, tag="StringReg", Length=2**20, Endianess=None)
+    with pytest.raises(FeatureAccessError, match="Text"):
+        node_map(huge, registers=(registers := MemoryRegisters())).read("Text")
+    assert not registers.reads
+
+
+def test_a_schema_error_names_its_node() -> None:
+    with pytest.raises(FeatureFileError, match='Name="Odd"'):
+        node_map(*NODES, '<Integer Name="Odd"><Value>1</Value><Color/></Integer>')

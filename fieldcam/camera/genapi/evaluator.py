@@ -7,6 +7,7 @@ request.
 
 import math
 import pickle
+import re
 import signal
 from collections.abc import Callable, Sequence
 from queue import SimpleQueue
@@ -27,6 +28,7 @@ from fieldcam.errors import (
 
 MAX_CPU_S, MAX_MEMORY_BYTES = 5.0, 1 << 30
 """The limits of one request. Loading a real file of 1 MB takes a fifth of a second."""
+MAX_REGISTER_BYTES = 1 << 16
 MAX_LISTED_REGISTER_BYTES = 256
 """A longer register holds a file or table rather than a setting."""
 NUMBERS = (genapi.IInteger, genapi.IFloat)
@@ -52,7 +54,9 @@ class ParentPort(genapi.AbstractPort):  # type: ignore[misc]
         return genapi.EAccessMode.RW
 
     def read(self, address: int, length: int) -> object:
-        """Return a register's bytes."""
+        """Return a register's bytes, unless there are so many that the parent would hang."""
+        if length > MAX_REGISTER_BYTES:
+            raise ValueError(f"its register has {length:,} bytes")
         return self._ask("read", address, length)
 
     def write(self, address: int, data: bytes) -> None:
@@ -74,7 +78,15 @@ class Evaluator:
 
     def load(self, xml: str, ports: Sequence[str]) -> None:
         """Parse a feature file, and connect its named ports to the camera."""
-        self._nodes.load_xml_from_string(xml)
+        try:
+            self._nodes.load_xml_from_string(xml)
+        except genapi.RuntimeException as error:
+            # Its message has no useful position, so find the node that fails on its own.
+            first, *nodes, last = re.split(r"(?<=>)\n(?=<)", xml)
+            odd = next((each for each in nodes if not _follows_schema(first + each + last)), None)
+            if odd is None:
+                raise
+            raise ValueError(f"{odd.partition('>')[0]}> has wrong or missing elements") from error
         for name in ports:
             self._nodes.connect(self._port, name)
 
@@ -172,6 +184,14 @@ class Evaluator:
     def _check_access(self, name: str, needed: str, action: str) -> None:
         if (access := self.get_access(name)) not in (needed, "RW"):
             raise FeatureAccessError(f"{name} cannot be {action}: {REASONS[access]}.")
+
+
+def _follows_schema(xml: str) -> bool:
+    try:
+        genapi.NodeMap().load_xml_from_string(xml)
+    except genapi.GenericException as error:
+        return "while parsing" not in str(error)
+    return True
 
 
 def _make_value_error(name: str, value: object, allowed: str) -> FeatureAccessError:

@@ -325,6 +325,9 @@ def _build_feature_file(root: Element) -> FeatureFile:
     clean.extend(deepcopy(list(declared.values())))
     for element in list(clean.iter()):
         element[:] = [child for child in element if child.tag not in _UNEVALUATED_TAGS]
+    clean.text = "\n"
+    for element in clean:
+        element.tail = "\n"  # The evaluator splits the lines to find a faulty node.
     nodes = {name: each for name, each in declared.items() if each.tag != "StructReg"}
     for structure in (each for each in declared.values() if each.tag == "StructReg"):
         access = structure.findall("AccessMode")[:1]

@@ -91,6 +91,9 @@ def _describe_declared(document: FeatureFile, name: str) -> Entry:
         chain.append(document.nodes[name])
         name = chain[-1].findtext("pValue", "")
     node, children = chain[0], [child for each in chain for child in each]
+    for each in children:
+        if each.tag.startswith("p") and each.text not in document.nodes:
+            raise MissingFeatureError(f"This feature refers to the missing node {each.text}.")
     modes = {each.text for each in children if each.tag.endswith("AccessMode")}
     is_read_only = "RO" in modes or chain[-1].tag.endswith("SwissKnife")
     entry: Entry = {
@@ -112,6 +115,8 @@ def _describe_declared(document: FeatureFile, name: str) -> Entry:
             }
             for each in node.findall("EnumEntry")
         ]
+        if (code := _find_constant(document, node)) is not None:
+            entry["value"] = {each["code"]: each["name"] for each in entry["entries"]}.get(code)
     return entry
 
 

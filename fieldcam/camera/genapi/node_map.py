@@ -24,7 +24,7 @@ Value = int | float | bool | str
 Entry = dict[str, Any]
 """A feature as `fieldcam camera features --json` lists it. None means unknown."""
 TIMEOUT_S = 60.0
-"""The limit for one request with all its register accesses."""
+"""The limit for one request, which is checked between its register accesses."""
 POLLING_S = 0.01
 
 
@@ -57,7 +57,13 @@ class NodeMap:
                 "Install fieldcam on Linux on x86-64, and connect the camera there.",
             )
         self.document, self._registers = document, registers
-        self._process: Subprocess | None = Subprocess((*PYTHON, "-m", f"{__package__}.evaluator"))
+        command = (*PYTHON, "-m", f"{__package__}.evaluator")
+        try:
+            self._process: Subprocess | None = Subprocess(command)
+        except OSError as error:
+            raise CameraUnresponsiveError(
+                f"Cannot start the GenICam library: {error.strerror}.", "Close other programs."
+            ) from error
         try:
             self._call("load", document.xml, document.device_ports)
         except FieldcamError as error:
