@@ -1,11 +1,10 @@
 """Train, convert and evaluate the networks. Run `python -m export COMMAND --help` for options."""
 
 import argparse
-import ast
 import os
 import sys
 from importlib import import_module
-from pathlib import Path
+from unittest.mock import MagicMock
 
 COMMANDS = {
     "render-orchard": (
@@ -67,15 +66,16 @@ def main() -> int:
     name = parser.parse_args(sys.argv[1:2]).command
     # Spinning threads make training six times slower if anything else needs a core.
     os.environ.setdefault("OMP_WAIT_POLICY", "PASSIVE")
-    try:
-        module = import_module(f"export.{COMMANDS[name][0]}")
-    except ModuleNotFoundError as error:
-        remedy = f"{name} needs {error.name}. Install it with `pip install -e '.[export]'`."
-        if {"-h", "--help"}.isdisjoint(sys.argv):
-            parser.error(remedy)
-        source = Path(__file__).parent.joinpath(*COMMANDS[name][0].split(".")).with_suffix(".py")
-        print(ast.get_docstring(ast.parse(source.read_text("utf-8"))), remedy, sep="\n\n")
-        return 0
+    wants_help, module = not {"-h", "--help"}.isdisjoint(sys.argv), None
+    while module is None:
+        try:
+            module = import_module(f"export.{COMMANDS[name][0]}")
+        except ModuleNotFoundError as error:
+            if not wants_help or error.name is None or error.name in sys.modules:
+                parser.error(f"{name} needs {error.name}. Run `pip install -e '.[export]'`.")
+            # Listing the options runs nothing, so a stand-in spares the 5 GB of PyTorch.
+            for missing in (error.name, "onnxruntime.quantization"):  # The latter uses onnx.
+                sys.modules[missing] = MagicMock(__path__=[], __spec__=None)
     # Each command parses the remaining arguments itself.
     sys.argv[:2] = [f"{parser.prog} {name}"]
     status: int | None = module.main()

@@ -76,3 +76,21 @@ def test_wheel_includes_networks_and_type_marker(tmp_path: Path) -> None:
     assert {f"fieldcam/{path.relative_to(ROOT)}" for path in units} <= set(names)
     assert {f"fieldcam/web/pages/{name}" for name in PAGES} <= set(names)
     assert not [name for name in names if name.startswith(("tests", "export"))]
+
+
+@pytest.mark.integration
+def test_training_options_are_listed_without_pytorch() -> None:
+    script = """
+import sys
+from export.__main__ import main
+
+class Missing:
+    def find_spec(self, name, *_):
+        if name in ("torch", "torchvision", "onnx", "safetensors"):
+            raise ModuleNotFoundError(name=name)
+
+sys.meta_path.insert(0, Missing())
+main()
+"""
+    command = [sys.executable, "-c", script, "adapt", "--help"]
+    assert "--steps" in subprocess.check_output(command, cwd=ROOT, text=True)

@@ -1,5 +1,7 @@
 """Precision, recall and mask quality of a network in training, as fieldcam would run it."""
 
+from __future__ import annotations
+
 from collections.abc import Iterable
 from dataclasses import dataclass
 from statistics import median
@@ -43,7 +45,7 @@ class Scores:
         masks = {} if self.mask_iou is None else {"mask IoU": self.mask_iou}
         return {"precision": self.boxes.precision, "recall": self.boxes.recall, **masks}
 
-    def is_better_than(self, other: "Scores") -> bool:
+    def is_better_than(self, other: Scores) -> bool:
         """Return whether this network makes fewer errors, with masks that are no worse."""
         has_good_masks = (self.mask_iou or 0) >= (other.mask_iou or 0) - MASK_IOU_TOLERANCE
         return self.boxes.matched > 0 and self.errors < other.errors and has_good_masks
