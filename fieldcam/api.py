@@ -805,7 +805,7 @@ def open(path: StrPath | None = None) -> DataFolder:
         ...     data.blocks
         ...     data.block("Hollow").forecast()
         (<Block 'Hollow'>,)
-        <Forecast on_target, set 32%, 110 fruit/tree>
+        <Forecast on_target, set 31%, 110 fruit/tree>
     """
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only

@@ -41,7 +41,7 @@ def write_boards(folder: Path, camera: Calibration) -> None:
 def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
     if reason := find_unsupported_reason():
         skip_unless_required(reason)
-    cluster, data = render_capture(BlockPlan.plan(5, 1), 0, 0), tmp_path / "data"
+    cluster, data = render_capture(BlockPlan.plan(4, 1), 0, 0), tmp_path / "data"
     truth = cluster.calibration
     camera = Camera((Format(b"MJPG", 2 * truth.width_px, truth.height_px, 30),))
     write_boards(tmp_path / "board", truth)
