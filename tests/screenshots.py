@@ -119,6 +119,8 @@ def save_screens(folder: Path) -> None:
     record(lambda: load_state(folder, 1))
     sleep(2.5)
     frames = record(lambda: has_scanned(1, RECORDED))
+    sleep(FRAME_S)  # The database says that the scan is done before the screen does.
+    frames.append((monotonic(), ImageGrab.grab()))
     save("walk.jpg", frames[-1][1])
     press("m", "1", "1", "period", "4")
     sleep(2)
