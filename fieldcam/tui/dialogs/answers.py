@@ -1,6 +1,7 @@
 """Parsers for typed answers. Each raises InputError for invalid text."""
 
 import os
+import re
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress
@@ -114,6 +115,9 @@ def parse_path(text: str) -> Path:
         host = "" if parts.netloc in ("", "localhost", gethostname()) else f"//{parts.netloc}"
         return Path(url2pathname(host + parts.path))
     readings = [text.strip(), name, name.replace("''", "'")]
+    readings.append(
+        re.sub(r"\\(\W)", r"\1", name)
+    )  # Unlike shlex, this keeps Windows's separators.
     with suppress(ValueError):  # A quote is not closed.
         readings.append(" ".join(shlex.split(written)))
     paths = [expand_user(Path(each)) for each in readings]
