@@ -23,6 +23,8 @@ from fieldcam.errors import StorageError
 from fieldcam.tui.pixels import Framebuffer
 from fieldcam.tui.terminal import DEFAULT_CELL_PX, Graphics, has_utf8
 
+XTERM_MAX_PX = 1000
+"""By default, xterm draws nothing of a sixel picture with a longer side."""
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
 
 
@@ -115,6 +117,8 @@ class Appearance:
     color: bool = True
     cell_px: tuple[int, int] = DEFAULT_CELL_PX
     framebuffer: Framebuffer | None = None
+    max_side_px: int | None = None
+    """The largest width and height of a picture that the terminal shows, if it has a limit."""
 
 
 def _ask_terminal() -> Graphics:
@@ -149,7 +153,8 @@ def choose_appearance(
         style = ImageStyle.KITTY if graphics.has_kitty else ImageStyle.BLOCKS
     if style is ImageStyle.BLOCKS and not has_utf8(environ):
         style = ImageStyle.CELLS
-    return Appearance(style, cell_px=graphics.cell_px or DEFAULT_CELL_PX)
+    limit_px = XTERM_MAX_PX if style is ImageStyle.SIXEL and "XTERM_VERSION" in environ else None
+    return Appearance(style, cell_px=graphics.cell_px or DEFAULT_CELL_PX, max_side_px=limit_px)
 
 
 class Switch(StrEnum):

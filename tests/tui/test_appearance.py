@@ -138,3 +138,14 @@ def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: 
         assert driven.get_drawn("#main").pixels is None
 
     drive(SMALL, script, Appearance(style))
+
+
+def test_video_stays_within_the_size_that_xterm_draws() -> None:
+    environ = {"TERM": "xterm", "XTERM_VERSION": "XTerm(379)", "FIELDCAM_IMAGES": "sixel"}
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.send(live_frame())
+        assert '"1;1;1000;' in str(driven.get_drawn("#main").pixels)[:40]
+
+    drive((200, 50), script, choose_appearance(environ, Graphics))

@@ -285,6 +285,8 @@ class PixelView(PictureView):
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Render and encode the picture with all its marks."""
         size, line_px = (cells[0] * self.cell_px[0], cells[1] * self.cell_px[1]), self.cell_px[1]
+        if limit_px := self._appearance.max_side_px:
+            size = min(size[0], limit_px), min(size[1], limit_px)
         image, crop = sketch.render(size)
         marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
         draw_lines(image, marks, crop, line_px / 9)
