@@ -23,6 +23,7 @@ from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import join_shutter_keys
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
+from fieldcam.tui.text.walk import format_tally
 from fieldcam.tui.widgets.basic import BigButton, PlainText
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.types import (
@@ -407,7 +408,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
             )
             sized, on_tree = sum("." in e for e in rows), sum("fallen" not in e for e in rows)
             assert len(rows) == len(state.fruitlets.fruitlets)
-            tallies.add(tally := driven.read("#tally"))
+            tallies.add(tally := driven.read("#tally").removesuffix(" so far"))
             assert tally == (f"{sized} of {on_tree}" if state.fruitlets.used else "")
 
     with revisited(tmp_path) as cluster:
@@ -433,3 +434,11 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
         await driven.press("z", "f6", "space")
 
     assert drive(SMALL, script).walk.asked == [Shoot()] * 4
+
+
+def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> None:
+    with revisited(tmp_path) as cluster:
+        cluster.photograph(cluster.visit, later(ring()), TURNED)
+        listed = cluster.state.fruitlets
+    assert format_tally(replace(listed, next_step=NextStep.LEFT)) == "6 of 6 so far"
+    assert format_tally(replace(listed, next_step=NextStep.DONE)) == "6 of 6"

@@ -75,6 +75,8 @@ def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
     """Format how many of the fruitlets on the tree have a size, once a view counts."""
     sized = listed.count(Presence.SIZED)
     dots = f"{'● ' * sized}{'○ ' * (listed.on_tree - sized)} " if has_dots else ""
+    if 0 < sized == listed.on_tree and listed.next_step in (NextStep.LEFT, NextStep.RIGHT):
+        return f"{dots}{sized} of {sized} so far"  # Otherwise, the scan would look finished.
     return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""
 
 
