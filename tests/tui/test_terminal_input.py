@@ -44,9 +44,9 @@ def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> N
         terminal.wait_for("Tag 31")
         terminal.press("m")
         for number, reading in enumerate(["8.52\t\r", "IN 0.3583\r\x1b[C", "+007,350 mm\r\n"], 1):
-            terminal.wait_for(f"diameter of number {number}")
+            terminal.wait_for(f"diameter of fruitlet {number}")
             terminal.press(reading)
-        terminal.wait_for("diameter of number 4")
+        terminal.wait_for("diameter of fruitlet 4")
     sql = (
         "SELECT name, tag_id, diameter_mm FROM caliper_size JOIN entry USING (id)"
         " JOIN operator ON operator.id = entry.operator ORDER BY fruit"

@@ -31,7 +31,7 @@ def build_caliper_band(state: WalkState, row: SheetRow | None, has_camera: bool)
     if row is not None:
         is_expected = row.is_known or row.entered is not None or row.number == 1
         ending = " and press Enter." if is_expected else ", or press Enter if there are no more."
-        sentence = f"Type the diameter of number {row.number}{ending}"
+        sentence = f"Type the diameter of fruitlet {row.number}{ending}"
     return Band(Tone.BUSY, f"● TAG {state.tag_id}", sentence)
 
 
