@@ -264,10 +264,12 @@ def _add_title_column(
 
     `parse` returns the value in a title, or None if the text is no such title.
     """
+    if table.column(names):
+        return table
     # The bar keeps the numbers in several cells from looking like a date.
     texts = ("|".join(filter(None, row.cells.values())) for row in table.rows)
     titles = [parse(text[:MAX_HEADING_CHARS]) for text in texts]
-    if table.column(names) or not any(titles):
+    if not any(titles):
         return table
     above = (parse(text[:MAX_HEADING_CHARS]) for text in reversed(table.titles))
     columns, rows, value = table.columns | {names[0]: 0}, [], next(filter(None, above), "")
