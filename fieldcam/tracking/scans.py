@@ -18,6 +18,7 @@ from fieldcam.tracking.tracks import F64, ClusterRecords, Track, TrackedVisit, V
 from fieldcam.types import Ellipse, Presence, Sighting
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
+    MAX_TURN_DEG,
     MAX_VIEWS,
     FruitletList,
     ListedFruitlet,
@@ -27,8 +28,12 @@ from fieldcam.types.scans import (
 SEPARATE_DEG = 15.0
 """Views that are closer together hide the same fruitlets."""
 WIDE_STEP_DEG = 40.0
-ANGLES_DEG = (-60, -40, -20, 20, 40, 60)
-"""The angles to choose from, to the right of the first view."""
+TURNS_DEG = (-MAX_TURN_DEG, -30, -20, 20, 30, MAX_TURN_DEG)
+"""The moves to choose from, to the right of the last view."""
+MAX_ARC_DEG = 90.0
+"""Beyond this arc, the branch is soon in the way."""
+MAX_UNUSED_VIEWS = 5
+"""After this many unusable views, as in wind, another one is unlikely to be better."""
 MAX_CARD_DEG = 60.0
 """A tag that is seen more obliquely is often unreadable."""
 OPEN_SIDE_DEG = 15.0
@@ -64,14 +69,15 @@ def list_fruitlets(records: ClusterRecords, tracking: Tracking, day: date) -> Fr
         for track in tracking.tracks
     )
     used = [view for view in views if view in dict(survey.poses)]
-    step = _choose_step(rows, views, survey, places)
+    final_step = _choose_final_step(rows, survey, list(places.values()))
+    step = _choose_step(rows, views, survey, places, final_step)
     turn_deg = 0
     if step is None:
         wanted = [places[row.number] for row in rows if not row.is_settled and row.number in places]
         turn_deg = _choose_turn_deg(survey, used[-1], list(places.values()), wanted)
         step = NextStep.RIGHT if turn_deg > 0 else NextStep.LEFT
     ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
-    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm)
+    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm, final_step)
 
 
 def _list_fruitlet(track: Track, day: date, expected: tuple[str, Ellipse] | None) -> ListedFruitlet:
@@ -126,28 +132,36 @@ def _place_by_tag(where: Whereabouts | None, survey: Survey) -> tuple[float, flo
     return None
 
 
+def _choose_final_step(
+    rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
+) -> NextStep:
+    """Return the step of a scan that gets no more views."""
+    is_complete = bool(rows) and all(row.is_settled for row in rows)
+    if not survey.poses:
+        is_answered = is_complete and any(row.answer for row in rows)
+        return NextStep.DONE if is_answered else NextStep.RETAKE
+    # On a later visit, a fruitlet that was overlooked before suggests that others were too.
+    is_open = any(row.before is None for row in rows)
+    is_covered = not is_open or _count_angles(survey, places) >= FIRST_VISIT_VIEWS
+    return NextStep.DONE if is_complete and is_covered else NextStep.CONFIRM
+
+
 def _choose_step(
     rows: Sequence[ListedFruitlet],
     views: Sequence[View],
     survey: Survey,
     places: dict[int, Whereabouts],
+    final_step: NextStep,
 ) -> NextStep | None:
     """Return the next step, or None if it is to move to another angle."""
-    is_complete = bool(rows) and all(row.is_settled for row in rows)
-    if not survey.poses:
-        is_answered = is_complete and any(row.answer for row in rows)
-        return NextStep.DONE if is_answered else NextStep.RETAKE
-    taken = len(list_distinct(views))
-    if taken >= MAX_VIEWS:
-        return NextStep.DONE if is_complete else NextStep.CONFIRM
-    # On a later visit, a fruitlet that was overlooked before suggests that others were too.
-    is_open = any(row.before is None for row in rows)
-    is_covered = not is_open or _count_angles(survey, list(places.values())) >= FIRST_VISIT_VIEWS
-    is_uncertain = taken < MAX_UNCERTAIN_VIEWS and _has_uncertainty(rows, survey, places)
-    if is_open and taken < MAX_UNCERTAIN_VIEWS and places:
+    used = len(survey.poses)
+    if not used or used >= MAX_VIEWS or len(list_distinct(views)) - used >= MAX_UNUSED_VIEWS:
+        return final_step
+    is_uncertain = used < MAX_UNCERTAIN_VIEWS and _has_uncertainty(rows, survey, places)
+    if any(row.before is None for row in rows) and used < MAX_UNCERTAIN_VIEWS and places:
         is_uncertain = is_uncertain or _has_glimpse(survey, list(places.values()))
-    is_rough = taken < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
-    if is_complete and is_covered and not (is_uncertain or is_rough):
+    is_rough = used < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
+    if final_step is NextStep.DONE and not (is_uncertain or is_rough):
         return NextStep.DONE
     return None if views[-1] in dict(survey.poses) else NextStep.RETAKE
 
@@ -220,17 +234,17 @@ def _choose_turn_deg(
         x, _, z = np.array(survey.tag.rotation)[:, 2]
         card_deg = math.degrees(math.atan2(-x, z))
 
-    def score(angle_deg: int) -> float:
-        apart_deg = min(WIDE_STEP_DEG, *(abs(angle_deg - each) for each in taken_deg.values()))
+    def score(turn_deg: int) -> float:
+        angle_deg = taken_deg[last] + turn_deg
+        gaps_deg = [abs(angle_deg - each) for each in taken_deg.values()]
         oblique_deg = max(abs(angle_deg - card_deg) - MAX_CARD_DEG, 0)
-        reach_deg = max(abs(angle_deg) - WIDE_STEP_DEG, 0)  # The branch is soon in the way.
+        reach_deg = max(max(gaps_deg) - MAX_ARC_DEG, 0)
         preference_deg = (
-            OPEN_SIDE_DEG * open_side * np.sign(angle_deg) - abs(angle_deg - card_deg) / 20
+            OPEN_SIDE_DEG * open_side * np.sign(turn_deg) - abs(angle_deg - card_deg) / 20
         )
-        return float(apart_deg - oblique_deg / 2 - reach_deg / 2 + preference_deg)
+        return float(min(WIDE_STEP_DEG, *gaps_deg) - oblique_deg - reach_deg / 2 + preference_deg)
 
-    turn_deg = max(ANGLES_DEG, key=score) - taken_deg[last]
-    return int(math.copysign(max(10, round(abs(turn_deg), -1)), turn_deg))
+    return max(TURNS_DEG, key=score)
 
 
 def _locate_by_tag(

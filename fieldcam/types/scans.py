@@ -1,6 +1,6 @@
 """A cluster's fruitlet list on one visit, and the next step of its scan."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from fieldcam.types.blocks import Answer, EntryId
@@ -10,8 +10,12 @@ from fieldcam.types.records import FruitletNumbers, FruitletRef
 
 FIRST_VISIT_VIEWS = 3
 """The separate angles that a first visit needs, because nobody knows what is hidden."""
-MAX_VIEWS = 5
-"""After this many views, a scan asks the operator instead of asking for another view."""
+PASS_VIEWS = 5
+"""The views that a full pass takes."""
+MAX_VIEWS = PASS_VIEWS + 1
+"""After this many usable views, a scan asks the operator instead of asking for another."""
+MAX_TURN_DEG = 45
+"""The farthest that a scan asks the operator to move for another view."""
 
 
 class NextStep(StrEnum):
@@ -73,6 +77,12 @@ class FruitletList:
     """The results of today's views that count, in the order in which they were taken."""
     cluster_mm: tuple[float, float, float] | None = None
     """The cluster's center in its tag's frame, once a view of today has located it."""
+    final_step: NextStep = NextStep.RETAKE
+    """The next step if no more views are taken: DONE, CONFIRM, or RETAKE if no view counts."""
+
+    def conclude(self) -> "FruitletList":
+        """Return the list of a scan that gets no more views."""
+        return replace(self, next_step=self.final_step, turn_deg=0)
 
     @property
     def unsettled(self) -> tuple[ListedFruitlet, ...]:

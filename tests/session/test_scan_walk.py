@@ -123,10 +123,10 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
 @pytest.mark.parametrize(
     ("answer", "presence"), [(Answer.FALLEN, Presence.FALLEN), (Answer.HIDDEN, Presence.NOT_SEEN)]
 )
-def test_five_views_end_in_a_question_about_one_fruitlet(
+def test_six_views_end_in_a_question_about_one_fruitlet(
     second: WalkHarness, answer: Answer, presence: Presence
 ) -> None:
-    *before, state = (second.shoot(view(without(ALL), a)) for a in (0, 20, -20, 40, -40))
+    *before, state = (second.shoot(view(without(ALL), a)) for a in (0, 20, -20, 40, -40, 10))
     assert all(each.fruitlets.next_step in MOVES for each in before)
     assert (len(state.fruitlets.used), state.fruitlets.next_step) == (MAX_VIEWS, NextStep.CONFIRM)
     assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_band(state, None).sentence

@@ -19,8 +19,8 @@ from support.factories.clusters import (
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import AddedFruitlet, ClusterRecords, ClusterVisit
-from fieldcam.types import Answer, Presence
-from fieldcam.types.scans import MAX_VIEWS, FruitletList, NextStep
+from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
+from fieldcam.types.scans import MAX_TURN_DEG, MAX_VIEWS, PASS_VIEWS, FruitletList, NextStep
 
 FIRST = made_scan(0, ring())
 MOVES = (NextStep.LEFT, NextStep.RIGHT)
@@ -138,3 +138,30 @@ def test_faint_detection_in_the_cluster_asks_for_a_fourth_view() -> None:
     glimpsed = replace(views[0], result=replace(views[0].result, faint_px=(place_px,)))
     assert list_last(made_visit(0, *views)).next_step is NextStep.DONE
     assert list_last(made_visit(0, glimpsed, *views[1:])).next_step in MOVES
+
+
+@pytest.mark.parametrize(
+    ("blurred", "step"), [(4, NextStep.RETAKE), (5, NextStep.CONFIRM), (9, NextStep.CONFIRM)]
+)
+def test_unusable_views_do_not_complete_a_first_visit(blurred: int, step: NextStep) -> None:
+    good, *others = made_scan(0, ring(without=HIDDEN), *range(0, 10 * blurred + 1, 10)).views
+    verdict = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
+    spoiled = (replace(each, result=replace(each.result, verdict=verdict)) for each in others)
+    listed = list_last(made_visit(0, good, *spoiled))
+    assert (listed.next_step, listed.conclude().next_step) == (step, NextStep.CONFIRM)
+
+
+def test_many_views_from_one_angle_end_in_a_question() -> None:
+    assert list_last(made_scan(0, ring(), *range(MAX_VIEWS))).next_step is NextStep.CONFIRM
+
+
+@pytest.mark.parametrize("direction", [-1, 1])
+def test_full_pass_that_misses_a_fruitlet_asks_for_one_nearby_look(direction: int) -> None:
+    orbits_deg = direction * np.linspace(-40, 40, PASS_VIEWS)
+    blind = (
+        replace(each, result=replace(each.result, window=None))  # No spot looks empty.
+        for each in made_scan(2, later(ring(without=HIDDEN)), *orbits_deg).views
+    )
+    listed = list_last(FIRST, made_visit(2, *blind))
+    assert listed.next_step in MOVES and 0 < listed.turn_deg <= MAX_TURN_DEG
+    assert listed.conclude().next_step is NextStep.CONFIRM
