@@ -14,9 +14,9 @@ from fieldcam.types import ImageU8
 
 SEGMENTS, SAMPLES_PER_SEGMENT = 48, 8
 """Each row is averaged down to this many samples, which removes most noise, and judged in parts."""
-JPEG_ROWS = 8
-NEIGHBORS = ((1, 2, 3), (-1, -2, -3), (JPEG_ROWS, -JPEG_ROWS))
-"""The groups of rows that a seam must exceed. JPEG has a slight seam between all its blocks."""
+JPEG_ROWS, VIDEO_ROWS = 8, 16
+NEIGHBORS = ((1, 2, 3), (-1, -2, -3), (JPEG_ROWS, -JPEG_ROWS), (VIDEO_ROWS, -VIDEO_ROWS))
+"""The groups of rows that a seam must exceed. Codecs leave a slight seam between all blocks."""
 NOISE_LEVEL = 0.3
 LOG_RATIO_LIMITS = (-0.2, 0.8)
 """These keep a few segments with a strong edge, such as a card's, from deciding."""

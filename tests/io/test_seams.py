@@ -5,10 +5,11 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
+from support.recordings import read_frames
 
+from export.simulator import BlockPlan, render_capture
 from fieldcam.io.images import find_damaged_sides, read_image
 from fieldcam.io.seams import has_seam
-from fieldcam.simulator import BlockPlan, render_capture
 from fieldcam.types import ImageU8
 
 
@@ -54,3 +55,9 @@ def test_real_photos_have_no_seam_until_they_are_torn(real: Path) -> None:
     others = [*real.glob("tomato_green/images/*"), *real.glob("apples_green/images/*")]
     assert len(frames) == 8 and not any(map(has_seam, [*frames, *map(read_image, others)]))
     assert all(has_seam(tear(each, len(each) // 2, (4, 0))) for each in frames)
+
+
+def test_blocks_of_a_video_are_no_seams() -> None:
+    frames = list(read_frames(first=80, count=30))[::3]
+    assert not any(has_seam(half) for each in frames for half in np.hsplit(each, 2))
+    assert has_seam(tear(frames[0], 560, (0, 8)))
