@@ -216,6 +216,7 @@ def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatc
             await asyncio.to_thread(reached.wait, 10)
             await driven.pilot.pause()
             assert "Tracking fruitlets across visits, 2 of 4." in driven.text
+            assert "needs two visits" not in driven.text
             # Keys still respond in the meantime.
             await driven.pilot.press("question_mark")
             assert "Press any key" in driven.text

@@ -67,7 +67,7 @@ class GrowthView(FullScreen):
     def body(self) -> ComposeResult:
         """Yield the recommendation, and below it the summary or the details."""
         yield BandView()
-        yield PlainText("A forecast needs two visits, at least three days apart.", id="waiting")
+        yield PlainText(id="waiting")
         with Vertical(id="summary"):
             with Horizontal(id="tiles"):
                 for title in text.TILES:
@@ -144,6 +144,8 @@ class GrowthView(FullScreen):
         self.refresh_bindings()
         if growth is None:
             self.query_one(BandView).show(Band(Tone.PLAIN, "○ NO FORECAST", problem))
+            hint = "A forecast needs two visits, at least three days apart."
+            self.query_one("#waiting", PlainText).update(hint)
             return
         self.query_one(BandView).show(text.build_advice_band(growth))
         for tile, (value, caption) in zip(
