@@ -25,11 +25,23 @@ class Guide(StrEnum):
     CLOSER = "closer"
     FARTHER = "farther"
     MOVE = "move"
-    """This angle has been photographed."""
+    """The scan needs one more look, from another angle."""
     HOLD = "hold"
-    """The aim is good, and the photo will be taken once the camera is steady."""
+    """The aim is good, and the pass or the photo starts once the camera is steady."""
+    SWING = "swing"
+    """A pass is under way."""
     PRESS = "press"
     """The aim is good, but the photo will not be taken automatically."""
+
+
+@dataclass(frozen=True, slots=True)
+class ImageMotion:
+    """How the scene moved between two previews, in image widths."""
+
+    pan: tuple[float, float] = (0.0, 0.0)
+    """The shift to the right and down of whatever is at the image center."""
+    parallax: float = 0.0
+    """The typical shift that no rotation of the camera explains."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,17 +51,25 @@ class PreviewResult:
     tags: tuple[TagPose, ...] = ()
     calibration: Calibration | None = None
     """The calibration of the full image, or None if the camera has none."""
+    motion: ImageMotion | None = None
+    """The motion since the previous preview, or None if the two have too little in common."""
 
     @property
     def aimed(self) -> TagPose | None:
         """The tag that the camera points at, or None if there is none or it is in view twice."""
-        offsets_mm = {tag: self._measure_offset_mm(tag) for tag in self.tags}
+        offsets_mm = {tag: self.measure_offset_mm(tag) for tag in self.tags}
         nearest = min(offsets_mm, key=offsets_mm.__getitem__, default=None)
         if nearest is None or offsets_mm[nearest] > AIM_MM:
             return None
         return nearest if sum(tag.id == nearest.id for tag in self.tags) == 1 else None
 
-    def _measure_offset_mm(self, tag: TagPose) -> float:
+    def find_tag(self, tag_id: int) -> TagPose | None:
+        """Return the most central tag with this ID and a pose, or None if there is none."""
+        found = (tag for tag in self.tags if tag.id == tag_id and tag.rotation is not None)
+        return min(found, key=self.measure_offset_mm, default=None)
+
+    def measure_offset_mm(self, tag: TagPose) -> float:
+        """Return a tag's distance from the image's center line, or infinity without a pose."""
         if (camera := self.calibration) is None or tag.translation_mm is None:
             return math.inf
         aside_px = camera.project(np.array(tag.translation_mm)) - np.array(camera.size_px) / 2
@@ -57,17 +77,22 @@ class PreviewResult:
 
 
 @dataclass(frozen=True, slots=True)
+class ArcProgress:
+    """Places along a pass, or along the way to one more look, as fractions from 0 to 1."""
+
+    camera: float
+    views: tuple[float, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Cue:
-    """The analysis of one preview."""
+    """What to show with one preview."""
 
     seen: PreviewResult
-    motion_per_s: float = 0.0
-    """How fast the scene moves, in image widths per second."""
-    flash_ready: bool | None = None
-    """None if the camera has no flash."""
     guide: Guide = Guide.NOTHING
-    turned: float | None = None
-    """The fraction of the way to a useful new angle, or None if it is unknown or not wanted."""
+    progress: ArcProgress | None = None
+    has_had_look: bool = False
+    """Whether the current scan gets no more views, which a monitor cannot tell from the store."""
 
 
 def measure_angle_deg(one: Floats, other: Floats) -> float:

@@ -10,10 +10,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from enum import StrEnum
 from pathlib import Path
+from time import monotonic
 from typing import Any, Self, TypeVar
 
 import numpy as np
@@ -67,7 +68,7 @@ CLIPPED = 250
 MIN_PIXELS = 20
 """The minimum number of pixels for a meaningful color ratio."""
 REPLAY_SERIALS = ("replay-left", "replay-right")
-"""Placeholders for a replayed recording, whose cameras are unknown."""
+"""Versions before 0.5.0 stored these for a replayed folder, whose cameras are unknown."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -115,14 +116,14 @@ class SideBySideFrame:
     serial: str
     trigger_ordinal: int
     """The number of captures since the camera was opened."""
+    simulated: bool = False
 
     def to_pair(self, image: ImageU8) -> RawPair:
         """Return the two views of `image`, the decoded `content`, with the frame's metadata."""
         left, right = split_frame(image, self.pixel_format)
         stamps, serials = (self.timestamp_ns,) * 2, (self.serial,) * 2
-        return RawPair(
-            left, right, self.pixel_format, self.taken_at, *stamps, *serials, self.trigger_ordinal
-        )
+        rest = self.trigger_ordinal, self.simulated
+        return RawPair(left, right, self.pixel_format, self.taken_at, *stamps, *serials, *rest)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -137,6 +138,8 @@ class Preview:
     """None if the camera has no flash."""
     full_px: tuple[int, int]
     """The width and height of the full image, which select the calibration."""
+    time_s: float = field(default_factory=monotonic)
+    """When it was taken, on a clock of the camera's choice. A recording has its own."""
 
 
 def split_frame(

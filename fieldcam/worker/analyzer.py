@@ -24,17 +24,14 @@ from fieldcam.types import (
     Expectation,
     Fruitlet,
     PixelFormat,
-    Preview,
     SavedCapture,
     Settings,
     StereoPair,
 )
-from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.tags import detect_tags
 
 _WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
 
@@ -64,19 +61,6 @@ class VisionBackend:
     ) -> Fruitlet | None:
         """Measure the fruit at a point or span of a capture, as `Pipeline.measure_at` does."""
         return self._pipeline.measure_at(self.analyzer.load_pair(saved), result, at_px)
-
-    def analyze_preview(self, preview: Preview, calibration: Path | None = None) -> PreviewResult:
-        """Detect the tags in a preview.
-
-        They are not corrected for lens distortion, which is close enough for aiming.
-        """
-        if (source := calibration or self._setup.camera) is None:
-            return PreviewResult(detect_tags(preview.left))
-        camera = load_cached_camera(source, preview.full_px).calibration
-        small = camera.subsample(preview.downsample)
-        return PreviewResult(
-            detect_tags(preview.left, small, self._setup.settings.tag_size_mm), camera
-        )
 
     @functools.cached_property
     def _pipeline(self) -> Pipeline:

@@ -8,7 +8,6 @@ stored.
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Protocol
 
 import msgspec
@@ -18,17 +17,13 @@ from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
 from fieldcam.types import (
     AnalysisResult,
-    Calibration,
     Expectation,
     Fruitlet,
-    Preview,
     SavedCapture,
 )
-from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import (
     EncodedResult,
-    TagSchema,
     dump_json,
     dump_result,
     parse_result,
@@ -64,23 +59,14 @@ class MeasureManually:
 
 
 @dataclass(frozen=True, slots=True)
-class AnalyzePreview:
-    """A request to find the tags in a preview."""
-
-    preview: Preview
-    calibration: Path | None = None
-    """A calibration file that overrides the configured one."""
-
-
-@dataclass(frozen=True, slots=True)
 class Ping:
     """A health check."""
 
 
-Request = WarmUp | Analyze | MeasureManually | AnalyzePreview | Ping
-Answer = AnalysisResult | PreviewResult | FieldcamError | None
-"""The outcomes of `Analyze`, `AnalyzePreview`, a failed request, and `WarmUp` or `Ping`."""
-Reply = EncodedResult | PreviewResult | FieldcamError | None
+Request = WarmUp | Analyze | MeasureManually | Ping
+Answer = AnalysisResult | FieldcamError | None
+"""The outcomes of `Analyze`, a failed request, and `WarmUp` or `Ping`."""
+Reply = EncodedResult | FieldcamError | None
 """An answer as the app receives it."""
 
 
@@ -96,18 +82,13 @@ class _ResultReply(_Reply, tag="result", frozen=True):
     result: msgspec.Raw
 
 
-class _PreviewReply(_Reply, tag="preview", frozen=True):
-    tags: tuple[TagSchema, ...]
-    calibration: Calibration | None
-
-
 class _ErrorReply(_Reply, tag="error", frozen=True):
     error: str
     message: str
     hint: str
 
 
-_decode = msgspec.json.Decoder(_DoneReply | _ResultReply | _PreviewReply | _ErrorReply).decode
+_decode = msgspec.json.Decoder(_DoneReply | _ResultReply | _ErrorReply).decode
 
 
 def encode_reply(answer: Answer) -> bytes:
@@ -122,9 +103,6 @@ def encode_reply(answer: Answer) -> bytes:
             reply = _ErrorReply(
                 type(answer).__name__, _to_valid_utf8(message), _to_valid_utf8(hint)
             )
-        case _:
-            tags = tuple(map(TagSchema.from_value, answer.tags))
-            reply = _PreviewReply(tags, answer.calibration)
     return dump_json(reply).encode("ascii")
 
 
@@ -134,8 +112,6 @@ def decode_reply(document: bytes) -> Reply:
         match _decode(document):
             case _ResultReply(result):
                 return parse_result(bytes(result).decode())
-            case _PreviewReply(tags, calibration):
-                return PreviewResult(tuple(tag.to_value() for tag in tags), calibration)
             case _ErrorReply(name, message, hint):
                 return _error_class(name)(message, hint)
             case _:
@@ -169,9 +145,6 @@ class Backend(Protocol):
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Fruitlet | None:
         """Measure the fruit at a point or span of a capture, or return None if there is none."""
-
-    def analyze_preview(self, preview: Preview, calibration: Path | None) -> PreviewResult:
-        """Find the tags in a preview."""
 
 
 class Service:
@@ -208,8 +181,6 @@ class Service:
             case MeasureManually(saved, result, at_px):
                 found = self._get_backend().measure_at(saved, result, at_px)
                 return replace(result, fruitlets=() if found is None else (found,), window=None)
-            case AnalyzePreview(preview, calibration):
-                return self._get_backend().analyze_preview(preview, calibration)
         return None
 
     def _get_backend(self) -> Backend:

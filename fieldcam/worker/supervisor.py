@@ -12,7 +12,7 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from time import monotonic
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from fieldcam._util.subprocesses import (
     PYTHON,
@@ -23,8 +23,7 @@ from fieldcam._util.subprocesses import (
     Wakeup,
 )
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
-from fieldcam.types import AnalysisResult, Expectation, Preview, SavedCapture
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types import AnalysisResult, Expectation, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import (
@@ -35,7 +34,6 @@ from fieldcam.types.state import (
 )
 from fieldcam.worker.protocol import (
     Analyze,
-    AnalyzePreview,
     MeasureManually,
     Ping,
     Reply,
@@ -45,8 +43,6 @@ from fieldcam.worker.protocol import (
 )
 
 Listener = Callable[[AnalysisStatus], None]
-Asked = TypeVar("Asked", Analyze | MeasureManually, AnalyzePreview)
-Outcome = TypeVar("Outcome", EncodedResult, PreviewResult)
 WORKER_COMMAND = (*PYTHON, "-m", "fieldcam.worker.main")
 """The worker's command line. Any command that speaks the same protocol can replace it."""
 PHOTO_SAVED_HINT = "The photo is saved."
@@ -58,17 +54,17 @@ INTERNAL_ERROR = WorkerStoppedError(
 
 
 @dataclass(slots=True, eq=False)
-class Job(Generic[Asked, Outcome]):
+class Job:
     """A request and the future for its outcome."""
 
-    request: Asked
-    future: Future[Outcome] = field(default_factory=Future)
+    request: Analyze | MeasureManually
+    future: Future[EncodedResult] = field(default_factory=Future)
 
     def claim(self) -> bool:
         """Mark the job as running, or return False if it was canceled."""
         return self.future.running() or self.future.set_running_or_notify_cancel()
 
-    def settle(self, outcome: Outcome | FieldcamError) -> None:
+    def settle(self, outcome: EncodedResult | FieldcamError) -> None:
         """Complete the future with a result or an error, unless it was canceled."""
         if not self.claim():
             return
@@ -78,12 +74,8 @@ class Job(Generic[Asked, Outcome]):
             self.future.set_result(outcome)
 
 
-PairJob = Job[Analyze | MeasureManually, EncodedResult]
-PreviewJob = Job[AnalyzePreview, PreviewResult]
-
-
 class WorkQueue:
-    """A queue of saved pairs and the latest preview, with the worker's status.
+    """A queue of saved pairs, with the worker's status.
 
     All methods are thread-safe. Futures and the listener are invoked outside the lock.
     """
@@ -91,9 +83,8 @@ class WorkQueue:
     def __init__(self, wakeup: Wakeup, listener: Listener, tries: int) -> None:
         self._wakeup, self._listener, self._tries = wakeup, listener, tries
         self._lock = threading.Lock()
-        self._waiting: deque[PairJob] = deque()
-        self._current: PairJob | None = None
-        self._preview: PreviewJob | None = None
+        self._waiting: deque[Job] = deque()
+        self._current: Job | None = None
         self._crashes: Counter[str] = Counter()
         self._status = self._reported = AnalysisStatus()
 
@@ -103,7 +94,7 @@ class WorkQueue:
         with self._lock:
             return self._status
 
-    def submit(self, pair: PairJob, urgent: bool, again: bool) -> None:
+    def submit(self, pair: Job, urgent: bool, again: bool) -> None:
         """Queue a pair for analysis, or fail it at once if it cannot run.
 
         An `urgent` pair goes to the front. `again` resets its crash count, so that a pair that
@@ -119,19 +110,7 @@ class WorkQueue:
         if refusal is not None:
             pair.settle(refusal)
 
-    def submit_preview(self, preview: PreviewJob) -> None:
-        """Queue a preview in place of the previous one, or fail it if the worker is stopped."""
-        with self._lock:
-            stopped, superseded = self._get_stopped_error(), self._preview
-            if stopped is None:
-                self._preview = preview
-                self._wakeup.wake()
-        if stopped is not None:
-            preview.settle(stopped)
-        elif superseded is not None:
-            superseded.future.cancel()
-
-    def take(self) -> PairJob | None:
+    def take(self) -> Job | None:
         """Return the current pair, first taking the next uncanceled one if there is none.
 
         The result is None if no pair is waiting.
@@ -142,12 +121,6 @@ class WorkQueue:
                 self._current = pair if pair.claim() else None
             self._update_pending()
             return self._current
-
-    def take_preview(self) -> PreviewJob | None:
-        """Remove and return the pending preview, or None if there is none."""
-        with self._lock:
-            taken, self._preview = self._preview, None
-        return taken
 
     def complete(self, outcome: EncodedResult | FieldcamError) -> None:
         """Resolve the current pair's future with a result or an error, if there is a pair."""
@@ -193,7 +166,6 @@ class WorkQueue:
         """Stop accepting jobs and fail all pending ones."""
         with self._lock:
             pairs = [*filter(None, [self._current]), *self._waiting]
-            preview, self._preview = self._preview, None
             self._waiting.clear()
             self._current = None
             self._update_pending()
@@ -202,8 +174,6 @@ class WorkQueue:
             )
         for pair in pairs:
             pair.settle(reason)
-        if preview is not None:
-            preview.settle(reason)
         self._notify()
 
     def _notify(self) -> None:
@@ -214,7 +184,7 @@ class WorkQueue:
         if changed is not None:
             self._listener(changed)
 
-    def _enqueue(self, pair: PairJob, first: bool) -> None:
+    def _enqueue(self, pair: Job, first: bool) -> None:
         (self._waiting.appendleft if first else self._waiting.append)(pair)
         self._update_pending()
 
@@ -223,7 +193,7 @@ class WorkQueue:
         pending = len(self._waiting) + (self._current is not None)
         self._status = replace(self._status, pending=pending)
 
-    def _get_rejection(self, pair: PairJob) -> AnalysisError | None:
+    def _get_rejection(self, pair: Job) -> AnalysisError | None:
         """Return the error if the worker is stopped or the pair crashed it too often, or None."""
         if self._crashes[_key(pair)] >= self._tries:
             again = AnalysisError(
@@ -241,7 +211,7 @@ class WorkQueue:
         )
 
 
-def _key(pair: PairJob) -> str:
+def _key(pair: Job) -> str:
     """Return the saved capture's key, under which its crashes are counted."""
     return pair.request.saved.key
 
@@ -337,7 +307,7 @@ class Supervisor:
         An urgent pair goes to the front of the queue. A pair that crashed the process too often is
         rejected unless `again` is set.
         """
-        pair = PairJob(Analyze(saved, expectation))
+        pair = Job(Analyze(saved, expectation))
         self._queue.submit(pair, urgent, again)
         return pair.future
 
@@ -345,17 +315,9 @@ class Supervisor:
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Future[EncodedResult]:
         """Queue a `MeasureManually` request ahead of all pairs, and return its future."""
-        pair = PairJob(MeasureManually(saved, result, at_px))
+        pair = Job(MeasureManually(saved, result, at_px))
         self._queue.submit(pair, urgent=True, again=False)
         return pair.future
-
-    def analyze_preview(
-        self, preview: Preview, calibration: Path | None = None
-    ) -> Future[PreviewResult]:
-        """Queue a preview behind all pairs. A newer preview cancels it unless it has started."""
-        job = PreviewJob(AnalyzePreview(preview, calibration))
-        self._queue.submit_preview(job)
-        return job.future
 
     @property
     def status(self) -> AnalysisStatus:
@@ -434,7 +396,7 @@ class Supervisor:
         return None
 
     def _serve(self, process: WorkerProcess) -> None:
-        """Warm up the worker process, then send it previews and pairs until an error is raised."""
+        """Warm up the worker process, then send it pairs until an error is raised."""
         deadline_s = self._limits.first_pair_s
         reply = process.ask(WarmUp(self._setup), deadline_s)
         if isinstance(reply, FieldcamError):
@@ -446,23 +408,10 @@ class Supervisor:
                 deadline_s = self._limits.pair_s
                 continue
             self._queue.set_state(AnalysisState.READY)
-            if (preview := self._queue.take_preview()) is not None:
-                self._run_preview(process, preview, deadline_s)
-            elif not process.wait_idle(self._limits.ping_every_s):
+            if not process.wait_idle(self._limits.ping_every_s):
                 process.ask(Ping(), self._limits.pair_s)
 
-    def _run_preview(self, process: WorkerProcess, preview: PreviewJob, deadline_s: float) -> None:
-        """Have the process analyze a preview."""
-        try:
-            reply = process.ask(preview.request, deadline_s)
-            if not isinstance(reply, PreviewResult | FieldcamError):
-                raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)
-        except AnalysisError as error:
-            preview.settle(error)
-            raise
-        preview.settle(reply)
-
-    def _run_pair(self, process: WorkerProcess, pair: PairJob, deadline_s: float) -> None:
+    def _run_pair(self, process: WorkerProcess, pair: Job, deadline_s: float) -> None:
         """Have the process analyze one pair, and complete its job or record the crash."""
         self._queue.set_state(AnalysisState.BUSY)
         try:

@@ -5,20 +5,17 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable
-from dataclasses import replace
-from pathlib import Path
 from threading import Event, Timer
 
 import numpy as np
 
 from fieldcam.errors import ImageReadError, ModelError
-from fieldcam.types import AnalysisResult, Expectation, Fruitlet, Preview, SavedCapture
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.types.serialization import dump_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.main import serve
-from support.factories.results import TAG, made_fruitlet, make_analysis_result
+from support.factories.results import made_fruitlet, make_analysis_result
 
 REPLIES = 4
 """The worker's reply descriptor, which follows the standard streams and the requests."""
@@ -117,12 +114,6 @@ class Scripted:
     ) -> Fruitlet | None:
         ACTIONS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, get_center_px(at_px))
-
-    def analyze_preview(self, preview: Preview, calibration: Path | None) -> PreviewResult:
-        """Run the action that `calibration` names, then find a tag whose ID is the downsampling."""
-        if calibration is not None:
-            ACTIONS[calibration.name]()
-        return PreviewResult((replace(TAG, id=preview.downsample),), None)
 
 
 def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:

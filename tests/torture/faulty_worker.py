@@ -7,7 +7,6 @@ from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
-from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.main import serve
 
 TREACHEROUS = (*PYTHON, "-m", "torture.faulty_worker", "12")
@@ -39,9 +38,6 @@ class Treacherous:
 
     def measure_at(self, *_: object) -> None:
         return None
-
-    def analyze_preview(self, *_: object) -> PreviewResult:
-        return PreviewResult((), None)
 
 
 if __name__ == "__main__":

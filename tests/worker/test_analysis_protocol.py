@@ -5,14 +5,13 @@ import json
 import os
 import pickle
 import struct
-from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support.factories.results import TAG, made_fruitlet, make_analysis_result
+from support.factories.results import made_fruitlet, make_analysis_result
 
 from fieldcam import errors
 from fieldcam._util.subprocesses import (
@@ -24,12 +23,10 @@ from fieldcam._util.subprocesses import (
 )
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
-from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.serialization import EncodedResult, dump_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.protocol import (
     Analyze,
-    AnalyzePreview,
     Ping,
     Request,
     WarmUp,
@@ -64,7 +61,6 @@ requests = st.one_of(
         st.builds(SavedCapture, st.text(), paths, paths, paths, st.none() | paths),
         st.builds(Expectation, counts, counts),
     ),
-    st.builds(AnalyzePreview, paths, st.none() | paths),
     st.just(Ping()),
 )
 json_values = st.recursive(
@@ -118,12 +114,8 @@ def test_implausible_length_is_rejected_immediately(length: int) -> None:
 
 def test_nan_is_rejected() -> None:
     nan = float("nan")
-    for answer in (
-        make_analysis_result([made_fruitlet(0, (100.0, 100.0), nan)]),
-        PreviewResult((replace(TAG, decision_margin=nan),), None),
-    ):
-        with pytest.raises(ValueError):
-            encode_reply(answer)
+    with pytest.raises(ValueError):
+        encode_reply(make_analysis_result([made_fruitlet(0, (100.0, 100.0), nan)]))
 
 
 def test_result_arrives_in_its_stored_encoding() -> None:

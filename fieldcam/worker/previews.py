@@ -1,0 +1,82 @@
+"""The process that analyzes live previews.
+
+It is separate from the analysis worker, so that choosing views never waits for the networks.
+"""
+
+from pathlib import Path
+from typing import Protocol
+
+import numpy as np
+from PIL import Image
+
+from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
+from fieldcam.errors import AnalysisError
+from fieldcam.types import Calibration, ImageU8, Preview
+from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.state import WorkerConfig
+
+TIMEOUT_S = 20.0
+"""The first preview includes loading OpenCV, while the worker loads its networks."""
+
+
+class PreviewAnalyzer(Protocol):
+    """A service that analyzes one camera's previews, in order."""
+
+    def analyze(self, preview: Preview, calibration: Path | None) -> PreviewResult:
+        """Return a preview's tags and motion. `calibration` overrides the configured one."""
+
+    def close(self) -> None:
+        """Release its resources."""
+
+
+class PreviewProcess:
+    """A `PreviewAnalyzer` for one thread, whose subprocess starts on demand and after a crash."""
+
+    def __init__(self, config: WorkerConfig) -> None:
+        self._config = config
+        self._process: FunctionProcess | None = None
+        self._before: ImageU8 | None = None
+
+    def analyze(self, preview: Preview, calibration: Path | None) -> PreviewResult:
+        """Return a preview's tags and its motion since the previous one.
+
+        Raises:
+            AnalysisError: If the subprocess crashes or hangs.
+            CalibrationError: If the calibration cannot be used for this camera.
+        """
+        gray = np.asarray(Image.fromarray(preview.left).convert("L"))
+        before, self._before = self._before, gray
+        camera, tag_size_mm = calibration or self._config.camera, self._config.settings.tag_size_mm
+        arguments = before, gray, preview.downsample, preview.full_px, camera, tag_size_mm
+        try:
+            self._process = self._process or FunctionProcess()
+            return self._process.call(_analyze, *arguments, timeout_s=TIMEOUT_S)
+        except (OSError, SubprocessExitedError) as error:  # A timeout is an OSError.
+            self.close()
+            raise AnalysisError(
+                "The live view could not be analyzed.", "Space still takes a photo."
+            ) from error
+
+    def close(self) -> None:
+        """End the subprocess."""
+        process, self._process = self._process, None
+        if process is not None:
+            process.close()
+
+
+def _analyze(
+    before: ImageU8 | None,
+    gray: ImageU8,
+    step: int,
+    full_px: tuple[int, int],
+    source: Calibration | Path | None,
+    tag_size_mm: float,
+) -> PreviewResult:
+    import cv2
+
+    from fieldcam.calibration.rectification import load_cached_camera
+    from fieldcam.vision.previews import analyze_preview
+
+    cv2.setNumThreads(1)  # The networks need the cores.
+    camera = None if source is None else load_cached_camera(source, full_px).calibration
+    return analyze_preview(before, gray, step, camera, tag_size_mm)
