@@ -28,6 +28,7 @@ from fieldcam.store.queries.captures import (
     get_row,
     iter_result_annotations,
     list_results,
+    was_followed,
 )
 from fieldcam.store.queries.teamwork import find_current_copies, iter_late_changes
 from fieldcam.store.queries.walks import find_saved_capture
@@ -71,7 +72,9 @@ def reprocess_captures(
     for capture in captures:
         try:
             saved = _prepare_capture(store, calibration, capture)
-            waiting[pool.submit(saved, Expectation(capture.tag_id))] = capture
+            is_followed = was_followed(store.database, capture.id)
+            expected = Expectation(capture.tag_id, is_followed=is_followed)
+            waiting[pool.submit(saved, expected)] = capture
         except FieldcamError as error:
             yield ReprocessOutcome(capture, str(error))
         if len(waiting) >= pool.size * QUEUE_DEPTH:

@@ -1,5 +1,6 @@
 """Submitting saved captures for analysis and storing the outcomes."""
 
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
@@ -11,7 +12,6 @@ from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, 
 from fieldcam.session.actions.context import learn_cluster, require_result
 from fieldcam.session.actions.fruit import add_fruitlet, add_spanned_fruitlet
 from fieldcam.session.actions.scans import finish_if_done, walk_on
-from fieldcam.session.aiming import PreviewAnalyzer
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.view import WalkView
@@ -52,7 +52,7 @@ class CaptureAnalyzer(Protocol):
         """
 
 
-class AnalysisWorker(CaptureAnalyzer, PreviewAnalyzer, Protocol):
+class AnalysisWorker(CaptureAnalyzer, Protocol):
     """The worker interface that a walk needs, implemented by `Supervisor`."""
 
     @property
@@ -170,24 +170,68 @@ class AnalysisQueue:
     analysis: AnalysisWorker
     post: Callable[[Callable[[], None]], None]
     notify: Listener
+    is_passing: Callable[[int | None], bool]
+    """Returns whether more views of a tag are about to come."""
     calibration: CameraCalibration | None = None
     """The calibration that captures need, or None if the worker knows the camera."""
     in_progress: set[EntryId] = field(default_factory=set)
     """The captures currently submitted to the worker."""
     _timed_out: set[EntryId] = field(default_factory=set)
     """The captures that have timed out once."""
+    _views: dict[int, deque[tuple[SavedCapture, bool]]] = field(default_factory=dict)
+    """The new views that await their result, by tag. Only the first of each is at the worker."""
+
+    @property
+    def tags(self) -> frozenset[int]:
+        """The tags whose new views await their result."""
+        return frozenset(self._views)
+
+    def submit_view(self, saved: SavedCapture, tag_id: int | None, is_followed: bool) -> None:
+        """Queue a new capture behind the other views of its cluster.
+
+        It is then searched where they located the cluster, which takes half as long, and its result
+        does not depend on the machine's speed. `is_followed` is as in `Expectation`.
+        """
+        if tag_id is None:
+            self.submit(saved, Expectation(), urgent=True)
+            return
+        self._views.setdefault(tag_id, deque()).append((saved, is_followed))
+        self.in_progress.add(saved.key)
+        if len(self._views[tag_id]) == 1:
+            self._submit_next_view(tag_id)
+
+    def _submit_next_view(self, tag_id: int) -> None:
+        """Hand a cluster's oldest view to the worker. If that fails, its views stay pending."""
+        (saved, is_followed), is_submitted = self._views[tag_id][0], False
+        try:
+            cluster_mm = self.view.get_list(tag_id).cluster_mm
+            expected = Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed)
+            is_submitted = self.submit(saved, expected, urgent=True)
+        finally:
+            if not is_submitted:
+                self.in_progress.difference_update(each.key for each, _ in self._views.pop(tag_id))
+
+    def _release_view(self, saved: SavedCapture, tag_id: int | None) -> None:
+        """Go on to a cluster's next view, if `saved` is the one that it was waiting for."""
+        if tag_id not in self._views or self._views[tag_id][0][0].key != saved.key:
+            return
+        self._views[tag_id].popleft()
+        if self._views[tag_id]:
+            self._submit_next_view(tag_id)
+        else:
+            del self._views[tag_id]
 
     def submit(
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
-    ) -> None:
-        """Queue a capture for analysis, or do nothing if no calibration is available for it.
+    ) -> bool:
+        """Queue a capture for analysis, or return False if no calibration is available for it.
 
-        `urgent` means that the operator is
-        waiting, and `again` marks a repeated analysis.
+        `urgent` means that the operator is waiting, and `again` marks a repeated analysis.
         """
         complete = saved if self.calibration is None else self.calibration.attach_to(saved)
         if complete is not None:
             self._submit(complete, expectation, urgent, again)
+        return complete is not None
 
     def _submit(
         self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool
@@ -286,15 +330,18 @@ class AnalysisQueue:
             self._timed_out.add(saved.key)  # Retry once, after all other pending captures.
             self._submit(saved, expectation, urgent=False, again=False)
             return
+        finally:
+            self._release_view(saved, expectation.tag_id)
         self.notify(self._continue_scan(event) if isinstance(event, VerdictReady) else event)
 
     def _continue_scan(self, event: VerdictReady) -> VerdictReady:
         """Add the next step to an event, and finish its scan if that is done or was left."""
         record = find_capture_record(self.view.store.database, event.capture.key)
-        if record is None or record.visit != self.view.visit:
+        if record is None or record.visit != self.view.visit or self.is_passing(record.tag_id):
             return event
         if record.tag_id == self.view.get_current_tag():
             self.view.store.transact(finish_if_done, self.view)
-            return replace(event, next_step=self.view.get_list(record.tag_id).next_step)
+            step = self.view.get_list(record.tag_id).next_step
+            return event if record.tag_id in self._views else replace(event, next_step=step)
         self.view.store.transact(walk_on, self.view, record.tag_id)
         return event

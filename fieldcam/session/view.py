@@ -18,6 +18,7 @@ from fieldcam.store.queries.blocks import get_trees, list_visits
 from fieldcam.store.queries.captures import estimate_bytes_per_capture, get_row
 from fieldcam.store.queries.history import (
     find_capture_record,
+    list_cluster_captures,
     list_visit_captures,
 )
 from fieldcam.store.queries.walks import (
@@ -47,13 +48,13 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.results import HARMLESS_FLAWS
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import MAX_VIEWS, FruitletList
 from fieldcam.types.state import DisplayedCapture, WalkState, WalkSummary
 
 Location = tuple[int | None, EntryId | None]
 """A tag and a tree."""
-VIEWS_PER_SCAN = 4
-"""The number of photos to allow disk space for. The average is a little over three."""
+VIEWS_PER_SCAN = MAX_VIEWS
+"""The number of photos to allow disk space for."""
 TYPICAL_CAPTURE_BYTES = 3.3e6
 """The size of a raw 1440x1080 pair with its result, which is assumed until there is a capture."""
 
@@ -144,9 +145,11 @@ class VisitView:
         """Return a cluster's last capture or, for None, the last capture with an unknown tag."""
         if tag_id is None:
             capture = find_capture_without_tag(self.store.database, self.visit)
-        else:
-            stop = route.find_stop(tag_id)
-            capture = stop.captures[-1] if stop is not None and stop.captures else None
+        elif (stop := route.find_stop(tag_id)) is not None:
+            capture = stop.captures[-1] if stop.captures else None
+        else:  # A new tag joins the route only with a usable photo.
+            taken = list_cluster_captures(self.store.database, route.block, tag_id)
+            capture = next((each.id for each in taken[::-1] if each.visit == self.visit), None)
         record = None if capture is None else find_capture_record(self.store.database, capture)
         if record is None:
             return None

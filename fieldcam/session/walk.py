@@ -1,9 +1,10 @@
 """The live walk, which any screen or test can drive, and its assembly from a camera and a worker.
 
-The camera thread takes and saves captures (`Shutter`), and the walk's thread handles everything
-else, so neither a slow exposure nor a slow analysis delays a decision. Commands come from the
-operator or from the `Pilot`, and return immediately. Their outcomes go to one listener, which is
-called from the walk's threads and must only forward them.
+The camera thread takes previews and saves captures (`Shutter`), and the walk's thread handles
+everything else, so neither a slow exposure nor a slow analysis delays a decision. The walk tells
+its `CaptureMachine` what has happened, and carries out the orders. Commands return immediately.
+Their outcomes go to one listener, which is called from the walk's threads and must only forward
+them.
 """
 
 import threading
@@ -12,7 +13,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
-from time import monotonic
 
 from sqlite_utils import Database
 
@@ -21,35 +21,48 @@ from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import CorruptResultError, FieldcamError
 from fieldcam.session.actions.dispatch import apply_command
-from fieldcam.session.actions.navigation import move_to_subject, plan_shot
-from fieldcam.session.aiming import Aiming, PreviewFile, get_preview_folder
+from fieldcam.session.actions.navigation import (
+    check_photo_is_due,
+    follow_aim,
+    move_to_subject,
+    plan_shot,
+)
+from fieldcam.session.actions.scans import finish_if_done
 from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsTracker
 from fieldcam.session.calibration import CameraCalibration
+from fieldcam.session.capture import CaptureMachine, MoveTo, Order, TakePhoto, TakePreview
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
-from fieldcam.session.pilot import Pilot
+from fieldcam.session.live_view import FRAME_S, LiveView, PreviewFile, get_preview_folder
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.shutter import Shot, Shutter
+from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
 from fieldcam.session.view import WalkView
 from fieldcam.store.captures import CORRUPT_REASON
 from fieldcam.store.queries.blocks import get_tag_size_mm
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, events
+from fieldcam.types import EntryId, Preview, cluster_name, events
 from fieldcam.types import commands as c
-from fieldcam.types.aiming import Guide
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.events import DateChange, Listener
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
+from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
 from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
-
-_QueuedCommand = (
-    c.Shoot | c.MeasureAt | c.RestartAnalysis | c.StartSync | c.Refresh | c.WriteCommand
-)
 
 
 def _same_day() -> None:
     """Report no date change, for visits whose date does not follow the clock."""
+
+
+@dataclass(frozen=True, slots=True)
+class _AnalyzedPreview:
+    preview: Preview | None
+    seen: PreviewResult | None
+
+
+_Task = Callable[[], None] | _AnalyzedPreview | threading.Event
+"""Work for the walk's thread. An event is set when the thread gets to it."""
 
 
 class LiveWalk:
@@ -66,61 +79,53 @@ class LiveWalk:
         calibration: CameraCalibration | None = None,
         another_day: Callable[[], DateChange | None] = _same_day,
         find_gps: Callable[[], Source | None] = lambda: None,
+        previews: PreviewAnalyzer | None = None,
+        frame_s: float = FRAME_S,
     ) -> None:
         """Start the walk's threads.
 
         `start_analysis` receives a callback for status changes. `calibration` is stored with each
         capture, and is None if the worker already knows the camera. `another_day` is called before
         each capture and reports whether a new visit may be needed. `find_gps` is polled until it
-        finds a receiver.
+        finds a receiver. `previews` analyzes the live view, whose frames are at least `frame_s`
+        apart.
         """
         self._store, self._notify, self._check_date = store, listener, another_day
         self._view = WalkView(store, visit)
-        self._inbox: SimpleQueue[Callable[[], None] | events.Previewed | None] = SimpleQueue()
-        self._pilot = Pilot()
+        self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
+        self._machine = CaptureMachine(self._view.get_route())
         self._is_stale = False
         """Whether a task has run since the state was last published."""
-        self._camera = CameraState.OPENING
-        self._in_flight: Shot | None = None
-        """The requested capture, until it is saved or fails."""
         self._camera_error = ""
         self._camera_notes: tuple[str, ...] = ()
         refresh = partial(self.submit, c.Refresh())
         self._analysis = start_analysis(lambda status: refresh())
         self._calibration = calibration
         self._results = AnalysisQueue(
-            self._view, self._analysis, self._inbox.put, listener, calibration
+            self._view, self._analysis, self._inbox.put, listener, self._is_passing, calibration
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
-        file = PreviewFile(get_preview_folder(store.folder.path))
-        self._aiming = Aiming(file, self._analysis, listener, self._inbox.put, calibration)
+        shared = PreviewFile(get_preview_folder(store.folder.path))
+        self._live_view = LiveView(shared, listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
+        callbacks = ShutterCallbacks(
+            camera=lambda event: self._inbox.put(partial(self._handle_camera_event, event)),
+            outcome=lambda event: self._inbox.put(partial(self._handle_outcome, event)),
+            preview=lambda *answer: self._inbox.put(_AnalyzedPreview(*answer)),
+            pressed=partial(self.submit, c.Shoot()),
+        )
+        previews, position = previews or PreviewProcess(WorkerConfig(None)), self._gps.get_position
+        self._shutter = Shutter(
+            store, visit, open_camera, previews, callbacks, deadline_s, calibration, position
+        )
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
-        self._shutter = Shutter(
-            store,
-            visit,
-            open_camera,
-            self._forward_shutter_event,
-            partial(self.submit, c.Shoot()),
-            self._aiming,
-            deadline_s,
-            calibration,
-            self._gps.get_position,
-        )
 
     def submit(self, command: c.Command) -> None:
-        """Submit a command and return. All but preview commands run in the walk's thread."""
-        match command:
-            case c.StartPreview(is_automatic):
-                self._pilot.is_automatic = is_automatic
-                self._shutter.start_preview()
-            case c.StopPreview():
-                self._shutter.stop_preview()
-            case _:
-                self._inbox.put(partial(self._handle, command))
+        """Submit a command, which runs in the walk's thread, and return."""
+        self._inbox.put(partial(self._handle, command))
 
     @property
     def is_responsive(self) -> bool:
@@ -131,13 +136,18 @@ class LiveWalk:
         """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
         self._verifier.close()
         self._sync.close()
+        # A press must reach the camera thread before that is told to stop.
+        self._inbox.put(caught_up := threading.Event())
+        if self._thread.is_alive():
+            caught_up.wait(CLOSE_TIMEOUT_S)
         self._shutter.close()
         self._analysis.close()
         self._inbox.put(None)
         self._thread.join()
         self._gps.close()
+        self._live_view.clear()
 
-    def _handle(self, command: _QueuedCommand, confirmed: bool = False) -> None:
+    def _handle(self, command: c.Command, confirmed: bool = False) -> None:
         """Run an operator command and report its outcome, refusal or need for confirmation."""
         try:
             done = self._dispatch(command, confirmed)
@@ -154,19 +164,18 @@ class LiveWalk:
             if done:
                 self._notify(events.Done(done))
 
-    def _dispatch(self, command: _QueuedCommand, confirmed: bool) -> str:
+    def _dispatch(self, command: c.Command, confirmed: bool) -> str:
         """Route an operator command to its handler and return a status message."""
         match command:
+            case c.StartPreview(is_automatic):
+                self._machine.set_live(True, is_automatic)
+                return ""
+            case c.StopPreview():
+                self._machine.set_live(False)
+                self._live_view.clear()
+                return ""
             case c.Shoot():
-                self._check_shutter()
-                aimed = self._pilot.get_aimed_tag(monotonic())
-                if not confirmed:
-                    is_done = self._pilot.has_just_finished and not self._pilot.is_watching(
-                        monotonic()
-                    )
-                    self._store.transact(move_to_subject, self._view, aimed, is_done)
-                is_meant = aimed is not None and aimed == self._view.get_current_tag()
-                self._fire(plan_shot(self._view, confirmed or is_meant))
+                self._press(confirmed)
                 return ""
             case c.MeasureAt(capture, at_px):
                 self._results.measure_at(capture, at_px)
@@ -191,51 +200,62 @@ class LiveWalk:
             self._check_shown()
         if isinstance(command, c.EnterCaliper) and (day := self._check_date()) is not None:
             raise DateChangedError(day)
-        before = self._view.get_current_tag()
-        done = self._store.transact(self._apply, command, confirmed)
-        self._tell_pilot(command, before)
+        before = self._view.get_location()
+        done = self._store.transact(apply_command, self._view, command, confirmed)
+        self._note_command(command, before[0])
         if isinstance(command, c.CorrectTag):
             self._results.reanalyze(command.tag_id)
+        if self._view.get_location() != before and self._machine.cancel_press():
+            return f"{done} The queued photo of {cluster_name(before[0])} was canceled."
         return done
 
-    def _tell_pilot(self, command: c.WriteCommand, before: int | None) -> None:
-        """Tell the pilot which cluster a command applied to. `before` was the current one."""
-        if (here := self._view.get_current_tag()) != before:
-            self._pilot.has_just_finished = False  # The shutter may come before the next state.
-        if (capture := getattr(command, "capture", None)) is None:
-            # An undo moves to the cluster that it applies to.
-            self._pilot.note_command(command, here if isinstance(command, c.UndoLast) else before)
-            return
-        record = find_capture_record(self._store.database, capture)
-        if record is not None and record.visit == self._view.visit:
-            self._pilot.note_command(command, record.tag_id)
-
-    def _apply(self, command: c.WriteCommand, confirmed: bool) -> str:
-        """Apply a command that writes to the store, and return a status message.
-
-        If the command moves to another cluster, any queued capture is canceled.
-        """
-        before = self._view.get_location()
-        done = apply_command(self._view, command, confirmed)
-        here, shot = self._view.get_location(), self._in_flight
-        if shot is None or here == before:
-            return done
-        if here == shot.location:
-            self._shutter.moved_to = None
-            return done
-        self._shutter.moved_to = here
-        if not self._shutter.cancel():
-            return done
-        self._in_flight = None
-        return f"{done} The queued photo of {shot.label} was canceled."
+    def _note_command(self, command: c.WriteCommand, before: int | None) -> None:
+        """Tell the machine if a command has finished or reopened a scan of this visit."""
+        # An undo moves to the cluster that it applies to.
+        tag_id = self._view.get_current_tag() if isinstance(command, c.UndoLast) else before
+        if (capture := getattr(command, "capture", None)) is not None:
+            record = find_capture_record(self._store.database, capture)
+            if record is None or record.visit != self._view.visit:
+                return
+            tag_id = record.tag_id
+        if isinstance(command, c.FinishScan):
+            self._machine.close_scan(tag_id)
+        elif isinstance(command, c.Retake | c.AddByHand | c.UndoLast):
+            self._machine.reopen_scan(tag_id)
 
     def _check_shown(self) -> None:
         """Raise CommandRefusedError if a photo of the current cluster is still being taken."""
-        shot = self._in_flight
-        if shot is not None and shot.expectation.tag_id == self._view.get_current_tag():
+        photo = self._machine.in_flight
+        is_elsewhere = photo is not None and photo.tag_id != self._view.get_current_tag()
+        if self._machine.camera is CameraState.EXPOSING and not is_elsewhere:
             raise CommandRefusedError(
                 "A photo of this cluster is being taken. Wait until it appears."
             )
+
+    def _press(self, confirmed: bool) -> None:
+        """Take a single photo of the cluster that the operator means.
+
+        Raises:
+            CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
+                operator may have moved on before a second one is taken.
+            DateChangedError: If the date has changed during the visit.
+            ConfirmationRequiredError: If no photo is due and `confirmed` is false.
+        """
+        machine = self._machine
+        if machine.is_busy:
+            raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
+        if machine.camera is CameraState.LOST:
+            raise CommandRefusedError(f"No photo was taken. {self._camera_error}")
+        if (day := self._check_date()) is not None:
+            raise DateChangedError(day)
+        self._update_machine()
+        if not confirmed:
+            subject, is_for_next = machine.subject, machine.is_pressed_for_next
+            self._store.transact(move_to_subject, self._view, subject, is_for_next)
+            if subject is None or subject != self._view.get_current_tag():
+                check_photo_is_due(self._view)
+            self._update_machine()
+        machine.press()
 
     def _run(self) -> None:
         """Run queued tasks in the walk's thread, publishing the state when the queue is empty.
@@ -245,31 +265,70 @@ class LiveWalk:
         """
         try:
             while (task := self._inbox.get()) is not None:
-                if isinstance(task, events.Previewed):
-                    task = partial(self._steer, task)
+                if isinstance(task, threading.Event):
+                    task.set()
+                elif isinstance(task, _AnalyzedPreview):
+                    if self._is_stale:
+                        self._attempt(self._publish)
+                    self._try(partial(self._handle_preview, task))
                 else:
                     self._is_stale = True
-                try:
-                    self._attempt(task)
-                except Exception as error:
-                    self._notify(events.TaskFailed(as_fieldcam_error(error)))
+                    self._try(task)
+                for order in self._machine.pop_orders():
+                    self._try(partial(self._carry_out, order))
                 if self._is_stale and self._inbox.empty():
                     self._attempt(self._publish)
         except Exception as error:
             self._notify(events.WalkCrashed(as_fieldcam_error(error)))
 
-    def _steer(self, preview: events.Previewed) -> None:
-        """Let the pilot judge an analyzed preview, and run the command that it gives."""
-        if self._is_stale or not self._aiming.is_live:
+    def _handle_preview(self, answer: _AnalyzedPreview) -> None:
+        if (preview := answer.preview) is None:
+            self._machine.note_preview(None)
+        elif cue := self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready):
+            self._live_view.show(events.Previewed(preview.left, cue))
+
+    def _carry_out(self, order: Order) -> None:
+        if isinstance(order, TakePreview):
+            self._shutter.request_preview(self._live_view.frame_s)
             return
-        guide, command = self._pilot.observe(preview.cue, monotonic())
-        guide = guide if command is None else Guide.NOTHING
-        self._aiming.publish(
-            preview.image, replace(preview.cue, guide=guide, turned=self._pilot.turned)
-        )
-        if command is not None:
-            self._is_stale = True
-            self._handle(command)
+        self._is_stale = True
+        match order:
+            case TakePhoto():
+                self._fire(order)
+            case MoveTo(tag_id):
+                self._store.transact(follow_aim, self._view, tag_id)
+            case events.PassStarted():
+                self._notify(order)
+            case events.PassEnded():
+                self._notify(order)
+                self._store.transact(finish_if_done, self._view)
+
+    def _fire(self, photo: TakePhoto) -> None:
+        """Ask the camera thread for a photo, or tell the machine that there will be none."""
+        is_fired = False
+        try:
+            if photo.is_followed and (day := self._check_date()) is not None:
+                self._notify(events.DateConfirmationRequested(day))
+            elif (shot := plan_shot(self._view)).tag_id == photo.tag_id:  # A move can fail.
+                self._shutter.fire(shot)
+                is_fired = True
+        finally:
+            if not is_fired:
+                self._machine.note_outcome(is_saved=False)
+
+    def _is_passing(self, tag_id: int | None) -> bool:
+        return tag_id is not None and tag_id == self._machine.passing
+
+    def _update_machine(self) -> None:
+        view, tag_id = self._view, self._view.get_current_tag()
+        self._machine.note_walk(view.get_route(), tag_id, view.get_list(tag_id), self._results.tags)
+
+    def _try(self, task: Callable[[], None]) -> None:
+        """Run a task, reporting any error instead of raising it."""
+        try:
+            self._attempt(task)
+        except Exception as error:
+            self._notify(events.TaskFailed(as_fieldcam_error(error)))
 
     def _attempt(self, task: Callable[[], None]) -> None:
         """Run a task, reporting a FieldcamError as a storage failure instead of raising it.
@@ -295,21 +354,20 @@ class LiveWalk:
         state, self._is_stale = self._view.build_state(), False
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        self._aiming.is_yielding = bool(self._results.in_progress)
-        camera = CameraState.EXPOSING if self._in_flight else self._camera
-        status = self._analysis.status
+        machine, listed = self._machine, state.fruitlets
+        machine.note_walk(state.route, state.tag_id, listed, self._results.tags)
         published = replace(
             state,
-            is_reopened=self._pilot.reopened == state.tag_id,
-            camera=camera,
+            fruitlets=listed.conclude() if machine.has_had_look(state.tag_id) else listed,
+            is_reopened=machine.reopened == state.tag_id,
+            camera=machine.camera,
             camera_error=self._camera_error,
             camera_notes=self._camera_notes,
-            analysis=status,
+            analysis=self._analysis.status,
             sync=self._sync.state,
             uncalibrated=self._uncalibrated,
             gps=self._gps.poll_status(),
         )
-        self._pilot.note_state(published, monotonic())
         self._notify(events.Changed(published))
 
     @property
@@ -317,46 +375,29 @@ class LiveWalk:
         """Return why captures cannot be analyzed for lack of a calibration, or "" if they can."""
         return "" if self._calibration is None else self._calibration.problem
 
-    def _check_shutter(self) -> None:
-        """Raise an error if a capture is in progress or the date has changed during the visit.
-
-        A second press during a capture is refused because the operator may have moved on.
-
-        Raises:
-            CommandRefusedError: If a photo is being taken.
-            DateChangedError: If the date change needs confirmation.
-        """
-        if self._in_flight is not None:
-            raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
-        if (day := self._check_date()) is not None:
-            raise DateChangedError(day)
-
-    def _fire(self, shot: Shot) -> None:
-        """Ask the camera thread to take a capture."""
-        self._in_flight, self._shutter.moved_to = shot, None
-        self._pilot.note_photo(shot.expectation.tag_id)
-        self._shutter.fire(shot)
-
     def _report_sync(self, event: events.SyncEnded) -> None:
         """Queue a sync event so that it is reported after the message that the sync started."""
         self._inbox.put(partial(self._notify, event))
 
-    def _forward_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
-        self._inbox.put(partial(self._handle_shutter_event, shot, event))
+    def _handle_outcome(self, event: events.ShutterEvent) -> None:
+        """Tell the machine what became of its photo, and have a saved one analyzed."""
+        photo = self._machine.in_flight
+        assert photo is not None  # The camera thread answers each shot once.
+        self._machine.note_outcome(isinstance(event, events.Saved))
+        self._handle_camera_event(event)
+        if isinstance(event, events.Saved):
+            self._results.submit_view(event.capture, photo.tag_id, photo.is_followed)
 
-    def _handle_shutter_event(self, shot: Shot | None, event: events.ShutterEvent) -> None:
-        """Update the walk's camera and capture state for an event from the camera thread."""
-        if shot is self._in_flight:
-            self._in_flight = None
+    def _handle_camera_event(self, event: events.ShutterEvent) -> None:
+        """Update the camera's state for an event from the camera thread, and pass the event on."""
         if isinstance(event, events.CameraFailed) and event.lost:
-            self._camera, self._camera_error = CameraState.LOST, str(event.error)
-        elif isinstance(event, events.CameraReady | events.Saved):
-            self._camera = CameraState.READY
-        if isinstance(event, events.CameraReady):
+            self._machine.note_camera(is_ready=False)
+            self._camera_error = str(event.error)
+        elif isinstance(event, events.CameraReady):
+            self._machine.note_camera(is_ready=True)
             self._camera_notes = tuple(n for n in event.notes if n != self._uncalibrated)
-        self._notify(event)
-        if shot is not None and isinstance(event, events.Saved):
-            self._results.submit(event.capture, shot.expectation, urgent=True)
+        if not (isinstance(event, events.CameraFailed) and event.is_repeated):
+            self._notify(event)
 
 
 def _ignore_status(status: AnalysisStatus) -> None:
@@ -387,6 +428,8 @@ class WalkConfig:
     """The calibration stored with each capture, or None if `config` describes the camera."""
     find_gps: Callable[[], Source | None] = lambda: None
     """Finds a GPS receiver, which may be plugged in later."""
+    frame_s: float = FRAME_S
+    """The shortest time between previews, which is 0 for a recording that keeps its own pace."""
 
     def start_walk(
         self, store: Store, visit: EntryId, listener: Listener, setup: WalkSetup | None = None
@@ -403,6 +446,8 @@ class WalkConfig:
             self.calibration,
             **({} if setup is None else {"another_day": setup.check_date}),
             find_gps=self.find_gps,
+            previews=PreviewProcess(analysis),
+            frame_s=self.frame_s,
         )
 
 

@@ -327,7 +327,7 @@ def get_camera_metadata(raw: RawPair | SideBySideFrame) -> dict[str, Any]:
         "left_serial": serials[0],
         "right_serial": serials[1],
         "trigger_ordinal": raw.trigger_ordinal,
-        "simulated": isinstance(raw, RawPair) and raw.simulated,
+        "simulated": raw.simulated,
     }
 
 

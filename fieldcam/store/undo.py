@@ -74,8 +74,16 @@ def undo_last(store: Store, visit: EntryId, tag_id: int | None = None) -> Undone
         photo = _find_open_photo(store, visit, tag_id, last)
     if photo is None:
         return _undo(store, last)
-    store.append(Decision(photo, Action.RETAKE), why=EntryReason.PHOTO_UNDONE)
+    learned = map(Undo, _list_learned_clusters(database, photo))
+    store.append(Decision(photo, Action.RETAKE), *learned, why=EntryReason.PHOTO_UNDONE)
     return Undone("the photo", tag_id)
+
+
+def _list_learned_clusters(database: Database, capture: EntryId) -> list[EntryId]:
+    """Return the row with which a capture's result added its tag to the route, if there is one."""
+    sql = f"SELECT id {_SAME_MOMENT} WHERE kind = 'cluster'"
+    results = fetch_rows(database, "SELECT id FROM result WHERE capture = ?", capture)
+    return [row["id"] for result in results for row in fetch_rows(database, sql, result["id"])]
 
 
 def _find_open_photo(

@@ -12,7 +12,7 @@ class StartPreview:
     """Send previews, and follow the operator from tag to tag, until stopped."""
 
     is_automatic: bool = True
-    """Whether to take each photo as soon as the aim is good."""
+    """Whether to start a pass as soon as the aim is good."""
 
 
 @dataclass(frozen=True, slots=True)

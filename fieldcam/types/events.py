@@ -50,6 +50,23 @@ class CameraFailed:
     error: FieldcamError
     lost: bool = True
     """Whether the camera must be reopened. Otherwise only this capture was lost."""
+    is_repeated: bool = False
+    """Whether the camera failed in the same way after it was last opened."""
+
+
+@dataclass(frozen=True, slots=True)
+class PassStarted:
+    """The first view of a pass was saved, and the operator should swing the camera."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class PassEnded:
+    """A pass has all the views that it will get."""
+
+    tag_id: int
+    views: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,7 +201,6 @@ class Previewed:
     image: ImageU8
     """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
     cue: Cue
-    """The latest analysis. If that is too old, it has neither tags nor a guide."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,7 +215,7 @@ class Changed:
     state: WalkState
 
 
-ShutterEvent = CameraReady | CameraFailed | Saved | StorageFailed | WalkCrashed
+ShutterEvent = CameraReady | CameraFailed | Saved | StorageFailed | TaskFailed | WalkCrashed
 LiveEvent = (
     ShutterEvent
     | CorruptionFound
@@ -207,7 +223,8 @@ LiveEvent = (
     | VerdictReady
     | AnalysisFailed
     | SyncEnded
-    | TaskFailed
+    | PassStarted
+    | PassEnded
     | Done
     | Refused
     | ConfirmationRequested

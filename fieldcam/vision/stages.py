@@ -92,7 +92,9 @@ class Stages:
         if task.expectation.untagged:
             return None, ()
         tags = self.read_tags(task.pair.left, task.calibration, task.settings.tag_size_mm)
-        return choose_tag(tags, task.expectation.tag_id, task.pair.size_px), tags
+        expected = task.expectation
+        own = [each for each in tags if each.id == expected.tag_id or not expected.is_followed]
+        return choose_tag(own, expected.tag_id, task.pair.size_px), tags
 
     def detect(self, task: AnalysisTask, tag: TagPose | None) -> Detections:
         """Run Mask R-CNN on the search region."""

@@ -11,7 +11,6 @@ from support.recorded_pairs import write_calibration
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.cli.doctor import Health, check_calibration
-from fieldcam.session import aiming
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.connection import fetch_rows
@@ -60,20 +59,16 @@ def test_uncalibrated_capture_records_none(tmp_path: Path) -> None:
 def test_aiming_picks_up_first_calibration_without_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(aiming, "FRAME_S", 0.01)
-    monkeypatch.setattr(aiming, "CUE_EVERY_S", 0.0)
     with open_walk_harness(tmp_path) as walk:
-        walk.analysis.preview_tags = [()]
         own = LatestCalibration(walk.store)
         walk.start(own)
         walk.live.submit(StartPreview())
-        for _ in range(2):  # A frame is shown before it is analyzed.
-            walk.listener.next(Previewed)
-        assert set(walk.analysis.preview_calibrations) == {None}
+        walk.listener.next(Previewed)
+        assert set(walk.previews.calibrations) == {None}
         calibrate(walk)
-        while walk.analysis.preview_calibrations[-1] is None:
+        while walk.previews.calibrations[-1] is None:
             walk.listener.next(Previewed)
-        assert walk.analysis.preview_calibrations[-1] == own.file is not None
+        assert walk.previews.calibrations[-1] == own.file is not None
 
 
 def test_unreadable_calibrations_block_nothing(

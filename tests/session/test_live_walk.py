@@ -141,7 +141,9 @@ def test_unplugged_camera_is_reported_and_reopened(walk: WalkHarness) -> None:
     error, state = walk.after(Shoot(), CameraFailed)
     assert error.error.hint == "Plug it in."
     assert state.camera is CameraState.LOST
+    assert "No camera answers." in walk.after(Shoot(), Refused)[0].message
     walk.camera.plugged = True
+    walk.listener.until(lambda state: state.camera is CameraState.READY)
     assert walk.shoot().camera is CameraState.READY
     assert walk.camera.opened == 2
 

@@ -13,12 +13,12 @@ from support.factories.cues import good_cue
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
-from fieldcam.session.aiming import CUE_NAME, PreviewFile, get_preview_folder
+from fieldcam.session.live_view import CUE_NAME, PreviewFile, get_preview_folder
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.read_only import open_read_only
-from fieldcam.types.aiming import Cue, PreviewResult
+from fieldcam.types.aiming import ArcProgress, Cue, PreviewResult
 from fieldcam.types.events import Previewed, PreviewStopped
 from fieldcam.types.state import WalkState
 
@@ -92,7 +92,11 @@ def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.Monkey
     image = np.arange(12, dtype=np.uint8).reshape(3, 4)
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         StoredWalk(store).visit()
-        for cue in (good_cue(12), good_cue(21, 700.0), Cue(PreviewResult(), 0.5)):
+        for cue in (
+            good_cue(12),
+            good_cue(21, 700.0),
+            Cue(PreviewResult(), progress=ArcProgress(0.5, (0.0,))),
+        ):
             file.write(image, cue)
             preview = seen.preview()
             np.testing.assert_array_equal(preview.image, image)

@@ -240,7 +240,7 @@ def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -
         walk.after(c.MarkMissing(Answer.FALLEN, NUMBER, record.id), Done)
         _, state = walk.after(c.FinishScan(record.id), Done)
         assert (state.tag_id, state.fruitlets.count_before) == (TAG, 5)
-        walk.analysis.preview_tags = [(tag(TAG),)]
+        walk.previews.tags = (tag(TAG),)
         walk.after(c.StartPreview(), Saved)  # Today's scan is still open.
 
 
@@ -330,39 +330,20 @@ def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> Non
     assert list_actions(second) == [None, Action.RETAKE]
 
 
-@pytest.mark.workflow
-def test_two_clusters_are_scanned_without_a_command(
-    first: WalkHarness, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("fieldcam.session.pilot.MAX_PHOTOS_IN_PLACE", 4)  # The frames never move.
-    first.live.submit(c.StartPreview())
-    for tag_id in (11, 12):
-        for angle_deg in (0, 35, -35):
-            first.analysis.outcomes.append(view(ring(), angle_deg, tag_id))
-            first.analysis.preview_tags = [(tag(21, aside_mm=150), tag(tag_id, yaw_deg=angle_deg))]
-            first.listener.next(VerdictReady)
-    first.listener.until(lambda state: state.cluster_state is ClusterState.ACCEPTED)
-    for _ in range(5):
-        first.listener.next(Previewed)
-    captures = list_visit_captures(first.store.database, first.visit)
-    assert [each.tag_id for each in captures] == [11] * 3 + [12] * 3
-    assert list_actions(first) == [Action.ACCEPT] * 6
-
-
 def test_shutter_photographs_the_cluster_that_the_camera_points_at(
     first: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.session.pilot.SWITCH_S", 600.0)
-    first.analysis.preview_tags = [(tag(21),)]
+    monkeypatch.setattr("fieldcam.session.passes.Aim.steady_s", 0.0)
+    first.previews.tags = (tag(21),)
     first.live.submit(c.StartPreview(is_automatic=False))
-    while not first.listener.next(Previewed).cue.seen.tags:
-        pass
+    first.listener.next(Previewed)
     assert first.after(c.Shoot(), Saved)[0].tag_id == 21
 
 
 def test_shutter_does_not_guess_the_next_cluster_if_the_live_view_shows_no_tag(
-    first: WalkHarness, monkeypatch: pytest.MonkeyPatch
+    first: WalkHarness,
 ) -> None:
-    monkeypatch.setattr("fieldcam.session.pilot.Pilot.is_watching", lambda *_: True)
+    first.live.submit(c.StartPreview())
+    first.listener.next(Previewed)
     scan_first_cluster(first)
     assert first.after(c.Shoot(), ConfirmationRequested)[1].tag_id == TAG

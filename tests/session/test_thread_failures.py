@@ -21,11 +21,14 @@ def fail(*args: object, **kwargs: object) -> NoReturn:
 @pytest.fixture
 def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarness]:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setattr("fieldcam.session.shutter.REOPEN_EVERY_S", 0.2)
     with open_walk_harness(tmp_path / "data") as found:
         yield found
 
 
 def assert_shutter_works(walk: WalkHarness) -> None:
+    if any(isinstance(event, events.CameraFailed) for event in walk.listener.events):
+        walk.listener.next(events.CameraReady)
     walk.analysis.outcomes.append(make_walk_result(11))
     walk.live.submit(Shoot())
     walk.listener.next(events.VerdictReady)

@@ -226,6 +226,12 @@ def test_missing_tag_reports_fruitlets_and_requests_a_retake() -> None:
     assert all(f.diameter_mm is not None for f in result.fruitlets)
 
 
+@pytest.mark.parametrize("is_followed", [False, True])
+def test_neighbor_does_not_claim_a_cluster_that_the_live_view_followed(is_followed: bool) -> None:
+    result = analyze_scene(NEAR, expectation=Expectation(18, is_followed=is_followed))
+    assert (result.tag is None) == is_followed
+
+
 def test_untagged_mode_targets_the_central_cluster() -> None:
     """The cluster's range is used in place of the tag's."""
     pipeline, matcher = opened(draw(NEAR + FAR))

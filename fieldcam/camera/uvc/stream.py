@@ -23,6 +23,7 @@ from fieldcam.errors import (
     CaptureTimeoutError,
     IncompleteFrameError,
 )
+from fieldcam.io.images import measure_sharpness
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.io.seams import has_seam
 from fieldcam.types import ImageU8
@@ -52,11 +53,6 @@ class Frame:
     timestamp_s: float
     center: ImageU8
     """The (h, w) gray center of the first view, where the operator aims."""
-
-    @property
-    def sharpness(self) -> float:
-        """The variance of the Laplacian, which blur lowers."""
-        return float(cv2.meanStdDev(cv2.Laplacian(self.center, cv2.CV_16S))[1][0, 0] ** 2)
 
     def encode(self) -> bytes:
         """Return the camera's own bytes as a file: the JPEG itself, or a PGM of the YUYV bytes."""
@@ -151,7 +147,7 @@ class Stream:
                 len(burst) < BURST_FRAMES and burst[-1].timestamp_s < burst[0].timestamp_s + BURST_S
             ):
                 burst.append(next(frames))
-        return max(burst, key=lambda frame: frame.sharpness)
+        return max(burst, key=lambda frame: measure_sharpness(frame.center))
 
     def preview(self, after_s: float) -> ImageU8:
         """Return the small first view, in RGB, of a frame that began after that time.

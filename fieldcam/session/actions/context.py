@@ -12,8 +12,9 @@ from fieldcam.store.queries.walks import find_tree_at_capture
 from fieldcam.store.rows.orchard import Cluster
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
-from fieldcam.types import HIGHEST_TAG_ID, CaptureRecord, EntryId, ResultSummary
+from fieldcam.types import HIGHEST_TAG_ID, Action, CaptureRecord, EntryId, ResultSummary, Status
 from fieldcam.types.events import Alternative
+from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import DisplayedCapture
 
@@ -105,10 +106,17 @@ def learn_cluster(view: WalkView, capture: EntryId, result: EncodedResult) -> tu
     """Return a row that adds the result's tag to the route, or () if none is needed.
 
     No row is needed if no tag was read, it differs from the capture's tag or it is already on the
-    route.
+    route. A tag that only the live view suggested joins with its first usable photo, so that a
+    glance at another trial's tag adds nothing.
     """
     record, tag = find_capture_record(view.store.database, capture), result.parsed.tag
     if tag is None or record is None or record.tag_id not in (None, tag.id):
+        return ()
+    verdict = result.parsed.verdict
+    is_flawed = verdict.status is Status.RETAKE and not HARMLESS_FLAWS.issuperset(
+        each.code for each in verdict.reasons
+    )
+    if record.tag_expected is not None and (is_flawed or record.action is Action.RETAKE):
         return ()
     if view.get_route().find_stop(tag.id) is not None:
         return ()

@@ -1,5 +1,7 @@
 """Actions that move along the route, choose the next capture or undo a command."""
 
+from dataclasses import replace
+
 from fieldcam.session.actions.context import (
     advance,
     ensure_next_tree,
@@ -12,20 +14,23 @@ from fieldcam.session.actions.scans import walk_on
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.shutter import Shot
 from fieldcam.session.view import WalkView
+from fieldcam.store.journal import get_logical_time
 from fieldcam.store.queries.blocks import get_trees
 from fieldcam.store.rows.annotations import Skip
 from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.undo import undo_for_cluster, undo_last
-from fieldcam.types import OPEN_STATES, Action, ClusterState, EntryId, Expectation, cluster_name
+from fieldcam.types import OPEN_STATES, Action, ClusterState, cluster_name
 from fieldcam.types.scans import NextStep
-from fieldcam.types.state import DisplayedCapture, Stage
+from fieldcam.types.state import Stage
 
 
 def skip_cluster(view: WalkView, reason: str) -> str:
     """Skip the current cluster, move to the next unfinished one; return a status message."""
     tag_id = require_tag(view)
     view.store.append(Skip(view.visit, tag_id), why=reason or None)
-    advance(view, tag_id)
+    # The move is always recorded, so that a photo that is still being taken does not undo it.
+    following = view.get_route().next_tag(tag_id)
+    view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=following))
     message = f"{cluster_name(tag_id).capitalize()} skipped"
     return f"{message}: {reason}." if reason else f"{message}."
 
@@ -79,58 +84,60 @@ def go_to_next_tree(view: WalkView) -> str:
     )
 
 
-def move_to_subject(view: WalkView, aimed: int | None, has_just_finished: bool) -> None:
+def follow_aim(view: WalkView, tag_id: int) -> None:
+    """Move to the cluster that the camera points at, which may not be on the route yet."""
+    current, tree = view.get_location()
+    if current != tag_id:
+        walk_on(view, current)
+        # A new tag joins the tree that the operator is at.
+        tree = None if view.get_route().find_stop(tag_id) else tree
+        view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id, tree=tree))
+
+
+def move_to_subject(view: WalkView, aimed: int | None, is_for_next: bool) -> None:
     """Move to the cluster that a press of the shutter means.
 
-    That is the one whose tag the camera points at. Without a live view, it is the next one if the
-    current scan `has_just_finished`.
+    That is the one that the camera points at. Without a live view, the caller knows whether the
+    press `is_for_next` cluster.
     """
     route, current = view.get_route(), view.get_current_tag()
     has_next = route.next_tag(current) is not None or is_learning_route(view)
-    if aimed is not None and aimed != current and route.find_stop(aimed) is not None:
-        go_to(view, aimed)
-    elif aimed is None and has_just_finished and has_next and current is not None:
+    if aimed is not None and (route.find_stop(aimed) is not None or not route.planned):
+        follow_aim(view, aimed)
+    elif aimed is None and is_for_next and has_next and current is not None:
         advance(view, current)
 
 
-def plan_shot(view: WalkView, confirmed: bool = False) -> Shot:
-    """Return the capture request for the operator's current position.
-
-    Raises:
-        ConfirmationRequiredError: If the cluster's scan is complete or no cluster is due, and
-            `confirmed` is false.
-    """
-    (tag_id, tree), route = view.get_location(), view.get_route()
-    shown = view.get_displayed(tag_id, route)
+def check_photo_is_due(view: WalkView) -> None:
+    """Raise ConfirmationRequiredError if the current scan is complete, or no cluster is due."""
+    tag_id, route = view.get_current_tag(), view.get_route()
     if tag_id is None:
-        return _plan_unknown_tag(view, shown, tree, confirmed)
-    stop = route.find_stop(tag_id)
+        if not is_learning_route(view):
+            raise ConfirmationRequiredError(
+                f"{format_nothing_due(view)} Photograph a cluster that is not on the route?"
+            )
+        return
+    stop, shown = route.find_stop(tag_id), view.get_displayed(tag_id, route)
     is_rejected = shown is not None and shown.record.action is Action.RETAKE
     is_finished = stop is not None and stop.state is ClusterState.ACCEPTED and not is_rejected
     listed = view.get_list(tag_id)
-    if is_finished and not confirmed and (listed.next_step is NextStep.DONE or not listed.used):
+    if is_finished and (listed.next_step is NextStep.DONE or not listed.used):
         raise ConfirmationRequiredError(
             f"{cluster_name(tag_id).capitalize()} is already done. Add another photo?"
         )
-    expected = Expectation(tag_id, cluster_mm=listed.cluster_mm)
-    if shown is None:
-        return Shot(expected, tree=tree)
-    if is_rejected:
-        return Shot(expected, shown.record.view, retake_of=shown.id, tree=tree)
-    return Shot(expected, shown.record.view + 1, tree=tree)
 
 
-def _plan_unknown_tag(
-    view: WalkView, shown: DisplayedCapture | None, tree: EntryId | None, confirmed: bool
-) -> Shot:
-    """Return a request for an unknown cluster, replacing a capture that showed no tag."""
-    if not confirmed and not is_learning_route(view):
-        raise ConfirmationRequiredError(
-            f"{format_nothing_due(view)} Photograph a cluster that is not on the route?"
-        )
-    again = shown is not None and shown.stage is not Stage.ANALYZING
-    replaced = shown.id if shown is not None and again else None
-    return Shot(Expectation(), retake_of=replaced, tree=tree)
+def plan_shot(view: WalkView) -> Shot:
+    """Return the capture request for the operator's current position."""
+    tag_id, tree = view.get_location()
+    shot = Shot(tag_id, tree, get_logical_time(view.store.database))
+    if (shown := view.get_displayed(tag_id, view.get_route())) is None:
+        return shot
+    if tag_id is None:  # It replaces a capture that showed no tag.
+        return shot if shown.stage is Stage.ANALYZING else replace(shot, retake_of=shown.id)
+    if shown.record.action is Action.RETAKE:
+        return replace(shot, view=shown.record.view, retake_of=shown.id)
+    return replace(shot, view=shown.record.view + 1)
 
 
 def undo_command(view: WalkView) -> str:

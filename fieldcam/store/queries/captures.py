@@ -80,6 +80,15 @@ def list_captures_by_config(
     )
 
 
+def was_followed(database: Database, capture: EntryId) -> bool:
+    """Return whether a capture was analyzed with `Expectation.is_followed` before."""
+    sql = (
+        "SELECT 1 FROM result WHERE capture = ? AND json_valid(document)"
+        " AND json_extract(document, '$.expectation.is_followed')"
+    )
+    return bool(fetch_rows(database, sql, capture))
+
+
 def list_captures_as_first_analyzed(
     database: Database, block: EntryId | None = None
 ) -> tuple[CaptureResults, ...]:

@@ -21,7 +21,7 @@ from fieldcam.store.rows.base import (
     select_merged_tree,
     select_same_day_visits,
 )
-from fieldcam.store.rows.walk import EventKind
+from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     ClusterState,
@@ -37,6 +37,11 @@ from fieldcam.types import (
 
 _MAX_LOGICAL_TIME = 1 << 62
 """Larger than any logical time."""
+_TREE_AT_SHUTTER = (
+    f"SELECT {select_merged_tree('event.tree')} AS tree FROM event"
+    f" WHERE capture = {{}} AND event = '{EventKind.SHUTTER}' AND tree IS NOT NULL"
+)
+"""Selects the tree that was current when a capture was requested, given its ID as SQL."""
 
 
 def load_route(database: Database, visit: EntryId) -> WalkRoute:
@@ -278,12 +283,7 @@ def find_capture_without_tag(database: Database, visit: EntryId) -> EntryId | No
 
 def find_tree_at_capture(database: Database, visit: EntryId, capture: EntryId) -> EntryId | None:
     """Return the tree that was current when a capture was requested."""
-    fired = fetch_rows(
-        database,
-        f"SELECT {select_merged_tree('event.tree')} AS tree FROM event"
-        f" WHERE capture = ? AND event = '{EventKind.SHUTTER}' AND tree IS NOT NULL",
-        capture,
-    )
+    fired = fetch_rows(database, _TREE_AT_SHUTTER.format("?"), capture)
     if fired:
         tree: EntryId = fired[0]["tree"]
         return tree
@@ -309,6 +309,19 @@ def find_current_stop(database: Database, route: WalkRoute) -> tuple[int | None,
     return tag_id, None if last is None else _get_tree_at(route, last)
 
 
+def find_move_after(
+    database: Database, visit: EntryId, device: EntryId, logical_time: int
+) -> Event | None:
+    """Return a device's last move on a visit, or None if it has made none since a logical time."""
+    sql = (
+        "SELECT tag_id, tree FROM event JOIN active_entry USING (id) WHERE visit = ? AND device = ?"
+        f" AND event = '{EventKind.WENT_TO}' AND logical_time > ?"
+        " ORDER BY logical_time DESC LIMIT 1"
+    )
+    found = fetch_rows(database, sql, visit, device, logical_time)
+    return Event(EventKind.WENT_TO, visit, **found[0]) if found else None
+
+
 def _find_last_location(
     database: Database, visit: EntryId, before: int = _MAX_LOGICAL_TIME
 ) -> dict[str, Any] | None:
@@ -322,7 +335,8 @@ def _find_last_location(
         f"SELECT * FROM (SELECT tag_id, {select_merged_tree('event.tree')} AS tree, NULL AS action,"
         " logical_time, device FROM event JOIN active_entry USING (id)"
         f" WHERE visit IN {visits} AND event = '{EventKind.WENT_TO}'"
-        " UNION ALL SELECT tag_id, NULL, action, entry.logical_time, device FROM current_capture"
+        f" UNION ALL SELECT tag_id, ({_TREE_AT_SHUTTER.format('current_capture.id')}), action,"
+        " entry.logical_time, device FROM current_capture"
         f" JOIN entry USING (id) WHERE visit IN {visits} AND tag_id IS NOT NULL)"
         f" WHERE logical_time < ?2 AND coalesce(tag_id, 0) < {FIRST_UNTAGGED_ID}"
         " ORDER BY device IN (SELECT device FROM local_device) DESC, logical_time DESC LIMIT 1"

@@ -27,7 +27,7 @@ def tag(
 
 
 def good_cue(due: int, range_mm: float = IN_RANGE_MM) -> Cue:
-    return Cue(seen(tag(due, range_mm)), flash_ready=True, guide=Guide.HOLD)
+    return Cue(seen(tag(due, range_mm)), Guide.HOLD)
 
 
 def make_preview(left: ImageU8 | None = None, step: int = 3) -> Preview:

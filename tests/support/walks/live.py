@@ -78,7 +78,7 @@ class ScriptedCamera:
         if not self.plugged:
             raise CameraUnpluggedError("No camera answers.", "Plug it in.")
         self.preview_count += 1
-        return self.next_preview
+        return self.next_preview and replace(self.next_preview, time_s=self.preview_count / 8)
 
     def check_connected(self) -> None:
         if not self.plugged:
@@ -108,11 +108,6 @@ class ScriptedAnalysis:
         self.outcomes: list[AnalysisResult | Exception] = []
         self.asked: list[tuple[SavedCapture, Expectation]] = []
         self.waiting: list[Future[EncodedResult]] = []
-        self.preview_tags: list[tuple[TagPose, ...] | Exception] = []
-        """Scripted preview results. The last one repeats; with none, a preview waits."""
-        self.preview_calibrations: list[Path | None] = []
-        """The calibration used for each preview."""
-        self.pending_previews: list[Future[PreviewResult]] = []
         self.closed = False
 
     def submit(
@@ -138,18 +133,6 @@ class ScriptedAnalysis:
     ) -> Future[EncodedResult]:
         return self.submit(saved, result.expectation)
 
-    def analyze_preview(self, preview: Preview, calibration: Path | None) -> Future[PreviewResult]:
-        future: Future[PreviewResult] = Future()
-        self.preview_calibrations.append(calibration)
-        self.pending_previews.append(future)
-        if self.preview_tags:
-            view = self.preview_tags[0] if len(self.preview_tags) == 1 else self.preview_tags.pop(0)
-            if isinstance(view, Exception):
-                future.set_exception(view)
-            else:
-                future.set_result(seen(*view))
-        return future
-
     is_responsive = True
 
     def restart(self) -> None:
@@ -157,6 +140,23 @@ class ScriptedAnalysis:
 
     def close(self) -> None:
         self.closed = True
+
+
+class ScriptedPreviews:
+    """An analyzer of previews that always sees the same tags, at rest."""
+
+    def __init__(self) -> None:
+        self.tags: tuple[TagPose, ...] | Exception = ()
+        self.calibrations: list[Path | None] = []
+
+    def analyze(self, preview: Preview, calibration: Path | None) -> PreviewResult:
+        self.calibrations.append(calibration)
+        if isinstance(self.tags, Exception):
+            raise self.tags
+        return seen(*self.tags)
+
+    def close(self) -> None:
+        pass
 
 
 class EventRecorder:
@@ -194,6 +194,7 @@ class WalkHarness:
             ScriptedAnalysis(),
             EventRecorder(),
         )
+        self.previews = ScriptedPreviews()
 
     def start(
         self,
@@ -210,6 +211,8 @@ class WalkHarness:
             calibration=calibration,
             another_day=another_day,
             find_gps=find_gps,
+            previews=self.previews,
+            frame_s=0.01,
         )
         return self.listener.next(Changed).state
 

@@ -2,41 +2,27 @@
 
 from collections.abc import Iterator
 from pathlib import Path
+from time import monotonic
 from typing import Any
 
 import numpy as np
 import pytest
-from scipy.ndimage import gaussian_filter
-from support.factories.cues import good_cue, make_preview, seen, tag
-from support.walks.live import ScriptedAnalysis, WalkHarness, make_walk_result, open_walk_harness
+from support.factories.cues import make_preview, seen, tag
+from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
-from fieldcam.errors import (
-    CameraUnpluggedError,
-    CaptureTimeoutError,
-    FieldcamError,
-    WorkerStoppedError,
-)
-from fieldcam.session import aiming, shutter
-from fieldcam.session.aiming import (
-    CUE_NAME,
-    IMAGE_NAME,
-    Aiming,
-    PreviewFile,
-    estimate_shift,
-    get_preview_folder,
-    make_thumbnail,
-)
-from fieldcam.session.pilot import STEADY_PER_S
+from fieldcam.errors import AnalysisError, CameraUnpluggedError, CaptureTimeoutError, FieldcamError
+from fieldcam.session import live_view, shutter
+from fieldcam.session.live_view import LiveView, PreviewFile, get_preview_folder
 from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.types import ImageU8, Preview
-from fieldcam.types.aiming import Cue, Guide
+from fieldcam.types import Preview
+from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
 from fieldcam.types.commands import Shoot, StartPreview, StopPreview
 from fieldcam.types.events import (
     CameraFailed,
     CameraReady,
-    LiveEvent,
     Previewed,
     Saved,
+    TaskFailed,
 )
 from fieldcam.types.state import CameraState
 
@@ -47,12 +33,10 @@ MANUAL = StartPreview(is_automatic=False)
 @pytest.fixture
 def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarness]:
     """A walk at tag 11, with short timeouts."""
-    monkeypatch.setattr(aiming, "FRAME_S", 0.01)
-    monkeypatch.setattr(aiming, "CUE_EVERY_S", 0.0)
     monkeypatch.setattr(shutter, "REOPEN_EVERY_S", 0.01)
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
     with open_walk_harness(tmp_path / "data") as found:
-        found.analysis.preview_tags = [(tag(11),)]
+        found.previews.tags = (tag(11),)
         yield found
 
 
@@ -83,14 +67,10 @@ def test_previews_continue_after_capture(walk: WalkHarness) -> None:
     assert wait_for_cue(walk).cue.seen.aimed == tag(11)
 
 
-def test_shutter_does_not_wait_for_a_preview_and_only_the_capture_is_stored(
-    walk: WalkHarness,
-) -> None:
-    walk.analysis.preview_tags = []
+def test_only_the_capture_is_stored(walk: WalkHarness) -> None:
     walk.start()
     walk.live.submit(MANUAL)
-    while not walk.analysis.pending_previews:
-        pass
+    wait_for_cue(walk)
     walk.shoot(make_walk_result(11))
     images = [path for path in walk.store.objects.iter_paths() if path.suffix != ".json"]
     assert len(images) == 2
@@ -140,13 +120,13 @@ def test_repeated_camera_error_is_reported_once(
         walk.camera.preview_count += 1
         raise CaptureTimeoutError("The camera gave no preview.")
 
-    monkeypatch.setattr(walk.camera, "preview", fail)
-    walk.live.submit(MANUAL)
-    while walk.camera.preview_count < 4:
-        pass
-    saved, _ = walk.after(Shoot(), Saved)
-    before = walk.listener.events[: walk.listener.events.index(saved)]
-    assert sum(isinstance(event, CameraFailed) for event in before) == 1
+    with monkeypatch.context() as patch:
+        patch.setattr(walk.camera, "preview", fail)
+        walk.live.submit(MANUAL)
+        while walk.camera.preview_count < 4:
+            pass
+    wait_for_cue(walk)
+    assert sum(isinstance(event, CameraFailed) for event in walk.listener.events) == 1
 
 
 ERRORS: dict[str, FieldcamError] = {
@@ -192,7 +172,7 @@ def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: P
     while (shared := PreviewFile(folder).load()) is None or shared.cue.guide is not Guide.PRESS:
         walk.listener.next(Previewed)
     np.testing.assert_array_equal(shared.image, PREVIEW.left)
-    assert shared.cue == Cue(seen(tag(11)), 0.0, True, Guide.PRESS)
+    assert shared.cue == Cue(seen(tag(11)), Guide.PRESS)
     walk.live.close()
     assert not list(folder.iterdir())
 
@@ -218,110 +198,26 @@ def test_without_a_runtime_folder_the_data_folder_is_used(
     assert get_preview_folder(tmp_path / "a") != get_preview_folder(tmp_path / "b")
 
 
-def make_scene(shift_px: int = 0, seed: int = 0) -> ImageU8:
-    """Return a (240, 320) view of foliage-like blobs, panned to the right."""
-    blobs = gaussian_filter(np.random.default_rng(seed).normal(size=(240, 400)), 14)
-    image = (120 + 35 * blobs / blobs.std()).clip(0, 255)
-    return np.asarray(image[:, shift_px : shift_px + 320], np.uint8)
+def test_failed_analysis_keeps_the_video_and_is_reported_once(walk: WalkHarness) -> None:
+    walk.previews.tags = AnalysisError("It crashed.")
+    walk.start()
+    walk.live.submit(MANUAL)
+    assert [walk.listener.next(Previewed).cue.seen.tags for _ in range(3)] == [()] * 3
+    assert sum(isinstance(event, TaskFailed) for event in walk.listener.events) == 1
 
 
-def measure_shift(after: ImageU8) -> float:
-    return estimate_shift(make_thumbnail(make_scene()), make_thumbnail(after))
+def test_video_slows_down_while_the_camera_is_put_down(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    view, later_s = LiveView(PreviewFile(tmp_path), print), monotonic() + 2 * live_view.IDLE_AFTER_S
+    monkeypatch.setattr(live_view, "monotonic", lambda: later_s)
+    for pan, frame_s in ((0.0, live_view.IDLE_FRAME_S), (0.05, live_view.FRAME_S)):
+        view.show(Previewed(PREVIEW.left, Cue(PreviewResult(motion=ImageMotion((pan, 0.0))))))
+        assert view.frame_s == frame_s
 
 
-@pytest.mark.parametrize("shift_px", [0, 1, 4, 10])
-def test_shift_is_estimated_in_image_widths(shift_px: int) -> None:
-    assert measure_shift(make_scene(shift_px)) == pytest.approx(shift_px / 320, rel=0.3)
-
-
-def test_exposure_and_a_moving_leaf_are_not_motion() -> None:
-    with_leaf = make_scene()
-    with_leaf[:60, :160] = with_leaf[:60, 159::-1].copy()
-    for image in (make_scene() // 2, with_leaf, np.dstack([make_scene()] * 3)):
-        assert measure_shift(image) / aiming.FRAME_S < STEADY_PER_S
-
-
-def test_another_scene_is_a_sweep() -> None:
-    assert measure_shift(make_scene(seed=1)) / aiming.FRAME_S > 5 * STEADY_PER_S
-
-
-class LiveView:
-    """A live view on a fake clock, whose analyzed frames are published as they are."""
-
-    def __init__(self, folder: Path) -> None:
-        self.analysis, self.frames, self.cues = ScriptedAnalysis(), list[Previewed](), list[Cue]()
-        self.analysis.preview_tags, self.now_s = [(tag(11),)], 0.0
-        self.aiming = Aiming(PreviewFile(folder), self.analysis, self._hear, self._steer)
-
-    def show(self, preview: Preview = PREVIEW, after_s: float = 0.1) -> Cue:
-        """Show a frame, and return the cue that the screen receives with it."""
-        self.now_s += after_s
-        self.aiming.show(preview)
-        return self.frames[-1].cue
-
-    def _hear(self, event: LiveEvent) -> None:
-        assert isinstance(event, Previewed)
-        self.frames.append(event)
-
-    def _steer(self, frame: Previewed) -> None:
-        self.cues.append(frame.cue)
-        self.aiming.publish(frame.image, frame.cue)
-
-
-@pytest.fixture
-def live(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> LiveView:
-    found = LiveView(tmp_path / "run")
-    monkeypatch.setattr(aiming, "monotonic", lambda: found.now_s)
-    found.aiming.start()
-    return found
-
-
-def test_every_frame_is_shown_and_every_other_one_is_analyzed(live: LiveView) -> None:
-    assert [bool(live.show().seen.tags) for _ in range(6)] == [False] + [True] * 5
-    assert len(live.cues) == 3
-
-
-def test_motion_between_analyzed_frames_is_not_missed(live: LiveView) -> None:
-    for shift_px in (0, 8, 8, 8, 8):
-        live.show(make_preview(make_scene(shift_px), step=1))
-    assert [cue.motion_per_s > STEADY_PER_S for cue in live.cues] == [False, True, False]
-
-
-def test_video_yields_to_the_analysis_of_a_photo_and_drops_the_old_cue(live: LiveView) -> None:
-    live.show()
-    live.aiming.is_yielding = True
-    assert live.aiming.frame_s == aiming.BUSY_FRAME_S
-    first, *_, last = (live.show(after_s=aiming.BUSY_FRAME_S) for _ in range(7))
-    assert (first.seen, last.seen, len(live.cues)) == (seen(tag(11)), seen(), 1)
-
-
-def test_video_slows_down_while_the_camera_is_put_down(live: LiveView) -> None:
-    for _ in range(2):
-        live.show(make_preview(make_scene(), step=1), aiming.IDLE_AFTER_S)
-    assert live.aiming.frame_s == aiming.IDLE_FRAME_S
-    live.show(make_preview(make_scene(20), step=1), aiming.IDLE_FRAME_S)
-    assert live.aiming.frame_s == aiming.FRAME_S
-
-
-def test_failed_or_canceled_analysis_keeps_the_video(live: LiveView) -> None:
-    live.analysis.preview_tags = []
-    for _ in range(2):
-        live.show(after_s=1.0)
-    live.analysis.pending_previews[0].cancel()
-    live.analysis.pending_previews[1].set_exception(WorkerStoppedError("It has stopped."))
-    live.show()
-    assert (len(live.frames), live.cues) == (3, [])
-
-
-def test_unwritable_folder_keeps_the_cue(live: LiveView, tmp_path: Path) -> None:
+def test_unwritable_folder_keeps_the_video(walk: WalkHarness, tmp_path: Path) -> None:
     (tmp_path / "run").touch()
-    live.show()
-    assert live.show().seen == seen(tag(11))
-
-
-def test_late_preview_leaves_no_files(live: LiveView, tmp_path: Path) -> None:
-    live.show()
-    assert {path.name for path in tmp_path.glob("run/*")} == {CUE_NAME, IMAGE_NAME}
-    live.aiming.stop()
-    live.aiming.publish(PREVIEW.left, good_cue(11))
-    assert not list(tmp_path.glob("run/*"))
+    walk.start()
+    walk.live.submit(MANUAL)
+    assert wait_for_cue(walk).cue.seen == seen(tag(11))

@@ -1,0 +1,343 @@
+"""The one owner of the capture state: what the camera does next, and under which tag.
+
+`CaptureMachine` has no clock, thread, camera or store. It is told what has happened, and it answers
+with orders. A live walk and the import of a video both drive it. Its rules are:
+
+- Each `TakePhoto` gets exactly one outcome, and no other photo is ordered until then.
+- Each `TakePreview` gets exactly one preview, which may be None. A lost camera keeps the order
+  until it is back, so there is no flag to forget.
+- A pass keeps its tag. Only its end lets the machine follow another.
+"""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from fieldcam.session.passes import MIN_STEP_DEG, Aim, Arc, Pass
+from fieldcam.types import OPEN_STATES, ClusterState, TagPose, WalkRoute
+from fieldcam.types.aiming import ArcProgress, Cue, Guide, PreviewResult
+from fieldcam.types.events import PassEnded, PassStarted
+from fieldcam.types.scans import FruitletList, NextStep
+from fieldcam.types.state import CameraState
+
+SWITCH_S = 1.0
+"""How long to aim at a cluster that needs no pass, in order to go there."""
+MAX_PASSES, MAX_FAILURES = 2, 2
+"""The passes per cluster, and the failed photos in a row, after which the operator must ask."""
+MAX_MISSED_PREVIEWS = 10
+"""After this many previews without a frame, the camera may point anywhere."""
+
+
+@dataclass(frozen=True, slots=True)
+class TakePreview:
+    """Get one preview from the camera and analyze it."""
+
+
+@dataclass(frozen=True, slots=True)
+class TakePhoto:
+    """Take and save a photo of a cluster, which is the current one."""
+
+    tag_id: int | None
+    is_followed: bool = False
+    """Whether the live view has followed the cluster since it last read the tag."""
+
+
+@dataclass(frozen=True, slots=True)
+class MoveTo:
+    """Make a cluster the current one. It may not be on the route yet."""
+
+    tag_id: int
+
+
+Order = TakePreview | TakePhoto | MoveTo | PassStarted | PassEnded
+
+
+class CaptureMachine:
+    """The state machine of the camera and the hands-free walk, for use by one thread."""
+
+    def __init__(self, route: WalkRoute) -> None:
+        self._route, self._listed, self._analyzing = route, FruitletList(), frozenset[int]()
+        self._tag_id: int | None = None
+        self._orders: list[Order] = []
+        self._camera = CameraState.OPENING
+        self._is_live = self._is_automatic = self._is_previewing = self._is_pressed = False
+        self.in_flight: TakePhoto | None = None
+        """The photo that was ordered and has no outcome yet."""
+        self._aim, self._is_watching = Aim(), False
+        self._arc: Arc | None = None
+        """The path around the current cluster, while the camera is there."""
+        self._pass: Pass | None = None
+        self._passes, self._looks = Counter[int | None](), Counter[int | None]()
+        self._failures = self._missed_previews = 0
+        self._dismissed: int | None = None
+        """The tag that the operator left with a key, while the camera still points at it."""
+        self._closed: set[int | None] = set()
+        self.reopened: int | None = None
+        """The tag of which the operator last asked for another view, until a key finishes it."""
+        self._has_just_finished = False
+
+    # What the machine knows.
+
+    @property
+    def camera(self) -> CameraState:
+        """The camera's state."""
+        return CameraState.EXPOSING if self.in_flight or self._is_pressed else self._camera
+
+    @property
+    def is_live(self) -> bool:
+        """Whether the live view is on."""
+        return self._is_live
+
+    @property
+    def passing(self) -> int | None:
+        """The tag of the pass that is under way, or None."""
+        return None if self._pass is None else self._pass.arc.tag_id
+
+    @property
+    def subject(self) -> int | None:
+        """The tag of the cluster that the camera points at, or None if that is not known."""
+        if self._arc is not None and (self._pass or not self._arc.has_panned):
+            return self._arc.tag_id
+        aimed = self._aim.seen.aimed
+        return aimed.id if aimed is not None and self._is_watching else None
+
+    @property
+    def is_pressed_for_next(self) -> bool:
+        """Whether a press means the next cluster, as it does after a scan without a live view."""
+        return self._has_just_finished and not self._is_watching
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a press has not led to a saved photo yet."""
+        return self._is_pressed or (self.in_flight is not None and not self.in_flight.is_followed)
+
+    def has_had_look(self, tag_id: int | None) -> bool:
+        """Return whether a cluster has had its pass and one more look, which are analyzed."""
+        return self._looks[tag_id] > 0 and tag_id not in self._analyzing and self._pass is None
+
+    def pop_orders(self) -> Iterator[Order]:
+        """Yield the orders that are due. Carrying one out may lead to others, which follow."""
+        while True:
+            if self._is_pressed and self._camera is CameraState.READY and self.in_flight is None:
+                self._is_pressed = False
+                self._order_photo(TakePhoto(self._tag_id))
+            if not self._orders and self._is_live and not self._is_previewing:
+                self._is_previewing = True
+                self._orders.append(TakePreview())
+            if not self._orders:
+                return
+            yield self._orders.pop(0)
+
+    # What the operator does.
+
+    def set_live(self, is_live: bool, is_automatic: bool = True) -> None:
+        """Turn the live view on or off, and with it automatic photos unless they are off."""
+        self._is_live, self._is_automatic = is_live, is_automatic
+        if not (is_live and is_automatic):
+            self._end_pass()
+        if not is_live:
+            self._lose_sight()
+
+    def press(self) -> None:
+        """Take one photo of the current cluster as soon as the camera can, unless it is lost."""
+        self._is_pressed = self._camera is not CameraState.LOST
+
+    def cancel_press(self) -> bool:
+        """Cancel a press that has not reached the camera, and return whether there was one."""
+        was_pressed, self._is_pressed = self._is_pressed, False
+        return was_pressed
+
+    def close_scan(self, tag_id: int | None) -> None:
+        """Take no more photos of a cluster unasked, because the operator has finished it."""
+        self._closed.add(tag_id)
+        self.reopened = None
+        if tag_id == self.passing:
+            self._end_pass()
+
+    def reopen_scan(self, tag_id: int | None) -> None:
+        """Allow more photos of a cluster, because the operator rejected one or misses a fruit."""
+        self._end_pass()
+        self._closed.discard(tag_id)
+        self._passes[tag_id], self._looks[tag_id] = min(self._passes[tag_id], 1), 0
+        self.reopened, self._has_just_finished, self._failures = tag_id, False, 0
+        # The operator needs a moment to aim again, or to undo another step.
+        self._aim.steady_since_s = self._aim.time_s + SWITCH_S
+
+    # What happens elsewhere.
+
+    def note_walk(
+        self, route: WalkRoute, tag_id: int | None, listed: FruitletList, analyzing: frozenset[int]
+    ) -> None:
+        """Take note of the route, the current cluster and its list, and the tags in analysis."""
+        if tag_id != self._tag_id:
+            self._has_just_finished, self._failures = False, 0
+            if self._arc is not None and self._arc.tag_id != tag_id:
+                self._end_pass()
+                self._dismissed, self._arc = self._arc.tag_id, None
+        elif (state := _get_state(route, tag_id)) is not _get_state(self._route, tag_id):
+            self._has_just_finished = state is ClusterState.ACCEPTED
+        self._route, self._tag_id, self._listed, self._analyzing = route, tag_id, listed, analyzing
+
+    def note_camera(self, is_ready: bool) -> None:
+        """Take note that the camera was opened, or that it is lost."""
+        self._camera = CameraState.READY if is_ready else CameraState.LOST
+        if not is_ready:
+            self._is_pressed = False
+            self._lose_sight()
+
+    def note_outcome(self, is_saved: bool) -> None:
+        """Take note that the photo in flight was saved, or that it failed for any reason."""
+        photo, self.in_flight = self.in_flight, None
+        assert photo is not None
+        self._failures = 0 if is_saved else self._failures + 1
+        swing = self._pass if photo.tag_id == self.passing else None
+        if not is_saved:
+            if self._failures >= MAX_FAILURES:
+                self._end_pass()
+        elif swing is not None:
+            swing.views_deg.append(swing.arc.angle_deg)
+            if len(swing.views_deg) == 1:
+                self._passes[photo.tag_id] += 1
+                self._orders.append(PassStarted(swing.arc.tag_id))
+            if swing.is_complete:
+                self._end_pass()
+        elif self._arc is not None and self._arc.tag_id == photo.tag_id:
+            self._looks[photo.tag_id] += self._passes[photo.tag_id] > 0
+            self._arc.restart()
+
+    def note_preview(
+        self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
+    ) -> Cue | None:
+        """Act on the preview that was ordered, and return what to show with it, if anything.
+
+        `seen` is None if the camera had no frame. `time_s` is on the camera's clock.
+        """
+        self._is_previewing = False
+        self._missed_previews = self._missed_previews + 1 if seen is None else 0
+        if self._missed_previews >= MAX_MISSED_PREVIEWS:
+            self._lose_sight()
+        if seen is None or not self._is_live:
+            return None
+        self._aim.observe(seen, time_s)
+        self._is_watching = seen.calibration is not None
+        if self._arc is not None:
+            self._arc.advance(self._aim)
+        if self._pass is not None and self._pass.has_ended(time_s) and self.in_flight is None:
+            self._end_pass()
+        if self._pass is None and self._arc is not None and self._arc.has_left:
+            self._arc = None
+        if self._aim.steady_s <= 0 and (seen.aimed is None or seen.aimed.id != self._dismissed):
+            self._dismissed = None
+        can_fire = flash_ready is not False and self.camera is CameraState.READY
+        if self._pass is None and self._is_watching:
+            guide, progress = self._steer(seen, can_fire)
+        else:
+            guide, progress = Guide.NOTHING, None
+        if self._pass is not None:
+            self._fire(self._pass.arc, can_fire and self._pass.is_view_due)
+            guide = Guide.SWING if self._pass.views_deg else Guide.HOLD
+            progress = self._pass.progress
+        return Cue(seen, guide, progress, self.has_had_look(self._tag_id))
+
+    # The decisions between passes.
+
+    def _steer(self, seen: PreviewResult, can_fire: bool) -> tuple[Guide, ArcProgress | None]:
+        """Follow the operator to a cluster, and start its pass or take its one more look."""
+        aimed, arc = self._aim.tag, self._arc
+        if aimed is not None and (arc is None or (aimed.id != arc.tag_id and arc.has_panned)):
+            if (guide := self._approach(aimed, seen)) is not None:
+                return guide, None
+            arc = self._arc = Arc(aimed.id, self._aim)
+        if arc is None:
+            is_due = self._tag_id is not None and self._needs_pass(self._tag_id)
+            return Guide.FIND_TAG if is_due or self._needs_look() else Guide.NOTHING, None
+        is_automatic = self._is_automatic and self._failures < MAX_FAILURES
+        if self._needs_pass(arc.tag_id):
+            tag = seen.find_tag(arc.tag_id) or aimed
+            if tag is None or tag.id != arc.tag_id:
+                return Guide.FIND_TAG, None
+            if (guide := _judge_range(tag, seen)) is not None:
+                return guide, None
+            if is_automatic and can_fire and self._aim.is_steady and arc.is_on_target:
+                arc.restart()
+                self._pass = Pass(arc)
+            return Guide.HOLD if is_automatic else Guide.PRESS, None
+        if not self._needs_look():
+            is_spent = self._lacks_views(arc.tag_id)
+            return Guide.PRESS if is_spent else Guide.NOTHING, None
+        turn_deg = self._listed.turn_deg
+        has_turned = arc.angle_deg >= (MIN_STEP_DEG if arc.has_stopped else max(turn_deg, 1))
+        if turn_deg and not has_turned:
+            return Guide.MOVE, ArcProgress(min(max(arc.angle_deg / turn_deg, 0.0), 1.0))
+        self._fire(arc, is_automatic and can_fire and (bool(turn_deg) or self._aim.is_steady))
+        return Guide.HOLD if is_automatic else Guide.PRESS, None
+
+    def _approach(self, aimed: TagPose, seen: PreviewResult) -> Guide | None:
+        """Go to the cluster that the camera points at, or else return why not yet."""
+        if aimed.id == self._dismissed != self._tag_id:
+            return Guide.FIND_TAG
+        if aimed.id == self._tag_id:
+            return None
+        if self._route.planned and self._route.find_stop(aimed.id) is None:
+            return Guide.FOREIGN_TAG
+        if _judge_range(aimed, seen) is Guide.CLOSER:  # It may only be in the background.
+            return Guide.CLOSER
+        is_meant = self._needs_pass(aimed.id) and self._aim.is_steady
+        if not (is_meant or self._aim.steady_s >= SWITCH_S) or self.camera is CameraState.EXPOSING:
+            return Guide.OTHER_TAG
+        self._orders.append(MoveTo(aimed.id))
+        self._tag_id, self._listed, self._arc = aimed.id, FruitletList(), None
+        self._has_just_finished, self._failures = False, 0
+        return None
+
+    def _lacks_views(self, tag_id: int) -> bool:
+        """Return whether a cluster is due, and has no view that counts or awaits its result."""
+        state = _get_state(self._route, tag_id)
+        if state not in (None, *OPEN_STATES) or tag_id in self._closed | self._analyzing:
+            return False
+        return tag_id != self._tag_id or not self._listed.used
+
+    def _needs_pass(self, tag_id: int) -> bool:
+        return self._lacks_views(tag_id) and self._passes[tag_id] < MAX_PASSES
+
+    def _needs_look(self) -> bool:
+        """Return whether the current scan is analyzed, needs another view, and may get one."""
+        stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
+        if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:
+            return False
+        if stop.state in (ClusterState.WAITING, ClusterState.SKIPPED) or self._looks[stop.tag_id]:
+            return False
+        is_open = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
+        return is_open and bool(self._listed.used)
+
+    def _fire(self, arc: Arc, is_due: bool) -> None:
+        if is_due and arc.is_on_target and self._aim.is_sharp:
+            self._order_photo(TakePhoto(arc.tag_id, is_followed=True))
+
+    def _order_photo(self, photo: TakePhoto) -> None:
+        self.in_flight = photo
+        self._orders.append(photo)
+
+    def _end_pass(self) -> None:
+        ended, self._pass = self._pass, None
+        if ended is not None and ended.views_deg:
+            ended.arc.restart()
+            self._orders.append(PassEnded(ended.arc.tag_id, len(ended.views_deg)))
+
+    def _lose_sight(self) -> None:
+        self._end_pass()
+        self._aim, self._arc, self._is_watching = Aim(), None, False
+
+
+def _get_state(route: WalkRoute, tag_id: int | None) -> ClusterState | None:
+    stop = None if tag_id is None else route.find_stop(tag_id)
+    return None if stop is None else stop.state
+
+
+def _judge_range(tag: TagPose, seen: PreviewResult) -> Guide | None:
+    """Return the way to move if a tag is outside the working range, or else None."""
+    assert seen.calibration is not None and tag.range_mm is not None  # It has a pose.
+    working = seen.calibration.working_range
+    if tag.range_mm in working:
+        return None
+    return Guide.FARTHER if tag.range_mm < working.near_mm else Guide.CLOSER
