@@ -31,6 +31,8 @@ class Tune(StrEnum):
     CLOSER = "closer"
     FARTHER = "farther"
     PHOTO = "photo"
+    SWING = "swing"
+    STOP = "stop"
     DONE = "done"
     QUESTION = "question"
     TROUBLE = "trouble"
@@ -42,12 +44,14 @@ _NOTES = {
     Tune.CLOSER: ((500, 1200, 0.22),),
     Tune.FARTHER: ((1200, 500, 0.22),),
     Tune.PHOTO: ((2600, 2600, 0.03),),
+    Tune.SWING: ((880, 880, 0.35),),
+    Tune.STOP: ((880, 880, 0.09), (587, 587, 0.16)),
     Tune.DONE: ((784, 784, 0.08), (988, 988, 0.08), (1319, 1319, 0.14)),
     Tune.QUESTION: ((660, 660, 0.12), (0, 0, 0.06), (660, 990, 0.16)),
     Tune.TROUBLE: ((330, 330, 0.12), (262, 262, 0.12), (196, 196, 0.2)),
 }
 """Each note's first and last frequency in Hz, and its length in seconds."""
-RINGS = {Tune.DONE: 1, Tune.QUESTION: 2, Tune.TROUBLE: 3}
+RINGS = {Tune.SWING: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.QUESTION: 2, Tune.TROUBLE: 3}
 BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""
 

@@ -1,5 +1,6 @@
 """The monitor's read-only version of the Walk screen."""
 
+from dataclasses import replace
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -30,6 +31,8 @@ class MonitorScreen(FullScreen):
         if isinstance(latest, NoWalk):
             self.query_one(BandView).show(Band(Tone.ASK, "? NO WALK", latest.message))
             return
+        if frame is not None and frame.cue.has_had_look:
+            latest = replace(latest, fruitlets=latest.fruitlets.conclude())
         bar, band = self.query_one(TopBar), build_band(latest, frame.cue if frame else None)
         place = format_place(latest.route, latest.tag_id)
         bar.show(place, latest.block, latest.day, latest.simulated, latest.free_bytes)

@@ -43,8 +43,8 @@ class WalkScreen(RoutePage):
 
     TITLE = "Walk"
     about = (
-        "Aim at a tag and move as the band asks. Photos are taken by themselves.\nWhen a cluster is"
-        " done, aim at the next. Walking on also answers a question."
+        "Aim at a tag from one side. At the tone, swing around the cluster to the other side."
+        "\nWhen it is done, aim at the next tag. Walking on also answers a question."
     )
     skip_hint = "scan it instead."
     DATA_ACTIONS = frozenset(

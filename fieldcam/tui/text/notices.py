@@ -37,6 +37,11 @@ def to_notice(event: events.LiveEvent) -> Notice | None:
         case events.Saved(_, tag_id, duration_ms):
             text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
             return Notice(text, tune=Tune.PHOTO, is_routine=True)
+        case events.PassStarted(tag_id):
+            return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.SWING, is_routine=True)
+        case events.PassEnded(tag_id, views):
+            text = f"{_format_cluster(tag_id)}: the pass took {format_count(views, 'view')}."
+            return Notice(text, tune=Tune.STOP, is_routine=True)
         case events.VerdictReady(_, tag_id, verdict, duration_ms, step):
             outcome = f"photo {verdict.status}" if step is None else step
             text = f"{_format_cluster(tag_id)}: {outcome} ({duration_ms / 1000:.1f} s)."

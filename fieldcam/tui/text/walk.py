@@ -36,7 +36,7 @@ class Band:
 def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
     """Return a walk's band. `cue` is None without a live view, and `unsaved` is a write error."""
     guide = Guide.NOTHING if cue is None else cue.guide
-    band = _find_trouble(state, unsaved) or _find_activity(state) or _guide_aim(state, cue)
+    band = _find_trouble(state, unsaved) or _guide_aim(state, cue) or _find_activity(state)
     if band is not None:
         return band
     listed, shown = state.fruitlets, state.shown
@@ -52,6 +52,12 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
     is_finished = state.cluster_state is ClusterState.ACCEPTED and guide is Guide.NOTHING
     if (is_finished and not state.is_reopened) or listed.next_step is NextStep.DONE:
         return _announce_done(state)
+    if listed.next_step is NextStep.CONFIRM and listed.fruitlets:
+        sentence = (
+            f"Too few angles were usable. Is {listed.on_tree} the whole count? Walk on if it is,"
+            f" or press {get_key_label('+')}."
+        )
+        return Band(Tone.ASK, "? CONFIRM", sentence, "", Tune.QUESTION, "check the count")
     if listed.next_step is NextStep.CONFIRM:
         sentence = "No fruitlet was found. Walk on if the cluster has none."
         return Band(Tone.ASK, "? NO FRUIT", sentence, "", Tune.QUESTION, "no fruit")
@@ -64,7 +70,7 @@ def has_question(state: WalkState) -> bool:
 
 
 def format_question(listed: FruitletList) -> str:
-    """Ask about the first fruitlet that five views have not settled."""
+    """Ask about the first fruitlet that the views have not settled."""
     asked = listed.unsettled[0]
     if asked.refs:
         return f"Number {asked.number} has no size. Is it a fruitlet?"
@@ -80,10 +86,10 @@ def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
     return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""
 
 
-def format_views(listed: FruitletList) -> str:
-    """Format the views taken and, while the scan goes on, how many it will probably need."""
+def format_views(listed: FruitletList, is_live: bool = False) -> str:
+    """Format the views that count and, for single photos, how many more are probably needed."""
     taken = len(listed.used)
-    if listed.next_step not in (NextStep.LEFT, NextStep.RIGHT):
+    if is_live or listed.next_step not in (NextStep.LEFT, NextStep.RIGHT):
         return format_count(taken, "view") if taken else ""
     is_open = any(each.before is None for each in listed.fruitlets)
     needed = max(taken + 1, FIRST_VISIT_VIEWS * is_open)
@@ -130,7 +136,7 @@ def _find_activity(state: WalkState) -> Band | None:
         return None
     if state.analysis.state is AnalysisState.RESTARTING:
         return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
-    return Band(Tone.BUSY, "● MEASURING", "The photo is saved. You can move.")
+    return Band(Tone.BUSY, "● MEASURING", "The photos are saved. Wait, or walk on.")
 
 
 def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
@@ -152,9 +158,14 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             return Band(Tone.BUSY, f"● {name.upper()}", "Keep aiming at it to go to its cluster.")
         case Guide.FOREIGN_TAG:
             return Band(Tone.ASK, "! OTHER TAG", f"{name} is not on this route.")
-        case Guide.HOLD:
+        case Guide.HOLD if state.fruitlets.used:
             return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken by itself.", "● HOLD")
-        case Guide.PRESS:
+        case Guide.HOLD:
+            return Band(Tone.BUSY, "● HOLD STILL", "Swing when you hear the tone.", "● HOLD")
+        case Guide.SWING:
+            sentence = "Swing around the cluster to its other side, and keep aiming at it."
+            return Band(Tone.BUSY, "● SWING", sentence, "● SWING")
+        case Guide.PRESS if state.camera is not CameraState.EXPOSING:
             return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
     return None
 
@@ -217,7 +228,8 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         count = listed.count_before
         before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
         tone = Tone.ASK if state.space_warning else Tone.PLAIN
-        sentence = f"Aim at {'the tag' if state.tag_id is None else f'tag {state.tag_id}'}."
+        name = "the tag" if state.tag_id is None else f"tag {state.tag_id}"
+        sentence = f"Aim at {name} from one side."
         press = press and " Space takes the photo."
         return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
     flaws = (*(each.text for each in shown.result.verdict.reasons[:1]), *state.warnings)

@@ -27,7 +27,7 @@ from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import DisplayedCapture, WalkState
 
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
-TURN_CELLS = 14
+ARC_CELLS = 21
 RANGE_CELLS, RANGE_MARGIN = 17, 0.4
 """The length of the range bar, and how far it extends beyond the working range, as a fraction."""
 
@@ -103,18 +103,17 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
-def format_turn(cue: Cue | None, step: NextStep) -> Content:
-    """Return a bar that fills toward the side to move to, until the new angle is useful."""
-    if cue is None or cue.turned is None or step not in (NextStep.LEFT, NextStep.RIGHT):
+def format_arc(cue: Cue | None, step: NextStep) -> Content:
+    """Return a bar of the camera's way along a pass, with its views, or toward one more look."""
+    if cue is None or (progress := cue.progress) is None:
         return Content()
-    cells = round(TURN_CELLS * cue.turned)
-    filled = "━" * cells, "$success" if cue.turned == 1 else "$warning"
-    rest = "─" * (TURN_CELLS - cells), "$line"
-    bar = (
-        (filled, rest, ("▶", filled[1]))
-        if step is NextStep.RIGHT
-        else (("◀", filled[1]), rest, filled)
-    )
+    here = round((ARC_CELLS - 1) * progress.camera)
+    bar = [("━", "$primary") if k <= here else ("─", "$line") for k in range(ARC_CELLS)]
+    for view in progress.views:
+        bar[round((ARC_CELLS - 1) * view)] = "■", "$success"
+    if cue.guide is not Guide.MOVE:
+        return Content.assemble(("pass ", "$secondary"), *bar, "    ")
+    bar = [*bar, ("▶", "$primary")] if step is NextStep.RIGHT else [("◀", "$primary"), *bar[::-1]]
     return Content.assemble(("move ", "$secondary"), *bar, "    ")
 
 
@@ -172,18 +171,18 @@ class ScanView(Horizontal):
         self._main.draw(main, "Waiting for the camera.")
         later = "Or walk on, and answer later" if has_question(state) else ""
         _set_titles(self._main_panel, title, later)
-        _set_titles(self.table, "Fruitlets", format_views(listed))
-        turn = format_turn(cue, listed.next_step)
-        is_roomy = self._main.size.width >= 60
+        _set_titles(self.table, "Fruitlets", format_views(listed, frame is not None))
+        arc = format_arc(cue, listed.next_step)
+        is_roomy = self._main.size.width >= 66
         self.query_one("#range", PlainText).update(
-            turn + format_range(cue) if is_roomy else turn or format_range(cue)
+            arc + format_range(cue) if is_roomy else arc or format_range(cue)
         )
         if last is not None and last.record.day is not None:
             self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
             _set_titles(self._side_panel, f"Last visit, {format_day(last.record.day)}")
         elif shown is None or shown.result is not None:
             is_free = title == "Live"
-            hint = "Each photo will appear here." if is_free else "There is no earlier visit."
+            hint = "A photo will appear here." if is_free else "There is no earlier visit."
             self._side.draw(photo if is_free else None, hint)
             _set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
 
