@@ -65,6 +65,10 @@ class ImageOffloadedError(ImageReadError):
     """An image was offloaded because an office and another disk hold copies."""
 
 
+class VideoError(InputError):
+    """A video cannot be read, or cannot be used as the recording of a walk."""
+
+
 class PairMismatchError(InputError):
     """The left and right images do not match each other or the calibration."""
 

@@ -115,7 +115,7 @@ def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
 
 def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:
     """Yield items while showing progress on stderr. `noun` names one, such as "cluster"."""
-    with _open_progress(noun) as update:
+    with open_progress(noun) as update:
         if total:
             update(0, total)
         for done, item in enumerate(items, 1):
@@ -137,7 +137,7 @@ def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:
     `noun` names one counted item, such as "photo". Returns the last total, or 0 without any.
     """
     total = 0
-    with _open_progress(noun) as update:
+    with open_progress(noun) as update:
         for done, total in steps:
             if total:
                 update(done, total)
@@ -145,7 +145,7 @@ def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:
 
 
 @contextmanager
-def _open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
+def open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
     """Open a progress display on stderr and yield its `update(done, total)` function.
 
     A terminal shows a bar, and any other stream gets a few lines of text. `noun` names one counted

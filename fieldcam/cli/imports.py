@@ -1,4 +1,4 @@
-"""`fieldcam import` and `fieldcam route import`: captures and routes into the store."""
+"""`fieldcam import` and `fieldcam route import`: captures, videos and routes into the store."""
 
 from __future__ import annotations
 
@@ -6,14 +6,23 @@ import argparse
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_group, add_json
+from fieldcam.cli.arguments import (
+    Parser,
+    Subparsers,
+    add_block,
+    add_command,
+    add_group,
+    add_json,
+    parse_day,
+)
 from fieldcam.cli.common import add_tag_size, load_verified_models
-from fieldcam.cli.console import emit, emit_json, narrate, show_progress
+from fieldcam.cli.console import emit, emit_json, narrate, open_progress
 from fieldcam.errors import InputError
 from fieldcam.types import ReasonCode, Status
 
@@ -21,7 +30,13 @@ if TYPE_CHECKING:
     from sqlite_utils import Database
 
     from fieldcam.dataset.importer import ImportedScan, ImportOutcome
-    from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
+    from fieldcam.io.capture_folders import FolderProblem
+    from fieldcam.store.store import Store
+    from fieldcam.vision.model_registry import Models
+    from fieldcam.worker.supervisor import Supervisor
+
+    Imported = tuple[Sequence[FolderProblem], Models, Sequence[ImportOutcome | ImportedScan]]
+    """The problems of the source itself, the networks, and the results of its pairs and scans."""
 
 DECIDE_HINT = (
     "Their scans do not count yet. Finish them on the app's Cluster screen (V), or run again with"
@@ -31,10 +46,17 @@ DECIDE_HINT = (
 
 def register_import(commands: Subparsers[Parser]) -> None:
     """Register the `import` command."""
-    parser = add_command(commands, "import", "store and analyze a folder of captures", _run_import)
-    parser.add_argument("folder", type=Path, metavar="DIR", help="the folder of captures")
+    summary = "store and analyze a video of a walk, or a folder of captures"
+    parser = add_command(commands, "import", summary, _run_import)
+    parser.add_argument(
+        "source",
+        type=Path,
+        metavar="VIDEO|DIR",
+        help="a side-by-side video or a folder of captures",
+    )
     whose = "the block to import into: one variety in one orchard in one season"
     add_block(parser, whose, required=True)
+    add_video_options(parser)
     parser.add_argument(
         "--accept-confirm",
         action="store_true",
@@ -44,16 +66,33 @@ def register_import(commands: Subparsers[Parser]) -> None:
     add_json(parser)
 
 
-def _run_import(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam import`: store and analyze a folder's pairs and print a summary."""
-    from fieldcam.io.capture_folders import read_capture_folder
-
-    found = read_capture_folder(arguments.folder)
-    models = load_verified_models(arguments.data)
-    scans: list[ImportedScan] = []
-    outcomes = tuple(
-        show_progress(_iter_outcomes(arguments, found, scans), len(found.captures), "capture")
+def add_video_options(parser: Parser) -> None:
+    """Add the options that describe a video."""
+    parser.add_argument(
+        "--calibration",
+        type=Path,
+        metavar="FILE",
+        help="the calibration of the video's camera (default: the data folder's)",
     )
+    parser.add_argument(
+        "--date",
+        type=parse_day,
+        metavar="DAY",
+        help="the day on which the video was recorded (default: the date stored in it)",
+    )
+
+
+def _run_import(arguments: argparse.Namespace) -> None:
+    """Run `fieldcam import`: store and analyze a video's or a folder's pairs, and summarize."""
+    is_video = arguments.source.is_file()
+    if arguments.source.is_dir() and (arguments.calibration or arguments.date):
+        raise InputError(
+            "--calibration and --date are only for a video.",
+            "A folder of captures holds its own calibration and dates.",
+        )
+    arguments.folder = arguments.source.parent if is_video else arguments.source
+    found, models, results = (_import_video if is_video else _import_folder)(arguments)
+    outcomes, scans = _split_results(results)
     problems = _collect_problems(found, outcomes)
     again, unsized = _list_unusable(scans, outcomes), _list_unsized(scans)
     questions = [] if arguments.accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
@@ -79,18 +118,59 @@ def _run_import(arguments: argparse.Namespace) -> None:
         lines += _format_section("Problems", arguments, problems)
         emit("\n".join([*lines, "", models.notice]))
     if counts["skipped"] == counts["pairs"]:
-        raise InputError(f"None of the pairs in {arguments.folder} could be imported.")
+        raise InputError(f"None of the pairs in {arguments.source} could be imported.")
 
 
-def _iter_outcomes(
-    arguments: argparse.Namespace, found: CaptureFolder, scans: list[ImportedScan]
-) -> Iterator[ImportOutcome]:
-    """Import the folder into the block, yielding each pair's outcome and appending to `scans`."""
-    from fieldcam.dataset.importer import ImportedScan, ImportOptions, import_pairs
+def _import_folder(arguments: argparse.Namespace) -> Imported:
+    """Import a folder into the block, with a progress bar over its pairs."""
+    from fieldcam.dataset.importer import ImportOptions, ImportOutcome, import_pairs
+    from fieldcam.io.capture_folders import read_capture_folder
+    from fieldcam.store.rows.orchard import Block
+
+    found, results = read_capture_folder(arguments.folder), []
+    models, done = load_verified_models(arguments.data), 0
+    options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
+    days = {capture.day for capture in found.captures}
+    with _open_block(arguments, days) as (store, analysis), open_progress("capture") as update:
+        for each in import_pairs(store, Block(arguments.block), analysis, found.captures, options):
+            results.append(each)
+            done += isinstance(each, ImportOutcome)
+            update(done, len(found.captures))
+    return found.problems, models, results
+
+
+def _import_video(arguments: argparse.Namespace) -> Imported:
+    """Import a video into the block, with a progress bar over its duration."""
+    from fieldcam.dataset.importer import ImportOptions
+    from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
+    from fieldcam.io.capture_folders import FolderProblem
+    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.rows.orchard import Block
+
+    data, block = resolve_data_path(arguments.data), Block(arguments.block)
+    video = check_video(arguments.source, arguments.calibration, arguments.date, data)
+    models, total_s = load_verified_models(arguments.data), int(video.info.duration_s or 0)
+    options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
+    narrate(f"Importing {video.path.name} as the visit of {video.day}.")
+    with (
+        _open_block(arguments, {video.day}) as (store, analysis),
+        open_progress("second") as update,
+    ):
+        chooser = prepare_chooser(store, block, video, arguments.tag_size_mm)
+        # A video that was not closed properly does not state its duration.
+        chooser.on_progress = lambda time_s: update(int(time_s), max(total_s, int(time_s), 1))
+        results = list(import_video(store, block, analysis, chooser, options))
+    return [FolderProblem(video.path, text) for text in chooser.list_problems()], models, results
+
+
+@contextmanager
+def _open_block(
+    arguments: argparse.Namespace, days: set[date]
+) -> Iterator[tuple[Store, Supervisor]]:
+    """Open the data folder and start the analysis, for captures of these days."""
     from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.session.walk import start_analysis
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.rows.orchard import Block
     from fieldcam.types import DataKind
     from fieldcam.types.state import WorkerConfig
 
@@ -99,26 +179,29 @@ def _iter_outcomes(
         open_numbered_store(path, DataKind.FIELD) as store,
         start_analysis(WorkerConfig(None, data=path), path) as analysis,
     ):
-        _check_dates(store.database, arguments.block, found)
-        options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
-        for each in import_pairs(store, Block(arguments.block), analysis, found.captures, options):
-            if isinstance(each, ImportedScan):
-                scans.append(each)
-            else:
-                yield each
+        _check_dates(store.database, arguments.block, days)
+        yield store, analysis
 
 
-def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
+def _split_results(
+    results: Sequence[ImportOutcome | ImportedScan],
+) -> tuple[list[ImportOutcome], list[ImportedScan]]:
+    """Return the outcomes of the pairs, and the last state of each scan."""
+    from fieldcam.dataset.importer import ImportedScan, ImportOutcome
+
+    scans = {(e.file.day, e.file.tag_id): e for e in results if isinstance(e, ImportedScan)}
+    return [each for each in results if isinstance(each, ImportOutcome)], list(scans.values())
+
+
+def _check_dates(database: Database, name: str, taken: set[date]) -> None:
     """Check that the captures to import belong to the season of the block `name`.
 
-    Also warns about implausible dates among the captures in `found` and the block's existing
-    visits.
+    Also warns about implausible dates among the days `taken` and the block's existing visits.
     """
     from fieldcam.growth.warnings import check_dates
     from fieldcam.report.growth_warnings import format_warning
     from fieldcam.session.blocks import check_season, get_visit_days
 
-    taken = {capture.day for capture in found.captures}
     check_season(database, name, taken)
     days = taken | get_visit_days(database, name)
     for warning in check_dates(sorted(days), date.today()):
@@ -126,7 +209,7 @@ def _check_dates(database: Database, name: str, found: CaptureFolder) -> None:
 
 
 def _collect_problems(
-    found: CaptureFolder, outcomes: Sequence[ImportOutcome]
+    found: Sequence[FolderProblem], outcomes: Sequence[ImportOutcome]
 ) -> tuple[FolderProblem, ...]:
     from fieldcam.io.capture_folders import FolderProblem
 
@@ -137,7 +220,7 @@ def _collect_problems(
         for reason in (each.verdict.reasons if each.verdict else ())
         if reason.code is ReasonCode.WRONG_TAG
     )
-    return tuple(sorted([*found.problems, *of_pairs, *misfiled]))
+    return tuple(sorted([*found, *of_pairs, *misfiled]))
 
 
 def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> list[FolderProblem]:
@@ -186,14 +269,14 @@ def _to_entries(problems: Sequence[FolderProblem]) -> list[dict[str, str]]:
 
 
 def _count_outcomes(
-    found: CaptureFolder, outcomes: Sequence[ImportOutcome], scans: Sequence[ImportedScan]
+    found: Sequence[FolderProblem], outcomes: Sequence[ImportOutcome], scans: Sequence[ImportedScan]
 ) -> dict[str, int]:
     """Count the imported pairs by storage outcome, and the scans by state."""
     by_storage = Counter(str(each.storage) for each in outcomes)
     return {
         "pairs": len(outcomes),
         **{key: by_storage[key] for key in ("added", "known", "skipped")},
-        "unpaired": sum(problem.unpaired for problem in found.problems),
+        "unpaired": sum(problem.unpaired for problem in found),
         "analyzed": sum(each.verdict is not None for each in outcomes),
         "scans": len(scans),
         "finished": sum(scan.is_finished for scan in scans),
@@ -217,7 +300,7 @@ def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Ite
     if counts["unread"]:
         yield (
             "Stored but not analyzed after two attempts:"
-            f" {format_count(counts['unread'], 'pair')}. Import the folder again when the"
+            f" {format_count(counts['unread'], 'pair')}. Import again when the"
             " machine is less busy."
         )
     if counts["repaired"]:

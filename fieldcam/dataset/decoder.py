@@ -47,7 +47,8 @@ def load_stored_image(path: Path) -> ImageU8:
     if path.suffix in RAW_SUFFIXES:
         return decode_raw(path.read_bytes(), path.name)
     path.stat()
-    return _decode_jpeg(path) if path.suffix == ".jpg" else _decode_in_subprocess(path)
+    image = _decode_with_pillow(path) if path.suffix in (".jpg", ".png") else None
+    return _decode_in_subprocess(path) if image is None else image
 
 
 def load_raw_view(shown: DisplayedCapture, is_second: bool = False) -> ImageU8:
@@ -138,13 +139,18 @@ def _compute_source_pixels(calibration: Path, width: int, height: int) -> Source
 
 
 @lru_cache(maxsize=2)
-def _decode_jpeg(path: Path) -> ImageU8:
-    """Decode a JPEG with Pillow, because a subprocess per photo would delay a camera's verdicts."""
+def _decode_with_pillow(path: Path) -> ImageU8 | None:
+    """Decode a JPEG or an RGB PNG, or return None for a PNG that OpenCV would read differently.
+
+    A subprocess per photo would delay the verdicts of a walk.
+    """
     from PIL import Image
 
     content = read_image_file(path).content
     try:
-        return np.asarray(Image.open(BytesIO(content), formats=["JPEG"]).convert("RGB"))
+        image = Image.open(BytesIO(content), formats=["JPEG", "PNG"])
+        is_plain = image.format == "JPEG" or image.mode == "RGB"
+        return np.asarray(image.convert("RGB")) if is_plain else None
     except OSError as error:
         raise ImageReadError(f"Cannot decode {path.name}.") from error
 

@@ -89,9 +89,9 @@ class PairWriter:
             for each in known:
                 if each.is_active:
                     where = f"tag {each.tag_expected} on {each.day} in block {each.block_name}"
-                    problem = (
-                        f"{file.left.name} and {file.right.name} are already stored as {where}."
-                    )
+                    names = f"{file.left.name} and {file.right.name} are"
+                    names = f"{file.left.name} is" if pair.is_side_by_side else names
+                    problem = f"{names} already stored as {where}."
                     return StoredPair(StorageOutcome.SKIPPED, problem=problem)
             self._discard_orphans(known)
             self._ensure_cluster(file.tag_id)
@@ -188,11 +188,19 @@ class ImportOptions:
     """The tag size to store for the block, or None to keep its setting."""
 
 
+@dataclass(frozen=True, slots=True)
+class IncomingPair:
+    """A view of a video, which has no file of its own."""
+
+    file: CaptureFile
+    content: PairFiles
+
+
 def import_pairs(
     store: Store,
     block: Block,
     reader: CaptureAnalyzer,
-    files: Iterable[CaptureFile],
+    files: Iterable[CaptureFile | IncomingPair],
     options: ImportOptions | None = None,
 ) -> Iterator[ImportOutcome | ImportedScan]:
     """Store and analyze stereo pairs from files, and yield an outcome for each pair and scan.
@@ -206,7 +214,7 @@ def import_pairs(
     if options.tag_size_mm is not None:
         set_tag_size(store, block, options.tag_size_mm)
     intake = PairWriter(store, block)
-    for _, group in groupby(files, key=lambda file: (file.day, file.tag_id)):
+    for _, group in groupby(files, key=_get_scan):
         last = None
         for outcome in _import_views(intake, reader, group):
             last = last if outcome.storage is StorageOutcome.SKIPPED else outcome.file
@@ -215,23 +223,30 @@ def import_pairs(
             yield _finish_scan(intake, last, options.accepts_confirm)
 
 
+def _get_scan(source: CaptureFile | IncomingPair) -> tuple[date, int]:
+    file = source.file if isinstance(source, IncomingPair) else source
+    return file.day, file.tag_id
+
+
 def _import_views(
-    intake: PairWriter, reader: CaptureAnalyzer, files: Iterable[CaptureFile]
+    intake: PairWriter, reader: CaptureAnalyzer, sources: Iterable[CaptureFile | IncomingPair]
 ) -> Iterator[ImportOutcome]:
     """Store and analyze the pairs of one scan."""
-    for file in files:
+    for source in sources:
+        is_followed = isinstance(source, IncomingPair)
+        file = source.file if isinstance(source, IncomingPair) else source
         try:
-            pair = read_pair_files(file)
+            pair = source.content if isinstance(source, IncomingPair) else read_pair_files(file)
         except InputError as error:
             yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
             continue
         stored = intake.add(file, pair)
         try:
-            yield _analyze_pair(intake, reader, file, stored, retryable=(AnalysisError,))
+            yield _analyze_pair(intake, reader, file, stored, is_followed, (AnalysisError,))
         except WorkerStoppedError:
             raise
         except AnalysisError:  # The machine may have been busy.
-            yield _analyze_pair(intake, reader, file, stored)
+            yield _analyze_pair(intake, reader, file, stored, is_followed)
 
 
 def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -> ImportedScan:
@@ -252,6 +267,7 @@ def _analyze_pair(
     reader: CaptureAnalyzer,
     file: CaptureFile,
     stored: StoredPair,
+    is_followed: bool,
     retryable: RetryableErrors = (),
 ) -> ImportOutcome:
     """Analyze a stored pair if it has no result yet, and return its import outcome.
@@ -261,7 +277,8 @@ def _analyze_pair(
     if stored.pending is None:
         return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
     view = WalkView(intake.store, intake.ensure_visit(file.day))
-    expected = Expectation(file.tag_id, cluster_mm=view.get_list(file.tag_id).cluster_mm)
+    cluster_mm = view.get_list(file.tag_id).cluster_mm
+    expected = Expectation(file.tag_id, cluster_mm=cluster_mm, is_followed=is_followed)
     recorder = ResultRecorder(intake.store, view, deduplicate=True)
     event = recorder.analyze(reader, stored.pending, expected, retryable)
     if isinstance(event, VerdictReady):

@@ -110,6 +110,12 @@ def write_png(path: Path, image: ImageU8) -> None:
     write_target(path, encode_png(image))
 
 
+def measure_sharpness(gray: ImageU8) -> float:
+    """Return the variance of an (H, W) image's Laplacian, which blur lowers."""
+    laplacian = cv2.Laplacian(np.ascontiguousarray(gray), cv2.CV_16S)
+    return float(cv2.meanStdDev(laplacian)[1][0, 0] ** 2)
+
+
 def encode_png(image: ImageU8) -> bytes:
     """Encode an (H, W, 3) RGB or (H, W) grayscale image as PNG."""
     stored = image if image.ndim == 2 else np.ascontiguousarray(image[..., ::-1])

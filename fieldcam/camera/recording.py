@@ -1,0 +1,174 @@
+"""The camera interface for a side-by-side video, which is decoded in a subprocess.
+
+The video advances only when a preview is asked for. A slow computer therefore plays it more slowly,
+but sees the same frames.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Self, TypeVar, TypeVarTuple
+
+from fieldcam._util import system
+from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
+from fieldcam.errors import IncompleteFrameError, VideoError
+from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySideFrame
+from fieldcam.types.videos import VideoInfo
+
+if TYPE_CHECKING:
+    from fieldcam.io.video import VideoReader
+
+PREVIEW_STEP = 2
+TIMEOUT_S = 60.0
+MEMORY_BYTES = 3 << 30
+MAX_LAG_S, MAX_WAIT_S = 0.5, 0.5
+"""Playback catches up on no more than this delay, and sits out no longer a gap in the video."""
+IDLE_S = 0.1
+"""The time between previews while the video is paused or has ended."""
+Result = TypeVar("Result")
+Arguments = TypeVarTuple("Arguments")
+
+
+@dataclass(slots=True)
+class Playback:
+    """The controls of a video that plays into a walk. Any thread may pause it."""
+
+    on_end: Callable[[], object] = lambda: None
+    """Is called in place of each preview after the last."""
+    is_paused: bool = False
+    is_real_time: bool = True
+
+
+def read_video_info(path: Path) -> VideoInfo:
+    """Return a video's frame size, duration and date, or raise VideoError."""
+    with RecordedCamera(path, datetime.now().astimezone()) as camera:
+        return camera.info
+
+
+class RecordedCamera:
+    """An open video. The thread that opens it must outlive it."""
+
+    calibration: Calibration | None = None
+    notes: tuple[str, ...] = ()
+    serials = "", ""
+
+    def __init__(
+        self,
+        path: Path,
+        started_at: datetime,
+        playback: Playback | None = None,
+        simulated: bool = False,
+    ) -> None:
+        """Open a video whose first frame was taken at `started_at`.
+
+        Without `playback`, previews come as fast as they are asked for, also after the end.
+
+        Raises:
+            VideoError: If the file cannot be read. Every other method raises it too if the decoder
+                crashes.
+        """
+        if not path.is_file():
+            raise VideoError(f"{path} is not a file.", "Give the path of a video.")
+        self._path, self._started_at, self._simulated = path, started_at, simulated
+        self._playback, self._photos = playback, 0
+        self._last: Preview | None = None
+        self._origin_s = -float("inf")
+        """The time on the monotonic clock at which the video would have begun."""
+        self._process = FunctionProcess()
+        try:
+            self.info = self._call(_open, path)
+        except BaseException:
+            self.close()
+            raise
+
+    @property
+    def time_s(self) -> float:
+        """The time of the last preview, from the start of the video."""
+        return 0.0 if self._last is None else self._last.time_s
+
+    def preview(self, deadline_s: float) -> Preview | None:
+        """Return the next frame to look at, or None at the end. A pause repeats the last one."""
+        playback = self._playback
+        if playback is not None and playback.is_paused and self._last is not None:
+            time.sleep(IDLE_S)
+            return self._last
+        if (found := self._call(_read_preview)) is None:
+            if playback is not None:
+                playback.on_end()
+                time.sleep(IDLE_S)
+            return None
+        (time_s, left), (width, height) = found, self.info.frame_px
+        if playback is not None and playback.is_real_time:
+            due_s = time.monotonic() - time_s
+            if not -MAX_WAIT_S < due_s - self._origin_s < MAX_LAG_S:
+                self._origin_s = due_s
+            time.sleep(max(self._origin_s - due_s, 0.0))
+        self._last = Preview(left, PREVIEW_STEP, None, (width // 2, height), time_s)
+        return self._last
+
+    def capture(self, deadline_s: float) -> SideBySideFrame:
+        """Return the sharpest of the frames from the last preview to the next, as a PNG file."""
+        if (found := self._call(_read_photo)) is None:
+            raise IncompleteFrameError("The video has not started yet.")
+        self._photos += 1
+        return SideBySideFrame(
+            found[1],
+            ".png",
+            PixelFormat.RGB8_SIDE_BY_SIDE,
+            taken_at=self._started_at + timedelta(seconds=found[0]),
+            timestamp_ns=round(found[0] * 1e9),
+            serial="",
+            trigger_ordinal=self._photos,
+            simulated=self._simulated,
+        )
+
+    def check_connected(self) -> None:
+        """Do nothing, because a video has no cable."""
+
+    def watch_shutter(self, pressed: Callable[[], None]) -> None:
+        """Do nothing, because a video has no shutter button."""
+
+    def close(self) -> None:
+        """End the subprocess."""
+        self._process.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _call(self, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
+        try:
+            return self._process.call(function, *arguments, timeout_s=TIMEOUT_S)
+        except (SubprocessExitedError, TimeoutError, MemoryError) as error:
+            raise VideoError(
+                f"The decoder failed on {self._path.name}, {self.time_s:.0f} s into the video.",
+                "The file is probably damaged. Copy it again, or export it as MP4.",
+            ) from error
+
+
+# The remaining code runs in the subprocess.
+
+_readers: list[VideoReader] = []
+"""The subprocess's one video."""
+
+
+def _open(path: Path) -> VideoInfo:
+    system.limit_resources(MEMORY_BYTES)
+    from fieldcam.io.video import VideoReader
+
+    _readers[:] = [VideoReader(path)]
+    return _readers[0].info
+
+
+def _read_preview() -> tuple[float, ImageU8] | None:
+    return _readers[0].read_preview(PREVIEW_STEP)
+
+
+def _read_photo() -> tuple[float, bytes] | None:
+    return _readers[0].read_photo()

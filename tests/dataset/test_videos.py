@@ -1,0 +1,233 @@
+"""A video as a camera and as an import, and what is wrong with videos."""
+
+import json
+import os
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from datetime import UTC, date, datetime
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+import pytest
+from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
+from support.recordings import FRAMES_PER_PASS, choose_views, disturb, read_frames, write_video
+
+from fieldcam.camera import recording
+from fieldcam.camera.recording import Playback, RecordedCamera, read_video_info
+from fieldcam.cli import main
+from fieldcam.dataset.importer import ImportOptions, ImportOutcome
+from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
+from fieldcam.demo.block import CALIBRATION, VISITS
+from fieldcam.errors import ExitCode, VideoError
+from fieldcam.session.blocks import import_route
+from fieldcam.store.rows.orchard import Block
+from fieldcam.store.store import open_store
+from fieldcam.types import (
+    DataKind,
+    ImageU8,
+    PlannedRoute,
+    PlannedStop,
+    Reason,
+    ReasonCode,
+    Status,
+)
+from fieldcam.types.scans import PASS_VIEWS
+
+pytestmark = pytest.mark.integration
+DEMO, DAY, NOON = VISITS[0].video, date(2026, 5, 21), datetime(2026, 5, 21, 12, tzinfo=UTC)
+Capture = pytest.CaptureFixture[str]
+
+
+def run_import(tmp_path: Path, video: Path, *options: str) -> int:
+    arguments = "--block", "North", "--calibration", str(CALIBRATION), *options
+    return main(["--data", str(tmp_path / "data"), "import", str(video), *arguments])
+
+
+def cut_short(path: Path, fraction: float) -> Path:
+    content = DEMO.read_bytes()
+    path.write_bytes(content[: int(fraction * len(content))])
+    return path
+
+
+def iter_outcomes(tmp_path: Path, video: Path, analyst: FakeAnalyst) -> Iterator[ImportOutcome]:
+    checked = check_video(video, CALIBRATION, DAY, tmp_path)
+    with open_store(tmp_path / "data", DataKind.FIELD) as store:
+        chooser, analyzer = (
+            prepare_chooser(store, Block("North"), checked),
+            ImmediateAnalyzer(analyst),
+        )
+        for each in import_video(store, Block("North"), analyzer, chooser, ImportOptions()):
+            if isinstance(each, ImportOutcome):
+                yield each
+
+
+def test_truncated_video_is_imported_as_far_as_it_goes_and_only_once(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    video, documents = cut_short(tmp_path / "walk.mp4", 0.33), list[dict[str, Any]]()
+    for _ in range(2):
+        assert run_import(tmp_path, video, "--json") == ExitCode.OK
+        documents.append(json.loads(capsys.readouterr().out))
+    counts = [[each[key] for key in ("added", "known", "finished")] for each in documents]
+    assert counts == [[PASS_VIEWS, 0, 1], [0, PASS_VIEWS, 1]]
+    assert "breaks off" in documents[0]["problems"][-1]["text"]
+
+
+def test_interrupted_import_continues(tmp_path: Path) -> None:
+    video, analyst = cut_short(tmp_path / "walk.mp4", 0.33), FakeAnalyst()
+    with closing(iter_outcomes(tmp_path, video, analyst)) as interrupted:  # type: ignore[type-var]
+        list(islice(interrupted, 2))
+    outcomes = list(iter_outcomes(tmp_path, video, analyst))
+    assert [each.storage for each in outcomes] == ["known"] * 2 + ["added"] * 3
+    assert len(analyst.asked) == PASS_VIEWS
+    # The stored frame is the decoded one, pixel for pixel.
+    saved, taken_at = analyst.asked[0][0], outcomes[0].file.local_time
+    (frame,) = read_frames(DEMO, round(8 * (taken_at - NOON).total_seconds()), 1)
+    assert np.array_equal(np.asarray(cv2.imread(str(saved.left))), frame)
+
+
+def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys: Capture) -> None:
+    with open_store(tmp_path / "data", DataKind.FIELD) as store:
+        route = PlannedRoute((PlannedStop("1", 30),), ())
+        import_route(store, store.ensure_block(Block("North")), route)
+    assert run_import(tmp_path, cut_short(tmp_path / "walk.mp4", 0.1)) == ExitCode.BAD_INPUT
+    assert "Tag 8 has no pass, because it is not on the block's route." in capsys.readouterr().err
+
+
+def test_import_stops_if_the_halves_are_no_stereo_pair(tmp_path: Path) -> None:
+    analyst = FakeAnalyst(status=Status.RETAKE, flaw=Reason(ReasonCode.MISPAIRED, "They differ."))
+    with pytest.raises(VideoError, match="not a stereo pair"):
+        list(iter_outcomes(tmp_path, DEMO, analyst))
+    assert len(analyst.asked) < PASS_VIEWS
+
+
+SPOILED: dict[str, Callable[[ImageU8], ImageU8]] = {
+    "is mirrored": lambda frame: frame[:, ::-1],
+    "is not side by side": lambda frame: frame[:, :1440],
+    "has frames of 1440 x 540": lambda frame: frame[::2, ::2],
+    "No tag could be read": lambda frame: frame // 255,
+}
+
+
+@pytest.mark.parametrize("message", SPOILED)
+def test_unusable_video_stores_nothing(tmp_path: Path, capsys: Capture, message: str) -> None:
+    video = write_video(tmp_path / "walk.avi", map(SPOILED[message], read_frames(DEMO, 5, 12)))
+    assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.BAD_INPUT
+    assert message in capsys.readouterr().err and not list(tmp_path.rglob("*.png"))
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"",
+        b"not a video" * 100,
+        DEMO.read_bytes()[:600],
+        f"ffconcat version 1.0\nfile {DEMO}\n".encode(),
+        f"#EXTM3U\n#EXT-X-TARGETDURATION:9\n#EXTINF:9,\nfile://{DEMO}\n#EXT-X-ENDLIST\n".encode(),
+    ],
+    ids=["empty", "text", "header", "concat", "playlist"],
+)
+def test_file_that_is_no_video_is_refused(tmp_path: Path, content: bytes) -> None:
+    (tmp_path / "walk.mp4").write_bytes(content)
+    assert run_import(tmp_path, tmp_path / "walk.mp4", "--date", str(DAY)) == ExitCode.BAD_INPUT
+    assert not (tmp_path / "data").exists()
+
+
+def test_date_comes_from_the_option_or_the_container_and_never_from_the_file(
+    tmp_path: Path,
+) -> None:
+    dated = cut_short(tmp_path / "dated.mp4", 0.05)
+    undated = write_video(tmp_path / "undated.avi", read_frames(DEMO, 5, 1))
+    os.utime(dated, (0, 1e9))
+    assert check_video(dated, CALIBRATION, None, tmp_path).started_at == NOON
+    for video in (dated, undated):
+        assert check_video(video, CALIBRATION, date(2026, 5, 30), tmp_path).day == date(2026, 5, 30)
+    with pytest.raises(VideoError, match="--date"):
+        check_video(undated, CALIBRATION, None, tmp_path)
+
+
+@pytest.mark.parametrize("matrix", [(0, 1, 0, -1, 0), (-1, 0, 0, 0, -1)], ids=["90", "180"])
+def test_rotation_flag_is_ignored(tmp_path: Path, matrix: tuple[int, ...]) -> None:
+    plain = cut_short(tmp_path / "plain.mp4", 0.05)
+    content = bytearray(plain.read_bytes())
+    at = content.index(b"tkhd") + 44
+    content[at : at + 20] = (np.array(matrix) << 16).astype(">i4").tobytes()
+    (flagged := tmp_path / "flagged.mp4").write_bytes(content)
+    assert cv2.VideoCapture(str(flagged)).get(cv2.CAP_PROP_ORIENTATION_META)
+    with RecordedCamera(plain, NOON) as one, RecordedCamera(flagged, NOON) as other:
+        first, second = one.preview(0), other.preview(0)
+    assert first is not None and second is not None and np.array_equal(first.left, second.left)
+
+
+def list_preview_times(camera: RecordedCamera) -> list[float]:
+    return [each.time_s for each in iter(lambda: camera.preview(0), None)]
+
+
+def write_noise(path: Path, count: int, frames_per_s: float, sharp: int = -1) -> Path:
+    noise = np.random.default_rng(0).integers(0, 255, (64, 160, 3), np.uint8)
+    soft = np.asarray(cv2.blur(noise, (5, 5)), np.uint8)
+    return write_video(path, (noise if k == sharp else soft for k in range(count)), frames_per_s)
+
+
+@pytest.mark.parametrize(("frames_per_s", "previews"), [(5, 10), (30, 16), (60, 16)])
+def test_previews_follow_the_timestamps(tmp_path: Path, frames_per_s: int, previews: int) -> None:
+    video = write_noise(tmp_path / "walk.avi", 2 * frames_per_s, frames_per_s)
+    with RecordedCamera(video, NOON) as camera:
+        times_s = list_preview_times(camera)
+    assert (len(times_s), times_s[0]) == (previews, 0) and 1.79 < times_s[-1] < 2
+
+
+def test_variable_frame_rate_is_read_from_the_timestamps(tmp_path: Path) -> None:
+    """The table of frame durations is rewritten, so the stated frame rate is only an average."""
+    frames = (np.full((64, 160, 3), 8 * k, np.uint8) for k in range(8))
+    writer = cv2.VideoWriter(
+        str(video := tmp_path / "walk.mp4"), cv2.VideoWriter.fourcc(*"mp4v"), 8, (160, 64)
+    )
+    for frame in frames:
+        writer.write(frame)
+    writer.release()
+    content = bytearray(video.read_bytes())
+    at = content.index(b"stts") + 8
+    step = int.from_bytes(content[at + 8 : at + 12])
+    content[at : at + 12] = np.array([2, 4, step // 4, 4, 3 * step // 2], ">u4").tobytes()
+    for box in (b"moov", b"trak", b"mdia", b"minf", b"stbl", b"stts"):
+        start = content.index(box) - 4
+        content[start : start + 4] = (int.from_bytes(content[start : start + 4]) + 8).to_bytes(4)
+    video.write_bytes(content)
+    with RecordedCamera(video, NOON) as camera:
+        assert list_preview_times(camera) == pytest.approx([0, 0.125, 0.3125, 0.5, 0.6875])
+
+
+def test_photo_is_the_sharpest_frame_of_its_interval(tmp_path: Path) -> None:
+    with RecordedCamera(write_noise(tmp_path / "walk.avi", 12, 32, sharp=6), NOON) as camera:
+        for _ in range(2):
+            camera.preview(0)
+        assert camera.capture(0).timestamp_ns == 6 / 32 * 1e9
+        assert list_preview_times(camera) == [0.25]
+
+
+def test_pause_repeats_the_frame_and_the_end_is_announced(tmp_path: Path) -> None:
+    ended: list[bool] = []
+    playback = Playback(lambda: ended.append(True))
+    with RecordedCamera(write_noise(tmp_path / "walk.avi", 2, 8), NOON, playback) as camera:
+        first, playback.is_paused = camera.preview(0), True
+        assert camera.preview(0) is first
+        playback.is_paused = False
+        assert (list_preview_times(camera), ended) == ([0.125], [True])
+
+
+def test_crash_of_the_decoder_is_an_error_about_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert read_video_info(DEMO).duration_s == 3 * FRAMES_PER_PASS / 8
+    monkeypatch.setattr(recording, "_read_preview", os.abort)
+    with RecordedCamera(DEMO, NOON) as camera, pytest.raises(VideoError, match="damaged"):
+        camera.preview(0)
+
+
+def test_pass_survives_tremor_and_a_neighboring_tag_at_any_speed(tmp_path: Path) -> None:
+    frames = list(disturb(read_frames(DEMO, 0, FRAMES_PER_PASS)))
+    for frames_per_s in (4, 16):
+        views = choose_views(write_video(tmp_path / "walk.avi", frames, frames_per_s), CALIBRATION)
+        assert {tag_id for tag_id, _ in views} == {8} and 3 <= len(views) <= PASS_VIEWS

@@ -1,0 +1,121 @@
+"""The demo's recording as test input: its finished season, and clips of its frames."""
+
+import io
+import json
+from collections.abc import Iterable, Iterator
+from contextlib import redirect_stdout
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+
+from fieldcam.cli import main
+from fieldcam.dataset.videos import ViewChooser, check_video
+from fieldcam.demo.block import VISITS
+from fieldcam.types import ImageU8, WalkRoute
+from fieldcam.vision.tags import detect_tags, render_tag_cells
+
+FRAMES_PER_S, FRAMES_PER_PASS = 8, 66
+SWING = range(11, 44)
+"""The frames of each pass in which the camera swings."""
+NEIGHBOR = 500
+TREMOR = 0.006
+"""The standard deviation of an unsteady aim, in image widths. It is about 0.3°."""
+
+
+@dataclass(frozen=True)
+class WalkedDemo:
+    """The data folder that `fieldcam demo --json` left, and what it printed."""
+
+    folder: Path
+
+    @property
+    def document(self) -> dict[str, Any]:
+        found: dict[str, Any] = json.loads(self.folder.with_suffix(".json").read_text())
+        return found
+
+    def walk(self) -> None:
+        with redirect_stdout(io.StringIO()) as printed:
+            assert main(["demo", "--json", "--data", str(self.folder)]) == 0
+        self.folder.with_suffix(".json").write_text(printed.getvalue())
+
+
+def read_frames(
+    video: Path = VISITS[0].video, first: int = 0, count: int = 10**6
+) -> Iterator[ImageU8]:
+    """Yield a video's (H, 2 W, 3) frames in OpenCV's BGR order."""
+    reader = cv2.VideoCapture(str(video))
+    for index in range(first + count):
+        if not reader.grab():
+            return
+        if index >= first:
+            yield np.asarray(reader.retrieve()[1], np.uint8)
+
+
+def write_video(path: Path, frames: Iterable[ImageU8], frames_per_s: float = FRAMES_PER_S) -> Path:
+    """Write BGR frames as Motion JPEG, which needs no ffmpeg program. An AVI file has no date."""
+    writer = None
+    for frame in frames:
+        size_px, codec = frame.shape[1::-1], cv2.VideoWriter.fourcc(*"MJPG")
+        writer = writer or cv2.VideoWriter(
+            str(path), cv2.CAP_OPENCV_MJPEG, codec, frames_per_s, size_px
+        )
+        writer.write(np.ascontiguousarray(frame))
+    assert writer is not None
+    writer.release()
+    return path
+
+
+def choose_views(video: Path, calibration: Path) -> list[tuple[int, float]]:
+    """Return the tag and time of each view that an import would take, on an open route."""
+    checked = check_video(video, calibration, VISITS[0].day, video.parent)
+    views = ViewChooser(checked, WalkRoute("", "", ())).iter_views()
+    return [(tag_id, frame.timestamp_ns / 1e9) for tag_id, frame in views]
+
+
+def paint_tag(image: ImageU8, corners_px: object, tag_id: int | None, border: int = 0) -> None:
+    """Paint a tag, or for None a green patch, between corners in the detector's order."""
+    cells = np.pad(render_tag_cells(tag_id or 0), border, constant_values=255)
+    printed = np.kron(cells, np.ones((16, 16), np.uint8))[..., None].repeat(3, axis=2)
+    printed = np.full_like(printed, (40, 90, 50)) if tag_id is None else printed.clip(20, 235)
+    low, high = 16 * border - 0.5, 16 * (border + 8) - 0.5
+    square = np.array([(low, high), (high, high), (high, low), (low, low)], np.float32)
+    onto = cv2.getPerspectiveTransform(square, np.array(corners_px, np.float32))
+    cv2.warpPerspective(printed, onto, image.shape[1::-1], image, borderMode=cv2.BORDER_TRANSPARENT)
+
+
+def shift_tag_ids(png: bytes, by: int) -> bytes:
+    """Return a side-by-side PNG in which each tag has a higher ID."""
+    frame = np.asarray(cv2.imdecode(np.frombuffer(png, np.uint8), cv2.IMREAD_COLOR), np.uint8)
+    for tag in detect_tags(frame):
+        paint_tag(frame, tag.corners_px, tag.id + by)
+    return cv2.imencode(".png", frame)[1].tobytes()
+
+
+def disturb(frames: Iterable[ImageU8]) -> Iterator[ImageU8]:
+    """Shake the frames of whole passes, and swap the tags in the last two thirds of each swing.
+
+    The cluster's own tag is covered until the camera leaves. Another comes in from the side,
+    reaches the center as the swing ends, and stays there.
+    """
+    rng = np.random.default_rng(0)
+    for index, frame in enumerate(frames):
+        height, width = frame.shape[0], frame.shape[1] // 2
+        halves = [np.ascontiguousarray(each) for each in np.hsplit(frame, 2)]
+        along = (index % FRAMES_PER_PASS - SWING.start) / len(SWING)
+        if along > 1 / 3:
+            for tag in detect_tags(halves[0]):
+                paint_tag(halves[0], tag.corners_px, None)
+        if along > 1 / 3 and index % FRAMES_PER_PASS < FRAMES_PER_PASS - 3:
+            center = width / 2 + 0.3 * width * max(0.85 - along, -0.05), height / 2
+            corners = center + 0.035 * width * np.array([(-1, 1), (1, 1), (1, -1), (-1, -1)])
+            paint_tag(halves[0], corners, NEIGHBOR, border=1)
+        x, y = rng.normal(0, TREMOR * width, 2)
+        shift = np.array([[1, 0, x], [0, 1, y]], np.float32)
+        shaken = [
+            cv2.warpAffine(each, shift, (width, height), borderMode=cv2.BORDER_REFLECT)
+            for each in halves
+        ]
+        yield np.asarray(np.hstack(shaken), np.uint8)
