@@ -13,6 +13,7 @@ COMMANDS = {
     ),
     "render-windows": ("data.render_windows", "render training windows of the simulated orchard"),
     "render-sweeps": ("data.render_sweeps", "render clusters from five angles on two days"),
+    "record-walk": ("data.record_walk", "render a walk as side-by-side videos, with the truth"),
     "download-frames": ("data.frames", "download and rebuild the eight real frames of fruitlets"),
     "make-masks": ("data.segmentation.teacher", "turn box labels into masks with SAM 2.1"),
     "adapt": ("train.adapt", "adapt the detector to the photos of a data folder"),
@@ -43,6 +44,7 @@ COMMANDS = {
     "evaluate-crowding": ("evaluate.crowding", "count the scans that follow the right cluster"),
     "evaluate-ablation": ("evaluate.ablation", "measure the effect of each sizing correction"),
     "evaluate-adapt": ("evaluate.adaptation", "measure what adapt gains on unfamiliar fruit"),
+    "evaluate-motion": ("evaluate.motion", "compare sizes from a moving camera with still ones"),
     "evaluate-speed": ("evaluate.speed", "time the analysis of one pair"),
     "capture-study": (
         "evaluate.study_captures",

@@ -9,14 +9,14 @@ from dataclasses import replace
 
 import numpy as np
 
-from fieldcam.simulator import meshes as shapes
-from fieldcam.simulator.anatomy import Anatomy
-from fieldcam.simulator.capture import sample_daylight
-from fieldcam.simulator.materials import Style, jitter_color
-from fieldcam.simulator.meshes import F32, Mesh, MeshPart
-from fieldcam.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
-from fieldcam.simulator.render import SceneLight
-from fieldcam.simulator.scene import Scene, build_scene
+from export.simulator import meshes as shapes
+from export.simulator.anatomy import Anatomy
+from export.simulator.capture import sample_daylight
+from export.simulator.materials import Style, jitter_color
+from export.simulator.meshes import F32, Mesh, MeshPart
+from export.simulator.plan import FIRST_TAG_ID, ClusterPlan, FruitletPlan
+from export.simulator.render import SceneLight
+from export.simulator.scene import Scene, build_scene
 
 ROUND_FRACTION = 0.35
 """The fraction of scenes with round fruit, so that older apples and test balls are measured too."""

@@ -17,9 +17,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam._util.atomic import write_durably
-from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.simulator import (
+from export.simulator import (
     BlockPlan,
     FaultKind,
     Faults,
@@ -27,13 +25,15 @@ from fieldcam.simulator import (
     TrueFruitlet,
     render_capture,
 )
-from fieldcam.simulator.capture import (
+from export.simulator.capture import (
     develop_capture,
     frame_cluster,
     render_both_sides,
     switch_to_daylight,
 )
-from fieldcam.simulator.render import Renderer
+from export.simulator.render import Renderer
+from fieldcam._util.atomic import write_durably
+from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.types import ImageU8
 
 DAYS = (0.0, 2.0, 4.0)

@@ -13,11 +13,11 @@ from itertools import product
 from pathlib import Path
 
 from export.common import run_command
+from export.simulator import BlockPlan, Variety, get_calibration, render_capture
+from export.simulator.cameras import SCAN_YAWS_DEG, CameraPreset
 from fieldcam._util.atomic import write_durably
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.io.images import encode_png
-from fieldcam.simulator import BlockPlan, Variety, get_calibration, render_capture
-from fieldcam.types.cameras import SCAN_YAWS_DEG, CameraPreset
 
 DAYS = (0, 4)
 YOUNG_FRUIT = Variety(7.2, 0.4, 1.08)

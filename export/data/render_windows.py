@@ -23,18 +23,18 @@ from export.data.randomization import (
     randomize_light,
     sample_cluster_plan,
 )
-from fieldcam.simulator.capture import (
+from export.simulator.capture import (
     RandomExposure,
     draw_shot,
     expose,
     get_calibration,
     switch_to_daylight,
 )
-from fieldcam.simulator.meshes import F32
-from fieldcam.simulator.plan import BlockPlan, Faults
-from fieldcam.simulator.render import CameraView, Renderer
-from fieldcam.simulator.scene import SceneFruitlet, build_scene
-from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
+from export.simulator.meshes import F32
+from export.simulator.plan import BlockPlan, Faults
+from export.simulator.render import CameraView, Renderer
+from export.simulator.scene import SceneFruitlet, build_scene
+from export.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
 from fieldcam.types import Calibration, Floats, Region
 
 SIDE_PX, CLOSE_SIDE_PX = 448, 352

@@ -20,12 +20,12 @@ from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pai
 from export.data.rendered import RenderedPair, read_truth
 from export.evaluate import boxes, frames, out_of_distribution, photos, sizes
 from export.evaluate.ablation import analyze_pair
+from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image
-from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.types import Settings
 from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline

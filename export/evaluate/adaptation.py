@@ -18,11 +18,11 @@ from export.data.rendered import RenderedPair, read_truth
 from export.data.segmentation.clusters import ClusterPhoto, cut_cluster
 from export.evaluate.out_of_distribution import CACHE, VariantJob
 from export.models.mask_rcnn import load_weights
+from export.simulator.scoring import WELL_VISIBLE
 from export.train.adapt import RATE, fit_detector
 from export.train.segmentation_metrics import score_windows
 from export.train.segmentation_trainer import Schedule
 from fieldcam.cli.arguments import Parser, parse_positive_count
-from fieldcam.report.scoring import WELL_VISIBLE
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import BACKBONE_PATH
 

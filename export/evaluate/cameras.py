@@ -7,11 +7,11 @@ import argparse
 from dataclasses import replace
 
 from export.common import format_markdown_table, run_command
+from export.simulator import BlockPlan, get_calibration, render_capture
+from export.simulator.cameras import CameraPreset
+from export.simulator.scoring import score_capture, summarize_scores
 from fieldcam.cli.arguments import Parser, parse_positive_count
-from fieldcam.report.scoring import score_capture, summarize_scores
-from fieldcam.simulator import BlockPlan, get_calibration, render_capture
 from fieldcam.types import Expectation, ReasonCode, Status
-from fieldcam.types.cameras import CameraPreset
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from export.data.render_sweeps import DAYS, YOUNG_FRUIT
 from export.evaluate.study import find_majority_name
 from export.evaluate.study_captures import identify_detections, scan_cluster, to_study_date
-from fieldcam.simulator import BlockPlan
+from export.simulator import BlockPlan
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, View
 from fieldcam.types import FruitletRef

@@ -11,13 +11,13 @@ import numpy as np
 
 from export.data.render_orchard import PAIRS, RenderJob, write_capture
 from export.evaluate.sizes import Outcome
-from fieldcam.report.scoring import WELL_VISIBLE
-from fieldcam.simulator import BlockPlan, Faults, SimulatedCapture
-from fieldcam.simulator import meshes as shapes
-from fieldcam.simulator.capture import develop_capture, frame_cluster, render_both_sides
-from fieldcam.simulator.meshes import F32, Mesh, MeshPart
-from fieldcam.simulator.render import Renderer, SceneLight
-from fieldcam.simulator.scene import Scene
+from export.simulator import BlockPlan, Faults, SimulatedCapture
+from export.simulator import meshes as shapes
+from export.simulator.capture import develop_capture, frame_cluster, render_both_sides
+from export.simulator.meshes import F32, Mesh, MeshPart
+from export.simulator.render import Renderer, SceneLight
+from export.simulator.scene import Scene
+from export.simulator.scoring import WELL_VISIBLE
 
 CACHE = PAIRS / "out-of-distribution"
 SEED = 8_500_001

@@ -13,8 +13,8 @@ import numpy as np
 
 from export.data.rendered import Json, read_truth
 from export.evaluate.boxes import box_iou
+from export.simulator.scoring import WELL_VISIBLE
 from fieldcam.cli.main import main as fieldcam
-from fieldcam.report.scoring import WELL_VISIBLE
 
 SAME_BOX_IOU = 0.3
 

@@ -18,11 +18,11 @@ from pathlib import Path
 
 import cv2
 
+from export.simulator import BlockPlan, SimulatedCapture, Variety, render_capture
+from export.simulator.capture import SHARP_MM
+from export.simulator.scoring import match_to_truth
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
-from fieldcam.report.scoring import match_to_truth
-from fieldcam.simulator import BlockPlan, SimulatedCapture, Variety, render_capture
-from fieldcam.simulator.capture import SHARP_MM
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, View

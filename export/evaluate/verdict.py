@@ -21,8 +21,8 @@ import numpy as np
 
 from export.data.render_orchard import DAYS, PAIRS, RenderJob, write_capture
 from export.data.rendered import RenderedPair, read_truth
-from fieldcam.simulator import BlockPlan, FaultKind, Faults, SimulatedCapture
-from fieldcam.simulator.capture import (
+from export.simulator import BlockPlan, FaultKind, Faults, SimulatedCapture
+from export.simulator.capture import (
     FRAMING,
     StereoViews,
     develop_capture,
@@ -30,8 +30,8 @@ from fieldcam.simulator.capture import (
     get_calibration,
     render_views,
 )
-from fieldcam.simulator.meshes import CARD_MM
-from fieldcam.simulator.scene import build_scene
+from export.simulator.meshes import CARD_MM
+from export.simulator.scene import build_scene
 from fieldcam.types import AnalysisResult, Expectation, ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline

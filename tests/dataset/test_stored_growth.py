@@ -11,12 +11,12 @@ from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
+from export.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.report.wide_table import format_wide_table
-from fieldcam.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.rows.annotations import Decision

@@ -2,7 +2,6 @@
 
 import json
 import shutil
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -10,10 +9,13 @@ import torch
 
 from export.convert.segmentation import BUNDLED_WEIGHTS
 from export.models.mask_rcnn import load_weights, save_weights
+from export.simulator import BlockPlan, render_capture
+from export.simulator.capture import SHARP_MM
 from export.train import adapt
 from export.train.segmentation_trainer import Schedule
-from fieldcam.camera.simulated import SimulatedCamera
+from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.cli.main import main as fieldcam
+from fieldcam.io.images import write_png
 from fieldcam.store.read_only import run_query
 from fieldcam.store.rows.annotations import FruitletMark
 from fieldcam.store.store import open_store
@@ -35,14 +37,15 @@ CLUSTERS = 5
 @pytest.fixture(scope="module")
 def walked(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("walked") / "data"
-    demo = ["demo", "--headless", "--clusters", str(CLUSTERS), "--days", "0"]
-    prepare = SimulatedCamera.prepare
-    with pytest.MonkeyPatch.context() as patch:  # One view of each cluster is enough.
-        patch.setattr("fieldcam.session.simulation.MAX_VIEWS", 1)
-        patch.setattr(
-            SimulatedCamera, "prepare", lambda self, visit: prepare(self, replace(visit, view=0))
-        )
-        assert fieldcam(["--data", str(folder), *demo, "--scanned", str(CLUSTERS)]) == 0
+    source, block = folder.with_name("pairs"), BlockPlan.plan(1, CLUSTERS)
+    (source / "2026-05-21").mkdir(parents=True)
+    for index, cluster in enumerate(block.clusters):
+        shot = render_capture(block, index, 0, sharp_mm=SHARP_MM)
+        for side, image in (("left", shot.raw.left), ("right", shot.raw.right)):
+            write_png(source / "2026-05-21" / f"{cluster.tag_id}_1_{side}.png", image)
+    (source / "calibration.yml").write_bytes(format_rectified_calibration(shot.calibration))
+    command = ["import", str(source), "--block", "North", "--accept-confirm"]
+    assert fieldcam(["--data", str(folder), *command]) == 0
     return folder
 
 

@@ -5,8 +5,8 @@ import pytest
 
 from export.data import randomization
 from export.data.render_windows import render_close_up, render_scene_windows, render_stereo_window
-from fieldcam.simulator.meshes import MeshPart
-from fieldcam.simulator.render import SceneLight
+from export.simulator.meshes import MeshPart
+from export.simulator.render import SceneLight
 
 pytestmark = pytest.mark.export
 

@@ -8,6 +8,7 @@ from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruit
 from support.factories.blocks import Measuring, day_date, get_reference, measured_block
 from support.html import extract_page_text
 
+from export.simulator.plan import BlockPlan
 from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.bootstrap import interval90
 from fieldcam.growth.crop import CropPlan
@@ -18,7 +19,6 @@ from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
-from fieldcam.simulator.plan import BlockPlan
 from fieldcam.tui.text.growth import list_figures
 from fieldcam.types import BlockRecord, SizeSource
 

@@ -16,6 +16,7 @@ from support.factories.blocks import (
     true_set_pct,
 )
 
+from export.simulator.plan import BlockPlan
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, trunk_cm2
 from fieldcam.growth.forecast import (
@@ -28,7 +29,6 @@ from fieldcam.growth.rates import GrowthFlag, find_flagged_sizes
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
 from fieldcam.report.growth_text import basis_lines
-from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
 
 

@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from support.factories.blocks import Measuring, measured_block
 
+from export.simulator.plan import BlockPlan
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.trees import compute_tree_forecasts
 from fieldcam.report.documents.growth import tree_properties
-from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import GeoPoint, Position, SizeSource, TreeLocation
 
 GATE = GeoPoint(42.2531, -72.3601)

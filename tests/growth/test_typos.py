@@ -6,12 +6,12 @@ import pytest
 from sample_records import made_block, made_fruitlet, on
 from support.factories.blocks import Measuring, measured_block
 
+from export.simulator.plan import BlockPlan, Variety
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Question
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.typos import find_season_typos
-from fieldcam.simulator.plan import BlockPlan, Variety
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource, TableCells
 
 

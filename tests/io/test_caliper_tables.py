@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from openpyxl import Workbook
 from support.factories.blocks import Measuring, measured_block
 
+from export.simulator.plan import BlockPlan
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.blanks import fill_blanks
@@ -22,7 +23,6 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.visits import group_visits
 from fieldcam.io.calipers.tables import CaliperTable, read_calipers
 from fieldcam.report.wide_table import format_wide_table
-from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, Presence, Sighting, SizeSource
 
 FIRST, SECOND = date(2026, 5, 10), date(2026, 5, 14)

@@ -8,11 +8,10 @@ import pytest
 from support.recorded_pairs import HEIGHT, WIDTH, write_calibration, write_image
 
 from fieldcam.calibration.rectification import demosaic
-from fieldcam.camera.replay import read_recorded
 from fieldcam.dataset.decoder import demosaic_region
 from fieldcam.errors import ImageReadError, InputError
 from fieldcam.io.capture_folders import read_capture_folder
-from fieldcam.io.images import read_image
+from fieldcam.io.images import read_image, read_views
 from fieldcam.io.pair_files import read_pair_files
 from fieldcam.types import PixelFormat, Region
 
@@ -46,7 +45,7 @@ def test_a_frame_in_a_capture_folder_is_imported_and_replayed_as_a_pair(tmp_path
     write_calibration(tmp_path / "calibration.yml")
     frame, single_view = read_capture_folder(tmp_path).captures
     assert read_pair_files(frame).pixel_format.is_side_by_side
-    assert (read_recorded(frame).right == read_image(path)[:, WIDTH:]).all()
+    assert (read_views(frame)[1] == read_image(path)[:, WIDTH:]).all()
     with pytest.raises(InputError):
         read_pair_files(single_view)
 

@@ -11,6 +11,7 @@ from support.factories.blocks import Measuring, day_date, measured_block
 from support.factories.results import gray_image, made_fruitlet
 from support.html import extract_page_text
 
+from export.simulator.plan import BlockPlan
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.report.block_forecast import BlockForecast
@@ -19,7 +20,6 @@ from fieldcam.report.growth_text import format_reason
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.report.overlay import THUMBNAIL_PX, render_thumbnail
 from fieldcam.report.plots import compute_bin_edges
-from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
 
 JPEG_BYTES = b"\xff\xd8\xff"

@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.simulator.anatomy import Anatomy, make_fruitlet
-from fieldcam.simulator.materials import Style
-from fieldcam.simulator.meshes import MeshPart
+from export.simulator.anatomy import Anatomy, make_fruitlet
+from export.simulator.materials import Style
+from export.simulator.meshes import MeshPart
 
 STYLE = Style.draw(np.random.default_rng(0))
 

@@ -35,10 +35,10 @@ def association_score(seeds: range, clusters: int) -> tuple[float, float]:
 
 def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int, Points]:
     """Return true surface points of the visible target fruitlets, from a quarter-size view."""
-    from fieldcam.simulator.capture import draw_shot, get_calibration
-    from fieldcam.simulator.plan import BlockPlan, Faults
-    from fieldcam.simulator.render import Renderer
-    from fieldcam.simulator.scene import build_scene
+    from export.simulator.capture import draw_shot, get_calibration
+    from export.simulator.plan import BlockPlan, Faults
+    from export.simulator.render import Renderer
+    from export.simulator.scene import build_scene
     from fieldcam.types import Region
 
     block = BlockPlan.plan(seed, clusters)

@@ -2,8 +2,8 @@
 
 import numpy as np
 
-from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.scene import build_scene, lay_out_cluster
+from export.simulator.plan import BlockPlan
+from export.simulator.scene import build_scene, lay_out_cluster
 
 BLOCK = BlockPlan.plan(5, 30)
 

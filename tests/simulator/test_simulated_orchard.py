@@ -6,13 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
-from fieldcam.simulator.materials import tag_image
-from fieldcam.simulator.meshes import MeshPart, join_meshes
-from fieldcam.simulator.plan import BlockPlan, FaultKind, Faults
-from fieldcam.simulator.render import CameraView, Renderer
-from fieldcam.simulator.scene import build_scene
-from fieldcam.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
+from export.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
+from export.simulator.materials import tag_image
+from export.simulator.meshes import MeshPart, join_meshes
+from export.simulator.plan import BlockPlan, FaultKind, Faults
+from export.simulator.render import CameraView, Renderer
+from export.simulator.scene import build_scene
+from export.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
 from fieldcam.types import Region
 from fieldcam.vision.tags import detect_tags
 

@@ -3,10 +3,10 @@
 import numpy as np
 import pytest
 
-from fieldcam.simulator.capture import compute_camera_pose, draw_shot, get_calibration
-from fieldcam.simulator.plan import BlockPlan, Faults
-from fieldcam.simulator.scene import build_scene, lay_out_cluster
-from fieldcam.simulator.sketch import ClusterSketch, SketchedVisit, sketch_visits
+from export.simulator.capture import compute_camera_pose, draw_shot, get_calibration
+from export.simulator.plan import BlockPlan, Faults
+from export.simulator.scene import build_scene, lay_out_cluster
+from export.simulator.sketch import ClusterSketch, SketchedVisit, sketch_visits
 from fieldcam.types.serialization import load_result
 from fieldcam.vision.tags import detect_tags
 

@@ -60,7 +60,7 @@ def test_no_user_directory_still_finds_cameras(tmp_path: Path) -> None:
         (["models", "list"], ExitCode.OK),
         (["growth"], ExitCode.STORAGE),
         (["doctor"], ExitCode.STORAGE),
-        (["demo", "--headless", "--clusters", "1", "--days", "0"], ExitCode.STORAGE),
+        (["demo", "--headless"], ExitCode.STORAGE),
     ],
 )
 def test_no_user_directory_gives_one_line_errors(

@@ -334,9 +334,9 @@ class VideoBus:
 
 
 def main() -> int:
+    from export.simulator import BlockPlan, render_capture
+    from export.simulator.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
     from fieldcam.calibration.rig import format_rectified_calibration
-    from fieldcam.simulator import BlockPlan, render_capture
-    from fieldcam.types.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
 
     parser = argparse.ArgumentParser(prog="python -m tests.support.emulated_uvc")
     parser.add_argument(

@@ -151,10 +151,10 @@ def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
 
 @pytest.mark.parametrize("fraction", [0.2, 1.0])
 def test_simulated_leaf_occludes_the_tag_in_both_images(fraction: float) -> None:
-    from fieldcam.simulator import BlockPlan, Faults
-    from fieldcam.simulator.capture import draw_shot, get_calibration
-    from fieldcam.simulator.render import find_tag_occluders
-    from fieldcam.simulator.scene import build_scene, occlude_tag
+    from export.simulator import BlockPlan, Faults
+    from export.simulator.capture import draw_shot, get_calibration
+    from export.simulator.render import find_tag_occluders
+    from export.simulator.scene import build_scene, occlude_tag
 
     block = BlockPlan.plan(6_000_090, 1)
     plan, camera = block.clusters[0], get_calibration(block)

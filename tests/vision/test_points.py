@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from export.simulator import BlockPlan, SimulatedCapture, TrueFruitlet, render_capture
 from fieldcam.errors import InputError, ModelError
-from fieldcam.simulator import BlockPlan, SimulatedCapture, TrueFruitlet, render_capture
 from fieldcam.types import (
     AnalysisResult,
     Expectation,

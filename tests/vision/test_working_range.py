@@ -2,8 +2,8 @@
 
 import pytest
 
+from export.simulator.cameras import DAYLIGHT_CALIBRATIONS
 from fieldcam.types import Calibration, ReasonCode
-from fieldcam.types.cameras import DAYLIGHT_CALIBRATIONS
 from fieldcam.vision.stereo import compute_max_disparity
 from fieldcam.vision.verdict import judge_range
 

@@ -67,11 +67,11 @@ def _end(number: int, frame: FrameType | None) -> None:
     sys.exit(SIGNAL_EXIT_BASE + number)
 
 
-def _scenery(options: argparse.Namespace) -> closing[Orchard] | nullcontext[None]:
+def _scenery(options: argparse.Namespace) -> nullcontext[Orchard] | nullcontext[None]:
     if options.gradients:
         return nullcontext()
     sys.stderr.write("emulated camera: rendering the orchard\n")
-    return closing(Orchard(options.seed, options.clusters, options.day))
+    return nullcontext(Orchard(options.seed, options.clusters, options.day))
 
 
 def _options() -> argparse.Namespace:

@@ -6,10 +6,10 @@ from datetime import date, timedelta
 
 import numpy as np
 
+from export.simulator.plan import BlockPlan, FruitletPlan
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.rates import NOISE, sample_reported_sds_mm
 from fieldcam.growth.reference import Reference
-from fieldcam.simulator.plan import BlockPlan, FruitletPlan
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting, SizeSource
 
 FIRST_DAY = date(2026, 5, 10)

@@ -1,32 +1,27 @@
-"""Sketched data for the demo: the tutorial season, and the rest of a visit that is skipped.
+"""A season of three visits to 50 clusters, sketched without ray tracing or networks."""
 
-The UI process must not import this module, because rendering loads OpenCV.
-"""
-
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
 import numpy as np
 
-from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.dataset.numbers import update_fruitlet_numbers
-from fieldcam.growth.rates import NOISE
-from fieldcam.session.blocks import import_route
-from fieldcam.session.simulation import CROP_PLAN, OPERATOR
-from fieldcam.simulator import plan as season
-from fieldcam.simulator.capture import FIRST_DAY, get_calibration
-from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.sketch import (
+from export.simulator.capture import FIRST_DAY, get_calibration
+from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
+from export.simulator.sketch import (
     ClusterSketch,
     SketchedVisit,
     downsample_calibration,
     sketch_visits,
 )
+from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.dataset.numbers import update_fruitlet_numbers
+from fieldcam.demo.block import CROP_PLAN, OPERATOR
+from fieldcam.growth.rates import NOISE
+from fieldcam.session.blocks import import_route
 from fieldcam.store.captures import build_result_row
 from fieldcam.store.queries.blocks import get_trees
-from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.annotations import Decision, Note, TagCorrection
 from fieldcam.store.rows.base import Moment, Row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, MissingFruitlet
@@ -38,13 +33,29 @@ from fieldcam.types import (
     Answer,
     DataKind,
     EntryId,
+    GeoPoint,
     PlannedRoute,
     PlannedStop,
+    Position,
     Setting,
     SizeSource,
 )
 from fieldcam.types.serialization import parse_result
 
+SEED = 13
+TREES, PER_TREE = 10, 5
+DAYS = (0, 4, 8)
+"""The days of the season's visits."""
+SPRAY_DAYS = (-8, -1)
+FROST_DAY = 5.0
+"""The frost occurs during the night before this day."""
+LOW_TREES = 3
+"""The number of trees at the end of the row that are in a frost pocket."""
+GATE = GeoPoint(42.2531, -72.3601)
+PER_ROW, STEP_M, BETWEEN_ROWS_M = 5, 14.0, 20.0
+"""The tagged trees per row, their spacing, and the distance between sampled rows."""
+GPS_ERROR_M = 1.5
+_KILLED_FRACTION = 0.6
 BLOCK = Block("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
 GIRTHS_MM = (128, 141, 133, 126, 145, 138, 122, 130, 137, 119)
 """The trunk girth of each tree."""
@@ -56,52 +67,89 @@ LOST_NOTE = "the tag was lost and replaced by this one"
 FROST_NOTE = "The fruit is brown inside after frost on the night of May 25."
 
 
+_VARIETY = Variety(mean_diameter_mm=6.6, persist_fraction=0.36, elongation=1.08)
+
+
+@dataclass(frozen=True, slots=True)
+class LostTag:
+    """A tag that was missing on the last visit, and its replacement."""
+
+    cluster_index: int
+    new_tag_id: int
+
+
+LOST_TAG = LostTag(17, 90)
+FROST_CHECKED_CLUSTERS = (36, 42, 45)
+"""The clusters on the low trees whose fruitlets were cut open after the frost."""
+UNDECIDED = TREES * PER_TREE - 1
+"""The index of the cluster at which the last visit was interrupted. It has lost a fruitlet."""
+
+
+def plan_block() -> BlockPlan:
+    """Return the season's block, which is always the same."""
+    block = BlockPlan.plan(SEED, TREES * PER_TREE, _VARIETY)
+    low = (TREES - LOW_TREES) * PER_TREE
+    clusters = [_apply_frost(each) if at >= low else each for at, each in enumerate(block.clusters)]
+    clusters[UNDECIDED] = _drop_smallest(block.clusters[UNDECIDED])
+    return replace(block, clusters=tuple(clusters))
+
+
+def simulate_position(cluster_index: int, visit: int) -> Position:
+    """Return a simulated GPS position whose error is correlated within a visit."""
+    row, along = divmod(cluster_index // PER_TREE, PER_ROW)
+    drift, own = (np.random.default_rng([SEED, visit, *of]) for of in ((), (cluster_index,)))
+    errors = GPS_ERROR_M * drift.standard_normal(2) + 0.5 * own.standard_normal(2)
+    at = GATE.translate(BETWEEN_ROWS_M * row + errors[0], STEP_M * along + errors[1])
+    return Position(at.latitude_deg, at.longitude_deg, accuracy_m=2.5, age_s=0.4)
+
+
+def _apply_frost(plan: ClusterPlan) -> ClusterPlan:
+    """Apply frost damage, sparing the cluster's largest fruitlet."""
+    rng = np.random.default_rng([plan.seed, 9])
+    largest = max(plan.fruitlets, key=lambda each: each.diameter_mm(FROST_DAY))
+
+    def after_frost(each: FruitletPlan) -> FruitletPlan:
+        if each is largest or rng.random() > _KILLED_FRACTION:
+            return each
+        falls = min(each.falls_on_day, FROST_DAY + rng.uniform(0.5, 2.5))
+        return replace(each, persists=False, falls_on_day=falls)
+
+    return replace(plan, fruitlets=tuple(map(after_frost, plan.fruitlets)))
+
+
+def _drop_smallest(plan: ClusterPlan) -> ClusterPlan:
+    """Make only the smallest fruitlet fall, between the last two visits."""
+    smallest = min(plan.fruitlets, key=lambda each: each.first_diameter_mm)
+
+    def falls(each: FruitletPlan) -> float:
+        return (DAYS[1] + DAYS[2]) / 2 if each is smallest else np.inf
+
+    fruitlets = (replace(each, falls_on_day=falls(each)) for each in plan.fruitlets)
+    return replace(plan, fruitlets=tuple(fruitlets))
+
+
 @dataclass(slots=True)
 class SeasonClock:
     """A clock that returns the simulated time that it is set to."""
 
-    at: datetime = FIRST_DAY + timedelta(days=season.SPRAY_DAYS[0])
+    at: datetime = FIRST_DAY + timedelta(days=SPRAY_DAYS[0])
 
     def __call__(self) -> Moment:
         """Return the next timestamp."""
-        since = self.at - FIRST_DAY + timedelta(days=-season.SPRAY_DAYS[0])
+        since = self.at - FIRST_DAY + timedelta(days=-SPRAY_DAYS[0])
         return Moment(self.at, 0, "season", since // timedelta(microseconds=1) * 1000)
 
 
 def write_season(path: Path) -> None:
-    """Write the simulated demo season to a new data folder.
+    """Write the simulated season to a new data folder.
 
     An interrupted run leaves an unusable folder.
     """
     clock = SeasonClock()
     with open_store(path, DataKind.SIMULATED, clock) as store:
         store.sign_in(OPERATOR)
-        _SeasonWriter(store, clock, season.plan_demo_block()).write()
+        _SeasonWriter(store, clock, plan_block()).write()
         update_fruitlet_numbers(store)
-
-
-def sketch_rest(
-    path: Path, block: EntryId, make_plan: Callable[[], BlockPlan], days: Sequence[int]
-) -> None:
-    """Store a finished sketch of each cluster that has no photo yet on these days of a block."""
-    plan = make_plan()
-    with open_store(path, DataKind.SIMULATED) as store:
-        store.sign_in(OPERATOR)
-        small = downsample_calibration(get_calibration(plan))
-        camera = store.save_calibration(format_rectified_calibration(small))
-
-        def write(visit: EntryId, tag_id: int, sketch: ClusterSketch) -> None:
-            saved = store.save(sketch.raw, visit=visit, tag_expected=tag_id, calibration=camera)
-            store.append(build_result_row(saved.key, parse_result(sketch.text), 0.0))
-            store.append(Decision(saved.key, Action.ACCEPT))
-
-        for day in days:
-            visit = store.ensure_visit(block, (FIRST_DAY + timedelta(days=day)).date())
-            photographed = {s.tag_id for s in load_route(store.database, visit).stops if s.captures}
-            for index, cluster in enumerate(plan.clusters):
-                if cluster.tag_id not in photographed:
-                    (sketch,) = sketch_visits(plan, index, [SketchedVisit(day, cluster.tag_id)])
-                    store.transact(write, visit, cluster.tag_id, sketch)
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +182,7 @@ class _SeasonWriter:
             for index in range(len(self._plan.clusters))
             for each in self._render_cluster(index)
         ]
-        for number, day in enumerate(season.DAYS):
+        for number, day in enumerate(DAYS):
             of_day = [each for each in taken if each.visit == number]
             self._store.transact(self._write_visit, FIRST_DAY + timedelta(days=day), of_day)
 
@@ -148,7 +196,7 @@ class _SeasonWriter:
             get_trees(self._store.database, self._block), GIRTHS_MM, strict=True
         ):
             self._store.append(BlockSetting(self._block, Setting.TRUNK_GIRTH_MM, girth_mm, tree))
-        for day, spray in zip(season.SPRAY_DAYS, SPRAYS, strict=True):
+        for day, spray in zip(SPRAY_DAYS, SPRAYS, strict=True):
             sprayed_on = (FIRST_DAY + timedelta(days=day)).date()
             self._store.append(Spray(self._block, sprayed_on, *spray))
 
@@ -157,11 +205,11 @@ class _SeasonWriter:
 
         One designated cluster has a replacement tag on the last visit.
         """
-        own, lost = self._plan.clusters[cluster].tag_id, season.LOST_TAG
-        tags = [own] * len(season.DAYS)
+        own, lost = self._plan.clusters[cluster].tag_id, LOST_TAG
+        tags = [own] * len(DAYS)
         if cluster == lost.cluster_index:
             tags[-1] = lost.new_tag_id
-        visits = [SketchedVisit(day, tag) for day, tag in zip(season.DAYS, tags, strict=True)]
+        visits = [SketchedVisit(day, tag) for day, tag in zip(DAYS, tags, strict=True)]
         for number, sketch in enumerate(sketch_visits(self._plan, cluster, visits)):
             yield _SeasonCapture(number, cluster, sketch)
 
@@ -183,27 +231,27 @@ class _SeasonWriter:
             tag_expected=tag_id,
             shutter=self._clock(),
             calibration=self._camera,
-            position=season.simulate_position(taken.cluster, taken.visit),
+            position=simulate_position(taken.cluster, taken.visit),
         ).key
         encoded = parse_result(sketch.text)
         (result_id,) = store.append(build_result_row(capture, encoded, 0.0))
         if encoded.parsed.tag is not None and encoded.parsed.tag.id != tag_id:
             store.append(TagCorrection(capture, tag_id), why=LOST_NOTE)
-        last = taken.visit == len(season.DAYS) - 1
+        last = taken.visit == len(DAYS) - 1
         rows: list[Row] = []
-        if not (last and taken.cluster == season.UNDECIDED):
+        if not (last and taken.cluster == UNDECIDED):
             rows += [Decision(capture, Action.ACCEPT), *self._iter_falls(visit, taken)]
         for index, each in enumerate(sketch.fruit):
             self._first_seen.setdefault((taken.cluster, each.id), (result_id, index))
-        if last and taken.cluster in season.FROST_CHECKED_CLUSTERS:
+        if last and taken.cluster in FROST_CHECKED_CLUSTERS:
             rows.append(Note(FROST_NOTE, capture))
-        if taken.cluster in CHECKED and taken.visit in (0, len(season.DAYS) - 1):
+        if taken.cluster in CHECKED and taken.visit in (0, len(DAYS) - 1):
             rows += self._iter_caliper_rows(result_id, taken)
         store.append(*rows)
 
     def _iter_falls(self, visit: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
         """Yield the operator's answer for each fruitlet that fell since the previous visit."""
-        since, day = season.DAYS[max(taken.visit - 1, 0)], season.DAYS[taken.visit]
+        since, day = DAYS[max(taken.visit - 1, 0)], DAYS[taken.visit]
         cluster = self._plan.clusters[taken.cluster]
         for each in cluster.fruitlets:
             seen = self._first_seen.get((taken.cluster, each.id))
@@ -212,7 +260,7 @@ class _SeasonWriter:
 
     def _iter_caliper_rows(self, result_id: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
         """Yield database rows for a capture's simulated caliper sizes (true size plus noise)."""
-        day, fruit = season.DAYS[taken.visit], taken.sketch.fruit
+        day, fruit = DAYS[taken.visit], taken.sketch.fruit
         tag_id = self._plan.clusters[taken.cluster].tag_id
         true = np.array([each.diameter_mm(day) for each in fruit])
         rng = np.random.default_rng([self._plan.seed, taken.cluster, day])
@@ -225,4 +273,4 @@ class _SeasonWriter:
 
 
 def _get_tree_label(cluster: int) -> str:
-    return str(cluster // season.PER_TREE + 1)
+    return str(cluster // PER_TREE + 1)

@@ -14,8 +14,8 @@ import numpy.typing as npt
 from embreex.mesh_construction import TriangleMesh
 from embreex.rtcore_scene import EmbreeScene
 
-from fieldcam.simulator.materials import add_hair, compute_reflectance, paint_card
-from fieldcam.simulator.meshes import (
+from export.simulator.materials import add_hair, compute_reflectance, paint_card
+from export.simulator.meshes import (
     CARD_MM,
     F32,
     I32,
@@ -25,7 +25,7 @@ from fieldcam.simulator.meshes import (
     join_meshes,
     normalize,
 )
-from fieldcam.simulator.scene import Scene
+from export.simulator.scene import Scene
 from fieldcam.types import TAG_SIZE_MM, BoolMask, Calibration, ImageU8, Region
 
 MISS = -1

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, cast
 import pytest
 from support.factories.results import disc_mask, made_fruitlet, make_analysis_result
 
-from fieldcam.report.scoring import score_capture, summarize_scores
+from export.simulator.scoring import score_capture, summarize_scores
 from fieldcam.types import Fruitlet, Mask, Status, Verdict
 
 if TYPE_CHECKING:
-    from fieldcam.simulator import Truth
+    from export.simulator import Truth
 
 
 @dataclass(frozen=True)

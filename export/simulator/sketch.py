@@ -14,13 +14,13 @@ from functools import lru_cache
 import cv2
 import numpy as np
 
+from export.simulator.capture import compute_camera_pose, get_calibration, make_raw_pair
+from export.simulator.materials import tag_image
+from export.simulator.meshes import F32, I32
+from export.simulator.plan import BlockPlan, FruitletPlan
+from export.simulator.render import CameraPose
+from export.simulator.scene import SceneFruitlet, lay_out_cluster
 from fieldcam.growth.rates import sample_reported_sds_mm
-from fieldcam.simulator.capture import compute_camera_pose, get_calibration, make_raw_pair
-from fieldcam.simulator.materials import tag_image
-from fieldcam.simulator.meshes import F32, I32
-from fieldcam.simulator.plan import BlockPlan, FruitletPlan
-from fieldcam.simulator.render import CameraPose
-from fieldcam.simulator.scene import SceneFruitlet, lay_out_cluster
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,

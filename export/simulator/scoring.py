@@ -12,7 +12,7 @@ from fieldcam.io.output import round_optional
 from fieldcam.types import AnalysisResult, Fruitlet, Status
 
 if TYPE_CHECKING:
-    from fieldcam.simulator import TrueFruitlet, Truth
+    from export.simulator import TrueFruitlet, Truth
 
 SAME_FRUITLET_IOU = 0.3
 """Masks with a lower IoU belong to different fruitlets."""

@@ -13,11 +13,11 @@ from functools import partial
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from fieldcam.simulator import meshes as shapes
-from fieldcam.simulator.anatomy import Anatomy, make_fruitlet, make_stalk
-from fieldcam.simulator.materials import HAIR, Style, jitter_color, mix_colors
-from fieldcam.simulator.meshes import CARD_LENGTH_MM, CARD_MM, F32, Mesh, MeshPart
-from fieldcam.simulator.plan import ClusterPlan
+from export.simulator import meshes as shapes
+from export.simulator.anatomy import Anatomy, make_fruitlet, make_stalk
+from export.simulator.materials import HAIR, Style, jitter_color, mix_colors
+from export.simulator.meshes import CARD_LENGTH_MM, CARD_MM, F32, Mesh, MeshPart
+from export.simulator.plan import ClusterPlan
 from fieldcam.types import TAG_SIZE_MM, Floats
 
 NEIGHBOR_ID = -1

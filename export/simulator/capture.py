@@ -1,6 +1,5 @@
 """A simulated capture of a tagged cluster, with its ground truth."""
 
-from copy import copy
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
@@ -8,9 +7,10 @@ import cv2
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from fieldcam.simulator.meshes import F32
-from fieldcam.simulator.plan import SEVERITIES, BlockPlan, ClusterPlan, FaultKind, Faults
-from fieldcam.simulator.render import (
+from export.simulator.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
+from export.simulator.meshes import F32
+from export.simulator.plan import SEVERITIES, BlockPlan, ClusterPlan, FaultKind, Faults
+from export.simulator.render import (
     CameraPose,
     CameraView,
     Renderer,
@@ -19,11 +19,10 @@ from fieldcam.simulator.render import (
     find_tag_occluders,
     paint_backdrop,
 )
-from fieldcam.simulator.scene import Scene, build_scene, occlude_tag
-from fieldcam.simulator.sensor import Sensor
-from fieldcam.simulator.truth import Truth, compute_truth
+from export.simulator.scene import Scene, build_scene, occlude_tag
+from export.simulator.sensor import Sensor
+from export.simulator.truth import Truth, compute_truth
 from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
-from fieldcam.types.cameras import DAYLIGHT_CALIBRATIONS, PREVIEW_STEP, CameraPreset
 
 FIRST_DAY = datetime(2026, 5, 21, 9, 0, tzinfo=UTC)
 SERIALS = ("SIM-LEFT", "SIM-RIGHT")
@@ -40,7 +39,6 @@ AIM_FRACTION = 0.3
 """The operator aims at this fraction of the way from the spur to its tag."""
 SHARP_MM = 85.0
 """A distance from the aiming point that includes the cluster and its card."""
-PREVIEW_LEVEL = 0.24
 FRAMING = {FaultKind.TOO_NEAR, FaultKind.TOO_FAR, FaultKind.CUT_BY_BORDER, FaultKind.TAG_HIDDEN}
 """The faults that change the framing. The others affect the exposure."""
 
@@ -122,27 +120,6 @@ def render_capture(
     faults = faults or Faults()
     framed = frame_cluster(block, cluster_index, day, view, faults, yaw_deg)
     return develop_capture(render_both_sides(framed, sharp_mm), faults)
-
-
-def render_preview(framed: FramedCluster) -> tuple[ImageU8, F32]:
-    """Render the left camera's live view, which has no flash and is `PREVIEW_STEP` times smaller.
-
-    Returns:
-        The (h, w, 3) image, and its smoothed (h, w) depth in mm behind the aiming point.
-    """
-    renderer, rng = copy(framed.renderer), np.random.default_rng([framed.plan.seed, 9])
-    shot = switch_to_daylight(framed.shot, rng)
-    renderer.calibration, renderer.light = renderer.calibration.subsample(PREVIEW_STEP), shot.light
-    view = _render_side(renderer, 0.0, 1.1 * SHARP_MM)
-    sensor = replace(shot.sensor, lens_blur_px=0.4, shake_px=0.0, jpeg_quality=None, bayer=False)
-    # Like the rig, expose for a mean level.
-    exposure = PREVIEW_LEVEL / float(view.radiance.mean())
-    sensor = replace(sensor, exposure=exposure, gamma=1.8, shot_noise=0.002)
-    height, width = view.depth_mm.shape
-    image = sensor.expose(view.radiance, view.depth_mm, (width / 2, height / 2))
-    aim_mm = renderer.pose.apply(AIM_FRACTION * renderer.scene.tag_center_mm)[2]
-    behind_mm = np.clip(view.depth_mm - aim_mm, -150, 200).astype(np.float32)
-    return image, np.asarray(cv2.blur(behind_mm, (width // 8, width // 8)), np.float32)
 
 
 def render_views(

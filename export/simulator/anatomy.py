@@ -18,8 +18,8 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from fieldcam.simulator.materials import Style, jitter_color, mix_colors
-from fieldcam.simulator.meshes import (
+from export.simulator.materials import Style, jitter_color, mix_colors
+from export.simulator.meshes import (
     F32,
     Mesh,
     MeshPart,

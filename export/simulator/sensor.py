@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 import cv2
 import numpy as np
 
-from fieldcam.simulator.meshes import F32
+from export.simulator.meshes import F32
 from fieldcam.types import ImageU8, PixelFormat
 from fieldcam.types.images import to_bayer
 

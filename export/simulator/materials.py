@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.simulator.meshes import CARD_LENGTH_MM, CARD_MM, F32, MeshPart
+from export.simulator.meshes import CARD_LENGTH_MM, CARD_MM, F32, MeshPart
 from fieldcam.types import TAG_SIZE_MM, Floats, ImageU8
 from fieldcam.vision.tags import render_tag_cells
 

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
-from fieldcam.simulator.meshes import F32
-from fieldcam.simulator.render import CameraView, Renderer
+from export.simulator.meshes import F32
+from export.simulator.render import CameraView, Renderer
 from fieldcam.types import BoolMask, FloatMap, Mask
 from fieldcam.types.results import SpanPx
 

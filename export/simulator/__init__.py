@@ -1,0 +1,23 @@
+"""A synthetic orchard: tagged clusters that grow over days, rendered with ground truth.
+
+It is used for tests, for evaluation, for training the networks and for recording the demo. It needs
+embreex, but not PyTorch. All output is determined by seeds.
+"""
+
+from export.simulator.capture import SimulatedCapture, get_calibration, render_capture
+from export.simulator.plan import BlockPlan, ClusterPlan, FaultKind, Faults, FruitletPlan, Variety
+from export.simulator.truth import TrueFruitlet, Truth
+
+__all__ = [
+    "BlockPlan",
+    "ClusterPlan",
+    "FaultKind",
+    "Faults",
+    "FruitletPlan",
+    "SimulatedCapture",
+    "TrueFruitlet",
+    "Truth",
+    "Variety",
+    "get_calibration",
+    "render_capture",
+]

@@ -1,0 +1,170 @@
+"""A pass around a cluster, as the video frames of a hand-held stereo camera.
+
+The camera pans onto the cluster, rests, swings around it, rests again and pans away. The light and
+the leaves stay as they are throughout. The shutter is global: a rolling shutter is not modeled.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, replace
+
+import cv2
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from export.simulator.capture import (
+    AIM_FRACTION,
+    RandomExposure,
+    clear_tag_occluders,
+    expose,
+    frame_cluster,
+    orbit,
+)
+from export.simulator.meshes import F32
+from export.simulator.plan import BlockPlan, Faults
+from export.simulator.render import CameraPose, CameraView, Renderer, SceneLight
+from export.simulator.scene import Scene
+from fieldcam.types import Calibration, ImageU8, Region
+
+PAN_S, AIM_S, SWING_S, WAIT_S = 0.5, 0.875, 4.0, 2.375
+"""The time to pan onto or off a cluster, to aim, to swing, and to wait for the verdict."""
+PASS_S = 2 * PAN_S + AIM_S + SWING_S + WAIT_S
+ARC_DEG, PAN_DEG = 80.0, 50.0
+EASING = 0.1
+"""The fraction of the swing in which the hand speeds up, and in which it slows down."""
+WANDER = ((0.6, 0.3), (0.25, 0.9), (0.04, 3.1))
+"""The amplitude in degrees and the frequency in Hz of each component of the aiming error."""
+SHARP_MM, FEATHER_PX = 105.0, 48
+"""How far from the cluster frames are rendered in full, and the width of the soft edge there."""
+PAN_EXPOSURE_S = 0.02
+"""The blur of a pan, which hides that its frames are rendered coarsely."""
+BLUR_SAMPLES, SKY_MM = 9, 5000.0
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class SimulatedPass:
+    """One cluster on one day, and the path of the camera around it. Times start at 0."""
+
+    scene: Scene
+    calibration: Calibration
+    shot: RandomExposure
+    """The pose, light and sensor in the middle of the arc."""
+    direction: int
+    """1 to swing from left to right, and -1 for the reverse."""
+    phases_rad: F32
+    """The (len(WANDER), 3) phases of the aiming error about each axis."""
+
+    @classmethod
+    def plan(cls, block: BlockPlan, cluster_index: int, day: float) -> SimulatedPass:
+        """Set up a cluster's pass. Its direction is the same on every day."""
+        framed = frame_cluster(block, cluster_index, day, 0, Faults())
+        scene, calibration = framed.renderer.scene, framed.renderer.calibration
+        direction = 1 if framed.plan.seed % 2 else -1
+        # The operator holds the leaves aside to read the tag, and keeps holding them.
+        start = orbit(framed.shot.pose, scene.tag_center_mm, -direction * ARC_DEG / 2)
+        scene = clear_tag_occluders(scene, replace(framed.shot, pose=start), calibration)
+        rng = np.random.default_rng([framed.plan.seed, 10, round(day * 24)])
+        phases_rad = rng.uniform(0, 2 * np.pi, (len(WANDER), 3)).astype(np.float32)
+        shot = replace(framed.shot, sensor=replace(framed.shot.sensor, shake_px=0.0))
+        return cls(scene, calibration, shot, direction, phases_rad)
+
+    def compute_yaw_deg(self, time_s: float) -> float:
+        """Return how far the camera is to the right of the middle of the arc."""
+        elapsed = min(max((time_s - PAN_S - AIM_S) / SWING_S, 0.0), 1.0)
+        starting, stopping = min(elapsed, EASING), max(elapsed - 1 + EASING, 0.0)
+        covered = elapsed - starting + (starting**2 - stopping**2) / (2 * EASING)
+        return self.direction * ARC_DEG * (covered / (1 - EASING) - 0.5)
+
+    def compute_pose(self, time_s: float) -> CameraPose:
+        """Return the left camera's pose, including the pans and the aiming error."""
+        pose = orbit(self.shot.pose, self.scene.tag_center_mm, self.compute_yaw_deg(time_s))
+        amplitudes_deg, hertz = np.array(WANDER).T
+        angles_deg = amplitudes_deg @ np.sin(2 * np.pi * hertz[:, None] * time_s + self.phases_rad)
+        angles_deg[0] += _compute_pan_deg(time_s)
+        turn = Rotation.from_euler("yxz", angles_deg, degrees=True).as_matrix().astype(np.float32)
+        return CameraPose(turn @ pose.rotation, turn @ pose.translation_mm)
+
+    def locate_fruitlets_px(self, time_s: float) -> dict[int, tuple[float, float]]:
+        """Return the center in the left image of each fruitlet of the tagged cluster, by ID."""
+        pose = self.compute_pose(time_s)
+        return {
+            each.id: tuple(self.calibration.project(pose.apply(each.center_mm)).tolist())
+            for each in self.scene.fruitlets
+            if each.in_target
+        }
+
+    def render(self, time_s: float) -> tuple[CameraView, CameraView]:
+        """Ray-trace what the left and the right camera see at an instant."""
+        pose = self.compute_pose(time_s)
+        renderer = Renderer(self.scene, pose, self.calibration, self._move_light(pose))
+        left, right = (
+            renderer.view_coarsely(x_mm) if is_panning(time_s) else _render_side(renderer, x_mm)
+            for x_mm in (0.0, self.calibration.baseline_mm)
+        )
+        return left, right
+
+    def develop(
+        self, views: tuple[CameraView, CameraView], time_s: float, exposure_s: float
+    ) -> tuple[ImageU8, ImageU8]:
+        """Return the (H, W, 3) left and right images of rendered views.
+
+        The camera's motion during `exposure_s` blurs them. With 0, it is frozen as by a flash.
+        """
+        exposure_s = PAN_EXPOSURE_S if is_panning(time_s) else exposure_s
+        left, right = (self._blur(each, time_s, exposure_s) for each in views)
+        return expose(self.shot, left, right, self.calibration)
+
+    def _move_light(self, pose: CameraPose) -> SceneLight:
+        """Return the light as seen from a pose. Only the lamps move with the camera."""
+        light, turn = self.shot.light, pose.rotation @ self.shot.pose.rotation.T
+        pitch, yaw, _ = Rotation.from_matrix(turn).as_rotvec()
+        height, width = light.backdrop.shape[:2]
+        shift = np.array([[1, 0, yaw * width], [0, 1, -pitch * height]], np.float32)
+        backdrop = cv2.warpAffine(
+            light.backdrop, shift, (width, height), borderMode=cv2.BORDER_REFLECT
+        )
+        sun = light.sun and replace(light.sun, position_mm=turn @ light.sun.position_mm)
+        return replace(light, backdrop=np.asarray(backdrop, np.float32), sun=sun)
+
+    def _blur(self, view: CameraView, time_s: float, exposure_s: float) -> CameraView:
+        """Smear each pixel along the path that its surface takes during an exposure."""
+        if not exposure_s:
+            return view
+        before, after = (self.compute_pose(time_s + side * exposure_s / 2) for side in (-1, 1))
+        height, width = view.depth_mm.shape
+        pixels = np.stack(np.meshgrid(np.arange(width), np.arange(height)), axis=-1)
+        pixels = pixels.astype(np.float32)
+        seen_mm = self.calibration.back_project(pixels, np.minimum(view.depth_mm, SKY_MM))
+        scene_mm = np.asarray((seen_mm - before.translation_mm) @ before.rotation, np.float32)
+        flow_px = self.calibration.project(after.apply(scene_mm)) - pixels
+        radiance = np.zeros_like(view.radiance)
+        for along in np.linspace(-0.5, 0.5, BLUR_SAMPLES, dtype=np.float32):
+            x, y = np.moveaxis(pixels + along * flow_px, -1, 0).astype(np.float32)
+            radiance += cv2.remap(view.radiance, x, y, cv2.INTER_CUBIC, None, cv2.BORDER_REPLICATE)
+        return replace(view, radiance=radiance.clip(0) / BLUR_SAMPLES)
+
+
+def is_panning(time_s: float) -> bool:
+    """Return whether the camera is on its way onto or off the cluster at a time of a pass."""
+    return _compute_pan_deg(time_s) != 0
+
+
+def _compute_pan_deg(time_s: float) -> float:
+    arriving, leaving = max(PAN_S - time_s, 0.0), max(time_s - PASS_S + PAN_S, 0.0)
+    return math.copysign(PAN_DEG * (max(arriving, leaving) / PAN_S) ** 2, arriving - leaving)
+
+
+def _render_side(renderer: Renderer, camera_x_mm: float) -> CameraView:
+    """Render the cluster's surroundings in full, and blend them into a coarse whole image."""
+    camera = renderer.calibration
+    center_mm = renderer.pose.apply(AIM_FRACTION * renderer.scene.tag_center_mm)
+    x, y = camera.project(center_mm - (camera_x_mm, 0, 0))
+    region = Region.around([(x, y)], SHARP_MM * camera.px_per_mm(float(center_mm[2])))
+    region = region.intersect(Region.whole(*camera.size_px))
+    coarse, sharp = renderer.view_coarsely(camera_x_mm), renderer.view(camera_x_mm, region)
+    rows, columns = (np.arange(n, dtype=np.float32) for n in (region.height, region.width))
+    inside_px = np.minimum.outer(np.minimum(rows, rows[::-1]), np.minimum(columns, columns[::-1]))
+    weight = np.minimum(inside_px / FEATHER_PX, 1)[..., None]
+    radiance = weight * sharp.radiance + (1 - weight) * coarse.radiance[region.slices]
+    return coarse.overlay(replace(sharp, radiance=radiance))
