@@ -1,4 +1,4 @@
-# `make demo` walks the simulated orchard, `make test` lints and tests the code.
+# `make demo` plays a recorded walk, `make test` lints and tests the code.
 # Both set up .venv on their own; nothing else has to be installed first.
 
 VENV := .venv
@@ -23,7 +23,7 @@ unexport PYTHONDONTWRITEBYTECODE
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-19s %s\n", $$1, $$2}' Makefile
 
-demo: $(VENV)/.demo-ready ## Open the app on a simulated orchard
+demo: $(VENV)/.demo-ready ## Play a recorded walk in the app
 	$(BIN)/fieldcam demo $(DEMO_ARGS)
 
 test: lint ## Lint the code, then run the fast tests
@@ -62,11 +62,9 @@ test-mutants: $(VENV)/.audit-ready ## Check that the tests notice planted bugs
 test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no data
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
-bench: $(VENV)/.test-ready ## Time the analysis and a whole walk
-	$(BIN)/python -m export evaluate-speed
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.uvc_walk
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.hand_walk
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.hand_walk --sloppy
+bench: $(VENV)/.test-ready ## Time the demo's walk, and measure the memory of 1,000 views
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk --views 1000
 
 run-benchmark: $(VENV)/.test-ready ## Run SCRIPT=NAME from tests/benchmarks
 	PYTHONPATH=tests $(BIN)/python -m benchmarks$(SCRIPT:%=.%) $(SCRIPT_ARGS)
@@ -89,10 +87,10 @@ train-held-out: $(VENV)/.export-ready ## Train two detectors that never see thos
 			--out export/.cache/runs/no-frames-$$seed $(TRAIN_ARGS) || exit; \
 	done
 
-measure-accuracy: $(VENV)/.demo-ready ## Rewrite the accuracy page from the photos in REAL=DIR
+measure-accuracy: $(VENV)/.render-ready ## Rewrite the accuracy page from the photos in REAL=DIR
 	$(BIN)/python -m export evaluate-accuracy $(REAL) --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
 
-compare-cameras: $(VENV)/.demo-ready ## Compare the supported cameras on rendered pairs
+compare-cameras: $(VENV)/.render-ready ## Compare the supported cameras on rendered pairs
 	$(BIN)/python -m export evaluate-cameras
 
 run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (10 hours)
@@ -101,6 +99,9 @@ run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (1
 
 measure-advice: $(VENV)/.test-ready ## Count wrong advice on messy simulated blocks
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
+
+record-demo: $(VENV)/.render-ready ## Render the demo's videos again (25 minutes; needs ffmpeg)
+	$(BIN)/python -m export record-walk fieldcam/demo/recording --seed 1 --clusters 21,0,26
 
 update-reference: $(VENV)/.demo-ready ## Regenerate the command reference
 	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md
@@ -126,9 +127,13 @@ $(VENV)/.demo-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) .
 	touch $@
 
+$(VENV)/.render-ready: pyproject.toml constraints.txt | $(VENV)/.created
+	$(INSTALL) '.[render]'
+	touch $@ $(VENV)/.demo-ready
+
 $(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) '.[cluster,mirror,s3,test]'
-	touch $@ $(VENV)/.demo-ready
+	touch $@ $(VENV)/.render-ready $(VENV)/.demo-ready
 
 $(VENV)/.audit-ready: $(VENV)/.test-ready
 	$(INSTALL) '.[audit]'
@@ -141,4 +146,4 @@ $(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
 $(VENV)/.export-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	@echo "Installing the export extra, which includes PyTorch (about 5 GB)." >&2
 	$(INSTALL) '.[cluster,mirror,s3,test,export]'
-	touch $@ $(VENV)/.test-ready $(VENV)/.demo-ready
+	touch $@ $(VENV)/.render-ready $(VENV)/.test-ready $(VENV)/.demo-ready

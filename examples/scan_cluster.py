@@ -1,16 +1,11 @@
-"""Scan one cluster from the angles that fieldcam asks for, and print its fruitlet list."""
+"""Scan one cluster from the start, middle and end of a pass, and print its fruitlet list."""
 
 import fieldcam
 
-# A live program would move the camera. Here, each step has a stored pair.
-SIDE_VIEWS = {"left": "from_left", "right": "from_right"}
-
-scan = fieldcam.Scan(calibration="camera.yml", day="2026-05-22")
-scan.add("left.png", "right.png")
-print(scan)
-while name := SIDE_VIEWS.pop(scan.next_step, None):
-    scan.add(f"{name}_left.png", f"{name}_right.png")
-    print(scan)
+scan = fieldcam.Scan(calibration="camera.yml", day="2026-05-21")
+for view in ("from_left_", "", "from_right_"):
+    scan.add(f"{view}left.png", f"{view}right.png")
+    print(scan)  # A live program would go on until scan.next_step is "done".
 
 for each in scan.to_records():
     size = f"{each['diameter_mm']:.1f} ± {each['sd_mm']:.1f} mm" if each["diameter_mm"] else ""

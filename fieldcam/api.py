@@ -208,7 +208,7 @@ def size(
         >>> print(result.verdict.status)
         accept
         >>> round(max(each.diameter_mm or 0 for each in result.fruitlets if each.in_target))
-        12
+        11
         >>> result.overlay().dtype
         dtype('uint8')
     """
@@ -581,7 +581,7 @@ class Calipers:
             >>> calipers = fieldcam.read_calipers("gala.csv")
             >>> forecast = calipers.forecast(bloom_clusters=70, target=110)
             >>> forecast
-            <Forecast hand_thin, set 45%, 147 fruit/tree>
+            <Forecast hand_thin, set 46%, 155 fruit/tree>
             >>> forecast.recommendation.code
             'hand_thin'
         """
@@ -644,7 +644,7 @@ def read_calipers(
         >>> import fieldcam
         >>> calipers = fieldcam.read_calipers("gala.csv")
         >>> calipers
-        <Calipers 'gala', 328 fruitlets, 3 dates>
+        <Calipers 'gala', 180 fruitlets, 2 dates>
         >>> list(calipers.to_records()[0])
         ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
     """
@@ -803,9 +803,9 @@ def open(path: StrPath | None = None) -> DataFolder:
         >>> import fieldcam
         >>> with fieldcam.open("season") as data:
         ...     data.blocks
-        ...     data.block("Hollow").forecast()
+        ...     data.block("Hollow").forecast().recommendation.code
         (<Block 'Hollow'>,)
-        <Forecast on_target, set 31%, 110 fruit/tree>
+        'thin_again'
     """
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.read_only import open_read_only

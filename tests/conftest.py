@@ -24,6 +24,7 @@ from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
 from support.genicam import OPEN_MAPS
 from support.processes import stop_inheriting_signal_handling
+from support.recordings import WalkedDemo
 from support.supervisor import PATIENT, TESTS, Watch, Watched
 from support.synthetic_tags import tag_cells
 
@@ -84,9 +85,9 @@ def real_frames(request: pytest.FixtureRequest) -> Path:
 
 
 @pytest.fixture(scope="session")
-def demo_season(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The tutorial's data folder, rendered once for all workers. Copy it before opening it."""
-    from fieldcam.dataset.demo_season import write_season
+def sketched_season(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A data folder with three visits, sketched once for all workers. Copy it before opening it."""
+    from support.sketched_season import write_season
 
     base = tmp_path_factory.getbasetemp()
     shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
@@ -96,6 +97,18 @@ def demo_season(tmp_path_factory: pytest.TempPathFactory) -> Path:
             write_season(partial_season)
             partial_season.rename(shared / "season")
     return shared / "season"
+
+
+@pytest.fixture(scope="session")
+def walked_demo(tmp_path_factory: pytest.TempPathFactory) -> WalkedDemo:
+    """The demo's data folder, walked once for all workers. Copy it before changing it."""
+    base = tmp_path_factory.getbasetemp()
+    shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
+    walked = WalkedDemo(shared / "demo")
+    with FileLock(shared / "demo.lock"):
+        if not walked.folder.exists():
+            walked.walk()
+    return walked
 
 
 @pytest.fixture

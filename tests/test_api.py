@@ -16,6 +16,7 @@ from typing import Any
 import numpy as np
 import pytest
 from support.cli import Capture, run
+from support.recordings import WalkedDemo
 from support.walks.grown import grown_field
 
 import fieldcam
@@ -36,16 +37,16 @@ def fresh_networks() -> None:
 @pytest.fixture(scope="module")
 def sample_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("samples")
-    (folder / "season").mkdir()  # This keeps the script from rendering it, which takes seconds.
+    (folder / "season").mkdir()  # This keeps the script from measuring it, which takes seconds.
     with chdir(folder):
         runpy.run_path(str(ROOT / "examples" / "make_sample_data.py"))
     return folder
 
 
 @pytest.fixture(scope="module")
-def sample_season(sample_folder: Path, demo_season: Path) -> None:
+def sample_season(sample_folder: Path, walked_demo: WalkedDemo) -> None:
     """Fill the sample folder's season."""
-    copytree(demo_season, sample_folder / "season", dirs_exist_ok=True)
+    copytree(walked_demo.folder, sample_folder / "season", dirs_exist_ok=True)
 
 
 @pytest.fixture
@@ -82,7 +83,7 @@ def test_doctests() -> None:
         ("size_pair", "Fruitlet"),
         ("scan_cluster", "3 views"),
         ("forecast_from_calipers", "fruit/tree"),
-        ("season_data_frame", "2026-05-29"),
+        ("season_data_frame", "2026-05-25"),
     ],
 )
 @pytest.mark.usefixtures("samples", "sample_season")
@@ -191,12 +192,12 @@ def test_dates_and_numbers_may_have_any_usual_type() -> None:
     forecast = calipers.forecast(
         bloom_clusters=float(np.int64(70)),
         target=10,
-        start=date(2026, 5, 18),
-        end=datetime(2026, 5, 26, 9),
+        start=date(2026, 5, 21),
+        end=datetime(2026, 5, 25, 9),
         sprayed="2026-05-20",
     )
     document = forecast.to_dict()
-    assert (document["days"], document["recommendation"]["cause"]) == (8, "spray_pending")
+    assert (document["days"], document["recommendation"]["cause"]) == (4, "spray_pending")
 
 
 def size_with(**changes: object) -> object:

@@ -74,7 +74,7 @@ def test_caliper_forecast_does_not_load_the_database() -> None:
         (r"\b(database|db)(\[|\.(execute|query|conn|table))", {"store"}),
         (r"sys\.executable", {"_util"}),
         (r"look_up\(\s*[\w.]+,\s*lambda", set()),
-        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "cli"}),
+        (r"\b[Pp]ress (Space|Enter|[A-Z])\b", {"tui", "demo", "cli"}),
     ],
 )
 def test_package_specific_code_stays_in_its_package(pattern: str, only_in: set[str]) -> None:

@@ -1,1 +1,1 @@
-"""Stereo cameras with flash (USB3 Vision, simulated and replayed), and GPS."""
+"""Stereo cameras (USB3 Vision rigs, UVC modules and recorded videos), and GPS."""

@@ -16,8 +16,7 @@ NO_TERMINAL = (
     "The app needs an interactive terminal.",
     "Start it in Windows Terminal. The legacy console cannot show it."
     if system.IS_WINDOWS
-    else "Run `fieldcam demo --headless` to walk a simulated row without one, or see"
-    " `fieldcam --help`.",
+    else "Run `fieldcam demo --headless` to play the demo without one, or see `fieldcam --help`.",
 )
 
 

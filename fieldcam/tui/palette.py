@@ -29,7 +29,7 @@ APP_COMMANDS = (
 
 @dataclass(frozen=True, slots=True)
 class ExtraCommand:
-    """A palette command that controls a virtual camera."""
+    """A palette command that the caller of the app supplies."""
 
     name: str
     description: str

@@ -10,10 +10,10 @@ import cv2
 import numpy as np
 import pytest
 
+from export.simulator import BlockPlan, SimulatedCapture, render_capture
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
 from fieldcam.io.images import write_png
-from fieldcam.simulator import BlockPlan, SimulatedCapture, render_capture
 from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.model_registry import BUNDLED_FOLDER, Models, find_models
 from fieldcam.vision.pipeline import Pipeline

@@ -14,6 +14,7 @@ from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli import console, launcher, main
+from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.queries.blocks import find_block
@@ -96,27 +97,6 @@ def test_monitoring_needs_terminal(capsys: Capture, monkeypatch: pytest.MonkeyPa
     assert len(followed) == 1
 
 
-@pytest.mark.parametrize(
-    ("names", "sentence"),
-    [
-        (None, "season does not exist"),
-        ([], "contains no captures"),
-        (["1_left", "1_right"], "terminal"),
-    ],
-)
-def test_replay_checks_folder_before_terminal(
-    capsys: Capture, tmp_path: Path, names: list[str] | None, sentence: str
-) -> None:
-    folder = tmp_path / "season"
-    if names is not None:
-        (folder / "2026-05-21").mkdir(parents=True)
-        for name in names:
-            (folder / "2026-05-21" / f"17_{name}.png").write_bytes(b"x")
-    assert main(["demo", "--replay", str(folder)]) == ExitCode.BAD_INPUT
-    out, err = capsys.readouterr()
-    assert out == "" and sentence in err and len(err.splitlines()) == 1
-
-
 @pytest.mark.parametrize("term", ["dumb", "unknown", "", "xterm", "linux"])
 def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPatch) -> None:
     terminal = SimpleNamespace(isatty=lambda: True)
@@ -136,9 +116,7 @@ def test_without_camera_and_data_the_demo_is_offered(
     demos: list[Path | None] = []
     monkeypatch.setattr("fieldcam.cli.demo.is_terminal", lambda: True)
     monkeypatch.setattr("fieldcam.cli.demo.load_verified_models", lambda data: None)
-    monkeypatch.setattr(
-        "fieldcam.tui.demo.run_simulated_row", lambda data, *rest: demos.append(data)
-    )
+    monkeypatch.setattr("fieldcam.demo.app.run_demo", lambda data, *rest: demos.append(data))
     shown = choose(monkeypatch, choice)
     folder = tmp_path / "data"
     assert main(["--data", str(folder)]) == ExitCode.OK
@@ -407,3 +385,11 @@ def test_writing_action_needs_dedicated_key(
         return offer.return_value
 
     assert asyncio.run(press()) is wanted
+
+
+@pytest.mark.parametrize(("name", "sentence"), [("none.mp4", "not a file"), ("", "a terminal")])
+def test_replay_checks_video_before_terminal(capsys: Capture, name: str, sentence: str) -> None:
+    video = name or str(VISITS[0].video)
+    assert main(["demo", "--replay", video, "--calibration", str(CALIBRATION)]) == 2
+    out, err = capsys.readouterr()
+    assert out == "" and sentence in err and len(err.splitlines()) == 1

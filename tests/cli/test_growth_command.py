@@ -8,9 +8,9 @@ import pytest
 from support.cli import Capture, assert_one_line_error, run
 from support.factories.blocks import Measuring, measured_block
 
+from export.simulator.plan import BlockPlan
 from fieldcam.errors import ExitCode
 from fieldcam.report.wide_table import format_wide_table
-from fieldcam.simulator.plan import BlockPlan
 from fieldcam.types import SizeSource
 
 BINDING = (

@@ -1,16 +1,14 @@
-"""The tutorial's demo season is intact, matches the tutorial, and can be finished by hand."""
+"""A sketched season of three visits, with a frost and an unfinished scan."""
 
-import json
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from shutil import copytree
 
 import pytest
-from support.tutorial import OUTPUT, TUTORIAL, regenerate_tutorial
+from support.sketched_season import BLOCK
 
 from fieldcam.cli import main
-from fieldcam.dataset.demo_season import BLOCK
 from fieldcam.dataset.forecast import ForecastOutcome, forecast_block
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.growth.recommendation import RecommendationCode
@@ -20,22 +18,14 @@ from fieldcam.store.queries.blocks import find_block, list_visits
 from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.read_only import open_read_only
 from fieldcam.store.store import open_store
-from fieldcam.tui import demo
 from fieldcam.types import DataKind, Setting
 
 pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(scope="module")
-def folder(tmp_path_factory: pytest.TempPathFactory, demo_season: Path) -> Path:
-    return copytree(demo_season, tmp_path_factory.mktemp("data") / "season")
-
-
-def test_tutorial_shows_current_output(folder: Path, tmp_path: Path) -> None:
-    """If this fails, run `make update-screenshots`."""
-    text = TUTORIAL.read_text(encoding="utf-8")
-    assert len(OUTPUT.findall(text)) == 2
-    assert regenerate_tutorial(copytree(folder, tmp_path / "season")) == text
+def folder(tmp_path_factory: pytest.TempPathFactory, sketched_season: Path) -> Path:
+    return copytree(sketched_season, tmp_path_factory.mktemp("data") / "season")
 
 
 def test_season_passes_verification(folder: Path) -> None:
@@ -75,26 +65,3 @@ def test_setup_undoes_only_operator_entries(folder: Path, tmp_path: Path) -> Non
         with pytest.raises(InputError, match="nothing to undo"):
             setup.undo()
         assert replace(setup.get_state(), free_bytes=0) == before
-
-
-def test_season_is_created_atomically(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def cut_off(path: Path) -> None:
-        (path / "objects").mkdir(parents=True)
-        raise KeyboardInterrupt
-
-    monkeypatch.setattr(demo, "run_task", lambda write, path: cut_off(path))
-    with pytest.raises(KeyboardInterrupt):
-        demo.ensure_season(tmp_path / "new")
-    assert not list(tmp_path.iterdir())
-
-
-def test_without_terminal_prints_season_path(
-    folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert main(["--data", str(folder), "demo", "--season", "--json"]) == ExitCode.OK
-    assert json.loads(capsys.readouterr().out) == {"simulated": True, "data": str(folder)}
-    assert main(["--data", str(folder), "demo", "--season", "--headless"]) == ExitCode.OK
-    assert f"fieldcam --data {folder} growth" in capsys.readouterr().out
-    (tmp_path / "letter.txt").write_text("mine")
-    assert main(["--data", str(tmp_path), "demo", "--season", "--json"]) == ExitCode.BAD_INPUT
-    assert "is not empty" in capsys.readouterr().err

@@ -11,6 +11,7 @@ import pytest
 from support import wine
 
 from fieldcam.cli import main
+from fieldcam.demo.block import VISITS
 from fieldcam.store.signing import format_fingerprint
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind
@@ -46,10 +47,10 @@ def test_portable_tests_pass() -> None:
 
 
 def test_windows_office_receives_and_confirms_a_linux_laptop(
-    tmp_path: Path, demo_season: Path, capsys: Capture
+    tmp_path: Path, sketched_season: Path, capsys: Capture
 ) -> None:
     laptop, stick = ["--data", str(tmp_path / "laptop")], str(tmp_path / "stick")
-    shutil.copytree(demo_season, tmp_path / "laptop")
+    shutil.copytree(sketched_season, tmp_path / "laptop")
     with open_store(tmp_path / "laptop", DataKind.SIMULATED) as store:
         devices = [row[0] for row in store.database.execute("SELECT id FROM device")]
     assert main([*laptop, "sync", stick]) == 0
@@ -80,7 +81,7 @@ def test_photos_are_simulated_sized_reprocessed_and_exported(tmp_path: Path) -> 
     )
     sized = json.loads(run(tmp_path, "size left.png right.png --calibration camera.yml --json"))
     assert any(each["diameter_mm"] for each in sized["fruitlets"])
-    run(tmp_path, "--data demo demo --headless --clusters 1 --days 0,2")
+    run(tmp_path, "--data demo demo --headless")
     run(tmp_path, "--data demo reprocess --workers 1")
     run(tmp_path, "--data demo export csv sizes.csv")
     (day := tmp_path / "pairs/2026-05-21").mkdir(parents=True)
@@ -88,6 +89,8 @@ def test_photos_are_simulated_sized_reprocessed_and_exported(tmp_path: Path) -> 
     for side in ("left", "right"):
         shutil.copy(tmp_path / f"{side}.png", day / f"17_1_{side}.png")
     run(tmp_path, "--data again import pairs --block North")
+    shutil.copy(VISITS[0].video, tmp_path / "walk.mp4")
+    run(tmp_path, "--data video import walk.mp4 --block North --calibration camera.yml")
     run(tmp_path, "--data again recover --yes")
     run(tmp_path, "--data season growth --report forecast.html")
     assert (tmp_path / "forecast.html").stat().st_size > 10_000

@@ -58,7 +58,7 @@ class CameraPrompt(StartupPrompt[StartChoice]):
         ("Q  Quit", "quit"),
     )
     footnote = (
-        "Choose No if you measure with calipers. The demo photographs a simulated orchard and keeps"
+        "Choose No if you measure with calipers. The demo plays a rendered video and keeps"
         " its data separate."
     )
 

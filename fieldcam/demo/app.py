@@ -1,0 +1,208 @@
+"""The app on a recording: the demo's two visits, its finished season, or any video of a walk."""
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import date
+from functools import partial
+from pathlib import Path
+from typing import Any, ClassVar
+
+from textual import work
+from textual.binding import Binding, BindingType
+
+from fieldcam.camera.gps import GPS_VARIABLE
+from fieldcam.camera.recording import Playback, RecordedCamera
+from fieldcam.dataset.numbers import open_numbered_store
+from fieldcam.dataset.videos import Video
+from fieldcam.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
+from fieldcam.demo.headless import finish_visit
+from fieldcam.session.calibration import store_fixed_calibration
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.view import WalkView
+from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.store.queries.blocks import choose_block
+from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.rows.orchard import Block
+from fieldcam.store.store import Store
+from fieldcam.tui.app import FieldcamApp
+from fieldcam.tui.runner import run_app
+from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.text.notices import Notice
+from fieldcam.types import DataKind, EntryId
+from fieldcam.types.events import Listener
+from fieldcam.types.state import WalkState, WorkerConfig
+from fieldcam.vision.model_registry import find_models
+
+PLAYING = "Visit {visit} of 2: a rendered video, all lit like flash photos. {samples}"
+SAMPLES = "The other {count} clusters are samples."
+BASIS = "Three clusters were measured in the video. The other {count} are samples from a table."
+PAUSED = "Paused. Press P to go on."
+
+
+@dataclass(slots=True)
+class DemoRun:
+    """The block that the demo is walking, and the visit that it has reached."""
+
+    store: Store
+    networks: Path
+    """The data folder that may hold custom networks."""
+    block: EntryId = ""
+    visit_index: int = 0
+    playback: Playback = field(default_factory=Playback)
+    setup: WalkSetup = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.setup = WalkSetup(self.store, lambda: self.today)
+        self.setup.sign_in(OPERATOR)
+
+    @property
+    def today(self) -> date:
+        """The date of the current visit."""
+        return VISITS[self.visit_index].day
+
+    def begin(self, visit_index: int) -> None:
+        """Prepare a visit. The first starts a new block."""
+        if visit_index == 0:
+            self.block = create_block(self.store)
+        self.visit_index, self.setup.block = visit_index, self.block
+        self.setup.visit = open_visit(self.store, self.block, self.today)
+
+    def resume_season(self) -> None:
+        """Go to the last visit of the newest block, which was walked before."""
+        self.block, self.visit_index = choose_block(self.store.database, None).id, len(VISITS) - 1
+        self.setup.block = self.block
+        self.setup.visit = self.store.ensure_visit(self.block, self.today)
+
+    def start_walk(self, listener: Listener) -> LiveWalk:
+        """Start the current visit's walk, from the beginning of its video."""
+        assert self.setup.visit is not None
+        config = VISITS[self.visit_index].configure_walk(self.store, self.networks, self.playback)
+        return config.start_walk(self.store, self.setup.visit, listener)
+
+
+class DemoApp(FieldcamApp):
+    """The app that plays both visits by itself, and ends on the recommendation."""
+
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
+        Binding("ctrl+r", "restart", "Restart", tooltip="Demo: start again"),
+        Binding("g", "growth", "Growth", show=False, id="growth", tooltip="Growth: thin again?"),
+    ]
+
+    def __init__(self, run: DemoRun, is_over: bool, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
+        """Create the app. If the demo `is_over`, it opens on the recommendation."""
+        super().__init__(*arguments, **options)
+        self._run, self._is_over, self._is_changing = run, is_over, False
+        run.playback.on_end = partial(self.call_later, self._go_on)
+
+    def _begin_walk(self) -> None:
+        self.opens_on_advice, self._is_changing = self._is_over, False
+        super()._begin_walk()
+
+    def on_mount(self) -> None:
+        """Keep the caption on whichever screen is shown."""
+        self.screen_change_signal.subscribe(self, lambda _: self.call_after_refresh(self._caption))
+
+    def _show_state(self, state: WalkState) -> None:
+        if self._is_changing:  # A walk that is being closed reports its analysis as stopped.
+            return
+        has_moved = self.state is None or self.state.tag_id != state.tag_id
+        super()._show_state(state)
+        if has_moved:
+            self._caption()
+
+    def _caption(self) -> None:
+        """Say on the current screen what is recorded, and what is only a sample."""
+        screen, count = self.screen, count_sample_clusters()
+        if screen not in self.mounted_screens or not isinstance(screen, FullScreen):
+            return
+        text = BASIS.format(count=count)
+        if isinstance(screen, WalkScreen):
+            samples = SAMPLES.format(count=count) if self.size.width >= 100 else ""
+            text = PLAYING.format(visit=self._run.visit_index + 1, samples=samples)
+            text = PAUSED if self._run.playback.is_paused else text
+        screen.show_notice(Notice(text))
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer to pause only on the Walk screen, and to restart only outside dialogs."""
+        screen = self.screen_stack[-1] if self.screen_stack else None
+        if action in ("pause", "restart"):
+            return isinstance(screen, WalkScreen if action == "pause" else FullScreen)
+        return super().check_action(action, parameters)
+
+    def action_pause(self) -> None:
+        """Pause the video, or let it go on."""
+        self._run.playback.is_paused ^= True
+        self._caption()
+
+    def action_restart(self) -> None:
+        """Start again with a new block."""
+        self._run.playback.is_paused = self._is_over = False
+        self._change_visit(0)
+
+    def _go_on(self) -> None:
+        """At the end of a video, go to the next visit or the forecast once all is analyzed."""
+        is_walking = bool(self.screen_stack) and isinstance(self.screen, WalkScreen)
+        if self.state is None or self.state.waiting or self._is_over or not is_walking:
+            return
+        if self._run.visit_index + 1 < len(VISITS):
+            self._change_visit(self._run.visit_index + 1)
+        elif not self._is_changing:
+            self._is_over = True
+            self._finish_last_scan()
+
+    def _change_visit(self, visit_index: int) -> None:
+        if not self._is_changing:
+            self._is_changing = True
+            self._replace_walk(visit_index)
+
+    @work(thread=True, group="walk")
+    def _replace_walk(self, visit_index: int) -> None:
+        if self.walk is not None:
+            self.walk.close()
+        self._walk_on()
+        self._run.begin(visit_index)
+        self.call_later(self._begin_walk)
+
+    @work(thread=True, group="walk")
+    def _finish_last_scan(self) -> None:
+        self._walk_on()
+        self.call_later(self.action_growth)
+
+    def _walk_on(self) -> None:
+        assert self._run.setup.visit is not None
+        finish_visit(WalkView(self._run.store, self._run.setup.visit))
+
+
+def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
+    """Run the demo until the user quits. A season is opened instead of being walked."""
+    with open_numbered_store(path, DataKind.SIMULATED) as store:
+        lines = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
+        run = DemoRun(store, networks)
+        run.resume_season() if is_season else run.begin(0)
+        create = partial(DemoApp, run, is_season)
+        run_app(run.start_walk, lines, (), find_models(networks), run.setup, create=create)
+
+
+def run_replay(path: Path, networks: Path, video: Video) -> None:
+    """Play any video into the walk of a block that is named after it, until the user quits."""
+    with open_numbered_store(path, DataKind.FIELD) as store:
+        lines = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
+        store.sign_in(OPERATOR)
+        block = store.ensure_block(Block(f"Replay of {video.path.parent.resolve().name}"))
+        config = WalkConfig(
+            partial(RecordedCamera, video.path, video.started_at, Playback()),
+            WorkerConfig(video.calibration, data=networks),
+            calibration=store_fixed_calibration(store, video.calibration),
+            frame_s=0.0,
+        )
+        start = partial(config.start_walk, store, store.ensure_visit(block, video.day))
+        run_app(start, lines, models=find_models(networks))
+
+
+def iter_gps_notices(environ: Mapping[str, str]) -> Iterator[str]:
+    """Yield a notice if a GPS receiver is configured, because it is ignored here."""
+    if environ.get(GPS_VARIABLE, "").strip().lower() not in ("", "none"):
+        yield f"{GPS_VARIABLE} is ignored because a video was not taken at the receiver's position."

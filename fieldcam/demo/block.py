@@ -1,0 +1,115 @@
+"""The demo's block: two recorded visits to three clusters, and sample sizes for the others.
+
+`make record-demo` renders the files in `recording/`.
+"""
+
+import csv
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, date, datetime, time, timedelta
+from functools import partial
+from itertools import count
+from pathlib import Path
+
+from fieldcam.camera.recording import Playback, RecordedCamera
+from fieldcam.demo.truth import load_truth
+from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
+from fieldcam.session.blocks import import_route
+from fieldcam.session.calibration import store_fixed_calibration
+from fieldcam.session.walk import WalkConfig
+from fieldcam.store.queries.blocks import find_block
+from fieldcam.store.rows.base import Row
+from fieldcam.store.rows.fruit import CaliperAbsence, CaliperedCluster, CaliperSize
+from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
+from fieldcam.store.store import Store
+from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting
+from fieldcam.types.state import WorkerConfig
+
+FOLDER = Path(__file__).with_name("recording")
+CALIBRATION, SAMPLES = FOLDER / "camera.yml", FOLDER / "samples.csv"
+DAYS = date(2026, 5, 21), date(2026, 5, 25)
+NAME, OPERATOR = "Hollow", "demo"
+CROP_PLAN = {Setting.BLOOM_CLUSTERS_PER_TREE: 70, Setting.TARGET_FRUIT_PER_TREE: 100}
+
+
+@dataclass(frozen=True, slots=True)
+class RecordedVisit:
+    """One of the demo's two videos."""
+
+    day: date
+
+    @property
+    def video(self) -> Path:
+        """Its file, beside which are the true sizes."""
+        return FOLDER / f"{self.day}.mp4"
+
+    @property
+    def started_at(self) -> datetime:
+        """The time of its first frame."""
+        return datetime.combine(self.day, time(12), UTC)
+
+    @property
+    def tag_ids(self) -> list[int]:
+        """The tags that it shows, in order."""
+        return [each.tag_id for each in load_truth(self.video).passes]
+
+    def configure_walk(self, store: Store, networks: Path, playback: Playback) -> WalkConfig:
+        """Return a walk whose camera is the video. `networks` may hold custom networks."""
+        camera = partial(RecordedCamera, self.video, self.started_at, playback, simulated=True)
+        calibration = store_fixed_calibration(store, CALIBRATION)
+        analysis = WorkerConfig(CALIBRATION, data=networks)
+        return WalkConfig(camera, analysis, calibration=calibration, frame_s=0.0)
+
+
+VISITS = tuple(map(RecordedVisit, DAYS))
+
+
+def create_block(store: Store) -> EntryId:
+    """Create the block with its route, crop plan and spray.
+
+    Nothing is ever deleted from a data folder, so each run of the demo gets a block of its own.
+    """
+    names = (NAME if run == 1 else f"{NAME} {run}" for run in count(1))
+    name = next(each for each in names if find_block(store.database, each) is None)
+    recorded = (PlannedStop("1", tag_id) for tag_id in VISITS[0].tag_ids)
+    sampled = (PlannedStop(row["tree"], int(row["tag"])) for row in _read_samples())
+    route = PlannedRoute(tuple(dict.fromkeys((*recorded, *sampled))), ())
+
+    def write() -> EntryId:
+        block = store.ensure_block(Block(name, "A simulated orchard", "Gala", DAYS[0].year))
+        import_route(store, block, route)
+        settings = (BlockSetting(block, *each) for each in CROP_PLAN.items())
+        sprayed_on = DAYS[-1] - timedelta(days=SPRAY_ACTS_AFTER_DAYS)
+        store.append(*settings, Spray(block, sprayed_on, "6-BA", "150 ppm"))
+        return block
+
+    store.sign_in(OPERATOR)
+    return store.transact(write)
+
+
+def open_visit(store: Store, block: EntryId, day: date) -> EntryId:
+    """Create a visit on which the sample clusters are already measured, as if with calipers."""
+    visit = store.ensure_visit(block, day)
+    store.append(*_iter_sample_rows(block, visit, day))
+    return visit
+
+
+def count_sample_clusters() -> int:
+    """Count the clusters whose sizes come from the table."""
+    return len({row["tag"] for row in _read_samples()})
+
+
+def _iter_sample_rows(block: EntryId, visit: EntryId, day: date) -> Iterator[Row]:
+    samples = _read_samples()
+    for row in samples:
+        tag_id, cell = int(row["tag"]), row[str(day)]
+        if cell == Answer.FALLEN:
+            yield CaliperAbsence(visit, tag_id, row["fruit"], Answer.FALLEN)
+        else:
+            yield CaliperSize(block, tag_id, day, row["fruit"], float(cell))
+    for tag_id in dict.fromkeys(int(row["tag"]) for row in samples):
+        yield CaliperedCluster(visit, tag_id)
+
+
+def _read_samples() -> list[dict[str, str]]:
+    return list(csv.DictReader(SAMPLES.read_text(encoding="utf-8").splitlines()))
