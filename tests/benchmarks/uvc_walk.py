@@ -10,7 +10,7 @@ import subprocess
 import sys
 from contextlib import closing
 from dataclasses import replace
-from datetime import date
+from datetime import date, timedelta
 from pathlib import Path
 from queue import SimpleQueue
 from statistics import median
@@ -23,7 +23,7 @@ from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind
-from fieldcam.types.commands import GoTo, Retake, Shoot, StartPreview, StopPreview
+from fieldcam.types.commands import FinishScan, GoTo, Retake, Shoot, StartPreview, StopPreview
 from fieldcam.types.events import (
     AnalysisFailed,
     CameraFailed,
@@ -39,18 +39,18 @@ PATIENCE_S = 300.0
 PREVIEWS = 5
 
 
-def walk(data: Path, captures: int) -> None:
+def walk(data: Path, captures: int, name: str = "Bench", days_ago: str = "0") -> None:
     """Photograph one cluster repeatedly, as the app does, and print a line for each capture."""
     events: SimpleQueue[LiveEvent] = SimpleQueue()
     with open_store(data, DataKind.FIELD) as store:
         store.sign_in("benchmark")
-        block = store.ensure_block(Block("Bench"))
+        block = store.ensure_block(Block(name))
         store.append(Cluster(block, TAG_ID))
         worker, limits = WorkerConfig(None, data=data), WorkerLimits(pair_s=PATIENCE_S)
         config = WalkConfig(
             CameraFinder(data).open, worker, limits, PATIENCE_S, LatestCalibration(store)
         )
-        visit = store.ensure_visit(block, date.today())
+        visit = store.ensure_visit(block, date.today() - timedelta(int(days_ago)))
         with closing(config.start_walk(store, visit, events.put)) as live:
             live.submit(GoTo(TAG_ID))
             for number in range(captures):
@@ -64,7 +64,8 @@ def walk(data: Path, captures: int) -> None:
                     if isinstance(event, Saved):
                         saved_s = perf_counter()
                         live.submit(StopPreview())
-                live.submit(Retake())  # Otherwise the scan would end.
+                # Without the retakes, the scan would end early.
+                live.submit(Retake() if number + 1 < captures else FinishScan())
                 times_s = saved_s - pressed_s, perf_counter() - pressed_s
                 memory_mb = measure_memory_mb(Path("/proc/self"))
                 figures = event.verdict.status, *times_s, rate_hz, memory_mb
@@ -94,12 +95,12 @@ def main(captures: int) -> None:
     from support.emulated_camera.plugged_bus import find_unsupported_reason
     from support.emulated_uvc import ZED, Camera, VideoBus
 
+    from export.simulator import BlockPlan, render_capture
+    from export.simulator.cameras import CameraPreset
     from fieldcam._util.atomic import write_folder_durably
     from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.calibration.rig import RigLens, StereoRig, make_camera_matrix
-    from fieldcam.simulator import BlockPlan, render_capture
     from fieldcam.store.calibrations import get_next_calibration_path
-    from fieldcam.types.cameras import CameraPreset
 
     if reason := find_unsupported_reason():
         sys.exit(f"The camera benchmark is skipped: {reason}.")
@@ -130,6 +131,6 @@ def main(captures: int) -> None:
 
 if __name__ == "__main__":
     if len(sys.argv) > 2:
-        walk(Path(sys.argv[2]), int(sys.argv[1]))
+        walk(Path(sys.argv[2]), int(sys.argv[1]), *sys.argv[3:])
     else:
         main(int(sys.argv[1]) if len(sys.argv) > 1 else 30)

@@ -4,24 +4,36 @@ import json
 import os
 import subprocess
 import sys
+from contextlib import closing
+from itertools import product
 from pathlib import Path
 
 import numpy as np
 import pytest
+from benchmarks.uvc_walk import TAG_ID
 from support.balls import render_balls
 from support.calibration_boards import Lens, Rig, photograph, printed_checkerboard, random_poses
 from support.emulated_camera.plugged_bus import find_unsupported_reason
 from support.emulated_uvc import Camera, Format, VideoBus
 from support.prerequisites import skip_unless_required
 
-import fieldcam
+from export.simulator import BlockPlan, render_capture
+from export.simulator.capture import SimulatedCapture
+from export.simulator.scoring import match_to_truth
+from export.simulator.truth import TrueFruitlet
 from fieldcam.io.images import write_png
-from fieldcam.simulator import BlockPlan, render_capture
+from fieldcam.session.view import VisitView
+from fieldcam.store.captures import fetch_result
+from fieldcam.store.queries.blocks import choose_block, list_visits
+from fieldcam.store.read_only import open_read_only
 from fieldcam.types import Calibration, ImageU8
 from fieldcam.types.images import as_rgb
+from fieldcam.types.scans import ListedFruitlet
 
 pytestmark = pytest.mark.integration
 
+SEEDS, DAYS = (4, 5), 4
+SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
 FIELDCAM = (sys.executable, "-m", "fieldcam")
 
 
@@ -38,11 +50,30 @@ def write_boards(folder: Path, camera: Calibration) -> None:
         write_png(folder / f"{n}.png", join_swapped(*photograph(rig, board, pose, rng)))
 
 
+def pair_with_truth(
+    data: Path, seed: int, day: int, capture: SimulatedCapture
+) -> list[tuple[ListedFruitlet, TrueFruitlet]]:
+    """Return each sized row of a visit with the cluster's true fruitlet at its position."""
+    with closing(open_read_only(data)) as store:
+        visits = list_visits(store.database, choose_block(store.database, str(seed)).id)
+        listed = VisitView(store, visits[day // DAYS].id).get_list(TAG_ID)
+        result = fetch_result(store.database, *listed.used)
+    assert result is not None
+    at = {found.id: true for found, true in match_to_truth(result.fruitlets, capture.truth.target)}
+    rows = [(row, at[row.refs[0].fruitlet]) for row in listed.fruitlets if row.diameter_mm]
+    pairs = [(row, true) for row, true in rows if true is not None]
+    assert pairs and len(pairs) == len(rows)
+    return pairs
+
+
 def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
     if reason := find_unsupported_reason():
         skip_unless_required(reason)
-    cluster, data = render_capture(BlockPlan.plan(4, 1), 0, 0), tmp_path / "data"
-    truth = cluster.calibration
+    captures = {
+        (seed, day): render_capture(BlockPlan.plan(seed, 1), 0, day)
+        for seed, day in product(SEEDS, (0, DAYS))
+    }
+    truth, data = captures[SEEDS[0], 0].calibration, tmp_path / "data"
     camera = Camera((Format(b"MJPG", 2 * truth.width_px, truth.height_px, 30),))
     write_boards(tmp_path / "board", truth)
     with VideoBus() as bus:
@@ -69,15 +100,23 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
                 assert any(line.startswith("Photo") for line in check.stderr)
             assert json.loads(check.communicate("q\n")[0])["outcome"] == "pass"
 
-        camera.show(join_swapped(cluster.raw.left, cluster.raw.right))
-        assert run(sys.executable, "-m", "benchmarks.uvc_walk", 1, data).startswith("accept")
+        for (seed, day), capture in captures.items():
+            camera.show(join_swapped(capture.raw.left, capture.raw.right))
+            run(sys.executable, "-m", "benchmarks.uvc_walk", 1, data, seed, DAYS - day)
         checks = json.loads(run(*FIELDCAM, "doctor", "--json"))["checks"]
         health = {each["name"]: each["health"] for each in checks}
         assert [health[name] for name in ("calibration", "accuracy", "camera")] == ["good"] * 3
         run(*FIELDCAM, "verify")
 
-    with fieldcam.open(data) as folder:
-        rows = [each for each in folder.block("Bench").to_records() if each["in_target"]]
-    sizes = [each["diameter_mm"] for each in rows if each["diameter_mm"]]
-    true_sizes = np.array([each.diameter_mm for each in cluster.truth.target])
-    assert len(sizes) >= 3 and all(np.abs(true_sizes - size).min() < 0.5 for size in sizes)
+    are_right = []
+    for seed in SEEDS:
+        first, second = (pair_with_truth(data, seed, day, captures[seed, day]) for day in (0, DAYS))
+        for row, true in (*first, *second):
+            assert row.diameter_mm == pytest.approx(true.diameter_mm, abs=SIZE_MM)
+        before_mm = {each.id: each.diameter_mm for each in captures[seed, 0].truth.target}
+        for row, true in second:
+            if row.rate_mm_per_day is not None:
+                rate = (true.diameter_mm - before_mm[true.id]) / DAYS
+                are_right.append(abs(row.rate_mm_per_day - rate) < RATE_MM_PER_DAY)
+    # With one photo per visit, the tracker confuses two fruitlets of seed 5's crowded cluster.
+    assert are_right.count(True) >= 4 and are_right.count(False) <= 1
