@@ -12,9 +12,8 @@ from support.terminals import ESCAPE, Terminal
 from support.walks.live import ScriptedCamera
 from torture.long_row import open_row
 
-from fieldcam.camera.simulated import plan_block
+from export.simulator import BlockPlan, render_capture
 from fieldcam.session.walk import LiveWalk
-from fieldcam.simulator import render_capture
 from fieldcam.store.store import Store
 from fieldcam.tui.runner import run_app
 from fieldcam.types import Calibration, EntryId, PixelFormat, RawPair
@@ -36,7 +35,7 @@ class Scenery:
 
 def render(captures: int) -> Scenery:
     """Render clusters of one simulated block, which takes seconds for each."""
-    block = plan_block(1, captures)
+    block = BlockPlan.plan(1, captures)
     shots = [render_capture(block, index, 0) for index in range(captures)]
     return Scenery(shots[0].calibration, [_to_raw_pair(each.raw) for each in shots])
 

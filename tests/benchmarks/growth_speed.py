@@ -12,10 +12,10 @@ from datetime import timedelta
 from pathlib import Path
 from time import perf_counter, process_time
 
+from export.simulator.capture import FIRST_DAY
+from export.simulator.plan import BlockPlan
+from export.simulator.sketch import SketchedVisit, sketch_visits
 from fieldcam.dataset.forecast import forecast_block_cached
-from fieldcam.simulator.capture import FIRST_DAY
-from fieldcam.simulator.plan import BlockPlan
-from fieldcam.simulator.sketch import SketchedVisit, sketch_visits
 from fieldcam.store.captures import build_result_row, get_camera_metadata
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.base import Draft, new_id

@@ -6,7 +6,6 @@ from support.walks.live import make_walk_result
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture
-from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.main import serve
 
 QUICK = (*PYTHON, "-m", "benchmarks.quick")
@@ -23,9 +22,6 @@ class Quick:
 
     def measure_at(self, *_: object) -> None:
         return None
-
-    def analyze_preview(self, *_: object) -> PreviewResult:
-        return PreviewResult((), None)
 
 
 if __name__ == "__main__":
