@@ -39,6 +39,7 @@ nav:
       - how-to/calibrate.md
       - how-to/set-up-a-block.md
       - how-to/walk-a-block.md
+      - how-to/film-a-row.md
       - how-to/use-calipers.md
       - how-to/sync.md
       - how-to/back-up-and-recover.md

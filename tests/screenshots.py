@@ -1,7 +1,6 @@
 """Regenerate the docs' screenshots, the README's recording and the tutorial's output.
 
 `make update-screenshots` runs the demo on a virtual display, and needs Xvfb, xterm and xdotool.
-The views are rendered beforehand, so the recording has the pace of a real camera.
 """
 
 import os
@@ -9,31 +8,29 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
-from functools import partial
 from itertools import pairwise
+from operator import attrgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 
-from benchmarks.hand_walk import DAYS, SEED, CachedOrchard
 from PIL import Image, ImageGrab
 from support.tutorial import TUTORIAL, regenerate_tutorial
 
-from fieldcam.camera.simulated import plan_block
-from fieldcam.dataset.demo_season import sketch_rest, write_season
 from fieldcam.dataset.images import load_rectified_left
+from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
-from fieldcam.session.simulation import OPERATOR, ensure_tagged_block
 from fieldcam.session.view import VisitView
+from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.blocks import list_blocks, list_visits
+from fieldcam.store.queries.history import list_cluster_captures
 from fieldcam.store.read_only import open_read_only
-from fieldcam.store.store import open_store
-from fieldcam.tui.demo import SimulatedRowWalk, run_simulated_visits
-from fieldcam.types import ClusterState, DataKind
+from fieldcam.types import ClusterState
 from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import find_models
 
-CLUSTERS, RECORDED = 40, 2
+RECORDED = 2
+"""The clusters of the second visit that the animation shows."""
 DISPLAY, CELLS, SCREEN_PX = ":73", "120x36", (1200, 720)
 XTERM = (
     *("xterm", "-ti", "vt340", "-tn", "xterm-256color", "-xrm", "*numColorRegisters: 256"),
@@ -42,23 +39,12 @@ XTERM = (
 FRAME_S, MAX_BYTES, PATIENCE_S = 0.2, 2_500_000, 180.0
 
 
-def run_demo(folder: Path) -> None:
-    """Run the demo on views that are already rendered."""
-    with (
-        open_store(folder, DataKind.SIMULATED) as store,
-        closing(CachedOrchard(CLUSTERS)) as orchard,
-    ):
-        store.sign_in(OPERATOR)
-        block = ensure_tagged_block(store, SEED, orchard.row, DAYS)
-        sketch = partial(sketch_rest, folder, block, partial(plan_block, SEED, CLUSTERS))
-        run_simulated_visits(SimulatedRowWalk(store, orchard, block, DAYS, sketch), folder)
-
-
 @contextmanager
 def open_terminal(folder: Path) -> Iterator[None]:
     """Show the demo on the virtual display."""
     os.environ.update(DISPLAY=DISPLAY, LANG="C.UTF-8", XDG_STATE_HOME=str(folder.parent))
-    app = ("env", "COLORTERM=truecolor", sys.executable, "-m", "screenshots", str(folder))
+    demo = (sys.executable, "-m", "fieldcam", "demo", "--data", str(folder))
+    app = ("env", "COLORTERM=truecolor", *demo)
     screen = "{}x{}x24".format(*SCREEN_PX)
     with ExitStack() as stack:
         for command in ("Xvfb", DISPLAY, "-screen", "0", screen), (*XTERM, "-e", *app):
@@ -106,53 +92,51 @@ def save_recording(frames: list[tuple[float, Image.Image]]) -> None:
 
 
 def save_screens(folder: Path) -> None:
-    """Let the hand walk two visits, and save the second, the calipers and the forecast."""
+    """Watch the demo, and save its second visit, the forecast and the Calipers screen."""
 
     def has_scanned(visit: int, clusters: int) -> bool:
         state = load_state(folder, visit)
-        stops = state.route.stops if state else ()
+        stops = state.route.stops[:clusters] if state else ()
         return sum(stop.state is ClusterState.ACCEPTED for stop in stops) >= clusters
 
     sleep(5)
-    record(lambda: has_scanned(0, RECORDED + 1))
-    press("j")
-    record(lambda: load_state(folder, 1))
-    sleep(2.5)
+    while load_state(folder, 1) is None:
+        sleep(0.5)
+    sleep(1)
     frames = record(lambda: has_scanned(1, RECORDED))
-    sleep(FRAME_S)  # The database says that the scan is done before the screen does.
+    sleep(2 * FRAME_S)  # The database says that the scan is done before the screen does.
     frames.append((monotonic(), ImageGrab.grab()))
     save("walk.jpg", frames[-1][1])
-    press("m", "1", "1", "period", "4")
-    sleep(2)
-    save("calipers.jpg")
-    press("Escape", "j")
-    record(lambda: has_scanned(1, CLUSTERS))
+    record(lambda: has_scanned(1, RECORDED + 1))
     sleep(12)
     save("growth.png")
+    press("Escape", "m", "1", "1", "period", "4")
+    sleep(2)
+    save("calipers.jpg")
     save_recording(frames)
 
 
 def save_overlay(folder: Path) -> None:
+    """Save the overlay of the first view on the second visit."""
     with closing(open_read_only(folder)) as store:
-        view = VisitView(
-            store, list_visits(store.database, list_blocks(store.database)[0].id)[1].id
+        block = list_blocks(store.database)[0].id
+        captures = list_cluster_captures(store.database, block, VISITS[1].tag_ids[0])
+        first = min(
+            (each for each in captures if each.day == VISITS[1].day), key=attrgetter("taken_at")
         )
-        shown = view.get_displayed(view.get_route().stops[0].tag_id, view.get_route())
-        assert shown is not None and shown.result is not None
-        left = load_rectified_left(store.database, shown.id, shown.result.calibration)
-    save("overlay.jpg", Image.fromarray(draw_overlay(left, shown.result, find_models().notice)))
+        assert first.result is not None
+        result = fetch_result(store.database, first.result.id)
+        left = load_rectified_left(store.database, first.id, result.calibration)
+    save("overlay.jpg", Image.fromarray(draw_overlay(left, result, find_models().notice)))
 
 
 def main() -> None:
-    with closing(CachedOrchard(CLUSTERS)) as orchard:
-        orchard.render_ahead(RECORDED + 2)
     with TemporaryDirectory() as name:
-        with open_terminal(folder := Path(name) / "row"):
+        with open_terminal(folder := Path(name) / "demo"):
             save_screens(folder)
         save_overlay(folder)
-        write_season(season := Path(name) / "season")
-        TUTORIAL.write_text(regenerate_tutorial(season), encoding="utf-8")
+        TUTORIAL.write_text(regenerate_tutorial(folder), encoding="utf-8")
 
 
 if __name__ == "__main__":
-    run_demo(Path(sys.argv[1])) if sys.argv[1:] else main()
+    main()
