@@ -24,6 +24,7 @@ SWITCH_S = 1.0
 """How long to aim at a cluster that needs no pass, in order to go there."""
 MAX_PASSES, MAX_FAILURES = 2, 2
 """The passes per cluster, and the failed photos in a row, after which the operator must ask."""
+SETTLED_STATES = ClusterState.ACCEPTED, ClusterState.SKIPPED
 MAX_MISSED_PREVIEWS = 10
 """After this many previews without a frame, the camera may point anywhere."""
 
@@ -72,6 +73,8 @@ class CaptureMachine:
         self._dismissed: int | None = None
         """The tag that the operator left with a key, while the camera still points at it."""
         self._closed: set[int | None] = set()
+        self._false_start: int | None = None
+        """The tag of the last pass, if that ended before the camera swung."""
         self.reopened: int | None = None
         """The tag of which the operator last asked for another view, until a key finishes it."""
         self._has_just_finished = False
@@ -191,6 +194,9 @@ class CaptureMachine:
         assert photo is not None
         self._failures = 0 if is_saved else self._failures + 1
         swing = self._pass if photo.tag_id == self.passing else None
+        arc = self._arc if self._arc is not None and self._arc.tag_id == photo.tag_id else None
+        if is_saved and arc is not None:
+            arc.note_photo()
         if not is_saved:
             if self._failures >= MAX_FAILURES:
                 self._end_pass()
@@ -201,9 +207,10 @@ class CaptureMachine:
                 self._orders.append(PassStarted(swing.arc.tag_id))
             if swing.is_complete:
                 self._end_pass()
-        elif self._arc is not None and self._arc.tag_id == photo.tag_id:
+        elif arc is not None:
             self._looks[photo.tag_id] += self._passes[photo.tag_id] > 0
-            self._arc.restart()
+            self._false_start = None
+            arc.restart()
 
     def note_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
@@ -298,7 +305,9 @@ class CaptureMachine:
         return tag_id != self._tag_id or not self._listed.used
 
     def _needs_pass(self, tag_id: int) -> bool:
-        return self._lacks_views(tag_id) and self._passes[tag_id] < MAX_PASSES
+        is_settled = _get_state(self._route, tag_id) in SETTLED_STATES or tag_id in self._closed
+        is_unswung = tag_id == self._false_start and not is_settled
+        return (self._lacks_views(tag_id) or is_unswung) and self._passes[tag_id] < MAX_PASSES
 
     def _needs_look(self) -> bool:
         """Return whether the current scan is analyzed, needs another view, and may get one."""
@@ -322,6 +331,7 @@ class CaptureMachine:
         ended, self._pass = self._pass, None
         if ended is not None and ended.views_deg:
             ended.arc.restart()
+            self._false_start = ended.arc.tag_id if len(ended.views_deg) == 1 else None
             self._orders.append(PassEnded(ended.arc.tag_id, len(ended.views_deg)))
 
     def _lose_sight(self) -> None:

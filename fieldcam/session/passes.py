@@ -122,30 +122,39 @@ class Arc:
         """Whether the camera certainly points at this cluster."""
         self._tag = aim.seen.find_tag(tag_id)
         self._time_s = self._read_s = self._near_s = aim.time_s
-        self._drift = np.zeros(2)
-        """The pan since the tag was last read."""
+        self._drift, self._pan = np.zeros(2), np.zeros(2)
+        """The pan since the tag was last read, and since the last photo."""
+        self._has_rival = False
+        """Whether the last tag that the camera was seen to point at is another one."""
         self._measured_deg, self._measured_parallax = STEP_DEG, STEP_DEG / DEG_PER_PARALLAX
         self.restart()
 
     def restart(self) -> None:
-        """Measure the angle and the pan from the camera's present position."""
-        self.angle_deg, self._step_deg, self._pan = 0.0, 0.0, np.zeros(2)
+        """Measure the angle from the camera's present position."""
+        self.angle_deg, self._step_deg = 0.0, 0.0
         self._mark_deg, self._moved_s = 0.0, self._time_s
         self._anchor = None if self._tag is None else (compute_bearing(self._tag), 0.0)
+
+    def note_photo(self) -> None:
+        """Take note that the present aim is the one that the operator means for this cluster."""
+        self._pan = np.zeros(2)
 
     def advance(self, aim: Aim) -> None:
         """Follow the camera to the next preview."""
         tag, self._time_s = aim.seen.find_tag(self.tag_id), aim.time_s
         self._advance_angle(tag, aim.parallax)
         self._tag, self._pan = tag, self._pan + aim.pan
+        if (aimed := aim.seen.aimed or tag) is not None:
+            self._has_rival = aimed.id != self.tag_id
         if tag is None:
             self._drift = self._drift + aim.pan
-            drift = float(np.hypot(*self._drift))
-            is_near = drift < LEFT_PAN
-            self.is_on_target = drift < (LEFT_PAN if aim.seen.aimed is None else MOVED_PAN)
         else:
-            is_near = self.is_on_target = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
-            self._read_s, self._drift = aim.time_s, np.full(2, 0.0 if is_near else np.inf)
+            is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
+            self._read_s, self._drift = aim.time_s, np.full(2, 0.0 if is_centered else np.inf)
+        drift = float(np.hypot(*self._drift))
+        is_near = drift < LEFT_PAN
+        is_lured = self._has_rival and (self.has_panned or drift > MOVED_PAN)
+        self.is_on_target = is_near and not is_lured
         if is_near:
             self._near_s = aim.time_s
         if abs(self.angle_deg - self._mark_deg) >= STOP_DEG:
@@ -176,7 +185,7 @@ class Arc:
 
     @property
     def has_panned(self) -> bool:
-        """Whether the aim has moved far enough since `restart` to be meant for a neighbor."""
+        """Whether the aim has moved far enough since the last photo to be meant for a neighbor."""
         return bool(np.hypot(*self._pan) > MOVED_PAN)
 
     @property

@@ -184,6 +184,37 @@ def test_walking_on_early_ends_the_pass(operator: Operator, pan: float, seconds:
     assert operator.tags[taken:] == [NEXT] * PASS_VIEWS
 
 
+@pytest.mark.parametrize("step", [None, NextStep.LEFT])
+def test_false_start_does_not_cost_the_pass(operator: Operator, step: NextStep | None) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.walk_to(None), hand.hold(1))
+    if step is not None:
+        operator.answer(step)
+    operator.play(hand.walk_to(TAG, -1.0))
+    operator.scan()
+    assert operator.heard[1::2] == [PassEnded(TAG, 1), PassEnded(TAG, PASS_VIEWS)]
+
+
+@pytest.mark.parametrize("pan", [0.2, 0.3])
+def test_close_neighbor_is_not_photographed_when_its_tag_is_hidden_too(
+    operator: Operator, pan: float
+) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(22, 1), hand.walk_to(NEXT, pan), hand.hold(0.25))
+    taken, hand.is_tag_readable = len(operator.tags), False
+    operator.play(hand.swing(80, 4))
+    assert TAG not in operator.tags[taken:]
+
+
+@pytest.mark.parametrize("is_tag_readable", [False, True])
+def test_short_arc_gives_way_to_a_close_neighbor(operator: Operator, is_tag_readable: bool) -> None:
+    hand = operator.hand
+    operator.play(hand.hold(1), hand.swing(40, 2), hand.walk_to(NEXT, pan=0.2))
+    hand.neighbor = tag(TAG, aside_mm=75) if is_tag_readable else None
+    operator.play(hand.hold(2))
+    assert (operator.tags, operator.machine.subject) == ([TAG] * 3 + [NEXT], NEXT)
+
+
 def test_missing_fruitlet_gets_one_more_look_and_then_no_other(operator: Operator) -> None:
     operator.scan()
     operator.answer(NextStep.LEFT)
