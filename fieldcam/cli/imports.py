@@ -85,6 +85,10 @@ def add_video_options(parser: Parser) -> None:
 def _run_import(arguments: argparse.Namespace) -> None:
     """Run `fieldcam import`: store and analyze a video's or a folder's pairs, and summarize."""
     is_video = arguments.source.is_file()
+    if not arguments.source.exists():
+        raise InputError(
+            f"{arguments.source} does not exist.", "Specify a video or a folder of captures."
+        )
     if arguments.source.is_dir() and (arguments.calibration or arguments.date):
         raise InputError(
             "--calibration and --date are only for a video.",

@@ -8,10 +8,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from datetime import date, datetime, time
+from datetime import date, datetime, time, timedelta
 from pathlib import Path
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
+from fieldcam._util.text import format_count
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.camera.recording import RecordedCamera, read_video_info
 from fieldcam.dataset.importer import (
@@ -52,6 +53,8 @@ from fieldcam.worker.previews import PreviewProcess
 MAX_SHORTFALL_S = 1.5
 """A video that ends this long before its stated duration is truncated."""
 MIRROR_CHECK_EVERY_S = 1.0
+FEW_VIEWS = 3
+"""A cluster with fewer views is reported."""
 STEREO_FAULTS = {ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
 MAX_STEREO_FAULTS = 3
 """If a video's first views all have one of those faults, the rest would only fill the disk."""
@@ -114,6 +117,11 @@ def check_video(path: Path, calibration: Path | None, day: date | None, data: Pa
             f"{path.name} does not state when it was recorded.",
             "Give the day of the walk, as in --date 2026-05-21.",
         )
+    if recording_day(stated) > date.today() + timedelta(days=1):  # Time zones may differ.
+        raise VideoError(
+            f"The date of {path.name}, {recording_day(stated)}, is in the future.",
+            "Give the day of the walk with --date, or correct this computer's clock.",
+        )
     return Video(path, info, calibration, stated)
 
 
@@ -133,7 +141,7 @@ class ViewChooser:
     """The last guide while the camera pointed at each tag."""
     _end_s: float = 0.0
     _mirror_checked_s: float = 0.0
-    _has_read_tag: bool = False
+    has_read_tag: bool = False
 
     def iter_views(self) -> Iterator[tuple[int, SideBySideFrame]]:
         """Yield the tag and the frame of each view.
@@ -143,6 +151,7 @@ class ViewChooser:
         """
         config = WorkerConfig(self.video.calibration, Settings(tag_size_mm=self.tag_size_mm))
         machine = CaptureMachine(self.route)
+        current: int | None = None
         machine.note_camera(is_ready=True)
         machine.set_live(True)
         with (
@@ -153,6 +162,8 @@ class ViewChooser:
             for order in machine.pop_orders():
                 match order:
                     case TakePreview():
+                        if machine.subject != current:
+                            machine.note_walk(self.route, current, FruitletList(), frozenset())
                         if (preview := camera.preview(0)) is None:
                             return
                         seen = previews.analyze(preview, None)
@@ -163,6 +174,7 @@ class ViewChooser:
                         yield tag_id, camera.capture(0)
                         machine.note_outcome(is_saved=True)
                     case MoveTo(tag_id):
+                        current = tag_id
                         machine.note_walk(self.route, tag_id, FruitletList(), frozenset())
                     case PassEnded(tag_id):
                         # Nobody heard a verdict, so the cluster gets no more until it is left.
@@ -174,6 +186,12 @@ class ViewChooser:
             f"Tag {tag_id} has no pass, because it {MISSED_BECAUSE[guide]}."
             for tag_id, guide in sorted(self._guides.items())
             if not self.views[tag_id]
+        ]
+        problems += [
+            f"Tag {tag_id} has only {format_count(views, 'view')}. The swing was short, or the"
+            " video is damaged there."
+            for tag_id, views in sorted(self.views.items())
+            if views < FEW_VIEWS
         ]
         duration_s = self.video.info.duration_s
         if duration_s is not None and duration_s - self._end_s > MAX_SHORTFALL_S:
@@ -192,8 +210,8 @@ class ViewChooser:
 
     def _check_mirror(self, preview: Preview, seen: PreviewResult, mirror: PreviewProcess) -> None:
         """Raise VideoError if a tag is readable in a mirror, before any was readable as it is."""
-        self._has_read_tag |= bool(seen.tags)
-        if self._has_read_tag or preview.time_s < self._mirror_checked_s + MIRROR_CHECK_EVERY_S:
+        self.has_read_tag |= bool(seen.tags)
+        if self.has_read_tag or preview.time_s < self._mirror_checked_s + MIRROR_CHECK_EVERY_S:
             return
         self._mirror_checked_s = preview.time_s
         if mirror.analyze(replace(preview, left=preview.left[:, ::-1]), None).tags:
@@ -241,7 +259,10 @@ def import_video(
                     "Import the video as the stereo camera recorded it.",
                 )
     if not chooser.views.total():
-        problems = chooser.list_problems() or ["No tag could be read."]
+        unaimed = "No tag was near the center of the left half. Check that it is the left camera's."
+        problems = chooser.list_problems() or [
+            unaimed if chooser.has_read_tag else "No tag could be read."
+        ]
         raise VideoError(
             " ".join((f"{video.path.name} shows no pass.", *problems)),
             "Aim at each tag for a second, and then swing around its cluster.",

@@ -89,6 +89,18 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
     assert np.array_equal(np.asarray(cv2.imread(str(saved.left))), frame)
 
 
+def test_cluster_can_be_filmed_again_after_a_false_start(tmp_path: Path) -> None:
+    frames = list(read_frames(DEMO, 0, 50))
+    video = write_video(tmp_path / "walk.avi", [*frames[:11], *[frames[0]] * 8, *frames])
+    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * (1 + PASS_VIEWS)
+
+
+def test_cluster_with_few_views_is_reported(tmp_path: Path, capsys: Capture) -> None:
+    video = write_video(tmp_path / "walk.avi", read_frames(DEMO, 0, 11))
+    assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.OK
+    assert "Tag 8 has only 1 view." in capsys.readouterr().out
+
+
 def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys: Capture) -> None:
     with open_store(tmp_path / "data", DataKind.FIELD) as store:
         route = PlannedRoute((PlannedStop("1", 30),), ())
@@ -108,6 +120,7 @@ SPOILED: dict[str, Callable[[ImageU8], ImageU8]] = {
     "is mirrored": lambda frame: frame[:, ::-1],
     "is not side by side": lambda frame: frame[:, :1440],
     "has frames of 1440 x 540": lambda frame: frame[::2, ::2],
+    "No tag was near the center": lambda frame: np.roll(frame, -300, axis=1),
     "No tag could be read": lambda frame: frame // 255,
 }
 
@@ -147,6 +160,8 @@ def test_date_comes_from_the_option_or_the_container_and_never_from_the_file(
         assert check_video(video, CALIBRATION, date(2026, 5, 30), tmp_path).day == date(2026, 5, 30)
     with pytest.raises(VideoError, match="--date"):
         check_video(undated, CALIBRATION, None, tmp_path)
+    with pytest.raises(VideoError, match="future"):
+        check_video(dated, CALIBRATION, date(2962, 5, 21), tmp_path)
 
 
 @pytest.mark.parametrize("matrix", [(0, 1, 0, -1, 0), (-1, 0, 0, 0, -1)], ids=["90", "180"])
