@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import date
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -15,7 +15,14 @@ from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.dataset.videos import Video
-from fieldcam.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
+from fieldcam.demo.block import (
+    OPERATOR,
+    VISITS,
+    choose_new_name,
+    count_sample_clusters,
+    create_block,
+    open_visit,
+)
 from fieldcam.demo.headless import finish_visit
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.setup import WalkSetup
@@ -26,19 +33,20 @@ from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
 from fieldcam.tui.app import FieldcamApp
+from fieldcam.tui.appearance import Switch
 from fieldcam.tui.runner import run_app
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.notices import Notice
-from fieldcam.types import DataKind, EntryId
+from fieldcam.types import DataKind, EntryId, events
 from fieldcam.types.events import Listener
 from fieldcam.types.state import WalkState, WorkerConfig
 from fieldcam.vision.model_registry import find_models
 
-PLAYING = "Visit {visit} of 2: a rendered video, all lit like flash photos. {samples}"
-SAMPLES = "The other {count} clusters are samples."
-BASIS = "Three clusters were measured in the video. The other {count} are samples from a table."
-PAUSED = "Paused. Press P to go on."
+PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
+BASIS = "Three clusters are from the video. The other {count} are samples from a table."
+PAUSED = "Paused. Press P to go on, or Ctrl+R to start again."
+ENDED = "The video has ended."
 
 
 @dataclass(slots=True)
@@ -70,9 +78,9 @@ class DemoRun:
         self.setup.visit = open_visit(self.store, self.block, self.today)
 
     def resume_season(self) -> None:
-        """Go to the last visit of the newest block, which was walked before."""
-        self.block, self.visit_index = choose_block(self.store.database, None).id, len(VISITS) - 1
-        self.setup.block = self.block
+        """Go to the last visit of the newest block that was walked twice."""
+        self.block = choose_block(self.store.database, None, len(VISITS)).id
+        self.visit_index, self.setup.block = len(VISITS) - 1, self.block
         self.setup.visit = self.store.ensure_visit(self.block, self.today)
 
     def start_walk(self, listener: Listener) -> LiveWalk:
@@ -87,7 +95,7 @@ class DemoApp(FieldcamApp):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
-        Binding("ctrl+r", "restart", "Restart", tooltip="Demo: start again"),
+        Binding("ctrl+r", "restart", "Restart", show=False, tooltip="Demo: start again"),
         Binding("g", "growth", "Growth", show=False, id="growth", tooltip="Growth: thin again?"),
     ]
 
@@ -95,6 +103,7 @@ class DemoApp(FieldcamApp):
         """Create the app. If the demo `is_over`, it opens on the recommendation."""
         super().__init__(*arguments, **options)
         self._run, self._is_over, self._is_changing = run, is_over, False
+        self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
         run.playback.on_end = partial(self.call_later, self._go_on)
 
     def _begin_walk(self) -> None:
@@ -120,8 +129,7 @@ class DemoApp(FieldcamApp):
             return
         text = BASIS.format(count=count)
         if isinstance(screen, WalkScreen):
-            samples = SAMPLES.format(count=count) if self.size.width >= 100 else ""
-            text = PLAYING.format(visit=self._run.visit_index + 1, samples=samples)
+            text = PLAYING.format(visit=self._run.visit_index + 1, count=count)
             text = PAUSED if self._run.playback.is_paused else text
         screen.show_notice(Notice(text))
 
@@ -131,6 +139,11 @@ class DemoApp(FieldcamApp):
         if action in ("pause", "restart"):
             return isinstance(screen, WalkScreen if action == "pause" else FullScreen)
         return super().check_action(action, parameters)
+
+    def action_end(self) -> None:
+        """Quit without the usual question, because a demo has no walk to resume."""
+        if isinstance(self.screen, FullScreen):
+            self.exit()
 
     def action_pause(self) -> None:
         """Pause the video, or let it go on."""
@@ -187,18 +200,24 @@ def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
 
 
 def run_replay(path: Path, networks: Path, video: Video) -> None:
-    """Play any video into the walk of a block that is named after it, until the user quits."""
+    """Play any video into the walk of a new block that is named after it, until the user quits."""
     with open_numbered_store(path, DataKind.FIELD) as store:
         lines = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
         store.sign_in(OPERATOR)
-        block = store.ensure_block(Block(f"Replay of {video.path.parent.resolve().name}"))
-        config = WalkConfig(
-            partial(RecordedCamera, video.path, video.started_at, Playback()),
-            WorkerConfig(video.calibration, data=networks),
-            calibration=store_fixed_calibration(store, video.calibration),
-            frame_s=0.0,
-        )
-        start = partial(config.start_walk, store, store.ensure_visit(block, video.day))
+        name = choose_new_name(store, f"Replay of {video.path.stem}")
+        visit = store.ensure_visit(store.ensure_block(Block(name)), video.day)
+
+        def start(listener: Listener) -> LiveWalk:
+            # The end is reported for each preview after the last, and is announced only once.
+            playback = Playback(on_end=cache(partial(listener, events.Done(ENDED))))
+            config = WalkConfig(
+                partial(RecordedCamera, video.path, video.started_at, playback),
+                WorkerConfig(video.calibration, data=networks),
+                calibration=store_fixed_calibration(store, video.calibration),
+                frame_s=0.0,
+            )
+            return config.start_walk(store, visit, listener)
+
         run_app(start, lines, models=find_models(networks))
 
 

@@ -64,13 +64,18 @@ class RecordedVisit:
 VISITS = tuple(map(RecordedVisit, DAYS))
 
 
-def create_block(store: Store) -> EntryId:
-    """Create the block with its route, crop plan and spray.
+def choose_new_name(store: Store, name: str) -> str:
+    """Return a block name that is not in use, by adding a number if necessary.
 
-    Nothing is ever deleted from a data folder, so each run of the demo gets a block of its own.
+    Nothing is ever deleted from a data folder, so each run of a video gets a block of its own.
     """
-    names = (NAME if run == 1 else f"{NAME} {run}" for run in count(1))
-    name = next(each for each in names if find_block(store.database, each) is None)
+    names = (name if run == 1 else f"{name} {run}" for run in count(1))
+    return next(each for each in names if find_block(store.database, each) is None)
+
+
+def create_block(store: Store) -> EntryId:
+    """Create a new block with the route, the crop plan and the spray."""
+    name = choose_new_name(store, NAME)
     recorded = (PlannedStop("1", tag_id) for tag_id in VISITS[0].tag_ids)
     sampled = (PlannedStop(row["tree"], int(row["tag"])) for row in _read_samples())
     route = PlannedRoute(tuple(dict.fromkeys((*recorded, *sampled))), ())

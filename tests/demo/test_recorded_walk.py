@@ -13,7 +13,7 @@ from support.tutorial import OUTPUT, TUTORIAL, regenerate_tutorial
 
 from fieldcam.cli import main
 from fieldcam.demo import headless
-from fieldcam.demo.app import iter_gps_notices
+from fieldcam.demo.app import DemoRun, iter_gps_notices
 from fieldcam.demo.block import FOLDER, VISITS, create_block
 from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode, StorageFullError
@@ -128,6 +128,16 @@ def test_season_without_a_terminal_names_its_folder(
     assert json.loads(capsys.readouterr().out) == {"simulated": True, "data": str(folder)}
     assert main(["--data", str(folder), "verify"]) == ExitCode.OK
     assert main(["--data", str(tmp_path), "demo", "--season", "--json"]) == ExitCode.BAD_INPUT
+
+
+def test_season_is_the_finished_block_even_after_a_restart(
+    walked_demo: WalkedDemo, tmp_path: Path
+) -> None:
+    with open_store(copytree(walked_demo.folder, tmp_path / "season"), DataKind.SIMULATED) as store:
+        (finished,), run = list_blocks(store.database), DemoRun(store, tmp_path)
+        run.begin(0)
+        run.resume_season()
+    assert run.block == finished.id
 
 
 def test_gps_receiver_is_ignored_with_a_notice() -> None:
