@@ -91,7 +91,7 @@ class DemoRun:
 
 
 class DemoApp(FieldcamApp):
-    """The app that plays both visits by itself, and ends on the recommendation."""
+    """The app that plays both visits without a key, and ends on the recommendation."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("p", "pause", "Pause", tooltip="Demo: pause, or go on"),
@@ -113,6 +113,14 @@ class DemoApp(FieldcamApp):
     def on_mount(self) -> None:
         """Keep the caption on whichever screen is shown."""
         self.screen_change_signal.subscribe(self, lambda _: self.call_after_refresh(self._caption))
+
+    def _handle_walk_event(self, event: events.LiveEvent) -> None:
+        """Linger after a pass until its verdict is there, as an operator would."""
+        super()._handle_walk_event(event)
+        is_waiting = self.state is not None and self.state.waiting > 0
+        playback, has_ended = self._run.playback, isinstance(event, events.PassEnded)
+        is_between_passes = playback.is_slow and not isinstance(event, events.PassStarted)
+        playback.is_slow = is_waiting and (has_ended or is_between_passes)
 
     def _show_state(self, state: WalkState) -> None:
         if self._is_changing:  # A walk that is being closed reports its analysis as stopped.
@@ -156,7 +164,7 @@ class DemoApp(FieldcamApp):
         self._change_visit(0)
 
     def _go_on(self) -> None:
-        """At the end of a video, go to the next visit or the forecast once all is analyzed."""
+        """Go from the end of a video to the next visit or the forecast, once all is analyzed."""
         is_walking = bool(self.screen_stack) and isinstance(self.screen, WalkScreen)
         if self.state is None or self.state.waiting or self._is_over or not is_walking:
             return
