@@ -1,6 +1,6 @@
 """The one owner of the capture state: what the camera does next, and under which tag.
 
-`CaptureMachine` has no clock, thread, camera or store. It is told what has happened, and it answers
+`CaptureMachine` has no clock, thread, camera or store. It receives what has happened, and answers
 with orders. A live walk and the import of a video both drive it. Its rules are:
 
 - Each `TakePhoto` gets exactly one outcome, and no other photo is ordered until then.

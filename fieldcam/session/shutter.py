@@ -1,6 +1,6 @@
-"""The camera thread, which takes the previews and photos that it is told to, and saves the photos.
+"""The camera thread, which takes the requested previews and photos, and saves the photos.
 
-It decides nothing. It answers each request once, and reopens a lost camera by itself.
+It decides nothing. It answers each request once, and reopens a lost camera automatically.
 """
 
 import threading

@@ -136,7 +136,7 @@ class LiveWalk:
         """Save any requested capture and stop. Unanalyzed captures stay pending in the store."""
         self._verifier.close()
         self._sync.close()
-        # A press must reach the camera thread before that is told to stop.
+        # A press must reach the camera thread before that thread is stopped.
         self._inbox.put(caught_up := threading.Event())
         if self._thread.is_alive():
             caught_up.wait(CLOSE_TIMEOUT_S)
