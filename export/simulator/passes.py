@@ -124,7 +124,8 @@ class SimulatedPass:
         backdrop = cv2.warpAffine(
             light.backdrop, shift, (width, height), borderMode=cv2.BORDER_REFLECT
         )
-        sun = light.sun and replace(light.sun, position_mm=turn @ light.sun.position_mm)
+        if (sun := light.sun) is not None:
+            sun = replace(sun, position_mm=np.asarray(turn @ sun.position_mm, np.float32))
         return replace(light, backdrop=np.asarray(backdrop, np.float32), sun=sun)
 
     def _blur(self, view: CameraView, time_s: float, exposure_s: float) -> CameraView:
@@ -133,8 +134,8 @@ class SimulatedPass:
             return view
         before, after = (self.compute_pose(time_s + side * exposure_s / 2) for side in (-1, 1))
         height, width = view.depth_mm.shape
-        pixels = np.stack(np.meshgrid(np.arange(width), np.arange(height)), axis=-1)
-        pixels = pixels.astype(np.float32)
+        grid = np.meshgrid(np.arange(width), np.arange(height))
+        pixels = np.stack(grid, axis=-1).astype(np.float32)
         seen_mm = self.calibration.back_project(pixels, np.minimum(view.depth_mm, SKY_MM))
         scene_mm = np.asarray((seen_mm - before.translation_mm) @ before.rotation, np.float32)
         flow_px = self.calibration.project(after.apply(scene_mm)) - pixels
@@ -142,7 +143,7 @@ class SimulatedPass:
         for along in np.linspace(-0.5, 0.5, BLUR_SAMPLES, dtype=np.float32):
             x, y = np.moveaxis(pixels + along * flow_px, -1, 0).astype(np.float32)
             radiance += cv2.remap(view.radiance, x, y, cv2.INTER_CUBIC, None, cv2.BORDER_REPLICATE)
-        return replace(view, radiance=radiance.clip(0) / BLUR_SAMPLES)
+        return replace(view, radiance=np.asarray(radiance.clip(0) / BLUR_SAMPLES, np.float32))
 
 
 def is_panning(time_s: float) -> bool:
@@ -167,4 +168,4 @@ def _render_side(renderer: Renderer, camera_x_mm: float) -> CameraView:
     inside_px = np.minimum.outer(np.minimum(rows, rows[::-1]), np.minimum(columns, columns[::-1]))
     weight = np.minimum(inside_px / FEATHER_PX, 1)[..., None]
     radiance = weight * sharp.radiance + (1 - weight) * coarse.radiance[region.slices]
-    return coarse.overlay(replace(sharp, radiance=radiance))
+    return coarse.overlay(replace(sharp, radiance=np.asarray(radiance, np.float32)))
