@@ -19,15 +19,15 @@ from fieldcam.demo.block import (
     OPERATOR,
     VISITS,
     choose_new_name,
+    configure_video_walk,
     count_sample_clusters,
     create_block,
     open_visit,
 )
 from fieldcam.demo.headless import finish_visit
-from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.view import WalkView
-from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.session.walk import LiveWalk
 from fieldcam.store.queries.blocks import choose_block
 from fieldcam.store.recovery.startup import run_startup_check
 from fieldcam.store.rows.orchard import Block
@@ -40,7 +40,7 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind, EntryId, events
 from fieldcam.types.events import Listener
-from fieldcam.types.state import WalkState, WorkerConfig
+from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import find_models
 
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
@@ -218,12 +218,8 @@ def run_replay(path: Path, networks: Path, video: Video) -> None:
         def start(listener: Listener) -> LiveWalk:
             # The end is reported for each preview after the last, and is announced only once.
             playback = Playback(on_end=cache(partial(listener, events.Done(ENDED))))
-            config = WalkConfig(
-                partial(RecordedCamera, video.path, video.started_at, playback),
-                WorkerConfig(video.calibration, data=networks),
-                calibration=store_fixed_calibration(store, video.calibration),
-                frame_s=0.0,
-            )
+            camera = partial(RecordedCamera, video.path, video.started_at, playback)
+            config = configure_video_walk(store, camera, video.calibration, networks)
             return config.start_walk(store, visit, listener)
 
         run_app(start, lines, models=find_models(networks))

@@ -4,7 +4,7 @@
 """
 
 import csv
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from functools import partial
@@ -56,12 +56,19 @@ class RecordedVisit:
     def configure_walk(self, store: Store, networks: Path, playback: Playback) -> WalkConfig:
         """Return a walk whose camera is the video. `networks` may hold custom networks."""
         camera = partial(RecordedCamera, self.video, self.started_at, playback, simulated=True)
-        calibration = store_fixed_calibration(store, CALIBRATION)
-        analysis = WorkerConfig(CALIBRATION, data=networks)
-        return WalkConfig(camera, analysis, calibration=calibration, frame_s=0.0)
+        return configure_video_walk(store, camera, CALIBRATION, networks)
 
 
 VISITS = tuple(map(RecordedVisit, DAYS))
+
+
+def configure_video_walk(
+    store: Store, open_camera: Callable[[], RecordedCamera], calibration: Path, networks: Path
+) -> WalkConfig:
+    """Return a walk on a video, which has a fixed calibration and sets its own frame rate."""
+    stored = store_fixed_calibration(store, calibration)
+    analysis = WorkerConfig(calibration, data=networks)
+    return WalkConfig(open_camera, analysis, calibration=stored, frame_s=0.0)
 
 
 def choose_new_name(store: Store, name: str) -> str:
