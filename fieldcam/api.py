@@ -54,8 +54,8 @@ from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.dataset.block_report import Progress
-    from fieldcam.io.calipers.tables import CaliperTable
     from fieldcam.report.block_forecast import BlockForecast
+    from fieldcam.spreadsheets.calipers import CaliperTable
     from fieldcam.store.read_only import ReadOnlyStore
     from fieldcam.vision.pipeline import Pipeline
 
@@ -648,9 +648,9 @@ def read_calipers(
         >>> list(calipers.to_records()[0])
         ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
     """
-    from fieldcam.io.calipers import tables
+    from fieldcam.spreadsheets import calipers
 
-    table = tables.read_calipers(
+    table = calipers.read_calipers(
         _check_path("path", path),
         _check_days("dates", dates),
         block=None if block is None else str(block),

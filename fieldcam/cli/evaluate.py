@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sqlite_utils import Database
 
     from fieldcam.dataset.evaluation import Reanalyzer
-    from fieldcam.io.calipers.tables import CaliperTable
+    from fieldcam.spreadsheets.calipers import CaliperTable
     from fieldcam.tracking.evaluation import Evaluation, NamedCluster
 
 HTML_REASON = "the report is an HTML page"
@@ -79,7 +79,7 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
 
 def _read_table(arguments: argparse.Namespace) -> CaliperTable:
     """Read the table given with `--calipers`, which must hold named caliper sizes."""
-    from fieldcam.io.calipers.tables import read_calipers
+    from fieldcam.spreadsheets.calipers import read_calipers
     from fieldcam.types import SizeSource
 
     answers = frozenset([Question.BLANK.answers[arguments.blank]] if arguments.blank else ())

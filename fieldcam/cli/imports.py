@@ -350,9 +350,9 @@ def register_route(commands: Subparsers[Parser]) -> None:
 
 def _run_route_import(arguments: argparse.Namespace) -> None:
     """Run `fieldcam route import`: store a table's tree and tag order as a block's route."""
-    from fieldcam.io.route_table import read_route
     from fieldcam.session.blocks import check_season, import_route
     from fieldcam.session.errors import SetupConfirmationError
+    from fieldcam.spreadsheets.routes import read_route
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.rows.orchard import Block
     from fieldcam.store.store import open_store

@@ -13,7 +13,6 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
-from fieldcam.io.calipers.tables import CaliperTable
 from fieldcam.report.evaluation_notes import (
     explain_unmatched_days,
     explain_withheld_forecasts,
@@ -22,6 +21,7 @@ from fieldcam.report.evaluation_notes import (
 )
 from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.session.caliper_sheet import load_caliper_record
+from fieldcam.spreadsheets.calipers import CaliperTable
 from fieldcam.store.clusters import load_block_rows, load_records
 from fieldcam.store.queries.blocks import list_visits
 from fieldcam.store.queries.calipers import list_caliper_sizes

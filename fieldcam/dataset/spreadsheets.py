@@ -20,12 +20,12 @@ from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.io.calipers.ledger import is_positional
 from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.spreadsheets.ledger import is_positional
 from fieldcam.types import SprayRecord
 
 if TYPE_CHECKING:
-    from fieldcam.io.calipers.tables import CaliperTable
+    from fieldcam.spreadsheets.calipers import CaliperTable
 
 LIST_NAME = "spreadsheets.json"
 
@@ -112,7 +112,7 @@ def save_spreadsheet(data: Path, sheet: Spreadsheet) -> None:
 
 def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     """Read a spreadsheet's sizes, raising InputError as `read_calipers` does."""
-    from fieldcam.io.calipers.tables import read_calipers  # The app starts faster without it.
+    from fieldcam.spreadsheets.calipers import read_calipers  # The app starts faster without it.
 
     return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group, roles=sheet.load_roles())
 

@@ -1,1 +1,1 @@
-"""File input and output: images, tables, exchange formats and atomic writes."""
+"""File input and output: images, videos, CSV, COCO and PLY."""

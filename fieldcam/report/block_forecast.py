@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from fieldcam.growth.report import GrowthReport
-from fieldcam.io.calipers.summary import TableSummary
+from fieldcam.spreadsheets.summary import TableSummary
 
 if TYPE_CHECKING:  # The module loads SciPy, which the app must not do at startup.
     from fieldcam.growth.trees import TreeForecast

@@ -20,7 +20,6 @@ from fieldcam.growth.recommendation import (
 )
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.io.calipers.summary import TableSummary
 from fieldcam.report.growth_warnings import (
     ANSWERS,
     QUESTIONS,
@@ -28,6 +27,7 @@ from fieldcam.report.growth_warnings import (
     format_day,
     format_warning,
 )
+from fieldcam.spreadsheets.summary import TableSummary
 
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
 LABEL_WIDTH = 8

@@ -6,8 +6,8 @@ from textwrap import dedent
 
 import pytest
 
-from fieldcam.io.calipers.tables import read_calipers
-from fieldcam.io.route_table import read_route
+from fieldcam.spreadsheets.calipers import read_calipers
+from fieldcam.spreadsheets.routes import read_route
 from fieldcam.types import Presence
 
 GUIDE = Path(__file__).resolve().parents[2] / "docs/reference/file-formats.md"

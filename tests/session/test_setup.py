@@ -9,9 +9,9 @@ import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.io.route_table import read_route
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import SetupState, WalkSetup, to_visit_date
+from fieldcam.spreadsheets.routes import read_route
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.walks import load_route
 from fieldcam.store.rows.base import Moment

@@ -9,8 +9,8 @@ from support.sync import Laptop, Office
 from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.io.route_table import read_route
 from fieldcam.session.setup import WalkSetup
+from fieldcam.spreadsheets.routes import read_route
 from fieldcam.store.queries.blocks import find_block, get_trees, list_blocks
 from fieldcam.store.rows.orchard import Block, Operator, Tree
 from fieldcam.store.store import Store

@@ -10,11 +10,11 @@ from fieldcam.growth.recommendation import Recommendation, RecommendationCode
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.io.calipers.summary import TableSummary
 from fieldcam.io.output import Json, round_optional
 from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import HEADLINES, format_condition, format_reason
 from fieldcam.report.growth_warnings import format_choice, format_warning
+from fieldcam.spreadsheets.summary import TableSummary
 
 _VERDICTS = {
     RecommendationCode.THIN_AGAIN: "too_many",

@@ -9,7 +9,6 @@ from textual.app import App
 
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
-from fieldcam.io.route_table import read_route
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import (
     MAX_TREES,
@@ -20,6 +19,7 @@ from fieldcam.session.setup import (
     check_trees,
     format_typical_load,
 )
+from fieldcam.spreadsheets.routes import read_route
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FileDialog

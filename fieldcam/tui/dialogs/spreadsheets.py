@@ -20,11 +20,11 @@ from fieldcam._util.text import format_count
 from fieldcam.dataset.seasons import Season
 from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
-from fieldcam.io.calipers.blank import build_blank_workbook
-from fieldcam.io.calipers.ledger import IGNORE, KEEP, LATERAL, STRUCK
-from fieldcam.io.calipers.summary import TableSummary
 from fieldcam.report.growth_text import reading_lines
 from fieldcam.session.setup import MAX_SAMPLED_TREES
+from fieldcam.spreadsheets.blank_sheet import build_blank_workbook
+from fieldcam.spreadsheets.ledger import IGNORE, KEEP, LATERAL, STRUCK
+from fieldcam.spreadsheets.summary import TableSummary
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FileDialog
@@ -142,7 +142,7 @@ async def _correct(
     app: App[object], sheet: Spreadsheet, problem: str, days: Sequence[date], today: date
 ) -> Spreadsheet | None:
     """Offer to change a date or the role of any part. `problem` says why the file is unusable."""
-    from fieldcam.io.calipers.tables import list_parts
+    from fieldcam.spreadsheets.calipers import list_parts
 
     roles, parts = sheet.load_roles(), await asyncio.to_thread(list_parts, Path(sheet.path))
     dates = [f"date {day}" for day in days if str(day) not in roles.values()]

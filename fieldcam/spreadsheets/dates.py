@@ -13,7 +13,7 @@ from datetime import MAXYEAR, MINYEAR, date, timedelta
 from enum import StrEnum
 
 from fieldcam.errors import InputError
-from fieldcam.io.tables.sheets import Problems, quote
+from fieldcam.spreadsheets.sheets import Problems, quote
 
 
 class DateOrder(StrEnum):

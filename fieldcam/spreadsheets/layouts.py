@@ -14,19 +14,8 @@ from functools import lru_cache, partial
 
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, MissingDatesError
-from fieldcam.io.calipers.ledger import (
-    FALLEN,
-    IGNORE,
-    KEEP,
-    LATERAL,
-    STRUCK,
-    SUMMARY,
-    Roles,
-    ask_for_role,
-    name_column,
-)
-from fieldcam.io.tables.dates import DateCell, is_date_like
-from fieldcam.io.tables.headers import (
+from fieldcam.spreadsheets.dates import DateCell, is_date_like
+from fieldcam.spreadsheets.headers import (
     ROW,
     TREE,
     UNITS,
@@ -41,7 +30,18 @@ from fieldcam.io.tables.headers import (
     guess_table,
     parse_tree,
 )
-from fieldcam.io.tables.sheets import (
+from fieldcam.spreadsheets.ledger import (
+    FALLEN,
+    IGNORE,
+    KEEP,
+    LATERAL,
+    STRUCK,
+    SUMMARY,
+    Roles,
+    ask_for_role,
+    name_column,
+)
+from fieldcam.spreadsheets.sheets import (
     MAX_QUOTED_CHARS,
     UNCALCULATED,
     Address,

@@ -16,9 +16,9 @@ from openpyxl.styles import Font
 
 import fieldcam
 from fieldcam.errors import InputError, OpenPartsError
-from fieldcam.io.calipers.blank import build_blank_workbook
-from fieldcam.io.calipers.ledger import CellRole, Reason
-from fieldcam.io.calipers.tables import CaliperTable, list_parts, read_calipers
+from fieldcam.spreadsheets.blank_sheet import build_blank_workbook
+from fieldcam.spreadsheets.calipers import CaliperTable, list_parts, read_calipers
+from fieldcam.spreadsheets.ledger import CellRole, Reason
 
 Rows = list[list[Any]]
 DAYS = date(2026, 5, 18), date(2026, 5, 22), date(2026, 5, 26)

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from io import BytesIO
 
-from fieldcam.io.tables.sheets import format_column
+from fieldcam.spreadsheets.sheets import format_column
 
 FRUITLETS, VISITS = 6, 7
 """Clusters rarely keep more than six fruitlets, and the published tools allow seven visits."""

@@ -16,8 +16,8 @@ from dataclasses import replace
 from datetime import date
 
 from fieldcam.growth.visits import BlockVisit, group_visits
-from fieldcam.io.calipers.layouts import Placeholder
-from fieldcam.io.calipers.sizes import FruitOnDay
+from fieldcam.spreadsheets.layouts import Placeholder
+from fieldcam.spreadsheets.sizes import FruitOnDay
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, TableCells
 
 Fruit = tuple[int, str]

@@ -40,7 +40,7 @@ from fieldcam._util.limits import (
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.io.output import unescape_formula
-from fieldcam.io.tables.sheets import (
+from fieldcam.spreadsheets.sheets import (
     UNCALCULATED,
     Address,
     Sheet,

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fieldcam.errors import InputError
-from fieldcam.io.tables.headers import (
+from fieldcam.spreadsheets.headers import (
     ROW,
     TREE,
     FillRule,
@@ -22,8 +22,8 @@ from fieldcam.io.tables.headers import (
     make_tree_names,
     parse_tree,
 )
-from fieldcam.io.tables.readers import read_sheets
-from fieldcam.io.tables.sheets import Problems, parse_whole_number
+from fieldcam.spreadsheets.readers import read_sheets
+from fieldcam.spreadsheets.sheets import Problems, parse_whole_number
 from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
 
 TAG = ("tag", "tag_id", "cluster")

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import date
 from statistics import fmean
 
-from fieldcam.io.calipers.ledger import CellRole, LeftOut
+from fieldcam.spreadsheets.ledger import CellRole, LeftOut
 from fieldcam.types import BlockRecord
 
 

@@ -13,10 +13,10 @@ from support.processes import limit_cpu_time
 
 from fieldcam.errors import InputError
 from fieldcam.io.output import escape_formula, format_csv, unescape_formula
-from fieldcam.io.tables.dates import Calendar, DateCell
-from fieldcam.io.tables.dates import parse_dates as calendar_of
-from fieldcam.io.tables.readers import read_sheets
-from fieldcam.io.tables.sheets import Problems
+from fieldcam.spreadsheets.dates import Calendar, DateCell
+from fieldcam.spreadsheets.dates import parse_dates as calendar_of
+from fieldcam.spreadsheets.readers import read_sheets
+from fieldcam.spreadsheets.sheets import Problems
 
 DAY = date(2026, 5, 10)
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from openpyxl import Workbook
 
 from fieldcam.errors import InputError
-from fieldcam.io.route_table import read_route
+from fieldcam.spreadsheets.routes import read_route
 from fieldcam.types import PlannedStop
 
 EXPECTED = (PlannedStop("1", 10), PlannedStop("1", 11), PlannedStop("2", 20))

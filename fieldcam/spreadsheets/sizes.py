@@ -8,10 +8,10 @@ from statistics import median
 from fieldcam._util.limits import MAX_FRUITS
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
-from fieldcam.io.calipers.layouts import CaliperCell, Placeholder
-from fieldcam.io.tables.dates import Calendar
-from fieldcam.io.tables.headers import make_tree_names
-from fieldcam.io.tables.sheets import Problems, make_table_size_error
+from fieldcam.spreadsheets.dates import Calendar
+from fieldcam.spreadsheets.headers import make_tree_names
+from fieldcam.spreadsheets.layouts import CaliperCell, Placeholder
+from fieldcam.spreadsheets.sheets import Problems, make_table_size_error
 from fieldcam.types import Presence, SizeSource
 
 STRAY_FRACTION = 0.01

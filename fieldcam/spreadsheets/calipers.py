@@ -18,8 +18,10 @@ from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos
-from fieldcam.io.calipers.groups import is_group_heading, select_group
-from fieldcam.io.calipers.layouts import (
+from fieldcam.spreadsheets.dates import Calendar, DateCell, parse_dates
+from fieldcam.spreadsheets.groups import is_group_heading, select_group
+from fieldcam.spreadsheets.headers import Table, TableRow
+from fieldcam.spreadsheets.layouts import (
     FRUIT,
     LAYOUTS_HINT,
     CaliperCell,
@@ -33,7 +35,7 @@ from fieldcam.io.calipers.layouts import (
     list_label_columns,
     parse_cells,
 )
-from fieldcam.io.calipers.ledger import (
+from fieldcam.spreadsheets.ledger import (
     IGNORE,
     CellRole,
     Ledger,
@@ -43,8 +45,10 @@ from fieldcam.io.calipers.ledger import (
     name_column,
     name_position,
 )
-from fieldcam.io.calipers.record import build_record
-from fieldcam.io.calipers.sizes import (
+from fieldcam.spreadsheets.readers import read_sheets
+from fieldcam.spreadsheets.record import build_record
+from fieldcam.spreadsheets.sheets import MAX_PER_PART, Problems
+from fieldcam.spreadsheets.sizes import (
     FruitOnDay,
     check_sizes,
     is_impossible,
@@ -52,12 +56,8 @@ from fieldcam.io.calipers.sizes import (
     name_by_size_rank,
     resolve_cells,
 )
-from fieldcam.io.calipers.summary import TableSummary, summarize_days
-from fieldcam.io.calipers.typos import format_typo
-from fieldcam.io.tables.dates import Calendar, DateCell, parse_dates
-from fieldcam.io.tables.headers import Table, TableRow
-from fieldcam.io.tables.readers import read_sheets
-from fieldcam.io.tables.sheets import MAX_PER_PART, Problems
+from fieldcam.spreadsheets.summary import TableSummary, summarize_days
+from fieldcam.spreadsheets.typos import format_typo
 from fieldcam.types import BlockRecord, SizeSource
 
 Ledgers = Mapping[str | None, Ledger]

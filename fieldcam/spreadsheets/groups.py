@@ -12,11 +12,11 @@ from itertools import pairwise
 
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import SeveralGroupsError
-from fieldcam.io.calipers.layouts import CLUSTER, DATE, is_known_column, visit_columns
-from fieldcam.io.calipers.ledger import IGNORE, ask_for_role, name_position
-from fieldcam.io.tables.dates import is_date_like, strip_time
-from fieldcam.io.tables.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
-from fieldcam.io.tables.sheets import normalize_label, quote
+from fieldcam.spreadsheets.dates import is_date_like, strip_time
+from fieldcam.spreadsheets.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
+from fieldcam.spreadsheets.layouts import CLUSTER, DATE, is_known_column, visit_columns
+from fieldcam.spreadsheets.ledger import IGNORE, ask_for_role, name_position
+from fieldcam.spreadsheets.sheets import normalize_label, quote
 
 MAX_LISTED_GROUPS = 30
 MAX_NAME_WORDS = 4

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from fieldcam._util.limits import MAX_NAME_CHARS, MAX_TITLE_ROWS
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
-from fieldcam.io.tables.dates import is_date_like
-from fieldcam.io.tables.sheets import Sheet, SheetRow, normalize_label, parse_whole_number, quote
+from fieldcam.spreadsheets.dates import is_date_like
+from fieldcam.spreadsheets.sheets import Sheet, SheetRow, normalize_label, parse_whole_number, quote
 
 UNITS = {
     "cm": 10.0,

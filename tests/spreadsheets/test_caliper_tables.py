@@ -21,8 +21,8 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.visits import group_visits
-from fieldcam.io.calipers.tables import CaliperTable, read_calipers
 from fieldcam.report.wide_table import format_wide_table
+from fieldcam.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.types import BlockRecord, Presence, Sighting, SizeSource
 
 FIRST, SECOND = date(2026, 5, 10), date(2026, 5, 14)
@@ -707,7 +707,7 @@ def test_formula_like_tree_name_is_escaped_and_round_trips(tmp_path: Path) -> No
 def test_implausibly_many_fruit_are_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.io.calipers.sizes.MAX_FRUITS", 1_000)
+    monkeypatch.setattr("fieldcam.spreadsheets.sizes.MAX_FRUITS", 1_000)
     rows = "".join(f"{tag},{fruit},8.0,9.0\n" for tag in range(20) for fruit in range(51))
     with pytest.raises(
         InputError, match="has more than 1,000 fruits, which exceeds the limit for one block"

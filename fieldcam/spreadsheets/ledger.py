@@ -14,9 +14,9 @@ from itertools import groupby, pairwise
 from operator import itemgetter
 
 from fieldcam.errors import OpenPartsError
-from fieldcam.io.tables.dates import is_date_like
-from fieldcam.io.tables.headers import Table
-from fieldcam.io.tables.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column, quote
+from fieldcam.spreadsheets.dates import is_date_like
+from fieldcam.spreadsheets.headers import Table
+from fieldcam.spreadsheets.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column, quote
 
 IGNORE, KEEP, STRUCK = "ignore", "keep", "struck-out"
 """The roles that leave a part out and that use struck-out sizes, and the name of those sizes."""

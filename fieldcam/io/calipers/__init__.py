@@ -1,1 +1,0 @@
-"""Import of caliper measurements from spreadsheet tables."""

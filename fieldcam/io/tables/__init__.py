@@ -1,1 +1,0 @@
-"""Reading of hand-made spreadsheets: CSV with any separator, Excel and OpenDocument."""
