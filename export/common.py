@@ -16,9 +16,8 @@ from warnings import catch_warnings, simplefilter
 
 from export.convert.manifest import encode_json
 from fieldcam._util.atomic import to_storage_error, write_durably
-from fieldcam._util.text import format_optional
+from fieldcam._util.text import format_optional, format_table
 from fieldcam.cli.arguments import parse_positive_count
-from fieldcam.cli.console import format_table
 from fieldcam.errors import ExitCode, FieldcamError, InputError
 from fieldcam.vision.model_registry import get_sidecar_path
 

@@ -16,9 +16,8 @@ from statistics import mean
 from export.evaluate.study_captures import DAYS, STUDY, Job, StudySet, make_parser, to_study_date
 from export.evaluate.study_data import build_study_truth, load_study_clusters
 from fieldcam.errors import InputError
-from fieldcam.growth.forecast import Forecast, compute_forecast
-from fieldcam.report.evaluation_page import render_evaluation_page
-from fieldcam.tracking.evaluation import (
+from fieldcam.evaluation.page import render_evaluation_page
+from fieldcam.evaluation.scores import (
     NO_FATES,
     Evaluation,
     NamedCluster,
@@ -26,6 +25,7 @@ from fieldcam.tracking.evaluation import (
     aapd,
     score_results,
 )
+from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import (
     Association,

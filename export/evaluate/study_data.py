@@ -10,8 +10,8 @@ import numpy as np
 
 from export.evaluate.study_captures import DAYS, Job, StudySet, to_study_date
 from export.simulator import ClusterPlan, FruitletPlan
+from fieldcam.evaluation.scores import NamedCluster
 from fieldcam.growth.rates import NOISE
-from fieldcam.tracking.evaluation import NamedCluster
 from fieldcam.tracking.tracks import ClusterVisit, View
 from fieldcam.types import (
     BlockRecord,

@@ -1,11 +1,13 @@
-"""Helpers for formatting and parsing names and numbers."""
+"""Helpers for formatting and parsing names, numbers and tables."""
 
 import math
 import re
 import unicodedata
+from collections.abc import Sequence
 
 from fieldcam.errors import InputError
 
+_NO_BREAK = "\N{NO-BREAK SPACE}"
 _THOUSANDS = re.compile(r"[1-9]\d{0,2}(,\d{3})+", re.ASCII)
 
 
@@ -79,3 +81,25 @@ def parse_decimal(text: str) -> float:
     if math.isnan(value):
         raise InputError(f"{stripped or 'An empty value'} is not a number.")
     return value
+
+
+def sanitize(text: str) -> str:
+    """Replace control characters in a line of untrusted text, such as a device name."""
+    return "".join(each if each.isprintable() or each == _NO_BREAK else "?" for each in text)
+
+
+def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
+    """Format a table. `alignment` has a < or > for each column."""
+    # rich is imported on demand, because most commands print no table.
+    from rich.console import Console
+    from rich.table import Table
+    from rich.text import Text
+
+    table = Table.grid(padding=(0, 2))
+    for side in alignment:
+        table.add_column(justify="left" if side == "<" else "right")
+    for row in rows:
+        table.add_row(*(Text(sanitize(cell)) for cell in row))
+    # Never wrap: scripts read one row per line.
+    lines = Console(width=100_000).render_lines(table, pad=False)
+    return ["".join(segment.text for segment in line).rstrip() for line in lines]

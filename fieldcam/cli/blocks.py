@@ -9,9 +9,10 @@ from dataclasses import asdict
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from fieldcam._util.text import format_table
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
 from fieldcam.cli.common import choose_block, open_data
-from fieldcam.cli.console import emit, emit_either, format_table
+from fieldcam.cli.console import emit, emit_either
 from fieldcam.store.folder import resolve_data_path
 
 if TYPE_CHECKING:

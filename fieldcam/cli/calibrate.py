@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fieldcam._util.text import format_table
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -19,7 +20,7 @@ from fieldcam.cli.arguments import (
     make_plausible_parser,
     parse_positive_count,
 )
-from fieldcam.cli.console import emit_either, format_table, narrate, show_progress
+from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.cli.print_tags import PRINT_HINT
 from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, InputError
 from fieldcam.types.plausibility import BOARD_SQUARE_MM

@@ -2,18 +2,16 @@
 
 import json
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from shutil import get_terminal_size
 from time import monotonic
 from typing import Any, TypeVar
 
 from fieldcam._util import system
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, sanitize
 from fieldcam.errors import OutputError
 
-_NO_BREAK = "\N{NO-BREAK SPACE}"
-_UNLIMITED_WIDTH = 100_000
 PROGRESS_LINES = 10
 """The number of progress lines printed when stderr is not a terminal."""
 MIN_ETA_S = 10.0
@@ -87,30 +85,8 @@ def confirm(question: str) -> bool:
     return sys.stdin.readline().strip().lower() == "yes"
 
 
-def sanitize(text: str) -> str:
-    """Replace control characters in a line of untrusted text, such as a device name."""
-    return "".join(each if each.isprintable() or each == _NO_BREAK else "?" for each in text)
-
-
 def _sanitize_lines(text: str) -> str:
     return "\n".join(map(sanitize, text.split("\n")))
-
-
-def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
-    """Format a table. `alignment` has a < or > for each column."""
-    # rich is imported on demand, because most commands print no table.
-    from rich.console import Console
-    from rich.table import Table
-    from rich.text import Text
-
-    table = Table.grid(padding=(0, 2))
-    for side in alignment:
-        table.add_column(justify="left" if side == "<" else "right")
-    for row in rows:
-        table.add_row(*(Text(sanitize(cell)) for cell in row))
-    # Never wrap: scripts read one row per line.
-    lines = Console(width=_UNLIMITED_WIDTH).render_lines(table, pad=False)
-    return ["".join(segment.text for segment in line).rstrip() for line in lines]
 
 
 def show_progress(items: Iterable[Item], total: int, noun: str) -> Iterator[Item]:

@@ -10,10 +10,10 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING
 
-from fieldcam._util.text import format_count, format_optional
+from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.common import load_verified_models
-from fieldcam.cli.console import emit, emit_either, format_table, is_terminal, narrate
+from fieldcam.cli.console import emit, emit_either, is_terminal, narrate
 from fieldcam.cli.imports import add_video_options
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import InputError

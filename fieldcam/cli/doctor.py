@@ -17,10 +17,11 @@ from uuid import uuid4
 
 from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.text import format_table, sanitize
 from fieldcam._version import __version__
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
-from fieldcam.cli.console import emit_either, format_table, sanitize
+from fieldcam.cli.console import emit_either
 from fieldcam.errors import FieldcamError, UsbLibraryError
 from fieldcam.store.folder import check_not_in_cloud, resolve_data_path
 from fieldcam.types import Calibration

@@ -24,9 +24,9 @@ from fieldcam.growth.assumptions import Assumptions, Question
 if TYPE_CHECKING:
     from sqlite_utils import Database
 
-    from fieldcam.dataset.evaluation import Reanalyzer
+    from fieldcam.evaluation.blocks import Reanalyzer
+    from fieldcam.evaluation.scores import Evaluation, NamedCluster
     from fieldcam.spreadsheets.calipers import CaliperTable
-    from fieldcam.tracking.evaluation import Evaluation, NamedCluster
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"
@@ -63,9 +63,9 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
 
     The `--csv` and `--report` files are also written if requested.
     """
-    from fieldcam.cli.evaluation_text import format_evaluation
-    from fieldcam.dataset.evaluation import evaluate_block
-    from fieldcam.report.documents.evaluation import evaluation_report
+    from fieldcam.evaluation.blocks import evaluate_block
+    from fieldcam.evaluation.documents import evaluation_report
+    from fieldcam.evaluation.text import format_evaluation
 
     _check_targets(arguments)
     table = None if arguments.calipers is None else _read_table(arguments)
@@ -106,7 +106,7 @@ def _read_table(arguments: argparse.Namespace) -> CaliperTable:
 
 def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
     """Return a function that reanalyzes clusters with the SGBM stereo matcher."""
-    from fieldcam.dataset.reanalysis import reanalyze_clusters
+    from fieldcam.evaluation.reanalysis import reanalyze_clusters
     from fieldcam.types import Matcher, Settings
     from fieldcam.vision.pipeline import Pipeline
 
@@ -131,8 +131,8 @@ def _check_targets(arguments: argparse.Namespace) -> None:
 
 def _write_files(arguments: argparse.Namespace, found: Evaluation) -> None:
     from fieldcam._util.atomic import write_target
-    from fieldcam.report.documents.evaluation import evaluation_csv
-    from fieldcam.report.evaluation_page import render_evaluation_page
+    from fieldcam.evaluation.documents import evaluation_csv
+    from fieldcam.evaluation.page import render_evaluation_page
 
     if arguments.csv is not None:
         write_target(arguments.csv, evaluation_csv(found).encode())

@@ -3,8 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import astuple
 
-from fieldcam._util.text import format_count
-from fieldcam.cli.console import format_table
+from fieldcam._util.text import format_count, format_table
 from fieldcam.growth.forecast import count_states
 from fieldcam.growth.report import GrowthReport
 from fieldcam.report.block_forecast import BlockForecast

@@ -6,9 +6,10 @@ import argparse
 from pathlib import Path
 from typing import Any
 
+from fieldcam._util.text import format_table
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json
 from fieldcam.cli.common import check_network
-from fieldcam.cli.console import emit, emit_either, emit_json, format_table, narrate
+from fieldcam.cli.console import emit, emit_either, emit_json, narrate
 from fieldcam.errors import ModelError
 from fieldcam.store.folder import find_data_path, resolve_data_path
 from fieldcam.vision.model_registry import (

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fieldcam._util import system
-from fieldcam._util.text import format_count, format_optional
+from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -23,7 +23,7 @@ from fieldcam.cli.arguments import (
     parse_positive_count,
 )
 from fieldcam.cli.common import choose_block, load_verified_models
-from fieldcam.cli.console import emit, emit_json, format_table, narrate, show_analysis_progress
+from fieldcam.cli.console import emit, emit_json, narrate, show_analysis_progress
 from fieldcam.types import Settings
 
 if TYPE_CHECKING:

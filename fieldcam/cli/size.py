@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import fieldcam
-from fieldcam._util.text import format_count, format_optional
+from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -32,7 +32,7 @@ from fieldcam.cli.common import (
     open_segmenter,
     resolve_tag_size,
 )
-from fieldcam.cli.console import emit, emit_either, emit_json, format_table, narrate
+from fieldcam.cli.console import emit, emit_either, emit_json, narrate
 from fieldcam.errors import InputError
 from fieldcam.io.output import round_all, round_optional
 from fieldcam.types import (

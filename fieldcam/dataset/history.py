@@ -11,7 +11,6 @@ from datetime import date
 from sqlite_utils import Database
 
 from fieldcam.dataset.forecast import load_block_tracks
-from fieldcam.growth.agreement import Agreement, compute_agreement
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.session.view import build_displayed_capture
 from fieldcam.store.captures import fetch_result
@@ -167,8 +166,8 @@ class ClusterHistory:
     shown: DisplayedCapture | None = None
     names: Mapping[int, FruitName] = field(default_factory=dict)
     """The named fruitlets in the displayed capture, by ID."""
-    agreement: Agreement | None = None
-    """The agreement of camera and calipers over the whole block."""
+    paired_mm: tuple[tuple[float, float], ...] = ()
+    """The camera's and the calipers' diameter of each of the block's fruitlets that has both."""
     fruitlets: FruitletList = field(default_factory=FruitletList)
     """The fruitlet list on the day of the displayed capture."""
     earlier: DisplayedCapture | None = None
@@ -211,7 +210,7 @@ def load_history(
         list_annotations(database, block, tag_id, numbers),
         shown and shown.with_numbers(numbers),
         {} if result is None else _collect_names(result.id, sizes, named),
-        compute_agreement([p.camera_mm for p in pairs], [p.calipers_mm for p in pairs]),
+        tuple((p.camera_mm, p.calipers_mm) for p in pairs),
         listed,
         earlier and earlier.with_numbers(numbers),
     )

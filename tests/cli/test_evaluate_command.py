@@ -11,11 +11,11 @@ from support.html import extract_page_text
 from support.walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.cli.evaluation_text import format_fates
-from fieldcam.dataset import evaluation
 from fieldcam.errors import ExitCode
+from fieldcam.evaluation import blocks
+from fieldcam.evaluation.scores import FateScore
+from fieldcam.evaluation.text import format_fates
 from fieldcam.store.rows.fruit import CaliperSize
-from fieldcam.tracking.evaluation import FateScore
 
 pytestmark = pytest.mark.integration
 
@@ -28,7 +28,7 @@ def field(tmp_path: Path) -> Path:
 def test_clusters_in_only_one_source_are_listed(
     capsys: Capture, field: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(evaluation, "MIN_CLUSTERS", 1)
+    monkeypatch.setattr(blocks, "MIN_CLUSTERS", 1)
     table = caliper_table(tmp_path / "calipers.csv")
     rows = table.read_text().splitlines()
     kept = [re.sub(r",12,(\d),.*", r",99,\1,9.0", row) for row in rows]

@@ -11,12 +11,12 @@ from support.cli import Capture, run
 from support.factories.clusters import made_view, ring
 from support.walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 
-from fieldcam.dataset import reanalysis
-from fieldcam.dataset.evaluation import iter_named_clusters
 from fieldcam.errors import ExitCode, StorageError
+from fieldcam.evaluation import reanalysis
+from fieldcam.evaluation.blocks import iter_named_clusters
+from fieldcam.evaluation.scores import NamedCluster
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only
-from fieldcam.tracking.evaluation import NamedCluster
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
 
 SMALLER_MM = 0.3

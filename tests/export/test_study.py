@@ -4,7 +4,7 @@ import pytest
 
 from export.evaluate.study import compute_study_forecast, count_own_rates
 from export.evaluate.study_captures import DAYS, to_study_date
-from fieldcam.tracking.evaluation import NamedCluster
+from fieldcam.evaluation.scores import NamedCluster
 from fieldcam.tracking.tracks import Track, TrackedVisit, build_block_record, make_tracked_cluster
 from fieldcam.types import FruitletRef, Presence, Sighting
 

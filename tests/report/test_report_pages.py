@@ -6,15 +6,15 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from evaluated_block import FOUND
 from mapped_trees import ROWS
+from support.evaluated_block import FOUND
 from support.factories.blocks import Measuring, measured_block
 
 from export.simulator.plan import BlockPlan
+from fieldcam.evaluation.page import render_evaluation_page
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.block_forecast import BlockForecast
-from fieldcam.report.evaluation_page import render_evaluation_page
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.page import bullet_list, element, figure, section, table
 from fieldcam.types import SizeSource

@@ -11,10 +11,10 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 import fieldcam
 from fieldcam.dataset.block_report import forecast_stored_block
-from fieldcam.dataset.evaluation import evaluate_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.dataset.numbers import update_fruitlet_numbers
 from fieldcam.errors import InputError
+from fieldcam.evaluation.blocks import evaluate_block
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.session.actions.dispatch import apply_command

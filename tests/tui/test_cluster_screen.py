@@ -9,7 +9,6 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
 
-from fieldcam.growth.agreement import Agreement
 from fieldcam.session.view import WalkView
 from fieldcam.store.rows.annotations import Decision, FruitletMark, Note, Skip
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
@@ -191,17 +190,17 @@ def test_cluster_without_a_photo_and_block_without_a_route(past: Past) -> None:
 @pytest.mark.parametrize(
     "found, phrase",
     [
-        (None, ""),
+        ([], ""),
         (
-            Agreement(1, 0.1, None),
+            [(8.1, 8.0)],
             "Camera minus caliper, 1 fruitlet: +0.10 mm (19 more needed to be reliable)",
         ),
         (
-            Agreement(20, -0.12, 0.25),
+            [(7.88 + sign * 0.2437, 8.0) for sign in (-1, 1) * 10],
             "Camera minus caliper, 20 fruitlets: -0.12 mm, SD 0.25, 95% -0.61 to +0.37",
         ),
     ],
 )
-def test_agreement_line_text(found: Agreement | None, phrase: str) -> None:
+def test_agreement_line_text(found: list[tuple[float, float]], phrase: str) -> None:
     assert format_agreement(found) == phrase
     assert len(phrase) <= 78

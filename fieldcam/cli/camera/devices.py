@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from fieldcam.cli.console import sanitize
+from fieldcam._util.text import sanitize
 from fieldcam.errors import CameraUnpluggedError, InputError, UnsupportedCameraError
 
 if TYPE_CHECKING:

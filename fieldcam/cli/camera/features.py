@@ -8,9 +8,10 @@ from pathlib import Path
 from textwrap import wrap
 from typing import TYPE_CHECKING
 
+from fieldcam._util.text import format_table, sanitize
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.camera.devices import add_serial, choose_camera
-from fieldcam.cli.console import emit, emit_json, format_table, get_screen_width, narrate, sanitize
+from fieldcam.cli.console import emit, emit_json, get_screen_width, narrate
 from fieldcam.errors import FeatureFileError, UnsupportedCameraError
 
 if TYPE_CHECKING:

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fieldcam._util.text import format_table
 from fieldcam.cli.arguments import (
     Parser,
     Subparsers,
@@ -17,7 +18,7 @@ from fieldcam.cli.arguments import (
     parse_tag_id,
 )
 from fieldcam.cli.camera.devices import CHECK_CABLE
-from fieldcam.cli.console import emit, emit_json, format_table, narrate, show_progress
+from fieldcam.cli.console import emit, emit_json, narrate, show_progress
 from fieldcam.errors import CameraUnpluggedError, DeviceError, InputError, StorageError
 from fieldcam.types import ReasonCode
 

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, format_table, sanitize
 from fieldcam._version import __version__
 from fieldcam.cli.camera.devices import camera_to_dict, format_camera, format_uvc, uvc_to_dict
 from fieldcam.cli.camera.features import format_features
-from fieldcam.cli.console import format_table, get_screen_width, sanitize
+from fieldcam.cli.console import get_screen_width
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.bootstrap import ManifestEntry

@@ -118,7 +118,7 @@ class ClusterScreen(Page):
         self.query_one("#days", Table).fill(
             text.DAY_HEADINGS, map(text.format_day_row, history.days)
         )
-        self.query_one("#agreement", PlainText).update(text.format_agreement(history.agreement))
+        self.query_one("#agreement", PlainText).update(text.format_agreement(history.paired_mm))
         changes = (text.format_annotation(each, numbers) for each in reversed(history.annotations))
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
         shown, day = history.shown, history.earlier and history.earlier.record.day

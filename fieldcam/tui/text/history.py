@@ -1,13 +1,13 @@
 """The text of the Cluster screen: captures, days and annotations."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from statistics import mean
 
 from fieldcam._util.text import format_count, format_interval
 from fieldcam.dataset.history import ClusterDay, FruitName
-from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, Agreement
+from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.text.walk import PRESENCE_LABELS
 from fieldcam.types import Action, ActiveAnnotation, CaptureRecord, EntryId, parse_fruit_number
@@ -62,8 +62,9 @@ def format_fruit_name(fruit: FruitName) -> str:
     return f"{name} {measured}".strip()
 
 
-def format_agreement(found: Agreement | None) -> str:
+def format_agreement(paired_mm: Sequence[tuple[float, float]]) -> str:
     """Format the block's camera-minus-caliper bias, or an empty string without paired data."""
+    found = compute_agreement([mm for mm, _ in paired_mm], [mm for _, mm in paired_mm])
     if found is None:
         return ""
     bias = f"Camera minus caliper, {format_count(found.n, 'fruitlet')}: {found.bias_mm:+.2f} mm"

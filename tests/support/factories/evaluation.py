@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from fieldcam.tracking.evaluation import NamedCluster
+from fieldcam.evaluation.scores import NamedCluster
 from fieldcam.tracking.tracks import ClusterVisit
 from fieldcam.types import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
 from support.factories.clusters import FIRST_DAY, made_view, made_visit, ring

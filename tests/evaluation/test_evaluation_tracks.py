@@ -6,7 +6,7 @@ import pytest
 from support.factories.clusters import track
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.tracking.evaluation import (
+from fieldcam.evaluation.scores import (
     NO_MATCHES,
     AssociationScore,
     FateScore,

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fieldcam.growth.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
+from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 
 SIZES = st.lists(st.floats(3, 30), min_size=2, max_size=30)
 

@@ -1,9 +1,8 @@
 """A sample evaluation for report tests."""
 
-from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
-
-from fieldcam.tracking.evaluation import Evaluation, score_results, summarize_times
+from fieldcam.evaluation.scores import Evaluation, score_results, summarize_times
 from fieldcam.types import BlockRecord, SizeSource
+from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
 
 
 def persist_pct(block: BlockRecord) -> float:

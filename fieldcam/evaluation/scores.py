@@ -9,7 +9,7 @@ from itertools import pairwise
 from operator import add
 from statistics import mean, median
 
-from fieldcam.growth.agreement import (
+from fieldcam.evaluation.agreement import (
     SizePair,
     SizingScore,
     if_reportable,

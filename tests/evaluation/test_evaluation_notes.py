@@ -4,8 +4,8 @@ from datetime import date
 
 import pytest
 
-from fieldcam.growth.agreement import SizePair, score_sizes
-from fieldcam.report.evaluation_notes import (
+from fieldcam.evaluation.agreement import SizePair, score_sizes
+from fieldcam.evaluation.notes import (
     explain_unmatched_days,
     explain_withheld_forecasts,
     explain_withheld_sizes,

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from fieldcam._util.text import format_signed
-from fieldcam.growth.agreement import (
+from fieldcam.evaluation.agreement import (
     SizePair,
     compute_agreement,
     get_paired_sizes,

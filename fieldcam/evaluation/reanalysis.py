@@ -10,9 +10,9 @@ from sqlite_utils import Database
 
 from fieldcam.dataset.reprocess import find_matching_cluster, match_by_overlap
 from fieldcam.errors import ImageReadError, StorageError
+from fieldcam.evaluation.scores import NamedCluster
 from fieldcam.store.queries.captures import get_row
 from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.tracking.evaluation import NamedCluster
 from fieldcam.tracking.tracks import View
 from fieldcam.types import AnalysisResult, FruitletRef, Settings
 from fieldcam.vision.pipeline import Pipeline

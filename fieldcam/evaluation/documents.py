@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from dataclasses import asdict
 
-from fieldcam.growth.agreement import SizePair, SizingScore, only_by_calipers, only_by_camera
+from fieldcam.evaluation.agreement import SizePair, SizingScore, only_by_calipers, only_by_camera
+from fieldcam.evaluation.scores import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
 from fieldcam.io.output import Json, format_csv, round_all, round_optional
-from fieldcam.tracking.evaluation import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
 
 SCHEMA_VERSION = 2
 ALL_DAYS = "all"

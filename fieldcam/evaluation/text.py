@@ -2,10 +2,9 @@
 
 from collections.abc import Iterator
 
-from fieldcam._util.text import format_count, format_interval, format_optional
-from fieldcam.cli.console import format_table
-from fieldcam.growth.agreement import SizingScore, only_by_calipers, only_by_camera
-from fieldcam.tracking.evaluation import CALIPERS_S, Evaluation, FateScore, ResultSetScore, aapd
+from fieldcam._util.text import format_count, format_interval, format_optional, format_table
+from fieldcam.evaluation.agreement import SizingScore, only_by_calipers, only_by_camera
+from fieldcam.evaluation.scores import CALIPERS_S, Evaluation, FateScore, ResultSetScore, aapd
 
 CALIPER_BASELINE = f"the paper's {CALIPERS_S:.0f} s for calipers"
 

@@ -7,14 +7,14 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from evaluated_block import FOUND, evaluated
+from support.evaluated_block import FOUND, evaluated
 from support.factories.evaluation import caliper_block, day, named_cluster
 from support.html import extract_page_text
 
-from fieldcam.cli.evaluation_text import format_evaluation
-from fieldcam.report.documents.evaluation import CSV_COLUMNS, evaluation_csv, evaluation_report
-from fieldcam.report.evaluation_page import render_evaluation_page
-from fieldcam.tracking.evaluation import Evaluation, FateScore, score_results
+from fieldcam.evaluation.documents import CSV_COLUMNS, evaluation_csv, evaluation_report
+from fieldcam.evaluation.page import render_evaluation_page
+from fieldcam.evaluation.scores import Evaluation, FateScore, score_results
+from fieldcam.evaluation.text import format_evaluation
 
 pytestmark = pytest.mark.integration
 

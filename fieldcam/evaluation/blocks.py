@@ -7,18 +7,25 @@ from datetime import date
 from sqlite_utils import Database
 
 from fieldcam.errors import InputError
-from fieldcam.growth.agreement import MIN_CLUSTERS
-from fieldcam.growth.blanks import fill_blanks
-from fieldcam.growth.forecast import compute_forecast
-from fieldcam.growth.typos import exclude_sizes, find_season_typos
-from fieldcam.growth.visits import select_interval
-from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
-from fieldcam.report.evaluation_notes import (
+from fieldcam.evaluation.agreement import MIN_CLUSTERS
+from fieldcam.evaluation.notes import (
     explain_unmatched_days,
     explain_withheld_forecasts,
     explain_withheld_sizes,
     format_year_hint,
 )
+from fieldcam.evaluation.scores import (
+    Evaluation,
+    NamedCluster,
+    Timing,
+    score_results,
+    summarize_times,
+)
+from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.typos import exclude_sizes, find_season_typos
+from fieldcam.growth.visits import select_interval
+from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
 from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.session.caliper_sheet import load_caliper_record
 from fieldcam.spreadsheets.calipers import CaliperTable
@@ -28,13 +35,6 @@ from fieldcam.store.queries.calipers import list_caliper_sizes
 from fieldcam.store.queries.measurements import list_named_fruitlets
 from fieldcam.store.queries.walks import compute_visit_times
 from fieldcam.store.read_only import ReadOnlyStore
-from fieldcam.tracking.evaluation import (
-    Evaluation,
-    NamedCluster,
-    Timing,
-    score_results,
-    summarize_times,
-)
 from fieldcam.tracking.tracks import Association
 from fieldcam.types import BlockRecord, BlockSummary, DataKind, EntryId, FruitletRef, is_pause
 

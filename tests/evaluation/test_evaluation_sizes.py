@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.growth.agreement import (
+from fieldcam.evaluation.agreement import (
     SizePair,
     find_nearby_days,
     get_paired_sizes,
@@ -18,7 +18,7 @@ from fieldcam.growth.agreement import (
     pair_sizes,
     score_sizes,
 )
-from fieldcam.tracking.evaluation import build_ground_truth_records, get_caliper_fruit
+from fieldcam.evaluation.scores import build_ground_truth_records, get_caliper_fruit
 from fieldcam.types import Presence
 
 NAN = float("nan")

@@ -5,7 +5,7 @@ from datetime import date
 from itertools import groupby
 
 from fieldcam._util.text import format_count, format_signed
-from fieldcam.growth.agreement import (
+from fieldcam.evaluation.agreement import (
     MIN_PAIRS_FOR_LIMITS,
     OUTLIER_Z,
     SizePair,
@@ -14,15 +14,14 @@ from fieldcam.growth.agreement import (
     only_by_camera,
     reportable_pct,
 )
-from fieldcam.report.evaluation_plots import (
+from fieldcam.evaluation.plots import (
     Sets,
     plot_bland_altman,
     plot_line_fits,
     plot_size_boxes,
     plot_size_cdfs,
 )
-from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
-from fieldcam.tracking.evaluation import (
+from fieldcam.evaluation.scores import (
     CALIPERS_S,
     Evaluation,
     FateScore,
@@ -30,6 +29,7 @@ from fieldcam.tracking.evaluation import (
     TrackingScore,
     aapd,
 )
+from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 from fieldcam.tracking.tracks import Association
 
 NO_VALUE = "\N{EN DASH}"

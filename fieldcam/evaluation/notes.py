@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Set
 from datetime import date
 
 from fieldcam._util.text import format_count
-from fieldcam.growth.agreement import (
+from fieldcam.evaluation.agreement import (
     MIN_CASES,
     MIN_CLUSTERS,
     MIN_PAIRS_FOR_LIMITS,

@@ -1,0 +1,1 @@
+"""The camera against calipers: the figures, their plots, and their text and page."""
