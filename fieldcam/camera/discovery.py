@@ -10,6 +10,7 @@ from pathlib import Path
 
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.formats.sources import read_serials
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import UsbStereoRig
 from fieldcam.camera.rig.opening import OpenRig, Usb, choose_cameras, open_rig
@@ -24,7 +25,6 @@ from fieldcam.errors import (
     CameraUnpluggedError,
     UsbLibraryError,
 )
-from fieldcam.store.calibrations import find_current_calibration
 
 SYSTEM_USB = Usb()
 

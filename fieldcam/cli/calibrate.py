@@ -325,7 +325,7 @@ def _check_new(out: Path) -> None:
 
 def _get_default_output(arguments: argparse.Namespace) -> Path:
     """Return the folder for a new calibration that the app will use."""
-    from fieldcam.store.calibrations import get_next_calibration_path
+    from fieldcam.calibration.history import get_next_calibration_path
     from fieldcam.store.folder import open_data_folder, resolve_data_path
     from fieldcam.types import DataKind
 

@@ -65,10 +65,10 @@ def register(commands: Subparsers[Parser]) -> None:
 
 def _run_check(arguments: argparse.Namespace) -> None:
     """Measure the balls, and print, plot and store the result."""
+    from fieldcam.calibration.history import find_current_calibration
     from fieldcam.io.capture_folders import read_pair_folder
     from fieldcam.io.images import check_png_target, write_png
     from fieldcam.report.accuracy import accuracy_document, draw_accuracy, format_accuracy
-    from fieldcam.store.calibrations import find_current_calibration
     from fieldcam.vision.accuracy import compute_accuracy
 
     if arguments.plot is not None:

@@ -170,7 +170,7 @@ def _run_self_test(models: Models) -> Check:
 def check_calibration(data: Path) -> Check:
     """Check that the data folder has a current calibration and that it can be loaded."""
     from fieldcam.calibration.formats.readers import load_camera
-    from fieldcam.store.calibrations import find_current_calibration
+    from fieldcam.calibration.history import find_current_calibration
 
     try:
         path = find_current_calibration(data)
@@ -193,7 +193,7 @@ def check_calibration(data: Path) -> Check:
 
 def check_accuracy(data: Path) -> Check:
     """Report the result of `fieldcam check-accuracy` for the current calibration."""
-    from fieldcam.store.calibrations import find_current_calibration
+    from fieldcam.calibration.history import find_current_calibration
     from fieldcam.store.folder import CALIBRATION_SUFFIX, find_database
     from fieldcam.store.queries.captures import find_accuracy_check
     from fieldcam.store.read_only import open_read_only

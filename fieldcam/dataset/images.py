@@ -8,12 +8,12 @@ from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.calibration.rectification import CalibratedCamera, demosaic_pair, load_cached_camera
 from fieldcam.dataset.forecast import CachedCluster
 from fieldcam.errors import CalibrationError, ImageReadError, StorageError
 from fieldcam.io.images import decode_stored
 from fieldcam.report.overlay import render_thumbnail
-from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.captures import fetch_result, load_raw
 from fieldcam.store.queries.measurements import StoredView
 from fieldcam.store.queries.walks import find_saved_capture

@@ -14,6 +14,7 @@ from pathlib import Path
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import format_count
 from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.camera.recording import RecordedCamera, read_video_info
 from fieldcam.dataset.importer import (
     ImportedScan,
@@ -28,7 +29,6 @@ from fieldcam.io.images_raw import validate_image
 from fieldcam.io.pair_files import PairFiles
 from fieldcam.session.capture import CaptureMachine, MoveTo, TakePhoto, TakePreview
 from fieldcam.session.results import CaptureAnalyzer
-from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.queries.blocks import find_block, get_tag_size_mm
 from fieldcam.store.queries.walks import is_planned, list_route_clusters
 from fieldcam.store.rows.orchard import Block

@@ -10,9 +10,9 @@ from pathlib import Path
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.formats.sources import read_serials
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.errors import CalibrationError, FieldcamError, StorageError
-from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.store import Store
 from fieldcam.types import Calibration, SavedCapture
 

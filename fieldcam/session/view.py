@@ -7,8 +7,8 @@ from datetime import date
 
 from sqlite_utils import Database
 
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.errors import StorageError
-from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.clusters import load_fruitlet_list
 from fieldcam.store.connection import get_database_path

@@ -98,9 +98,9 @@ def main(captures: int) -> None:
     from export.simulator import BlockPlan, render_capture
     from export.simulator.cameras import CameraPreset
     from fieldcam._util.atomic import write_folder_durably
+    from fieldcam.calibration.history import get_next_calibration_path
     from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.calibration.rig import RigLens, StereoRig, make_camera_matrix
-    from fieldcam.store.calibrations import get_next_calibration_path
 
     if reason := find_unsupported_reason():
         sys.exit(f"The camera benchmark is skipped: {reason}.")

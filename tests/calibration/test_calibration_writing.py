@@ -17,11 +17,11 @@ from support.recorded_pairs import write_calibration
 from fieldcam._util.atomic import write_folder_durably
 from fieldcam.calibration.formats.readers import load_camera, load_rectified, load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
+from fieldcam.calibration.history import find_current_calibration, get_next_calibration_path
 from fieldcam.calibration.procedure import format_calibration_files
 from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.calibration.solver import Lens, RawStereo, compute_rectified_rig
 from fieldcam.errors import StorageError
-from fieldcam.store.calibrations import find_current_calibration, get_next_calibration_path
 from fieldcam.types import Calibration
 
 

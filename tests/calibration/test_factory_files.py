@@ -14,10 +14,10 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.cameras import CameraPreset
 from fieldcam.calibration.formats.document import SUPPORTED_FORMATS
 from fieldcam.calibration.formats.readers import load_camera, load_stereo_rig
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.calibration.rectification import load_calibrated_camera
 from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.errors import CalibrationError, ExitCode
-from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.types import ImageU8, StereoPair
 
 ZED = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"

@@ -14,13 +14,13 @@ from support.calibration_boards import Rig, photograph, printed_charuco, random_
 
 from fieldcam.calibration.formats.readers import load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
+from fieldcam.calibration.history import find_current_calibration
 from fieldcam.camera import discovery
 from fieldcam.cli import main
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ExitCode
 from fieldcam.io.capture_folders import read_pair_folder
 from fieldcam.io.images import read_image
-from fieldcam.store.calibrations import find_current_calibration
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 
 pytestmark = pytest.mark.integration

@@ -13,11 +13,11 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from export.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
+from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.history import load_block_days, load_cluster_days
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.report.wide_table import format_wide_table
-from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.queries.blocks import list_blocks
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.orchard import Block

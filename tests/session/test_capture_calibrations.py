@@ -10,9 +10,9 @@ import pytest
 from support.recorded_pairs import write_calibration
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
+from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
-from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.queries.walks import find_saved_capture
 from fieldcam.types.commands import FinishScan, Shoot, StartPreview

@@ -11,10 +11,10 @@ from support.emulated_rig import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
 from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.session import shutter
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.captures import load_raw
 from fieldcam.store.connection import fetch_rows
 from fieldcam.store.rows.walk import ObjectRole

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from fieldcam._version import __version__
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
+from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.errors import AnalysisError, FieldcamError
-from fieldcam.store.calibrations import get_next_calibration_path
 from fieldcam.store.captures import fetch_result
 from fieldcam.store.queries.captures import AnalysisConfig
 from fieldcam.store.read_only import open_read_only
