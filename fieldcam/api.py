@@ -171,7 +171,7 @@ def size(
             (H, W, 3) RGB or (H, W) gray. OpenCV reads BGR, so reverse the channels of its arrays.
         right: The right image, of the same size. Omit it with `side_by_side`.
         calibration: A ROS, OpenCV, Kalibr, ZED or depthai calibration file. It is required.
-        side_by_side: Whether `left` holds both views. Such a frame is rectified if the calibration
+        side_by_side: Whether `left` holds both sides. Such a frame is rectified if the calibration
             describes both raw cameras.
         rectify: Whether the images are raw and must be rectified first.
         tag: The AprilTag ID that should be in the image. By default any tag is accepted.
@@ -817,7 +817,7 @@ def open(path: StrPath | None = None) -> DataFolder:
 def _load_pair(
     left: StrPath | ImageU8, right: StrPath | ImageU8 | None, calibration: Path, rectify: bool
 ) -> tuple[StereoPair, Calibration]:
-    """Return the rectified pair and its camera. Without `right`, `left` holds both views."""
+    """Return the rectified pair and its camera. Without `right`, `left` holds both sides."""
     from fieldcam.calibration.rectification import load_calibrated_camera
     from fieldcam.io.images import check_matches_calibration, find_damaged_sides
 

@@ -71,7 +71,7 @@ class Truth:
 
 
 def compute_truth(renderer: Renderer, left: CameraView, right: CameraView) -> Truth:
-    """Compute the ground truth from left and right views that cover the same rows."""
+    """Compute the ground truth from left and right images that cover the same rows."""
     x, y, z = renderer.pose.apply(renderer.scene.tag_center_mm).tolist()
     return Truth(
         tag_id=renderer.scene.tag_id,

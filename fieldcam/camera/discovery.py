@@ -80,7 +80,7 @@ def check_camera_present(data: Path | None) -> None:
 
 
 def find_full_resolution(data: Path | None) -> tuple[int, int] | None:
-    """Return the width and height of each view of the attached UVC camera, or None if none.
+    """Return the width and height of each image of the attached UVC camera, or None if none.
 
     Raises:
         CameraRefusedError: If a USB 2 connection limits the camera to a coarse mode.
@@ -90,7 +90,7 @@ def find_full_resolution(data: Path | None) -> tuple[int, int] | None:
     mode = device.choose_mode()
     if device.is_usb2 and (warning := device.format_warning(mode)):
         raise CameraRefusedError(warning)
-    return mode.view_px
+    return mode.half_px
 
 
 def choose_calibrated_mode(device: UvcDevice, data: Path | None) -> Mode:
@@ -108,7 +108,7 @@ def choose_calibrated_mode(device: UvcDevice, data: Path | None) -> Mode:
         size_px = None
     mode = device.choose_mode(size_px)
     is_coarse = bool(device.format_warning(mode))
-    if size_px is not None and mode.view_px < size_px and device.is_usb2 and is_coarse:
+    if size_px is not None and mode.half_px < size_px and device.is_usb2 and is_coarse:
         raise CameraRefusedError(
             f"{device.name} is on USB 2, where it cannot send the calibrated images of"
             f" {size_px[0]} x {size_px[1]} pixels.",

@@ -42,7 +42,7 @@ class StereoCamera(Protocol):
         ...
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the current view without flash, or None if there is none yet.
+        """Return the current frame without flash, or None if there is none yet.
 
         This raises the same errors as `capture`, and uses no resources unless it is called.
         """

@@ -138,7 +138,7 @@ def register(commands: Subparsers[Parser]) -> None:
         ),
     )
     parser.add_argument(
-        "--side-by-side", action="store_true", help="each image in the folder holds both views"
+        "--side-by-side", action="store_true", help="each image in the folder holds both sides"
     )
     parser.add_argument(
         "--board",

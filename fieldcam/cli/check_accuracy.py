@@ -57,7 +57,7 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     parser.add_argument("--rectify", action="store_true", help="rectify the images first")
     parser.add_argument(
-        "--side-by-side", action="store_true", help="each image in the folder holds both views"
+        "--side-by-side", action="store_true", help="each image in the folder holds both sides"
     )
     parser.add_argument("--plot", type=Path, metavar="PNG", help="where to write the plot")
     add_json(parser)

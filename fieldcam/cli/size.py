@@ -62,7 +62,7 @@ def register_size(commands: Subparsers[Parser]) -> None:
     size.add_argument(
         "--side-by-side",
         action="store_true",
-        help="the one image holds both views, as the camera sent it",
+        help="the one image holds both sides, as the camera sent it",
     )
     size.add_argument(
         "--calibration",

@@ -51,7 +51,7 @@ def load_stored_image(path: Path) -> ImageU8:
     return _decode_in_subprocess(path) if image is None else image
 
 
-def load_raw_view(shown: DisplayedCapture, is_second: bool = False) -> ImageU8:
+def load_raw_image(shown: DisplayedCapture, is_second: bool = False) -> ImageU8:
     """Load a capture's first or second image as in `RawPair`, raising as `load_stored_image`."""
     image = load_stored_image(shown.right if is_second else shown.left)
     pixel_format = shown.record.pixel_format
@@ -64,7 +64,7 @@ def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
     The result is (h, w, 3) RGB at full resolution, and black outside the image. See
     `load_stored_image` for the errors.
     """
-    raw, pixel_format = load_raw_view(shown), shown.record.pixel_format
+    raw, pixel_format = load_raw_image(shown), shown.record.pixel_format
     whole = Region.whole(raw.shape[1], raw.shape[0])
     found, inside = np.zeros((region.height, region.width, 3), np.uint8), region.intersect(whole)
     if not (inside.width and inside.height):
@@ -75,7 +75,7 @@ def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
         found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)
         return found
     if sources.is_swapped:
-        raw = load_raw_view(shown, is_second=True)
+        raw = load_raw_image(shown, is_second=True)
     x, y = sources.x[inside.slices], sources.y[inside.slices]
     needed = Region(int(x.min()), int(y.min()), int(x.max()) + 1, int(y.max()) + 1)
     found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, needed)[

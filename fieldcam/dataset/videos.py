@@ -101,14 +101,14 @@ def check_video(path: Path, calibration: Path | None, day: date | None, data: Pa
             f"There is no calibration for {path.name}.",
             "Give its file with --calibration, or run `fieldcam calibrate` first.",
         )
-    view_px = load_camera(calibration, (width // 2, height)).size_px
-    if info.frame_px != (2 * view_px[0], view_px[1]):
-        is_single = width * view_px[1] == height * view_px[0] or width < 2 * height
+    half_px = load_camera(calibration, (width // 2, height)).size_px
+    if info.frame_px != (2 * half_px[0], half_px[1]):
+        is_single = width * half_px[1] == height * half_px[0] or width < 2 * height
         raise VideoError(
             f"{path.name} {'is not side by side. It has' if is_single else 'has'} frames of"
-            f" {width} x {height} pixels, but the calibration is for two images of {view_px[0]} x"
-            f" {view_px[1]}.",
-            f"Record at {2 * view_px[0]} x {view_px[1]}, or calibrate at the video's resolution.",
+            f" {width} x {height} pixels, but the calibration is for two images of {half_px[0]} x"
+            f" {half_px[1]}.",
+            f"Record at {2 * half_px[0]} x {half_px[1]}, or calibrate at the video's resolution.",
         )
     if day is not None and (stated is None or recording_day(stated) != day):
         stated = datetime.combine(day, time(12)).astimezone()

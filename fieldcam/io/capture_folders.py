@@ -42,7 +42,7 @@ SIDES = ("left", "right")
 _SEPARATORS = "_-. *"
 PAIR_LAYOUT_HINT = (
     "Expected <n>_left.png and <n>_right.png, or the same file names in folders named"
-    " left and right. If each image holds both views, add --side-by-side."
+    " left and right. If each image holds both sides, add --side-by-side."
 )
 IMAGE_SUBFOLDER = "data"
 """The subfolder of each camera's folder in robotics data sets."""

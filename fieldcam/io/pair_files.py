@@ -21,7 +21,7 @@ class PairFiles:
     right: ImageFile
     calibration: bytes
     is_side_by_side: bool = False
-    """Whether `left` and `right` are the same file, which holds both views."""
+    """Whether `left` and `right` are the same file, which holds both sides."""
 
     @property
     def pixel_format(self) -> PixelFormat:
@@ -41,7 +41,7 @@ def read_pair_files(file: CaptureFile) -> PairFiles:
         if width % 2 or width < height:
             raise PairMismatchError(
                 f"{left.name} is not a side-by-side frame.",
-                "Name single views <tag>_<n>_left and <tag>_<n>_right.",
+                "Name single images <tag>_<n>_left and <tag>_<n>_right.",
             )
         calibration = _read_valid_calibration(file.calibration, (width // 2, height))
         return PairFiles(left, left, calibration, is_side_by_side=True)

@@ -40,7 +40,7 @@ class TakePhoto:
 
     tag_id: int | None
     is_followed: bool = False
-    """Whether the live view has followed the cluster since it last read the tag."""
+    """Whether the live preview has followed the cluster since it last read the tag."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +88,7 @@ class CaptureMachine:
 
     @property
     def is_live(self) -> bool:
-        """Whether the live view is on."""
+        """Whether the live preview is on."""
         return self._is_live
 
     @property
@@ -106,7 +106,7 @@ class CaptureMachine:
 
     @property
     def is_pressed_for_next(self) -> bool:
-        """Whether a press means the next cluster, as it does after a scan without a live view."""
+        """Whether a press means the next cluster, as it does after a scan without a preview."""
         return self._has_just_finished and not self._is_watching
 
     @property
@@ -134,7 +134,7 @@ class CaptureMachine:
     # What the operator does.
 
     def set_live(self, is_live: bool, is_automatic: bool = True) -> None:
-        """Turn the live view on or off, and with it automatic photos unless they are off."""
+        """Turn the live preview on or off, and with it automatic photos unless they are off."""
         self._is_live, self._is_automatic = is_live, is_automatic
         if not (is_live and is_automatic):
             self._end_pass()

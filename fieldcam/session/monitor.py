@@ -8,7 +8,7 @@ from pathlib import Path
 from time import time
 
 from fieldcam.errors import FieldcamError
-from fieldcam.session.live_view import PreviewFile, get_preview_folder
+from fieldcam.session.previews import PreviewFile, get_preview_folder
 from fieldcam.session.view import VisitView
 from fieldcam.store.queries.walks import load_resume_state
 from fieldcam.store.read_only import ReadOnlyStore, open_read_only

@@ -32,7 +32,7 @@ from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsT
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.capture import CaptureMachine, MoveTo, Order, TakePhoto, TakePreview
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
-from fieldcam.session.live_view import FRAME_S, LiveView, PreviewFile, get_preview_folder
+from fieldcam.session.previews import FRAME_S, PreviewFeed, PreviewFile, get_preview_folder
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
@@ -87,7 +87,7 @@ class LiveWalk:
         `start_analysis` receives a callback for status changes. `calibration` is stored with each
         capture, and is None if the worker already knows the camera. `another_day` is called before
         each capture and reports whether a new visit may be needed. `find_gps` is polled until it
-        finds a receiver. `previews` analyzes the live view, whose frames are at least `frame_s`
+        finds a receiver. `previews` analyzes the live preview, whose frames are at least `frame_s`
         apart.
         """
         self._store, self._notify, self._check_date = store, listener, another_day
@@ -106,7 +106,7 @@ class LiveWalk:
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
         shared = PreviewFile(get_preview_folder(store.folder.path))
-        self._live_view = LiveView(shared, listener, frame_s)
+        self._previews = PreviewFeed(shared, listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
@@ -145,7 +145,7 @@ class LiveWalk:
         self._inbox.put(None)
         self._thread.join()
         self._gps.close()
-        self._live_view.clear()
+        self._previews.clear()
 
     def _handle(self, command: c.Command, confirmed: bool = False) -> None:
         """Run an operator command and report its outcome, refusal or need for confirmation."""
@@ -172,7 +172,7 @@ class LiveWalk:
                 return ""
             case c.StopPreview():
                 self._machine.set_live(False)
-                self._live_view.clear()
+                self._previews.clear()
                 return ""
             case c.Shoot():
                 self._press(confirmed)
@@ -285,11 +285,11 @@ class LiveWalk:
         if (preview := answer.preview) is None:
             self._machine.note_preview(None)
         elif cue := self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready):
-            self._live_view.show(events.Previewed(preview.left, cue))
+            self._previews.show(events.Previewed(preview.left, cue))
 
     def _carry_out(self, order: Order) -> None:
         if isinstance(order, TakePreview):
-            self._shutter.request_preview(self._live_view.frame_s)
+            self._shutter.request_preview(self._previews.frame_s)
             return
         self._is_stale = True
         match order:

@@ -31,7 +31,7 @@ from fieldcam.tui.screens.spreadsheet_screen import SpreadsheetScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.start import format_due
 from fieldcam.tui.text.walk import Band
-from fieldcam.tui.widgets.basic import BandView, PlainText, titled
+from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
 
 MAX_SPREADSHEETS = 20
 HINT = "Choose with the arrow keys and press Enter."
@@ -76,7 +76,7 @@ class StartScreen(FullScreen):
 
     def body(self) -> ComposeResult:
         """Yield the list and a line for messages."""
-        yield BandView()
+        yield BandPanel()
         yield titled(OptionList(id="choices", markup=False), "Blocks and spreadsheets")
         yield PlainText(id="message")
 
@@ -89,7 +89,7 @@ class StartScreen(FullScreen):
         today = self._today()
         seasons: list[tuple[Season, Callable[[], object]]] = []
         self.show_bar("", today, False, shutil.disk_usage(self._data).free)
-        self.query_one(BandView).show(Band(Tone.BUSY, "● WORKING", "Checking what is due."))
+        self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", "Checking what is due."))
         try:
             # A file that was moved or is on an unplugged drive keeps its answers, but is hidden.
             sheets = [each for each in load_spreadsheets(self._data) if Path(each.path).exists()]
@@ -122,7 +122,7 @@ class StartScreen(FullScreen):
         band = (
             Band(Tone.PLAIN, "○ START", HINT) if lines else Band(Tone.PLAIN, "○ WELCOME", WELCOME)
         )
-        self.query_one(BandView).show(band)
+        self.query_one(BandPanel).show(band)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         """Do what the chosen line says."""

@@ -1,4 +1,4 @@
-"""What a live view shows about the aim, and what the operator should do about it."""
+"""What a live preview shows about the aim, and what the operator should do about it."""
 
 import math
 from dataclasses import dataclass

@@ -205,7 +205,7 @@ class Previewed:
 
 @dataclass(frozen=True, slots=True)
 class PreviewStopped:
-    """The live view has ended."""
+    """The live preview has ended."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -44,13 +44,13 @@ class PixelFormat(StrEnum):
     BAYER_GR8 = "bayer_gr8"
     BAYER_BG8 = "bayer_bg8"
     RGB8_SIDE_BY_SIDE = "rgb8_side_by_side"
-    """One image file holds both views, so a capture's left and right files are the same."""
+    """One image file holds both sides, so a capture's left and right files are the same."""
     YUYV_SIDE_BY_SIDE = "yuyv_side_by_side"
     """Likewise, but the file is a PGM of the camera's YUYV bytes, which are two per pixel."""
 
     @property
     def is_side_by_side(self) -> bool:
-        """Whether both views are stored in one file."""
+        """Whether both images are stored in one file."""
         return self in (self.RGB8_SIDE_BY_SIDE, self.YUYV_SIDE_BY_SIDE)
 
 
@@ -104,7 +104,7 @@ class RawPair:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class SideBySideFrame:
-    """One frame that holds both views, as the camera encoded it."""
+    """One frame that holds both sides, as the camera encoded it."""
 
     content: bytes
     """A complete image file."""
@@ -119,7 +119,7 @@ class SideBySideFrame:
     simulated: bool = False
 
     def to_pair(self, image: ImageU8) -> RawPair:
-        """Return the two views of `image`, the decoded `content`, with the frame's metadata."""
+        """Return the two halves of `image`, the decoded `content`, with the frame's metadata."""
         left, right = split_frame(image, self.pixel_format)
         stamps, serials = (self.timestamp_ns,) * 2, (self.serial,) * 2
         rest = self.trigger_ordinal, self.simulated
@@ -128,10 +128,10 @@ class SideBySideFrame:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Preview:
-    """The live view while the operator aims. It is never stored."""
+    """The live preview while the operator aims. It is never stored."""
 
     left: ImageU8
-    """A small (h, w) grayscale or (h, w, 3) RGB image of the first view, for display."""
+    """A small (h, w) grayscale or (h, w, 3) RGB copy of the first image, for display."""
     downsample: int
     """The downsampling factor of `left`, whose pixel 0 is pixel 0 of the full image."""
     flash_ready: bool | None
@@ -173,7 +173,7 @@ class StereoPair:
     has_flash: bool = False
     """Whether the camera is known to have a flash, which advice may then mention."""
     is_one_frame: bool = False
-    """Whether both views come from one side-by-side frame, so that they cannot be out of sync."""
+    """Whether both images come from one side-by-side frame, so that they cannot be out of sync."""
     was_rectified: bool = False
     """Whether the images were rectified already, although the calibration is for raw ones."""
 

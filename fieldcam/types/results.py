@@ -250,7 +250,7 @@ class Expectation:
     cluster_mm: tuple[float, float, float] | None = None
     """The cluster's center in the tag's frame, if an earlier view of this scan located it."""
     is_followed: bool = False
-    """Whether the live view was following this cluster, so that any other tag is a neighbor's."""
+    """Whether the preview was following this cluster, so that any other tag is a neighbor's."""
 
     @property
     def untagged(self) -> bool:

@@ -57,7 +57,7 @@ class ListedFruitlet:
     expected: Ellipse | None = None
     """Where it should be in the last view, if that view does not show it."""
     place_mm: tuple[float, float, float] | None = None
-    """Its center in the frame of the tag as last photographed, for marking it in a live view."""
+    """Its center in the frame of the tag as last photographed, for marking it in a live preview."""
 
     @property
     def is_settled(self) -> bool:

@@ -54,7 +54,7 @@ class PreviewProcess:
         except (OSError, SubprocessExitedError) as error:  # A timeout is an OSError.
             self.close()
             raise AnalysisError(
-                "The live view could not be analyzed.", "Space still takes a photo."
+                "The live preview could not be analyzed.", "Space still takes a photo."
             ) from error
 
     def close(self) -> None:

@@ -146,7 +146,7 @@ def time_demo(folder: Path) -> str:
         f"- {len(passes)} passes with {len(views_s)} views\n"
         f"- first steady aim to verdict: median {median(aim_s):.2f} s, at most {max(aim_s):.2f} s\n"
         f"- last view to verdict: median {median(wait_s):.2f} s, at most {max(wait_s):.2f} s\n"
-        f"- live view in a pass: at least {min(rates):.1f} frames/s, still for at most"
+        f"- live preview in a pass: at least {min(rates):.1f} frames/s, still for at most"
         f" {max(b - a for each in shown_s for a, b in pairwise(each)):.2f} s\n"
         f"- longest gap in the whole demo: {max(b - a for a, b in pairwise(pictures_s)):.2f} s\n"
     )

@@ -283,7 +283,7 @@ def test_gray_and_color_previews_are_subsampled() -> None:
             StereoLayout.SIDE_BY_SIDE,
             (1440, 1080),
             1,
-            "side-by-side pair but look like a single view",
+            "side-by-side pair but look like a single image",
         ),
         (
             StereoLayout.STACKED,
@@ -295,10 +295,10 @@ def test_gray_and_color_previews_are_subsampled() -> None:
             StereoLayout.TWO_DEVICES,
             (1440, 2160),
             1,
-            "single view but look like a stacked",
+            "single image but look like a stacked",
         ),
-        (StereoLayout.TWO_DEVICES, (2880, 1080), 1, "single view but look like a side-by-side"),
-        (StereoLayout.ALTERNATING, (1440, 1080), 1, "right views but look like a single view"),
+        (StereoLayout.TWO_DEVICES, (2880, 1080), 1, "single image but look like a side-by-side"),
+        (StereoLayout.ALTERNATING, (1440, 1080), 1, "right images but look like a single image"),
         (StereoLayout.SIDE_BY_SIDE, (2880, 1080), 2, "side pair but look like alternating left"),
     ],
 )

@@ -13,8 +13,8 @@ from support.factories.cues import good_cue
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
-from fieldcam.session.live_view import CUE_NAME, PreviewFile, get_preview_folder
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
+from fieldcam.session.previews import CUE_NAME, PreviewFile, get_preview_folder
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.read_only import open_read_only

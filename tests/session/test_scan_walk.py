@@ -340,7 +340,7 @@ def test_shutter_photographs_the_cluster_that_the_camera_points_at(
     assert first.after(c.Shoot(), Saved)[0].tag_id == 21
 
 
-def test_shutter_does_not_guess_the_next_cluster_if_the_live_view_shows_no_tag(
+def test_shutter_does_not_guess_the_next_cluster_if_the_live_preview_shows_no_tag(
     first: WalkHarness,
 ) -> None:
     first.live.submit(c.StartPreview())

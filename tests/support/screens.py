@@ -28,7 +28,7 @@ from fieldcam.tui.base_app import DEFAULT_APPEARANCE
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
-from fieldcam.tui.widgets.pictures import Drawn, PictureView
+from fieldcam.tui.widgets.pictures import Drawn, Picture
 from fieldcam.types.events import Changed, Listener, LiveEvent
 from fieldcam.types.state import WalkState
 from support.factories.states import StubWalk
@@ -152,7 +152,7 @@ class AppDriver:
 
     async def click_ring(self, picture: str, text: str) -> None:
         """Click the middle of the ring with this label in the picture with this selector."""
-        view = self.app.screen.query_one(picture, PictureView)
+        view = self.app.screen.query_one(picture, Picture)
         x, y, _ = {each.ring.text: each.disk for each in view._drawn.placed}[text]
         await self.click(view, (int(x / view.cell_px[0]), int(y / view.cell_px[1])))
 
@@ -182,7 +182,7 @@ class AppDriver:
 
     def get_drawn(self, picture: str) -> Drawn:
         """Return what the picture with this selector shows."""
-        return self.app.screen.query_one(picture, PictureView)._drawn
+        return self.app.screen.query_one(picture, Picture)._drawn
 
     def read(self, widget: str | Widget) -> str:
         """Return the words that are visible in a widget, on one line."""

@@ -17,7 +17,7 @@ from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.widgets.basic import PlainText
-from fieldcam.tui.widgets.pictures import PictureView
+from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.types import Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.events import CameraFailed, CameraReady
@@ -96,7 +96,7 @@ def test_scan_survives_resizing_and_its_picture_grows(tmp_path: Path, style: Ima
 
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        view, sizes = driven.app.screen.query_one("#main", PictureView), []
+        view, sizes = driven.app.screen.query_one("#main", Picture), []
         for size in (SMALL, LARGE, (200, 50)):
             await driven.resize((60, 15))
             await driven.send(live_frame(Guide.MOVE), state)

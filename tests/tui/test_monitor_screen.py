@@ -82,7 +82,7 @@ def render_updates(size: tuple[int, int], *preview_tags: MonitorUpdate) -> list[
 @pytest.mark.parametrize(
     "size", [PHONE, TERMINAL, (44, 30)], ids=["phone", "terminal", "narrowest"]
 )
-def test_band_live_view_and_list_follow_the_walk(tmp_path: Path, size: tuple[int, int]) -> None:
+def test_band_live_preview_and_list_follow_the_walk(tmp_path: Path, size: tuple[int, int]) -> None:
     state = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT)
     moving, aiming, stopped, gone = render_updates(
         size, state, live_frame(Guide.CLOSER), PreviewStopped(), NoWalk("The disk is gone.")

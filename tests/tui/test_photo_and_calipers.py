@@ -13,7 +13,7 @@ from textual.events import Paste
 
 from fieldcam.session.view import WalkView
 from fieldcam.tui.appearance import Appearance, ImageStyle
-from fieldcam.tui.widgets.pictures import PictureView
+from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.sketch import (
     Marks,
     PhotoSketch,
@@ -44,7 +44,7 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
 
 
 def get_zoom(driven: AppDriver) -> PhotoSketch:
-    sketch = driven.app.screen.query_one(PictureView).sketch
+    sketch = driven.app.screen.query_one(Picture).sketch
     assert isinstance(sketch, PhotoSketch)
     return sketch
 
@@ -59,7 +59,7 @@ def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> N
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("z", "right", "down", "enter", "tab", "enter")
-        view = driven.app.screen.query_one(PictureView)
+        view = driven.app.screen.query_one(Picture)
         await driven.pilot.click(view, offset=(view.size.width // 2, view.size.height // 2))
         await driven.press("u")
 
@@ -77,7 +77,7 @@ def test_edges_are_marked_by_keys_or_clicks_and_can_be_canceled(state: WalkState
         await driven.press("z", "e", "enter", "escape", "e", *["left"] * 9, "enter")
         assert get_zoom(driven).marks == Marks(has_crosshair=True, line_from=(151, 100))
         await driven.press(*["right"] * 18, "down", "enter", "e")
-        view = driven.app.screen.query_one(PictureView)
+        view = driven.app.screen.query_one(Picture)
         for column in (-5, 5):
             await driven.pilot.click(view, offset=(view.size.width // 2 + column, 5))
         await driven.press("escape")

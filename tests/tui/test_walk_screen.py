@@ -317,7 +317,7 @@ def test_question_is_answered_by_buttons_or_a_remote(tmp_path: Path) -> None:
     assert drive(SMALL, script).walk.asked == [*answers, Shoot(), Strike(5), *[Shoot()] * 4]
 
 
-def test_live_view_runs_only_while_the_screen_is_on_top() -> None:
+def test_live_preview_runs_only_while_the_screen_is_on_top() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         for key in ("question_mark", "o", "k"):

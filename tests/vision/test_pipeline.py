@@ -227,7 +227,9 @@ def test_missing_tag_reports_fruitlets_and_requests_a_retake() -> None:
 
 
 @pytest.mark.parametrize("is_followed", [False, True])
-def test_neighbor_does_not_claim_a_cluster_that_the_live_view_followed(is_followed: bool) -> None:
+def test_neighbor_does_not_claim_a_cluster_that_the_live_preview_followed(
+    is_followed: bool,
+) -> None:
     result = analyze_scene(NEAR, expectation=Expectation(18, is_followed=is_followed))
     assert (result.tag is None) == is_followed
 

@@ -36,7 +36,7 @@ SUPPORTED_FORMATS = (
     "fieldcam reads ROS CameraInfo, OpenCV YAML, Kalibr camchains, ZED SN*.conf and depthai JSON."
 )
 SWAPPED = "swapped"
-"""The optional key of a camera that delivers its right view first."""
+"""The optional key of a camera that delivers its right image first."""
 SERIALS = ("left_serial", "right_serial")
 """The optional keys that identify the calibrated cameras."""
 

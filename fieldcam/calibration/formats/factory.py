@@ -68,7 +68,7 @@ def _convert_zed(document: CalibrationDocument, size_px: Size | None) -> Calibra
         wanted = "" if size_px is None else f", but the images are {_format_size(size_px)}"
         raise document.make_error(
             f"has calibrations for {listed}{wanted}.",
-            "If one image holds both views, add --side-by-side.",
+            "If one image holds both sides, add --side-by-side.",
         )
     stereo = document.section("STEREO")
 
@@ -167,7 +167,7 @@ def _read_depthai_lens(camera: CalibrationDocument, size_px: Size) -> tuple[Arra
     if kept < MIN_CROP_FRACTION:
         raise camera.make_error(
             f"is for images of {width} x {height}, but these are {_format_size(size_px)}.",
-            "Use uncropped images. If one image holds both views, add --side-by-side.",
+            "Use uncropped images. If one image holds both sides, add --side-by-side.",
         )
     # Pixel centers are at integer coordinates.
     x, y = (np.array(size_px) - 1 - scale * np.array([width - 1, height - 1])) / 2

@@ -21,10 +21,10 @@ from fieldcam.types import ImageU8, PixelFormat, RawPair
 TOLERANCE_NS = 10_000_000
 """Well above the clock latching error on a busy bus, and well below the time between exposures."""
 LAYOUT_DESCRIPTIONS = {
-    StereoLayout.TWO_DEVICES: "a single view",
+    StereoLayout.TWO_DEVICES: "a single image",
     StereoLayout.SIDE_BY_SIDE: "a side-by-side pair",
     StereoLayout.STACKED: "a stacked pair",
-    StereoLayout.ALTERNATING: "alternating left and right views",
+    StereoLayout.ALTERNATING: "alternating left and right images",
 }
 """A description of each layout's images."""
 
@@ -103,7 +103,7 @@ class SplitPairing(Pairing):
         self._axis = axis
 
     def pair(self, received: Sequence[Sequence[SideFrame]]) -> FramePair | None:
-        """Split the image into two views, raising UnsupportedCameraError if it cannot be halved."""
+        """Split the image in half, raising UnsupportedCameraError if that is impossible."""
         ((both,),) = received
         length = both.image.shape[self._axis]
         # Each half of a Bayer mosaic must start with the same color.

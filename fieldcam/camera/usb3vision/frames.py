@@ -160,7 +160,7 @@ class FramePool:
     def take(self) -> Bytes:
         """Return a (capacity,) byte array, allocating a new one rather than waiting."""
         block = self._free.popleft() if self._free else bytearray(self._capacity)
-        # Every view refers to this base array, so it lives as long as any of them.
+        # Every slice refers to this base array, so it lives as long as any of them.
         array = np.frombuffer(block, np.uint8)
         weakref.finalize(array, self._give_back, block).atexit = False
         return array

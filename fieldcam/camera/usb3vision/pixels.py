@@ -32,7 +32,7 @@ class Coding:
 def decode_frame(frame: UsbFrame) -> tuple[ImageU8, PixelFormat]:
     """Decode a frame to (H, W, 3) for RGB8, or else (H, W).
 
-    For 8-bit formats, the image is a view of the frame's memory.
+    For 8-bit formats, the image shares the frame's memory.
 
     Raises:
         UnsupportedCameraError: If the block is not an image or its format is unknown.

@@ -55,10 +55,10 @@ class UvcCamera:
         return self._make_frame(content, timestamp_s)
 
     def preview(self, deadline_s: float) -> Preview | None:
-        """Return the current view, or None if its frames were incomplete."""
+        """Return the current frame, or None if its frames were incomplete."""
         with suppress(IncompleteFrameError):
             left = self._call(deadline_s, _preview, monotonic())
-            return Preview(left, PREVIEW_DOWNSAMPLE, None, self.mode.view_px)
+            return Preview(left, PREVIEW_DOWNSAMPLE, None, self.mode.half_px)
         return None
 
     def check_connected(self) -> None:

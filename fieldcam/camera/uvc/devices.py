@@ -73,8 +73,8 @@ class UvcDevice:
         """Return whether `name` is the camera's serial number or a path of its device file."""
         return name in (self.serial, self.path) or str(Path(name).resolve()) == self.node
 
-    def choose_mode(self, view_px: tuple[int, int] | None = None) -> Mode:
-        """Return the mode whose halves have the size `view_px`, or else the largest mode.
+    def choose_mode(self, half_px: tuple[int, int] | None = None) -> Mode:
+        """Return the mode whose halves have the size `half_px`, or else the largest mode.
 
         Raises:
             UnsupportedCameraError: If the camera has no mode in a supported format.
@@ -92,13 +92,13 @@ class UvcDevice:
         def rank(mode: Mode) -> tuple[bool, bool, int, float, int]:
             is_fast = mode.fps is None or mode.fps >= MIN_FPS
             order = -FORMATS.index(mode.fourcc)
-            return mode.view_px == view_px, is_fast, _count_pixels(mode), mode.fps or 0, order
+            return mode.half_px == half_px, is_fast, _count_pixels(mode), mode.fps or 0, order
 
         return max(usable, key=rank)
 
     def format_warning(self, mode: Mode) -> str:
         """Return a warning if a mode is too coarse for fieldwork, or else an empty string."""
-        width, height = mode.view_px
+        width, height = mode.half_px
         if width >= MIN_VIEW_WIDTH_PX:
             return ""
         coarse = f"sends images of only {width} x {height} pixels, which is too coarse."

@@ -52,7 +52,7 @@ class Frame:
     """The camera's bytes, (N,) for JPEG and (H, 2 W) for YUYV."""
     timestamp_s: float
     center: ImageU8
-    """The (h, w) gray center of the first view, where the operator aims."""
+    """The (h, w) gray center of the first image, where the operator aims."""
 
     def encode(self) -> bytes:
         """Return the camera's own bytes as a file: the JPEG itself, or a PGM of the YUYV bytes."""
@@ -150,13 +150,13 @@ class Stream:
         return max(burst, key=lambda frame: measure_sharpness(frame.center))
 
     def preview(self, after_s: float) -> ImageU8:
-        """Return the small first view, in RGB, of a frame that began after that time.
+        """Return the small first image, in RGB, of a frame that began after that time.
 
         This also adjusts the exposure.
         """
         frame = next(self._iter_frames(after_s))
         self._adjust_exposure(frame)
-        width, step = self._mode.view_px[0], PREVIEW_DOWNSAMPLE
+        width, step = self._mode.half_px[0], PREVIEW_DOWNSAMPLE
         if frame.data.ndim == 1:
             image = np.asarray(cv2.imdecode(frame.data, cv2.IMREAD_COLOR_RGB))[::step, :width]
         else:

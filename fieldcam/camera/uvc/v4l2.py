@@ -51,7 +51,7 @@ class Mode:
     """The highest frame rate, or None if the camera lists none."""
 
     @property
-    def view_px(self) -> tuple[int, int]:
+    def half_px(self) -> tuple[int, int]:
         """The width and height of each half of a side-by-side frame."""
         return self.width_px // 2, self.height_px
 

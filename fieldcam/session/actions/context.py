@@ -106,7 +106,7 @@ def learn_cluster(view: WalkView, capture: EntryId, result: EncodedResult) -> tu
     """Return a row that adds the result's tag to the route, or () if none is needed.
 
     No row is needed if no tag was read, it differs from the capture's tag or it is already on the
-    route. A tag that only the live view suggested joins with its first usable photo, so that a
+    route. A tag that only the live preview suggested joins with its first usable photo, so that a
     glance at another trial's tag adds nothing.
     """
     record, tag = find_capture_record(view.store.database, capture), result.parsed.tag

@@ -97,7 +97,7 @@ def follow_aim(view: WalkView, tag_id: int) -> None:
 def move_to_subject(view: WalkView, aimed: int | None, is_for_next: bool) -> None:
     """Move to the cluster that a press of the shutter means.
 
-    That is the one that the camera points at. Without a live view, the caller knows whether the
+    That is the one that the camera points at. Without a live preview, the caller knows whether the
     press `is_for_next` cluster.
     """
     route, current = view.get_route(), view.get_current_tag()

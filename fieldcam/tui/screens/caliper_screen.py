@@ -20,8 +20,8 @@ from fieldcam.tui.readings import TERMINATORS, parse_reading
 from fieldcam.tui.screens.base import RoutePage
 from fieldcam.tui.text.calipers import HEADINGS, build_caliper_band, format_sheet_row
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.widgets.basic import BandView, BigButton, PlainText, Table, titled
-from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table, titled
+from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.types import HIGHEST_TAG_ID, Answer
 from fieldcam.types.commands import EnterCaliper, FinishCalipers, NextTree, OpenCluster, Walk
@@ -83,13 +83,13 @@ class CaliperScreen(RoutePage):
 
     def body(self) -> ComposeResult:
         """Yield the band, the sheet, the typed number, the cluster's last photo and the buttons."""
-        yield BandView()
+        yield BandPanel()
         with Horizontal(id="findings"):
             yield titled(Table("sheet"), "Fruitlets, mm")
             with Vertical(id="entry"):
                 yield titled(Digits(), "")
                 with titled(Container(id="photo-panel"), ""):
-                    yield create_picture_view(self.appearance, "photo")
+                    yield create_picture(self.appearance, "photo")
         yield PlainText(id="message")
         with Horizontal(id="buttons"):
             for action, label in BUTTONS.items():
@@ -211,7 +211,7 @@ class CaliperScreen(RoutePage):
             self._picked = self._sheet.rows[event.row].number
             self._redraw()
 
-    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+    def on_picture_picked(self, event: Picture.Picked) -> None:
         """Select the fruitlet whose ring was clicked."""
         if self._photo is not None:
             self._picked = self._photo.record.get_number(event.ref.fruitlet)
@@ -222,15 +222,13 @@ class CaliperScreen(RoutePage):
             return
         row, table, digits = self._selected, self.query_one(Table), self.query_one(Digits)
         rows = self._sheet.rows if row is not None and self._sheet is not None else ()
-        self.query_one(BandView).show(build_caliper_band(state, row, self._has_camera))
+        self.query_one(BandPanel).show(build_caliper_band(state, row, self._has_camera))
         table.fill(HEADINGS, map(format_sheet_row, rows))
         table.select(None if row is None else rows.index(row))
         digits.update(self._typed + (self._typed and self._unit))
         digits.border_title = "Tag number" if row is None else f"Number {row.number}"
         photo, panel = self._photo if row else None, self.query_one("#photo-panel")
-        self.query_one(PictureView).draw(
-            sketch_photo(photo, Tone.BUSY, row.number if row else None)
-        )
+        self.query_one(Picture).draw(sketch_photo(photo, Tone.BUSY, row.number if row else None))
         panel.display = photo is not None
         if photo is not None and photo.record.day is not None:
             panel.border_title = f"Photo, {format_day(photo.record.day)}"

@@ -21,7 +21,7 @@ from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text import history as text
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, titled
-from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import mark_missing, sketch_photo
 from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind, MatchAnnotation
@@ -85,7 +85,7 @@ class ClusterScreen(Page):
         with Horizontal(id="photos"):
             for name in ("before", "now"):
                 with titled(Container(id=f"{name}-panel"), ""):
-                    yield create_picture_view(self.appearance, name)
+                    yield create_picture(self.appearance, name)
         with TabbedContent():
             yield TabPane("Fruitlets", self._table, id="list")
             yield TabPane("Visits", Table("days"), PlainText(id="agreement"), id="visits")
@@ -131,9 +131,9 @@ class ClusterScreen(Page):
         history, chosen = self._history, self._table.picked_number
         missing = mark_missing(history.shown, history.fruitlets) if history.shown else ()
         before = sketch_photo(history.earlier, Tone.BUSY, chosen)
-        self.query_one("#before", PictureView).draw(before, "There is no earlier photo.")
+        self.query_one("#before", Picture).draw(before, "There is no earlier photo.")
         now = sketch_photo(history.shown, Tone.GOOD, chosen, missing)
-        self.query_one("#now", PictureView).draw(now, NO_PHOTO)
+        self.query_one("#now", Picture).draw(now, NO_PHOTO)
 
     def action_browse(self, by: int) -> None:
         """Show the previous or next photo."""
@@ -173,12 +173,12 @@ class ClusterScreen(Page):
             self._table.pick(self._history.fruitlets.fruitlets[event.row].number)
             self._draw_photos()
 
-    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+    def on_picture_picked(self, event: Picture.Picked) -> None:
         """Select the fruitlet whose ring was clicked."""
         self._table.pick(self._history.fruitlets.numbers.get(event.ref))
         self._draw_photos()
 
-    def on_picture_view_pointed(self, event: PictureView.Pointed) -> None:
+    def on_picture_pointed(self, event: Picture.Pointed) -> None:
         """Measure the fruit that was clicked in either photo."""
         self.show_notice(Notice("Measuring …"))
         self.walk.submit(c.MeasureAt(event.capture, event.point_px))

@@ -26,7 +26,7 @@ from fieldcam.tui.text import growth as text
 from fieldcam.tui.text.growth import list_answers
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.text.walk import Band
-from fieldcam.tui.widgets.basic import BandView, PlainText, ScrollPanel, Table, titled
+from fieldcam.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
 from fieldcam.tui.widgets.histogram import RateHistogram
 from fieldcam.types import EntryId, parse_fruit_number
 from fieldcam.types.commands import Walk
@@ -44,7 +44,7 @@ class GrowthMemory:
     """These are not stored, because they may not hold for the next visit."""
 
 
-class GrowthView(FullScreen):
+class ForecastScreen(FullScreen):
     """A forecast on screen. Subclasses compute it and act on the answers."""
 
     TITLE = "Growth"
@@ -66,7 +66,7 @@ class GrowthView(FullScreen):
 
     def body(self) -> ComposeResult:
         """Yield the recommendation, and below it the summary or the details."""
-        yield BandView()
+        yield BandPanel()
         yield PlainText(id="waiting")
         with Vertical(id="summary"):
             with Horizontal(id="tiles"):
@@ -135,7 +135,7 @@ class GrowthView(FullScreen):
 
     def show_progress(self, sentence: str) -> None:
         """Say in the band what is being done."""
-        self.query_one(BandView).show(Band(Tone.BUSY, "● WORKING", sentence))
+        self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", sentence))
 
     def show_growth(self, growth: GrowthReport | None, problem: str = "") -> None:
         """Remember and display a finished forecast, or the reason why there is none."""
@@ -143,11 +143,11 @@ class GrowthView(FullScreen):
         self.set_class(growth is not None, "-ready")
         self.refresh_bindings()
         if growth is None:
-            self.query_one(BandView).show(Band(Tone.PLAIN, "○ NO FORECAST", problem))
+            self.query_one(BandPanel).show(Band(Tone.PLAIN, "○ NO FORECAST", problem))
             hint = "A forecast needs two visits, at least three days apart."
             self.query_one("#waiting", PlainText).update(hint)
             return
-        self.query_one(BandView).show(text.build_advice_band(growth))
+        self.query_one(BandPanel).show(text.build_advice_band(growth))
         for tile, (value, caption) in zip(
             self.query(".tile"), text.list_figures(growth), strict=True
         ):
@@ -180,7 +180,7 @@ class GrowthView(FullScreen):
             table.select(table.cursor_row)
 
 
-class GrowthScreen(GrowthView, Page):
+class GrowthScreen(ForecastScreen, Page):
     """A stored block's forecast, computed cluster by cluster in a worker thread."""
 
     about = (

@@ -16,7 +16,7 @@ from fieldcam.types.state import WalkState
 
 
 class LogScreen(Page):
-    """A view of the app's log, which persists when the screen closes."""
+    """The app's log, which persists when the screen closes."""
 
     TITLE = "Log"
     about = "The Log screen lists the events of this walk, with the newest last."

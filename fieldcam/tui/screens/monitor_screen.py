@@ -9,27 +9,27 @@ from fieldcam.session.monitor import NoWalk
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.screens.base import FullScreen, format_place
 from fieldcam.tui.text.walk import Band, build_band, format_tally
-from fieldcam.tui.widgets.basic import BandView, TopBar
-from fieldcam.tui.widgets.scan import ScanView
+from fieldcam.tui.widgets.basic import BandPanel, TopBar
+from fieldcam.tui.widgets.scan import ScanPanel
 from fieldcam.types.events import Previewed
 from fieldcam.types.state import WalkState
 
 
 class MonitorScreen(FullScreen):
-    """The band, the live view and the fruitlet list, side by side or upright."""
+    """The band, the live preview and the fruitlet list, side by side or upright."""
 
     min_size: ClassVar[tuple[int, int]] = (44, 20)
 
     def body(self) -> ComposeResult:
         """Yield the band and the scan."""
-        yield BandView()
-        yield ScanView(self.appearance)
+        yield BandPanel()
+        yield ScanPanel(self.appearance)
 
     def show(self, latest: WalkState | NoWalk, frame: Previewed | None) -> None:
         """Display a state with its live frame, if any, or the reason why there is no state."""
-        self.query_one(ScanView).display = isinstance(latest, WalkState)
+        self.query_one(ScanPanel).display = isinstance(latest, WalkState)
         if isinstance(latest, NoWalk):
-            self.query_one(BandView).show(Band(Tone.ASK, "? NO WALK", latest.message))
+            self.query_one(BandPanel).show(Band(Tone.ASK, "? NO WALK", latest.message))
             return
         if frame is not None and frame.cue.has_had_look:
             latest = replace(latest, fruitlets=latest.fruitlets.conclude())
@@ -37,5 +37,5 @@ class MonitorScreen(FullScreen):
         place = format_place(latest.route, latest.tag_id)
         bar.show(place, latest.block, latest.day, latest.simulated, latest.free_bytes)
         bar.show_progress(latest)
-        self.query_one(BandView).show(band, format_tally(latest.fruitlets))
-        self.query_one(ScanView).show(latest, band, frame, None)
+        self.query_one(BandPanel).show(band, format_tally(latest.fruitlets))
+        self.query_one(ScanPanel).show(latest, band, frame, None)

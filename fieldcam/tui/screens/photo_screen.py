@@ -14,8 +14,8 @@ from fieldcam.tui.appearance import ImageStyle, Tone
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import Band
-from fieldcam.tui.widgets.basic import BandView, PlainText, titled
-from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
+from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.sketch import (
     Marks,
     PhotoSketch,
@@ -81,9 +81,9 @@ class PhotoScreen(Page):
 
     def body(self) -> ComposeResult:
         """Yield the band, the photo and the status line."""
-        yield BandView()
+        yield BandPanel()
         with titled(Container(id="photo-panel"), ""):
-            yield create_picture_view(self.appearance, "photo", needs_photo=True)
+            yield create_picture(self.appearance, "photo", needs_photo=True)
         yield PlainText(id="message")
 
     def show(self, state: WalkState) -> None:
@@ -151,7 +151,7 @@ class PhotoScreen(Page):
         """Measure the fruit under the crosshair, or mark an edge there."""
         self._measure(self._center_px)
 
-    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+    def on_picture_picked(self, event: Picture.Picked) -> None:
         """Move the crosshair to the fruitlet whose ring was clicked."""
         found = (
             each for each in get_target_fruitlets(self._shown) if each.id == event.ref.fruitlet
@@ -159,7 +159,7 @@ class PhotoScreen(Page):
         self._center_px = next((each.center_px for each in found), self._center_px)
         self._redraw()
 
-    def on_picture_view_pointed(self, event: PictureView.Pointed) -> None:
+    def on_picture_pointed(self, event: Picture.Pointed) -> None:
         """Measure the fruit that was clicked, or mark an edge there."""
         self._measure(event.point_px)
 
@@ -199,8 +199,8 @@ class PhotoScreen(Page):
             )
             marks = Marks((*mark_photo(shown, Tone.GOOD), *weak), has_crosshair=True)
         window = self._center_px, HEIGHTS_PX[self._level]
-        self.query_one(PictureView).draw(PhotoSketch(shown, marks, window))
-        self.query_one(BandView).show(band, format_count(shown.living or 0, "fruitlet"))
+        self.query_one(Picture).draw(PhotoSketch(shown, marks, window))
+        self.query_one(BandPanel).show(band, format_count(shown.living or 0, "fruitlet"))
         name, day = cluster_name(shown.record.tag_id).capitalize(), shown.record.day
         self.query_one("#photo-panel").border_title = f"{name}, {format_day(day)}" if day else name
 

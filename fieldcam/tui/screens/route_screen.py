@@ -17,8 +17,8 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.walk import Band
-from fieldcam.tui.widgets.basic import BandView, Cell, PlainText, Table, TopBar, titled
-from fieldcam.tui.widgets.pictures import PictureView, create_picture_view
+from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, TopBar, titled
+from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.types import ClusterState, WalkRoute
@@ -76,13 +76,13 @@ class RouteScreen(Page):
         grid = Grid("trees")
         grid.cursor_type, grid.show_cursor, grid.fixed_columns = "cell", True, 1
         grid.border_subtitle = LEGEND
-        yield BandView()
+        yield BandPanel()
         with Horizontal(id="findings"):
             yield titled(grid, "Clusters")
             with Vertical(id="preview"):
                 yield titled(FruitletTable("fruitlets"), "Fruitlets")
                 with titled(Container(), "Photo"):
-                    yield create_picture_view(self.appearance, "photo")
+                    yield create_picture(self.appearance, "photo")
         yield titled(Table("visits"), "Visits")
         yield PlainText(id="message")
 
@@ -112,7 +112,7 @@ class RouteScreen(Page):
                 cells.append((f"{symbol} {stop.tag_id:<3}", style))
             rows.append([*cells, *[""] * (longest - len(stops))])
         grid.fill(["<tree", *["<"] * longest], rows)
-        self.query_one(BandView).show(_build_band(state.route, len(self._questions)))
+        self.query_one(BandPanel).show(_build_band(state.route, len(self._questions)))
         if is_first and self._tags:
             here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)
             grid.move_cursor(row=here.row, column=here.column)
@@ -140,7 +140,7 @@ class RouteScreen(Page):
         table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
         table.show(history.fruitlets)
         sketch = sketch_photo(history.shown, Tone.GOOD)
-        self.query_one(PictureView).draw(sketch, "This cluster has no photo yet.")
+        self.query_one(Picture).draw(sketch, "This cluster has no photo yet.")
 
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
         """Go to the cluster that was clicked while selected."""

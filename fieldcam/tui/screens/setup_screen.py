@@ -16,7 +16,7 @@ from fieldcam.tui.dialogs.trees import TreeTable
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.text.setup import UNKNOWN, Line, Subject, build_lines
 from fieldcam.tui.text.walk import Band
-from fieldcam.tui.widgets.basic import BandView, PlainText, titled
+from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
 from fieldcam.types.events import Listener
 
 HINT = "Select a line to change it. Only the block is required."
@@ -51,13 +51,13 @@ class SetUpScreen(FullScreen):
 
     def body(self) -> ComposeResult:
         """Yield the band and the settings."""
-        yield BandView()
+        yield BandPanel()
         yield titled(OptionList(id="subjects", markup=False), "Settings")
         yield PlainText(id="message")
 
     def on_mount(self) -> None:
         """Start loading the setup state in the background."""
-        self.query_one(BandView).show(Band(Tone.PLAIN, "○ SETUP", HINT))
+        self.query_one(BandPanel).show(Band(Tone.PLAIN, "○ SETUP", HINT))
         self._reload()
 
     def on_screen_resume(self) -> None:

@@ -22,12 +22,12 @@ from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_text import reading_lines
 from fieldcam.tui.dialogs.spreadsheets import review_spreadsheet
 from fieldcam.tui.reports import publish_report
-from fieldcam.tui.screens.growth_screen import GrowthView
+from fieldcam.tui.screens.growth_screen import ForecastScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.setup import Subject
 
 
-class SpreadsheetScreen(GrowthView):
+class SpreadsheetScreen(ForecastScreen):
     """The forecast of a spreadsheet, which asks at once if the advice depends on a question."""
 
     about = "This screen shows whether to spray again, and why. The spreadsheet is never changed."

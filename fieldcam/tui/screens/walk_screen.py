@@ -1,4 +1,4 @@
-"""The Walk screen, with the live view, the next step and the cluster's fruitlet list."""
+"""The Walk screen, with the live preview, the next step and the cluster's fruitlet list."""
 
 import math
 from collections.abc import Callable
@@ -21,9 +21,9 @@ from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import build_band, format_tally, has_question
-from fieldcam.tui.widgets.basic import BandView, BigButton, PlainText, Table
-from fieldcam.tui.widgets.pictures import PictureView
-from fieldcam.tui.widgets.scan import ScanView
+from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
+from fieldcam.tui.widgets.pictures import Picture
+from fieldcam.tui.widgets.scan import ScanPanel
 from fieldcam.types import Answer
 from fieldcam.types import commands as c
 from fieldcam.types.events import Previewed
@@ -93,26 +93,26 @@ class WalkScreen(RoutePage):
 
     def body(self) -> ComposeResult:
         """Yield the band, the scan, the answers to a question and the status line."""
-        yield BandView()
-        yield ScanView(self.appearance)
+        yield BandPanel()
+        yield ScanPanel(self.appearance)
         yield PlainText(id="message")
         with Horizontal(id="answers"):
             yield BigButton(id="do-fallen", action="screen.fallen")
             yield BigButton(id="do-hidden", action="screen.hidden")
 
     def on_screen_resume(self) -> None:
-        """Start the live view, and with it the hands-free walk."""
+        """Start the live preview, and with it the hands-free walk."""
         switches = cast(BaseApp[None], self.app).switches
         self.walk.submit(c.StartPreview(Switch.MANUAL_SHUTTER not in switches))
 
     def on_screen_suspend(self) -> None:
-        """Stop the live view, so that nothing happens behind another screen."""
+        """Stop the live preview, so that nothing happens behind another screen."""
         self.walk.submit(c.StopPreview())
 
     def show(self, state: WalkState) -> None:
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is not None and self.state.tag_id != state.tag_id:
-            self.query_one(ScanView).table.pick(None)
+            self.query_one(ScanPanel).table.pick(None)
         if self.state is not None and self.state.camera is CameraState.LOST is not state.camera:
             self._heard = None  # A second loss must be heard too.
         super().show(state)
@@ -161,8 +161,8 @@ class WalkScreen(RoutePage):
         if (state := self.state) is None or not self.children:
             return
         band = build_band(state, self._frame.cue if self._frame else None, self._unsaved)
-        self.query_one(BandView).show(band, format_tally(state.fruitlets, self.size.width >= 100))
-        self.query_one(ScanView).show(state, band, self._frame, self.last)
+        self.query_one(BandPanel).show(band, format_tally(state.fruitlets, self.size.width >= 100))
+        self.query_one(ScanPanel).show(state, band, self._frame, self.last)
         is_asking = has_question(state)
         is_seen = is_asking and bool(state.fruitlets.unsettled[0].refs)
         if (
@@ -240,7 +240,7 @@ class WalkScreen(RoutePage):
 
     def action_strike(self) -> None:
         """Mark the selected row as not being a fruitlet."""
-        if (picked := self.query_one(ScanView).table.picked) is None:
+        if (picked := self.query_one(ScanPanel).table.picked) is None:
             self.show_notice(Notice("Select a fruitlet in the table first.", bad=True))
         else:
             self.walk.submit(c.Strike(picked.number))
@@ -251,7 +251,7 @@ class WalkScreen(RoutePage):
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet, or for 0 none."""
-        table = self.query_one(ScanView).table
+        table = self.query_one(ScanPanel).table
         table.choose(by) if by else table.pick(None)
         self._redraw()
 
@@ -260,17 +260,17 @@ class WalkScreen(RoutePage):
         if self.state is not None:
             self._pick(self.state.fruitlets.fruitlets[event.row].number)
 
-    def on_picture_view_picked(self, event: PictureView.Picked) -> None:
+    def on_picture_picked(self, event: Picture.Picked) -> None:
         """Select the fruitlet whose ring was clicked."""
         if self.state is not None:
             self._pick(self.state.fruitlets.numbers.get(event.ref))
 
     def _pick(self, number: int | None) -> None:
-        table = self.query_one(ScanView).table
+        table = self.query_one(ScanPanel).table
         table.pick(None if table.picked_number == number else number)
         self._redraw()
 
-    def on_picture_view_pointed(self, event: PictureView.Pointed) -> None:
+    def on_picture_pointed(self, event: Picture.Pointed) -> None:
         """Measure the fruit that was clicked in today's photo."""
         if self.state is not None and self.state.shown and self.state.shown.id == event.capture:
             self.show_notice(Notice("Measuring …"))
@@ -279,7 +279,7 @@ class WalkScreen(RoutePage):
     def action_zoom(self) -> None:
         """Open the Photo screen on today's last photo, or else on the last visit's."""
         shown = (self.state.shown if self.state else None) or self.last
-        open_photo(self, shown, self.query_one(ScanView).table.picked_number)
+        open_photo(self, shown, self.query_one(ScanPanel).table.picked_number)
 
     def action_note(self) -> None:
         """Ask for a note on the photo or visit."""
@@ -293,7 +293,7 @@ class WalkScreen(RoutePage):
 
     def _get_unsized(self) -> int | None:
         """Return the selected fruitlet's number if it has no size. Otherwise the walk chooses."""
-        picked = self.query_one(ScanView).table.picked
+        picked = self.query_one(ScanPanel).table.picked
         return picked.number if picked is not None and picked.diameter_mm is None else None
 
     def _save_note(self, text: str | None) -> None:

@@ -34,7 +34,7 @@ class Band:
 
 
 def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
-    """Return a walk's band. `cue` is None without a live view, and `unsaved` is a write error."""
+    """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
     guide = Guide.NOTHING if cue is None else cue.guide
     band = _find_trouble(state, unsaved) or _guide_aim(state, cue) or _find_activity(state)
     if band is not None:

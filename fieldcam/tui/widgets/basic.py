@@ -120,7 +120,7 @@ class Table(DataTable[Text], can_focus=False):
         return Text(text, " ".join(words), justify="left" if heading.startswith("<") else "right")
 
 
-class BandView(Horizontal):
+class BandPanel(Horizontal):
     """The colored band that says the state and the next action."""
 
     def compose(self) -> ComposeResult:

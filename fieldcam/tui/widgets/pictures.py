@@ -67,7 +67,7 @@ class Drawn:
     """What to say instead of a picture."""
 
 
-class PictureView(Widget):
+class Picture(Widget):
     """The base of the widgets that draw a sketch, one at a time and in a worker thread."""
 
     cell_px = (1, 2)
@@ -77,7 +77,7 @@ class PictureView(Widget):
     class Picked(Message):
         """The message that a fruitlet was clicked."""
 
-        view: "PictureView"
+        view: "Picture"
         ref: FruitletRef
 
     @dataclass
@@ -175,7 +175,7 @@ class PictureView(Widget):
         self.present(before)
 
 
-class DiagramView(PictureView):
+class DiagramPicture(Picture):
     """A diagram of the fruitlets and their tag, for terminals without graphics."""
 
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
@@ -215,7 +215,7 @@ def _is_free(point: Point, placed: Sequence[Placed], rows: int) -> bool:
     return 0 <= y < 2 * rows and not is_taken
 
 
-class MosaicView(PictureView):
+class MosaicPicture(Picture):
     """A photo in colored cells, with two pixels in each or, without half blocks, with one."""
 
     def __init__(self, id: str, has_half_blocks: bool) -> None:
@@ -261,7 +261,7 @@ def _make_color(*values: int) -> Color:
     return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
 
 
-class PixelView(PictureView):
+class PixelPicture(Picture):
     """A picture in true pixels.
 
     Textual draws only blank cells here. Pictures go to the terminal directly, so that video does
@@ -340,10 +340,10 @@ class PixelView(PictureView):
         return cast(BaseApp[Any], self.app)
 
 
-def create_picture_view(appearance: Appearance, id: str, needs_photo: bool = False) -> PictureView:
+def create_picture(appearance: Appearance, id: str, needs_photo: bool = False) -> Picture:
     """Create the best view for a terminal. Without pixels, a mosaic is the last resort."""
     if appearance.image_style.has_pixels:
-        return PixelView(id, appearance)
+        return PixelPicture(id, appearance)
     if needs_photo:
-        return MosaicView(id, appearance.image_style is ImageStyle.BLOCKS)
-    return DiagramView(id)
+        return MosaicPicture(id, appearance.image_style is ImageStyle.BLOCKS)
+    return DiagramPicture(id)

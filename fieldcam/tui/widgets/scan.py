@@ -12,7 +12,7 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Appearance, Tone
 from fieldcam.tui.text.walk import PRESENCE_LABELS, Band, format_views, has_question
 from fieldcam.tui.widgets.basic import Cell, PlainText, Table, titled
-from fieldcam.tui.widgets.pictures import create_picture_view
+from fieldcam.tui.widgets.pictures import create_picture
 from fieldcam.tui.widgets.sketch import (
     LiveSketch,
     PhotoSketch,
@@ -132,13 +132,13 @@ def format_range(cue: Cue | None) -> Content:
     return Content.assemble(ends[0], *bar, ends[1], (f"{tag.range_mm / 10:.0f} cm", "bold"))
 
 
-class ScanView(Horizontal):
-    """The live view or today's photo, beside the fruitlet list and a photo to compare with."""
+class ScanPanel(Horizontal):
+    """The live preview or today's photo, beside the fruitlet list and a photo to compare with."""
 
     def __init__(self, appearance: Appearance) -> None:
         super().__init__()
-        self._main = create_picture_view(appearance, "main")
-        self._side = create_picture_view(appearance, "side")
+        self._main = create_picture(appearance, "main")
+        self._side = create_picture(appearance, "side")
         self._main_panel, self._side_panel = Container(id="main-panel"), Container(id="side-panel")
         self.table = FruitletTable("fruitlets")
 

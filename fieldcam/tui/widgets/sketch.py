@@ -1,4 +1,4 @@
-"""Pictures of a cluster: a photo, a zoomed part of one, or the live view, with numbered rings.
+"""Pictures of a cluster: a photo, a zoomed part of one, or the live preview, with numbered rings.
 
 A sketch says what to show. `widgets.pictures` draws it in pixels, in cells or as a diagram. Image
 pixels are those of the rectified left image, and sketch pixels those of the drawing.
@@ -14,7 +14,7 @@ from typing import Protocol
 import numpy as np
 from PIL import Image
 
-from fieldcam.dataset.decoder import demosaic_region, load_raw_view, load_rectified_region
+from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageOffloadedError, ImageReadError
 from fieldcam.tui.appearance import Tone
 from fieldcam.types import (
@@ -42,7 +42,7 @@ MARGIN = 1.45
 MIN_PX = 130.0
 """The smallest crop's shorter side, which shows one fruitlet with its surroundings."""
 LIVE_FIELD_MM = 210.0
-"""The width that the live view shows in the middle of the working range."""
+"""The width that the live preview shows in the middle of the working range."""
 MAX_GAP_MM = 60.0
 """A fruitlet that is farther than this from all members of a cluster is on another spur."""
 TYPICAL_MM = 8.0
@@ -147,7 +147,7 @@ class PhotoSketch:
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
-        whole, points = load_raw_view(self.shown), self.marks.list_extremes()
+        whole, points = load_raw_image(self.shown), self.marks.list_extremes()
         if self.window is not None:
             (x, y), scale = self.window[0], self.window[1] / size[1]
             crop = Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
@@ -163,7 +163,7 @@ class PhotoSketch:
         part = load_rectified_region(
             self.shown, Region(x0, y0, x0 + ceil(right), y0 + ceil(bottom))
         )
-        # The whole photo sets the brightness, so that it does not change as the view moves.
+        # The whole photo sets the brightness, so that it does not change as the crop moves.
         picture = Image.fromarray(brighten(part, whole))
         resized = picture.resize(size, Image.Resampling.BICUBIC, (left, top, right, bottom))
         return np.array(resized), crop

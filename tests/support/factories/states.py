@@ -155,7 +155,7 @@ class StubWalk:
     def __init__(self) -> None:
         self.asked: list[Command | Literal["close"]] = []
         self.preview: StartPreview | None = None
-        """The command that started the live view, if that is running."""
+        """The command that started the live preview, if that is running."""
 
     def submit(self, command: Command) -> None:
         match command:

@@ -11,8 +11,8 @@ from support.factories.cues import make_preview, seen, tag
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.errors import AnalysisError, CameraUnpluggedError, CaptureTimeoutError, FieldcamError
-from fieldcam.session import live_view, shutter
-from fieldcam.session.live_view import LiveView, PreviewFile, get_preview_folder
+from fieldcam.session import previews, shutter
+from fieldcam.session.previews import PreviewFeed, PreviewFile, get_preview_folder
 from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
@@ -209,9 +209,12 @@ def test_failed_analysis_keeps_the_video_and_is_reported_once(walk: WalkHarness)
 def test_video_slows_down_while_the_camera_is_put_down(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    view, later_s = LiveView(PreviewFile(tmp_path), print), monotonic() + 2 * live_view.IDLE_AFTER_S
-    monkeypatch.setattr(live_view, "monotonic", lambda: later_s)
-    for pan, frame_s in ((0.0, live_view.IDLE_FRAME_S), (0.05, live_view.FRAME_S)):
+    view, later_s = (
+        PreviewFeed(PreviewFile(tmp_path), print),
+        monotonic() + 2 * previews.IDLE_AFTER_S,
+    )
+    monkeypatch.setattr(previews, "monotonic", lambda: later_s)
+    for pan, frame_s in ((0.0, previews.IDLE_FRAME_S), (0.05, previews.FRAME_S)):
         view.show(Previewed(PREVIEW.left, Cue(PreviewResult(motion=ImageMotion((pan, 0.0))))))
         assert view.frame_s == frame_s
 

@@ -1,7 +1,7 @@
-"""The live view: its frame rate, and the files that share it with other processes.
+"""The live preview: its frame rate, and the files that share it with other processes.
 
 `preview.pnm` holds a frame as binary PGM or PPM, and `preview.json` holds its `Cue`. Each is
-replaced atomically, and both are removed when the live view ends. No frame is ever stored with the
+replaced atomically, and both are removed when the preview ends. No frame is ever stored with the
 photos.
 """
 
@@ -77,7 +77,7 @@ class PreviewFile:
             (self.folder / name).unlink(missing_ok=True)
 
 
-class LiveView:
+class PreviewFeed:
     """The frames of a walk on their way to the screen and to other processes."""
 
     def __init__(self, file: PreviewFile, notify: Listener, frame_s: float = FRAME_S) -> None:
