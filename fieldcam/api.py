@@ -32,8 +32,8 @@ from fieldcam.types import (
     AnalysisResult,
     BlockSummary,
     Calibration,
+    Detection,
     Expectation,
-    Fruitlet,
     FruitletRef,
     ImageU8,
     Matcher,
@@ -90,7 +90,7 @@ class SizeResult:
         return self.analysis.verdict
 
     @property
-    def fruitlets(self) -> tuple[Fruitlet, ...]:
+    def fruitlets(self) -> tuple[Detection, ...]:
         """All detected fruitlets; `in_target` marks those of the tagged cluster.
 
         `diameter_mm` and `sd_mm` are None if a fruitlet could not be sized, and `flags` says why.
@@ -98,12 +98,12 @@ class SizeResult:
         return self.analysis.fruitlets
 
     @property
-    def fruitlets_at_points(self) -> tuple[Fruitlet | None, ...]:
+    def fruitlets_at_points(self) -> tuple[Detection | None, ...]:
         """The fruitlet at each of the given points, or None where there is no fruit."""
         return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.points_px)
 
     @property
-    def fruitlets_at_spans(self) -> tuple[Fruitlet | None, ...]:
+    def fruitlets_at_spans(self) -> tuple[Detection | None, ...]:
         """The fruitlet between the edges of each of the given spans."""
         return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.spans_px)
 

@@ -23,7 +23,7 @@ from fieldcam.cli.arguments import Parser, parse_count
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image, write_png
 from fieldcam.report.overlay import draw_overlay
-from fieldcam.types import AnalysisResult, Fruitlet, ImageU8, Status, StereoPair
+from fieldcam.types import AnalysisResult, Detection, ImageU8, Status, StereoPair
 from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.segmentation import MIN_FAINT_SCORE, Segmenter
@@ -48,7 +48,7 @@ class FrameOutcome:
     ranked: tuple[tuple[float, bool], ...]
     """The score of each detection, faint or not, in the labeled area, and whether it is right."""
 
-    def match(self, result: AnalysisResult) -> list[tuple[FrameFruitlet, Fruitlet]]:
+    def match(self, result: AnalysisResult) -> list[tuple[FrameFruitlet, Detection]]:
         """Pair labels and detections one to one by the distance between their centers."""
         labels, found = self.frame.fruitlets, result.fruitlets
         costs = np.ones((len(labels), len(found)))

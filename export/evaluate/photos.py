@@ -16,8 +16,8 @@ from fieldcam.errors import InputError
 from fieldcam.io.images import read_image
 from fieldcam.types import (
     Calibration,
+    Detection,
     Floats,
-    Fruitlet,
     ImageU8,
     Matcher,
     Region,
@@ -59,7 +59,7 @@ class Comparison:
     """One reference fruit and fieldcam's measurement of it."""
 
     image: str
-    fruitlet: Fruitlet | None
+    fruitlet: Detection | None
     """The matching detection in the coordinates of the pair, or None if the fruit was missed."""
     error: float | None = None
     """Measured / true - 1, or None if the fruit was not sized."""
@@ -82,7 +82,7 @@ class PlanarScene:
     references: tuple[Reference, ...]
     """The fruit, with boxes in the left image of the pair."""
 
-    def compare(self, fruitlets: Sequence[Fruitlet]) -> list[Comparison]:
+    def compare(self, fruitlets: Sequence[Detection]) -> list[Comparison]:
         """Match detections to the references, in the order of the references."""
         comparisons = []
         for true in self.references:
@@ -157,7 +157,9 @@ def add_noise(left: ImageU8, right: ImageU8) -> StereoPair:
     return StereoPair(first, second)
 
 
-def _find_nearest(fruitlets: Sequence[Fruitlet], at_px: Floats, reach_px: float) -> Fruitlet | None:
+def _find_nearest(
+    fruitlets: Sequence[Detection], at_px: Floats, reach_px: float
+) -> Detection | None:
     """Return the fruitlet whose center is nearest to a (2,) position, if it is within reach."""
     distances = [float(np.linalg.norm(each.center_px - at_px)) for each in fruitlets]
     return (

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from fieldcam.io.output import round_optional
-from fieldcam.types import AnalysisResult, Fruitlet, Status
+from fieldcam.types import AnalysisResult, Detection, Status
 
 if TYPE_CHECKING:
     from export.simulator import TrueFruitlet, Truth
@@ -24,7 +24,7 @@ WELL_VISIBLE = 0.6
 class Scored:
     """A detection and its true fruitlet. Either may be missing."""
 
-    detection: Fruitlet | None
+    detection: Detection | None
     truth: TrueFruitlet | None
 
     @property
@@ -87,8 +87,8 @@ def summarize_scores(captures: Iterable[ScoredCapture]) -> dict[str, Any]:
 
 
 def match_to_truth(
-    detections: Sequence[Fruitlet], truths: Sequence[TrueFruitlet]
-) -> list[tuple[Fruitlet, TrueFruitlet | None]]:
+    detections: Sequence[Detection], truths: Sequence[TrueFruitlet]
+) -> list[tuple[Detection, TrueFruitlet | None]]:
     """Match detections one-to-one to true fruitlets, highest IoU first."""
     overlaps = sorted(
         (

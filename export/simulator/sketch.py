@@ -25,12 +25,12 @@ from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
     Calibration,
+    Detection,
     DisparityWindow,
     Ellipse,
     Expectation,
     Flag,
     Floats,
-    Fruitlet,
     ImageU8,
     Mask,
     Points,
@@ -271,14 +271,14 @@ def _make_ball(fruitlet: SceneFruitlet, pose: CameraPose) -> Ball:
 
 def _detect_balls(
     balls: Sequence[Ball], seen: PaintedView, camera: Calibration, rng: np.random.Generator
-) -> dict[int, Fruitlet]:
+) -> dict[int, Detection]:
     """Simulate detection and sizing of the sufficiently visible spheres, keyed by index.
 
     The IDs are shuffled so that they do not reveal identity.
     """
     sds = sample_reported_sds_mm(rng, len(balls))
     errors = rng.normal(0.0, sds)
-    found: dict[int, Fruitlet] = {}
+    found: dict[int, Detection] = {}
     for index in rng.permutation(len(balls)):
         pixels = seen.ball == index
         ball = balls[index]
@@ -298,7 +298,7 @@ def _whole_px(ball: Ball, camera: Calibration) -> float:
 def _make_fruitlet(
     number: int, ball: Ball, mask: Mask, fraction: float, size: tuple[float, float],
     camera: Calibration,
-) -> Fruitlet:  # fmt: skip
+) -> Detection:  # fmt: skip
     """Build the simulated detection of a sphere, with a size only if enough is visible.
 
     `fraction` is its visible fraction, and `size` its measured diameter and standard deviation in
@@ -310,7 +310,7 @@ def _make_fruitlet(
     surface_mm = float(ball.center_mm[2]) - 0.7 * radius
     side = ball.diameter_mm * camera.px_per_mm(float(ball.center_mm[2]))
     region = mask.region
-    return Fruitlet(
+    return Detection(
         id=number,
         in_target=True,
         diameter_mm=round(size[0], 2) if sized else None,

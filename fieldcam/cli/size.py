@@ -37,9 +37,9 @@ from fieldcam.errors import InputError
 from fieldcam.io.output import round_all, round_optional
 from fieldcam.types import (
     AnalysisResult,
+    Detection,
     Flag,
     FloatMap,
-    Fruitlet,
     Instance,
     Matcher,
     StereoPair,
@@ -180,7 +180,7 @@ def format_result(result: AnalysisResult) -> list[str]:
     return lines
 
 
-def _format_fruitlet(fruitlet: Fruitlet) -> list[str]:
+def _format_fruitlet(fruitlet: Detection) -> list[str]:
     """Return a fruitlet's cells: ID, diameter, its SD, visible fraction, range and flags."""
     return [
         str(fruitlet.id),

@@ -21,8 +21,8 @@ from fieldcam.tracking.tracks import TrackedCluster, get_numbers
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
+    Detection,
     EntryId,
-    Fruitlet,
     FruitletRef,
     ImageU8,
     SavedCapture,
@@ -113,7 +113,7 @@ def _render_thumbnail(
 
 def _number_fruitlets(
     result: AnalysisResult, capture: StoredView, tracked: TrackedCluster
-) -> dict[str, Fruitlet]:
+) -> dict[str, Detection]:
     """Return a capture's tracked fruitlets, keyed by their track number as text."""
     numbers = get_numbers(tracked.tracks)
     refs = {FruitletRef(capture.result, each.id): each for each in result.fruitlets}

@@ -31,7 +31,7 @@ from fieldcam.tracking.tracks import (
 )
 from fieldcam.types import (
     BlockRecord,
-    Fruitlet,
+    Detection,
     FruitletRecord,
     FruitletRef,
     MatchAnnotation,
@@ -65,9 +65,9 @@ class NamedCluster:
         views = (view for visit in self.visits for view in visit.views)
         return sum(FruitletRef(v.id, each.id) not in self.names for v in views for each in v.target)
 
-    def seen_on(self, day: date) -> dict[str, list[Fruitlet]]:
+    def seen_on(self, day: date) -> dict[str, list[Detection]]:
         """Return the detections of each named fruit on one day."""
-        found: dict[str, list[Fruitlet]] = {}
+        found: dict[str, list[Detection]] = {}
         for view in (view for visit in self.visits if visit.day == day for view in visit.views):
             for each in view.fruitlets:
                 if (name := self.names.get(FruitletRef(view.id, each.id))) is not None:

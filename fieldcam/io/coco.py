@@ -14,7 +14,7 @@ import numpy as np
 from fieldcam._version import __version__
 from fieldcam.io.images import encode_png
 from fieldcam.io.output import Json, round_optional
-from fieldcam.types import Flag, Fruitlet, ImageU8, Mask, ReviewedCapture
+from fieldcam.types import Detection, Flag, ImageU8, Mask, ReviewedCapture
 
 ANNOTATIONS = "annotations/instances_default.json"
 IMAGES = "images/default"
@@ -89,7 +89,7 @@ def _annotations(capture: ReviewedCapture) -> Iterator[Json]:
             }
 
 
-def _fruitlet_attributes(capture: ReviewedCapture, fruitlet: Fruitlet) -> Json:
+def _fruitlet_attributes(capture: ReviewedCapture, fruitlet: Detection) -> Json:
     """Return a fruitlet's number, name, target membership, diameter and score for COCO."""
     return {
         "fruitlet": capture.record.get_number(fruitlet.id),

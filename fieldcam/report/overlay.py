@@ -19,7 +19,7 @@ from fieldcam.report.drawing import (
     place_labels,
     to_point,
 )
-from fieldcam.types import AnalysisResult, Flag, Fruitlet, ImageU8, Status
+from fieldcam.types import AnalysisResult, Detection, Flag, ImageU8, Status
 from fieldcam.types.images import as_rgb, brighten
 from fieldcam.vision.outline import trace_pixel_outline
 
@@ -67,7 +67,7 @@ def draw_overlay(left: ImageU8, result: AnalysisResult, footnote: str) -> ImageU
 class _Styled:
     """A fruitlet with its drawing style."""
 
-    fruitlet: Fruitlet
+    fruitlet: Detection
     color: Color
     zoom: float
 
@@ -332,7 +332,7 @@ def _to_canvas(point: Point, zoom: float) -> Point:
     return (point[0] + 0.5) * zoom - 0.5, (point[1] + 0.5) * zoom - 0.5
 
 
-def _fruitlet_color(fruitlet: Fruitlet, result: AnalysisResult) -> Color:
+def _fruitlet_color(fruitlet: Detection, result: AnalysisResult) -> Color:
     """Return a fruitlet's drawing color: target cluster, neighboring cluster or neither."""
     if fruitlet.in_target:
         return TARGET
@@ -368,7 +368,7 @@ def _centroid(fruitlets: Sequence[_Styled]) -> Point:
     )
 
 
-def _label(fruitlet: Fruitlet) -> str:
+def _label(fruitlet: Detection) -> str:
     """Return a fruitlet's label: its diameter, or else the flags that prevented sizing."""
     if fruitlet.diameter_mm is not None:
         return f"{fruitlet.diameter_mm:.1f}{' mm' if fruitlet.in_target else ''}"
@@ -401,7 +401,7 @@ def _truncate(text: str, face: Typeface, max_px: float) -> str:
     return text.rstrip() + "…" if text else ""
 
 
-def render_thumbnail(left: ImageU8, fruitlets: Mapping[str, Fruitlet]) -> bytes:
+def render_thumbnail(left: ImageU8, fruitlets: Mapping[str, Detection]) -> bytes:
     """Return a JPEG crop of a cluster from the rectified (H, W, 3) or (H, W) left image.
 
     `fruitlets` maps labels to the fruitlets to outline. If it is empty, the image's central square

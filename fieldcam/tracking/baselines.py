@@ -25,7 +25,7 @@ from fieldcam.tracking.tracks import (
     View,
     combine_views,
 )
-from fieldcam.types import Fruitlet, FruitletRef, Presence, Sighting
+from fieldcam.types import Detection, FruitletRef, Presence, Sighting
 
 GATE_MM = 10.0
 ICP_RADII_MM = (30.0, 3.0)
@@ -40,8 +40,8 @@ def track_by_baseline(
 ) -> tuple[Track, ...]:
     """Track a cluster with the paper's method or by size rank. Absences get no entries."""
     match = match_by_paper if method is Association.PAPER else match_by_size_order
-    trails: list[dict[date, list[tuple[View, Fruitlet]]]] = []
-    anchors: dict[Fruitlet, int] = {}
+    trails: list[dict[date, list[tuple[View, Detection]]]] = []
+    anchors: dict[Detection, int] = {}
     for visit in visits:
         views = sorted(visit.views, key=lambda view: -len(_list_placed(view)))
         for view in views:
@@ -58,19 +58,21 @@ def track_by_baseline(
     )
 
 
-def _list_placed(view: View) -> list[Fruitlet]:
+def _list_placed(view: View) -> list[Detection]:
     placed = (each for each in view.target if each.centroid_mm is not None)
     return sorted(placed, key=lambda each: -(each.diameter_mm or 0.0))
 
 
-def _combine(found: Sequence[tuple[View, Fruitlet]], rule: SizeRule) -> TrackedVisit:
+def _combine(found: Sequence[tuple[View, Detection]], rule: SizeRule) -> TrackedVisit:
     refs = tuple(FruitletRef(view.id, fruitlet.id) for view, fruitlet in found)
     if any(fruitlet.id in view.fallen for view, fruitlet in found):
         return TrackedVisit(Sighting(Presence.FALLEN), refs)
     return TrackedVisit(combine_views((fruitlet for _, fruitlet in found), rule), refs)
 
 
-def match_by_paper(first: Sequence[Fruitlet], second: Sequence[Fruitlet]) -> list[tuple[int, int]]:
+def match_by_paper(
+    first: Sequence[Detection], second: Sequence[Detection]
+) -> list[tuple[int, int]]:
     """Return the index pairs of the fruitlets that match after aligning their point clouds."""
     if not first or not second:
         return []
@@ -118,12 +120,12 @@ def fit_rigid_transform(source: F64, target: F64) -> tuple[F64, F64]:
 
 
 def match_by_size_order(
-    first: Sequence[Fruitlet], second: Sequence[Fruitlet]
+    first: Sequence[Detection], second: Sequence[Detection]
 ) -> list[tuple[int, int]]:
     """Return the index pairs of fruitlets with equal size ranks. Unsized ones stay unmatched."""
     return list(zip(_rank_by_size(first), _rank_by_size(second), strict=False))
 
 
-def _rank_by_size(fruitlets: Sequence[Fruitlet]) -> list[int]:
+def _rank_by_size(fruitlets: Sequence[Detection]) -> list[int]:
     sizes_mm = {k: each.diameter_mm for k, each in enumerate(fruitlets) if each.diameter_mm}
     return sorted(sizes_mm, key=lambda k: -sizes_mm[k])

@@ -27,8 +27,8 @@ from fieldcam.tracking.alignment import (
 )
 from fieldcam.tracking.tracks import F64, Sized, View, combine_views
 from fieldcam.types import (
+    Detection,
     Flag,
-    Fruitlet,
     FruitletRef,
     MatchAnnotation,
     Sighting,
@@ -87,11 +87,11 @@ class Described(Protocol):
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Detection:
-    """A fruitlet in one view, placed in that view's camera frame."""
+class PlacedDetection:
+    """A detection, placed in that view's camera frame."""
 
     view: View
-    fruitlet: Fruitlet
+    fruitlet: Detection
     center_mm: F64
     covariance_mm2: F64
 
@@ -111,7 +111,7 @@ class Detection:
 class Spot:
     """The detections of one object in a visit's views, with its (3,) center in the survey."""
 
-    detections: tuple[Detection, ...]
+    detections: tuple[PlacedDetection, ...]
     center_mm: F64
     covariance_mm2: F64
 
@@ -207,7 +207,7 @@ class Survey:
             for cluster in sorted({f.cluster for f in view.fruitlets if f.cluster is not None}):
                 yield self._get_spots(view, [f for f in view.fruitlets if f.cluster == cluster])
 
-    def _get_spots(self, view: View, fruitlets: Sequence[Fruitlet]) -> list[Spot]:
+    def _get_spots(self, view: View, fruitlets: Sequence[Detection]) -> list[Spot]:
         refs = {FruitletRef(view.id, each.id) for each in fruitlets}
         return [spot for spot in self.spots if refs.intersection(spot.refs)]
 
@@ -338,7 +338,7 @@ def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[S
     return tuple(repaired)
 
 
-def _measure_miss_mm(seen: Detection, spot: Spot, pose: Pose) -> float:
+def _measure_miss_mm(seen: PlacedDetection, spot: Spot, pose: Pose) -> float:
     """Return a spot's distance from a detection's line of sight, or infinity if they differ."""
     center_mm = pose.apply(spot.center_mm)
     ratio = float(center_mm[2] / seen.center_mm[2])
@@ -349,7 +349,7 @@ def _measure_miss_mm(seen: Detection, spot: Spot, pose: Pose) -> float:
     return math.dist(ratio * seen.center_mm, center_mm)
 
 
-def _start_survey(empty: Survey, view: View, found: Sequence[Detection]) -> Survey:
+def _start_survey(empty: Survey, view: View, found: Sequence[PlacedDetection]) -> Survey:
     """Begin in a view's frame. Earlier views, which showed no fruit, are placed by their tags."""
     poses = [(each, _align_tags(view.result.tag, each.result.tag)) for each, _ in empty.poses]
     return Survey(((view, IDENTITY), *poses), tuple(_to_spot(each, IDENTITY) for each in found))
@@ -362,7 +362,7 @@ def _align_tags(one: TagPose | None, other: TagPose | None) -> Pose:
     return Pose(np.array(one.translation_mm), rotation, np.array(other.translation_mm))
 
 
-def locate_detections(view: View) -> list[Detection]:
+def locate_detections(view: View) -> list[PlacedDetection]:
     """Place a view's detections in 3D. One without depth is put at the depth of the target."""
     camera, tag = view.result.calibration, view.result.tag
     ranges_mm = [each.range_mm for each in view.target if each.range_mm is not None]
@@ -378,11 +378,11 @@ def locate_detections(view: View) -> list[Detection]:
         across_mm, along_mm = sds_mm if each.range_mm else NO_DEPTH_SD_MM
         sight = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
         covariance = along_mm**2 * sight + across_mm**2 * (np.eye(3) - sight)
-        found.append(Detection(view, each, np.asarray(center_mm, np.float64), covariance))
+        found.append(PlacedDetection(view, each, np.asarray(center_mm, np.float64), covariance))
     return found
 
 
-def _to_spot(detection: Detection, pose: Pose) -> Spot:
+def _to_spot(detection: PlacedDetection, pose: Pose) -> Spot:
     center_mm = pose.invert(detection.center_mm)
     covariance = detection.covariance_mm2 + pose.compute_error_mm2(center_mm)
     return Spot((detection,), center_mm, pose.rotation.T @ covariance @ pose.rotation)
@@ -401,7 +401,7 @@ def _match_view(
     spots: Sequence[Spot],
     survey: Survey,
     view: View,
-    found: Sequence[Detection],
+    found: Sequence[PlacedDetection],
     unrelated_per_mm3: float,
     annotations: Sequence[MatchAnnotation] = (),
 ) -> Matching:
@@ -430,7 +430,7 @@ def _match_view(
     return match_points(known, seen, apply_annotations(log_odds, *refs, annotations), BETWEEN_VIEWS)
 
 
-def _fits(survey: Survey, view: View, found: Sequence[Detection]) -> bool:
+def _fits(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> bool:
     """Return whether a view is much more likely to show the survey's cluster than any other."""
     if not (cluster := survey.chosen):
         return False

@@ -20,8 +20,8 @@ from fieldcam.types import (
     Answer,
     BlockRecord,
     CaliperVisit,
+    Detection,
     Flag,
-    Fruitlet,
     FruitletNumbers,
     FruitletRecord,
     FruitletRef,
@@ -118,17 +118,17 @@ class View:
     fallen: frozenset[int] = frozenset()
     """The fruitlets that the operator saw fall after the capture."""
     cluster: int | None = None
-    """The target cluster (`Fruitlet.cluster`), if the operator corrected it."""
+    """The target cluster (`Detection.cluster`), if the operator corrected it."""
     is_kept: bool = False
     """Whether it belongs to a finished scan, so that it counts whatever its verdict."""
 
     @property
-    def fruitlets(self) -> list[Fruitlet]:
+    def fruitlets(self) -> list[Detection]:
         """All detections except those that were struck out."""
         return [each for each in self.result.fruitlets if each.id not in self.struck_out]
 
     @property
-    def target(self) -> list[Fruitlet]:
+    def target(self) -> list[Detection]:
         """The detections that this view alone would assign to the cluster."""
         if self.cluster is None:
             return [each for each in self.fruitlets if each.in_target]

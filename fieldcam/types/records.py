@@ -17,7 +17,7 @@ class FruitletRef:
 
     result: str
     fruitlet: int
-    """The `Fruitlet.id` in that result."""
+    """The `Detection.id` in that result."""
 
 
 FruitletNumbers = Mapping[FruitletRef, int]

@@ -143,7 +143,7 @@ class Instance:
     is_detected: bool = True
     """False if the score is below the threshold, or if the fruitlet was added from a point."""
     appearance: bytes = b""
-    """As in `Fruitlet`."""
+    """As in `Detection`."""
 
 
 class Flag(StrEnum):
@@ -166,8 +166,8 @@ class Flag(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Fruitlet:
-    """One fruitlet of one capture."""
+class Detection:
+    """A fruit that one view shows, which may belong to any cluster."""
 
     id: int
     in_target: bool
@@ -201,14 +201,16 @@ def get_center_px(at_px: PointPx | SpanPx) -> PointPx:
     return (at_px[0] + at_px[-2]) / 2, (at_px[1] + at_px[-1]) / 2
 
 
-def find_manual_fruitlet(fruitlets: Iterable[Fruitlet], at_px: PointPx | SpanPx) -> Fruitlet | None:
+def find_manual_fruitlet(
+    fruitlets: Iterable[Detection], at_px: PointPx | SpanPx
+) -> Detection | None:
     """Return the fruitlet that was measured at a point or span, or None if there was no fruit."""
     point_px = get_center_px(at_px)
 
-    def distance_px(fruitlet: Fruitlet) -> float:
+    def distance_px(fruitlet: Detection) -> float:
         return math.dist(fruitlet.center_px, point_px)
 
-    def reach_px(fruitlet: Fruitlet) -> float:
+    def reach_px(fruitlet: Detection) -> float:
         x0, y0, x1, y1 = fruitlet.box_px
         return 0.6 * max(x1 - x0, y1 - y0, fruitlet.outline.major_px if fruitlet.outline else 0)
 
@@ -267,7 +269,7 @@ class AnalysisResult:
 
     tag: TagPose | None
     tags_seen: tuple[int, ...]
-    fruitlets: tuple[Fruitlet, ...]
+    fruitlets: tuple[Detection, ...]
     verdict: Verdict
     window: DisparityWindow | None
     calibration: Calibration
@@ -291,7 +293,7 @@ class AnalysisResult:
     schema_version: int = RESULT_SCHEMA_VERSION
 
     @property
-    def target(self) -> tuple[Fruitlet, ...]:
+    def target(self) -> tuple[Detection, ...]:
         """The fruitlets of the tagged cluster."""
         return tuple(f for f in self.fruitlets if f.in_target)
 

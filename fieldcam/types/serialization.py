@@ -30,12 +30,12 @@ from fieldcam.types import (
     AnalysisResult,
     BoolMask,
     Calibration,
+    Detection,
     DisparityWindow,
     Ellipse,
     Expectation,
     Flag,
     FloatMap,
-    Fruitlet,
     Mask,
     Matcher,
     Method,
@@ -276,7 +276,7 @@ class WindowSchema(Schema, frozen=True):
 
 
 class FruitletSchema(Schema, frozen=True, kw_only=True):
-    """The JSON schema of a `Fruitlet`."""
+    """The JSON schema of a `Detection`."""
 
     id: int
     in_target: bool
@@ -299,18 +299,18 @@ class FruitletSchema(Schema, frozen=True, kw_only=True):
     appearance: bytes = b""
 
     @classmethod
-    def from_value(cls, fruitlet: Fruitlet) -> Self:
+    def from_value(cls, fruitlet: Detection) -> Self:
         """Convert a fruitlet, packing its mask and point cloud."""
         parts = _dataclass_to_dict(fruitlet)
         cloud_mm = parts.pop("cloud_mm")
         packed = {"cloud_points": len(cloud_mm), "cloud": encode_cloud(cloud_mm)}
         return cls(**parts | packed | {"mask": MaskSchema.from_value(fruitlet.mask)})
 
-    def to_value(self) -> Fruitlet:
+    def to_value(self) -> Detection:
         """Return the fruitlet with its mask and point cloud unpacked."""
         parts = _struct_to_dict(self)
         cloud_mm = decode_cloud(parts.pop("cloud"), parts.pop("cloud_points"))
-        return Fruitlet(**parts | {"mask": self.mask.to_value(), "cloud_mm": cloud_mm})
+        return Detection(**parts | {"mask": self.mask.to_value(), "cloud_mm": cloud_mm})
 
 
 class ResultSchema(Schema, frozen=True, kw_only=True):
@@ -365,7 +365,7 @@ def _struct_to_dict(record: Schema) -> dict[str, Any]:
     return msgspec.structs.asdict(record)
 
 
-def _dataclass_to_dict(value: TagPose | Fruitlet | AnalysisResult) -> dict[str, Any]:
+def _dataclass_to_dict(value: TagPose | Detection | AnalysisResult) -> dict[str, Any]:
     return {each.name: getattr(value, each.name) for each in fields(value)}
 
 

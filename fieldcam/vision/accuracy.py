@@ -21,9 +21,9 @@ from fieldcam.errors import InputError, ModelError
 from fieldcam.types import (
     FIRST_UNTAGGED_ID,
     Calibration,
+    Detection,
     Expectation,
     Floats,
-    Fruitlet,
     ImageU8,
     Reason,
     ReasonCode,
@@ -90,7 +90,7 @@ def measure_balls(
 
 
 def fit_sphere(
-    pair: StereoPair, calibration: Calibration, found: Fruitlet
+    pair: StereoPair, calibration: Calibration, found: Detection
 ) -> tuple[float, float] | None:
     """Return a detected ball's diameter and its center's depth in mm, or None if it is no ball."""
     if found.diameter_mm is None or found.range_mm is None:

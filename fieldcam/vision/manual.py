@@ -9,10 +9,10 @@ import numpy as np
 from fieldcam.errors import InputError
 from fieldcam.types import (
     Calibration,
+    Detection,
     DisparityWindow,
     Ellipse,
     Flag,
-    Fruitlet,
     Instance,
     Mask,
     Region,
@@ -36,9 +36,9 @@ def measure_manually(
     task: AnalysisTask,
     tag: TagPose | None,
     known: DisparityWindow,
-    fruitlets: Sequence[Fruitlet],
+    fruitlets: Sequence[Detection],
     at_px: PointPx | SpanPx,
-) -> Fruitlet | None:
+) -> Detection | None:
     """Implement `Pipeline.measure_at`, given a pair's `known` disparity and its fruitlets."""
     matcher = stages.matchers[task.settings.stereo]
     if len(at_px) == 4:
@@ -60,7 +60,7 @@ def measure_manually(
     return _as_manual(stages.measure(task, [new, *others], window)[0])
 
 
-def insert_manual(fruitlets: Sequence[Fruitlet], manual: Fruitlet) -> tuple[Fruitlet, ...]:
+def insert_manual(fruitlets: Sequence[Detection], manual: Detection) -> tuple[Detection, ...]:
     """Put a manual fruitlet in place of the one at its center, or else after the others."""
     is_same = (each.mask is manual.mask or each.mask.covers(manual.center_px) for each in fruitlets)
     index = next((k for k, same in enumerate(is_same) if same), len(fruitlets))
@@ -80,7 +80,7 @@ def check_position(at_px: PointPx | SpanPx, size_px: tuple[int, int]) -> None:
 
 def _measure_span(
     span_px: SpanPx, window: DisparityWindow, calibration: Calibration, parameters: Parameters
-) -> Fruitlet:
+) -> Detection:
     """Build the fruitlet between two marked edges, or raise InputError if it has no size."""
     (x, y), width_px = get_center_px(span_px), math.dist(span_px[:2], span_px[2:])
     if width_px < MIN_SPAN_PX:
@@ -112,12 +112,12 @@ def _measure_span(
     return _as_manual(make_fruitlet(0, instance, cloud, sized, calibration))
 
 
-def _as_manual(fruitlet: Fruitlet) -> Fruitlet:
+def _as_manual(fruitlet: Detection) -> Detection:
     flags = tuple(dict.fromkeys((*fruitlet.flags, Flag.MANUAL)))
     cluster = fruitlet.cluster if fruitlet.in_target else None
     return replace(fruitlet, in_target=True, cluster=cluster, flags=flags)
 
 
-def _is_mostly_inside(fruitlet: Fruitlet, outlined: Instance) -> bool:
+def _is_mostly_inside(fruitlet: Detection, outlined: Instance) -> bool:
     """Return whether a detection is the same fruit as a new outline, or a part of it."""
     return fruitlet.mask.count_overlap_px(outlined.visible) > MAX_COVERED * fruitlet.mask.area_px

@@ -14,9 +14,9 @@ from fieldcam.errors import CalibrationError, InputError
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
+    Detection,
     Expectation,
     Flag,
-    Fruitlet,
     Matcher,
     ReasonCode,
     Settings,
@@ -54,15 +54,15 @@ INVALID_STEREO_REASONS = {ReasonCode.SWAPPED_CAMERAS, ReasonCode.MISPAIRED}
 
 
 def discard_invalid_depth(
-    fruitlets: tuple[Fruitlet, ...], verdict: Verdict
-) -> tuple[Fruitlet, ...]:
+    fruitlets: tuple[Detection, ...], verdict: Verdict
+) -> tuple[Detection, ...]:
     """Remove all depth-based values if the left and right images do not belong together."""
     if INVALID_STEREO_REASONS.isdisjoint(reason.code for reason in verdict.reasons):
         return fruitlets
     return tuple(_strip_depth(fruitlet) for fruitlet in fruitlets)
 
 
-def _strip_depth(fruitlet: Fruitlet) -> Fruitlet:
+def _strip_depth(fruitlet: Detection) -> Detection:
     """Return a fruitlet without its size, 3D data and cluster, flagged as NO_DEPTH."""
     return replace(
         fruitlet, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
@@ -133,7 +133,7 @@ class Pipeline:
 
     def measure_at(
         self, pair: StereoPair, result: AnalysisResult, at_px: PointPx | SpanPx
-    ) -> Fruitlet | None:
+    ) -> Detection | None:
         """Measure the fruit at a point, or between two marked edges, in an analyzed pair.
 
         At a point, the network outlines the fruit even if the detector missed it. A span needs only

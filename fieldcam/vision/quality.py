@@ -24,11 +24,11 @@ from fieldcam.calibration.drift import compute_tag_size_error
 from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import (
     Calibration,
+    Detection,
     DisparityWindow,
     Expectation,
     FloatMap,
     Floats,
-    Fruitlet,
     ImageU8,
     Region,
     StereoPair,
@@ -252,7 +252,7 @@ class Evidence:
     """The same tag in the right image."""
     tags_seen: tuple[TagPose, ...]
     expectation: Expectation
-    fruitlets: tuple[Fruitlet, ...]
+    fruitlets: tuple[Detection, ...]
     faint_px: tuple[tuple[float, float], ...]
     """The centers (x, y) of detections that scored below the threshold."""
     window: DisparityWindow
@@ -280,7 +280,7 @@ class Evidence:
         )
 
     @property
-    def target(self) -> tuple[Fruitlet, ...]:
+    def target(self) -> tuple[Detection, ...]:
         """The fruitlets of the tagged cluster."""
         return tuple(f for f in self.fruitlets if f.in_target)
 
@@ -396,7 +396,7 @@ def measure_pair_quality(pair: StereoPair, region: Region, tag: TagPose | None) 
 
 
 def add_fruit_quality(
-    quality: Quality, left: ImageU8, window: DisparityWindow, fruitlets: Sequence[Fruitlet]
+    quality: Quality, left: ImageU8, window: DisparityWindow, fruitlets: Sequence[Detection]
 ) -> Quality:
     """Return a pair's quality with the exposure and depth coverage of its fruitlets."""
     if not fruitlets:

@@ -15,8 +15,8 @@ import numpy as np
 
 from fieldcam.types import (
     Calibration,
+    Detection,
     DisparityWindow,
-    Fruitlet,
     Instance,
     Matcher,
     Method,
@@ -113,7 +113,7 @@ class Stages:
         instances: Sequence[Instance],
         window: DisparityWindow,
         timer: StageTimer | None = None,
-    ) -> tuple[Fruitlet, ...]:
+    ) -> tuple[Detection, ...]:
         """Compute each instance's point cloud and size. The fruitlets are in no cluster yet."""
         calibration, timer = task.calibration, timer or StageTimer()
         filters = self._get_parameters(task).clouds
@@ -145,8 +145,8 @@ class Stages:
         task: AnalysisTask,
         tag: TagPose | None,
         instances: Sequence[Instance],
-        fruitlets: Sequence[Fruitlet],
-    ) -> tuple[Fruitlet, ...]:
+        fruitlets: Sequence[Detection],
+    ) -> tuple[Detection, ...]:
         """Group the measured `instances` into clusters, and mark those of the target cluster."""
         parameters, is_paper = self._get_parameters(task), task.settings.method is Method.PAPER
         # A faint detection is only offered to the operator, because it is often a round leaf.
@@ -192,10 +192,10 @@ def make_fruitlet(
     cloud: FruitletCloud,
     size: SizedOutline,
     calibration: Calibration,
-) -> Fruitlet:
+) -> Detection:
     """Build the fruitlet for an instance, outside any cluster."""
     center = size.outline.center_px if size.outline else instance.visible.center_px
-    return Fruitlet(
+    return Detection(
         id=index,
         in_target=False,
         diameter_mm=size.diameter_mm,

@@ -26,8 +26,8 @@ from fieldcam.calibration.drift import (
 )
 from fieldcam.types import (
     Calibration,
+    Detection,
     Flag,
-    Fruitlet,
     Reason,
     ReasonCode,
     Region,
@@ -122,12 +122,12 @@ def find_uncertain_spots(evidence: Evidence) -> tuple[PointPx, ...]:
     return (*faint, *unsized, *apart)
 
 
-def lacks_only_depth(fruitlet: Fruitlet) -> bool:
+def lacks_only_depth(fruitlet: Detection) -> bool:
     """Return whether a fruitlet has a good outline but no depth, unlike a distant leaf."""
     return Flag.NO_DEPTH in fruitlet.flags and Flag.BAD_OUTLINE not in fruitlet.flags
 
 
-def _find_unsized(target: Sequence[Fruitlet]) -> list[Fruitlet]:
+def _find_unsized(target: Sequence[Detection]) -> list[Detection]:
     """Return the target's fruitlets whose missing size suggests a detection problem.
 
     These are the ones with a bad outline, or all unsized ones if their share exceeds
@@ -160,7 +160,7 @@ def _is_near_target(position: PointPx, range_mm: float | None, evidence: Evidenc
     return range_mm is None or abs(range_mm - cluster_mm) < DEPTH_REACH_MM
 
 
-def _cluster_range_mm(target: tuple[Fruitlet, ...], tag: TagPose | None) -> float | None:
+def _cluster_range_mm(target: tuple[Detection, ...], tag: TagPose | None) -> float | None:
     ranges = [f.range_mm for f in target if f.range_mm is not None]
     if ranges:
         return float(np.median(ranges))
@@ -449,7 +449,7 @@ def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
     return bool(cut) and not is_stray
 
 
-def _is_near_tag(evidence: Evidence, fruitlet: Fruitlet, tag: TagPose) -> bool:
+def _is_near_tag(evidence: Evidence, fruitlet: Detection, tag: TagPose) -> bool:
     """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
     if tag.range_mm is None:
         return True

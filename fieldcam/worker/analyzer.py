@@ -21,8 +21,8 @@ from fieldcam.store.queries.captures import read_tag_size_mm
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
+    Detection,
     Expectation,
-    Fruitlet,
     PixelFormat,
     SavedCapture,
     Settings,
@@ -58,7 +58,7 @@ class VisionBackend:
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
-    ) -> Fruitlet | None:
+    ) -> Detection | None:
         """Measure the fruit at a point or span of a capture, as `Pipeline.measure_at` does."""
         return self._pipeline.measure_at(self.analyzer.load_pair(saved), result, at_px)
 

@@ -17,8 +17,8 @@ from fieldcam._util.subprocesses import ProtocolError
 from fieldcam.errors import AnalysisError, FieldcamError, InvalidResultError
 from fieldcam.types import (
     AnalysisResult,
+    Detection,
     Expectation,
-    Fruitlet,
     SavedCapture,
 )
 from fieldcam.types.results import PointPx, SpanPx
@@ -143,7 +143,7 @@ class Backend(Protocol):
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
-    ) -> Fruitlet | None:
+    ) -> Detection | None:
         """Measure the fruit at a point or span of a capture, or return None if there is none."""
 
 

@@ -18,7 +18,7 @@ from fieldcam.store.clusters import load_cluster_rows, load_tracks
 from fieldcam.store.queries.history import find_capture_record
 from fieldcam.store.rows.fruit import ManualFruitlet
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Flag, Fruitlet, ResultSummary
+from fieldcam.types import Detection, EntryId, Flag, ResultSummary
 from fieldcam.types.commands import FinishScan, MeasureAt, SwitchTarget, UndoFruit, UndoLast
 from fieldcam.types.events import Done, Refused
 from fieldcam.types.state import WalkState
@@ -41,7 +41,7 @@ def shoot(walk: WalkHarness) -> EntryId:
 
 
 def point(
-    walk: WalkHarness, capture: EntryId, found: Fruitlet | None, outcome: type[Done | Refused]
+    walk: WalkHarness, capture: EntryId, found: Detection | None, outcome: type[Done | Refused]
 ) -> WalkState:
     walk.analysis.outcomes.append(make_analysis_result([] if found is None else [found]))
     return walk.after(MeasureAt(capture, SPOT), outcome)[1]
@@ -126,7 +126,7 @@ def test_uncertain_outline_is_counted_without_a_size(walk: WalkHarness) -> None:
 
 @pytest.mark.parametrize("found", [None, replace(POINTED, center_px=(131.0, 101.0))])
 def test_nothing_is_added_for_foliage_or_a_measured_fruitlet(
-    walk: WalkHarness, found: Fruitlet | None
+    walk: WalkHarness, found: Detection | None
 ) -> None:
     capture = shoot(walk)
     point(walk, capture, found, Refused)

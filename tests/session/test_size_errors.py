@@ -25,7 +25,7 @@ from fieldcam.store.queries.measurements import (
 )
 from fieldcam.store.rows.annotations import Decision
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.types import Action, EntryId, Fruitlet
+from fieldcam.types import Action, Detection, EntryId
 from fieldcam.types.serialization import FruitletSchema
 
 Known = tuple[float | None, float | None]
@@ -38,7 +38,7 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
         yield StoredWalk(store)
 
 
-def make_sized_fruitlet(number: int, known: Known) -> Fruitlet:
+def make_sized_fruitlet(number: int, known: Known) -> Detection:
     size_mm, sd_mm = known
     return made_fruitlet(number, (100.0 + 30 * number, 100.0), size_mm, sd_mm=sd_mm)
 

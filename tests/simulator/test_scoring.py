@@ -9,7 +9,7 @@ import pytest
 from support.factories.results import disc_mask, made_fruitlet, make_analysis_result
 
 from export.simulator.scoring import score_capture, summarize_scores
-from fieldcam.types import Fruitlet, Mask, Status, Verdict
+from fieldcam.types import Detection, Mask, Status, Verdict
 
 if TYPE_CHECKING:
     from export.simulator import Truth
@@ -45,7 +45,7 @@ def true_one(
     return StubTrueFruitlet(number, in_target, diameter_mm, disc_mask(x, 100.0, 18))
 
 
-def seen(number: int, x: float, diameter_mm: float | None = 9.0) -> Fruitlet:
+def seen(number: int, x: float, diameter_mm: float | None = 9.0) -> Detection:
     return made_fruitlet(number, (x, 100.0), diameter_mm)
 
 

@@ -10,7 +10,7 @@ from threading import Event, Timer
 import numpy as np
 
 from fieldcam.errors import ImageReadError, ModelError
-from fieldcam.types import AnalysisResult, Expectation, Fruitlet, SavedCapture
+from fieldcam.types import AnalysisResult, Detection, Expectation, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.types.serialization import dump_result
 from fieldcam.types.state import WorkerConfig
@@ -111,7 +111,7 @@ class Scripted:
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
-    ) -> Fruitlet | None:
+    ) -> Detection | None:
         ACTIONS[saved.key.partition(" ")[0]]()
         return made_fruitlet(0, get_center_px(at_px))
 

@@ -18,11 +18,11 @@ from fieldcam.types import (
     RESULT_SCHEMA_VERSION,
     AnalysisResult,
     Calibration,
+    Detection,
     DisparityWindow,
     Ellipse,
     Expectation,
     Flag,
-    Fruitlet,
     Mask,
     Matcher,
     Method,
@@ -76,7 +76,7 @@ TAGS = st.builds(
     decision_margin=NUMBERS,
 )
 FRUITLETS = st.builds(
-    Fruitlet,
+    Detection,
     id=WHOLE,
     in_target=st.booleans(),
     diameter_mm=NUMBER_OR_NONE,
@@ -288,7 +288,7 @@ def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: 
 
 
 @pytest.mark.parametrize(
-    "name", [f.name for f in fields(Fruitlet) if f.name not in ("sd_mm", "appearance")]
+    "name", [f.name for f in fields(Detection) if f.name not in ("sd_mm", "appearance")]
 )
 def test_missing_key_is_rejected(name: str) -> None:
     document = document_of(make_sample_result())

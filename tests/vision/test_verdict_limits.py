@@ -19,7 +19,7 @@ from support.factories.evidence import (
     spots,
 )
 
-from fieldcam.types import FIRST_UNTAGGED_ID, Expectation, Flag, Fruitlet, Status
+from fieldcam.types import FIRST_UNTAGGED_ID, Detection, Expectation, Flag, Status
 from fieldcam.vision.quality import PatchMatches
 from fieldcam.vision.verdict import find_uncertain_spots
 
@@ -41,7 +41,7 @@ def patches(
     return {"right_tag": None, "matches": PatchMatches(searched, shifts_px)}
 
 
-def neighbor(x_px: float, range_mm: float | None = 440.0, y_px: float = 540.0) -> Fruitlet:
+def neighbor(x_px: float, range_mm: float | None = 440.0, y_px: float = 540.0) -> Detection:
     apart = make_fruitlet((x_px, y_px), in_target=False)
     return replace(apart, range_mm=range_mm, cluster=None)
 
@@ -138,7 +138,7 @@ def test_only_a_large_drift_stops_the_walk(small: Changes, large: Changes) -> No
         (make_fruitlet(flags=(Flag.BAD_OUTLINE,)), True),
     ],
 )
-def test_possibly_unmeasured_fruit_is_near_the_target(other: Fruitlet, is_uncertain: bool) -> None:
+def test_possibly_unmeasured_fruit_is_near_the_target(other: Detection, is_uncertain: bool) -> None:
     found = find_uncertain_spots(evidence(fruitlets=(*TARGET, other)))
     assert found == ((other.center_px,) if is_uncertain else ())
 

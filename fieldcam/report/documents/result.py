@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from msgspec import to_builtins
 
 from fieldcam.io.output import Json, round_all, round_optional
-from fieldcam.types import AnalysisResult, Fruitlet, TagPose
+from fieldcam.types import AnalysisResult, Detection, TagPose
 from fieldcam.types.results import PointPx, SpanPx, find_manual_fruitlet
 
 
@@ -45,7 +45,7 @@ def _tag_report(tag: TagPose) -> Json:
     }
 
 
-def _fruitlet_report(fruitlet: Fruitlet) -> Json:
+def _fruitlet_report(fruitlet: Detection) -> Json:
     """Convert a detected fruitlet's size, position and quality measures to JSON."""
     return {
         "id": fruitlet.id,

@@ -20,9 +20,9 @@ from fieldcam.store.rows.base import Row
 from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, ManualFruitlet, ManualMatch
 from fieldcam.types import (
     Action,
+    Detection,
     EntryId,
     Flag,
-    Fruitlet,
     FruitletSummary,
     MarkKind,
     MatchAnnotation,
@@ -112,7 +112,7 @@ def mark_king(view: WalkView, capture: EntryId, fruitlet: int) -> str:
     return "Marked as the king fruit."
 
 
-def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> str:
+def add_fruitlet(view: WalkView, capture: EntryId, found: Detection | None) -> str:
     """Add the fruitlet that was measured from a point to a capture; return a status message.
 
     Raise CommandRefusedError if there was no fruit at the point, or if adding it would not give
@@ -143,7 +143,7 @@ def add_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> st
     return f"Added a fruitlet without a size, because {reason}."
 
 
-def add_spanned_fruitlet(view: WalkView, capture: EntryId, found: Fruitlet | None) -> str:
+def add_spanned_fruitlet(view: WalkView, capture: EntryId, found: Detection | None) -> str:
     """Add the fruitlet that was measured between two edges; return a status message.
 
     It replaces any outline that covers its center, which corrects two fruitlets outlined as one.

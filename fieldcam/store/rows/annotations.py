@@ -108,7 +108,7 @@ class TagCorrection(Row):
 
 @dataclass(frozen=True, slots=True)
 class TargetCorrection(Row):
-    """A manual choice of a result's target cluster (`Fruitlet.cluster`)."""
+    """A manual choice of a result's target cluster (`Detection.cluster`)."""
 
     table: ClassVar[str] = "target_correction"
     undo_label: ClassVar[str] = "the target choice"

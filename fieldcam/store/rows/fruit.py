@@ -18,7 +18,7 @@ from fieldcam.store.rows.base import (
     match_columns,
     select_same_day_visits,
 )
-from fieldcam.types import Answer, EntryId, Fruitlet, FruitletRef, MatchAnnotation
+from fieldcam.types import Answer, Detection, EntryId, FruitletRef, MatchAnnotation
 from fieldcam.types.serialization import FruitletSchema, dump_json
 
 _ONE_TO_ONE = (
@@ -67,7 +67,7 @@ class ManualFruitlet(Row):
     """The `FruitletSchema` as JSON."""
 
     @classmethod
-    def from_fruitlet(cls, capture: EntryId, index: int, fruitlet: Fruitlet) -> ManualFruitlet:
+    def from_fruitlet(cls, capture: EntryId, index: int, fruitlet: Detection) -> ManualFruitlet:
         """Build the row for a fruitlet. `index` tells it from the capture's other manual ones."""
         fruitlet = replace(fruitlet, id=FIRST_MANUAL_ID + index)
         return cls(

@@ -18,8 +18,8 @@ from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_recti
 from fieldcam.errors import ImageOffloadedError, ImageReadError
 from fieldcam.tui.appearance import Tone
 from fieldcam.types import (
+    Detection,
     Ellipse,
-    Fruitlet,
     FruitletRef,
     ImageU8,
     PixelFormat,
@@ -256,7 +256,7 @@ def sketch_photo(
     return PhotoSketch(shown, Marks(rings, shown.result.tag if shown.result else None))
 
 
-def get_outline(fruitlet: Fruitlet) -> Ellipse:
+def get_outline(fruitlet: Detection) -> Ellipse:
     """Return a fruitlet's fitted outline, or a circle in its box if it has none."""
     x0, y0, x1, y1 = fruitlet.box_px
     side_px = max(x1 - x0, y1 - y0)
@@ -316,7 +316,7 @@ def get_cluster_center(shown: DisplayedCapture) -> Point:
     return (width / 2, height / 2) if shown.result.tag is None else shown.result.tag.center_px
 
 
-def get_target_fruitlets(shown: DisplayedCapture) -> tuple[Fruitlet, ...]:
+def get_target_fruitlets(shown: DisplayedCapture) -> tuple[Detection, ...]:
     """Return the fruitlets of the target cluster, after the operator's correction."""
     ids = {seen.id for seen in shown.target}
     fruitlets = () if shown.result is None else shown.result.fruitlets

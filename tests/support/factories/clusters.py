@@ -13,10 +13,10 @@ from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, Track, View
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
+    Detection,
     DisparityWindow,
     Expectation,
     Flag,
-    Fruitlet,
     Mask,
     MatchAnnotation,
     Region,
@@ -124,13 +124,13 @@ def _project(x: float, y: float, z: float) -> tuple[float, float]:
     return x / z * CAMERA.focal_px + CAMERA.cx_px, y / z * CAMERA.focal_px + CAMERA.cy_px
 
 
-def _fruitlet(sphere: Sphere, center: F64) -> Fruitlet:
+def _fruitlet(sphere: Sphere, center: F64) -> Detection:
     radius = (sphere.diameter_mm or 8.0) / 2
     x, y = _project(*center)
     half_px = radius / center[2] * CAMERA.focal_px
     side = int(2 * half_px) + 2
     rows, columns = np.mgrid[:side, :side] - side / 2
-    return Fruitlet(
+    return Detection(
         id=sphere.id,
         in_target=True,
         diameter_mm=sphere.diameter_mm,

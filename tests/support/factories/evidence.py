@@ -7,10 +7,10 @@ import numpy as np
 
 from fieldcam.types import (
     Calibration,
+    Detection,
     DisparityWindow,
     Expectation,
     Flag,
-    Fruitlet,
     Mask,
     Region,
     TagPose,
@@ -65,11 +65,11 @@ def make_fruitlet(
     center_px: tuple[float, float] = (860.0, 540.0),
     flags: tuple[Flag, ...] = (),
     in_target: bool = True,
-) -> Fruitlet:
+) -> Detection:
     x, y = center_px
     mask = Mask(int(x) - 18, int(y) - 18, np.ones((36, 36), np.bool_))
     box = (x - 18, y - 18, x + 18, y + 18)
-    return Fruitlet(
+    return Detection(
         id=0, in_target=in_target, diameter_mm=None if flags else 9.0,
         center_px=center_px, box_px=box, score=0.9,
         disparity_px=234.0, range_mm=440.0, visible_fraction=0.9, flags=flags, mask=mask,

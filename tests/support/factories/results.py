@@ -7,10 +7,10 @@ import numpy as np
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
+    Detection,
     Ellipse,
     Expectation,
     Flag,
-    Fruitlet,
     ImageU8,
     Mask,
     Settings,
@@ -47,11 +47,11 @@ def made_fruitlet(
     cluster: int | None = 0,
     flags: tuple[Flag, ...] = (),
     sd_mm: float | None = None,
-) -> Fruitlet:
+) -> Detection:
     """Build a round fruitlet of 18 px at the tag's range."""
     x, y = center_px
     sized = diameter_mm is not None
-    return Fruitlet(
+    return Detection(
         id=number,
         in_target=in_target,
         diameter_mm=diameter_mm,
@@ -72,7 +72,7 @@ def made_fruitlet(
 
 
 def make_analysis_result(
-    fruitlets: Sequence[Fruitlet] = (),
+    fruitlets: Sequence[Detection] = (),
     verdict: Verdict | None = None,
     tag: TagPose | None = TAG,
     expectation: Expectation | None = None,
