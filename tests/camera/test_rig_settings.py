@@ -1,7 +1,6 @@
 """Parsing, lookup and error messages of camera.toml."""
 
 import re
-from dataclasses import fields
 from pathlib import Path
 
 import pytest
@@ -41,16 +40,17 @@ def test_all_settings_are_parsed() -> None:
     [
         ("left = ", "is not valid TOML"),
         ("left = \x00", "is not valid TOML"),
-        ("exposure = 3", "has the unknown key exposure. Valid keys are left, right"),
-        ("exposure_us = 0", "sets exposure_us to 0, but it must be a number from 1 to 1e\\+06 µs"),
-        ("exposure_us = true", "sets exposure_us to True"),
-        ("exposure_us = nan", "sets exposure_us to nan"),
-        ('gain_db = "high"', "sets gain_db to 'high'"),
-        ("throughput_bytes_per_s = 1.5", "a whole number from"),
-        ('layout = "beside"', '"two-devices" or "side-by-side"'),
-        ("leader = 7", "a serial number in quotes"),
-        ('left = ""', "a serial number in quotes"),
-        ("[left]\nserial = 3", "sets left to {'serial': 3}"),
+        ("exposure = 3", "unknown field `exposure`"),
+        ("exposure_us = 0", ">= 1.0.*exposure_us"),
+        ("exposure_us = true", "got `bool`.*exposure_us"),
+        ("exposure_us = nan", "exposure_us"),
+        ('gain_db = "high"', "got `str`.*gain_db"),
+        ("throughput_bytes_per_s = 1.5", "`int.*throughput_bytes_per_s"),
+        ('layout = "beside"', "'beside'.*layout"),
+        ("leader = 7", "`str.*leader"),
+        ('left = ""', "length >= 1.*left"),
+        ("[left]\nserial = 3", "got `object`.*left"),
+        ("feature_file = 3", "feature_file"),
         ('right = "B"', "names the right camera but not the left"),
         ('left = "A"\nright = "A"', "names A as both the left and the right"),
         ('shutter_line = "Line1"', "uses Line1 as both strobe_line and shutter_line"),
@@ -112,5 +112,5 @@ def test_operator_guide_shows_every_key() -> None:
     shown = re.search(r"```toml\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
     assert shown is not None
     keys = {line.lstrip("# ").split(" ")[0] for line in shown[1].splitlines() if " = " in line}
-    assert keys == {field.name for field in fields(RigSettings)}
+    assert keys == set(RigSettings.__struct_fields__)
     parsed(shown[1])

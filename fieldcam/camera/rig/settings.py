@@ -1,12 +1,13 @@
 """The stereo rig's settings in `camera.toml`."""
 
 import os
-import tomllib
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import Any
+from typing import Annotated
+
+import msgspec
+from msgspec import Meta
+from msgspec.structs import replace
 
 from fieldcam._util.limits import CAMERA_SETTINGS, read_untrusted
 from fieldcam._util.paths import UserFolder, get_user_folder
@@ -14,6 +15,9 @@ from fieldcam.errors import CameraSettingsError
 
 FILE_NAME = "camera.toml"
 SOFTWARE = "Software"
+_Name = Annotated[str, Meta(min_length=1)]
+_Duration = Annotated[float, Meta(ge=1, le=1e6)]
+_Ratio = Annotated[float, Meta(ge=0.01, le=100)]
 
 
 class StereoLayout(StrEnum):
@@ -26,49 +30,48 @@ class StereoLayout(StrEnum):
     """Two blocks per exposure from one device, left first."""
 
 
-@dataclass(frozen=True, slots=True)
-class RigSettings:
+class RigSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The rig's settings, with defaults that suit an unconfigured rig."""
 
-    left: str | None = None
+    left: _Name | None = None
     """The serial number of the left or only camera, or a UVC camera's path; None is automatic."""
-    right: str | None = None
+    right: _Name | None = None
     layout: StereoLayout | None = None
     """None infers the layout from the number of cameras and their image size."""
-    leader: str | None = None
+    leader: _Name | None = None
     """The serial number of the camera that fires the flash and triggers the other.
 
     None selects the lowest serial number, whichever side it is.
     """
-    exposure_us: float = 300.0
-    gain_db: float = 0.0
-    white_balance_red: float | None = None
+    exposure_us: _Duration = 300.0
+    gain_db: Annotated[float, Meta(ge=-50, le=100)] = 0.0
+    white_balance_red: _Ratio | None = None
     """The ratio to green. None leaves it unchanged."""
-    white_balance_blue: float | None = None
-    pixel_format: str | None = None
-    trigger: str = SOFTWARE
+    white_balance_blue: _Ratio | None = None
+    pixel_format: _Name | None = None
+    trigger: _Name = SOFTWARE
     """`Software`, or the line whose edge triggers a capture."""
     strobe_line: str = "Line1"
     """Empty if the rig fires its flash on its own."""
-    strobe_source: str = "ExposureActive"
+    strobe_source: _Name = "ExposureActive"
     """`ExposureActive`, or a timer such as `Timer0Active`."""
-    flash_us: float | None = None
+    flash_us: _Duration | None = None
     """The flash duration if a timer drives it."""
-    sync_line: str = "Line2"
+    sync_line: _Name = "Line2"
     """The leader's output that triggers the follower."""
-    follower_line: str = "Line2"
+    follower_line: _Name = "Line2"
     """The follower's input."""
     shutter_line: str = ""
     """The input of the shutter button, or empty if there is none."""
     charged_line: str = ""
     """The input that is high while the flash is charged. If empty, `flash_pause_s` applies."""
-    flash_pause_s: float = 0.3
-    preview_us: float = 10_000.0
+    flash_pause_s: Annotated[float, Meta(ge=0, le=60)] = 0.3
+    preview_us: _Duration = 10_000.0
     """The initial preview exposure, which then adapts to the light."""
-    throughput_bytes_per_s: int | None = None
+    throughput_bytes_per_s: Annotated[int, Meta(ge=5 * 10**6, le=10**10)] | None = None
     """A bandwidth limit per camera, for a cable or port that cannot carry more."""
-    rest_after_s: float = 300.0
-    max_exposure_us: float = 8000.0
+    rest_after_s: _Duration = 300.0
+    max_exposure_us: Annotated[float, Meta(ge=100, le=1e6)] = 8000.0
     """The longest exposure of a UVC camera, which limits motion blur without a flash."""
     feature_file: Path | None = None
     """A plain or zipped GenICam XML file for cameras whose own is unreadable."""
@@ -101,101 +104,20 @@ def settings_paths(data: Path | None) -> tuple[Path, ...]:
 def parse_settings(content: bytes, name: str) -> RigSettings:
     """Parse a settings file, using `name` in any CameraSettingsError."""
     try:
-        given = tomllib.loads(content.decode())
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
+        settings = msgspec.toml.decode(content, type=RigSettings, dec_hook=_decode_path)
+    except msgspec.ValidationError as error:
+        raise _make_settings_error(name, f"has an invalid setting: {error}") from error
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise _make_settings_error(name, f"is not valid TOML ({error})") from error
-    values: dict[str, Any] = {}
-    for key, value in given.items():
-        if key not in _KEYS:
-            raise _make_settings_error(
-                name, f"has the unknown key {key}. Valid keys are {', '.join(_KEYS)}"
-            )
-        reader = _KEYS[key]
-        found = reader.read(value)
-        if found is None:
-            raise _make_settings_error(
-                name, f"sets {key} to {value!r}, but it must be {reader.wanted}"
-            )
-        values[key] = found
-    if "feature_file" in values:  # A relative path is relative to camera.toml.
-        values["feature_file"] = Path(name).parent / values["feature_file"]
-    return _validate(RigSettings(**values), name)
+    if settings.feature_file is not None:  # A relative path is relative to camera.toml.
+        settings = replace(settings, feature_file=Path(name).parent / settings.feature_file)
+    return _validate(settings, name)
 
 
-@dataclass(frozen=True, slots=True)
-class _Key:
-    """A parser for one key. `read` returns None for an invalid value."""
-
-    wanted: str
-    read: Callable[[object], Any]
-
-
-def _number(minimum: float, maximum: float, unit: str = "") -> _Key:
-    """Return a settings key parser that accepts a number within an inclusive range."""
-
-    def read(value: object) -> float | None:
-        if isinstance(value, bool) or not isinstance(value, int | float):
-            return None
-        return float(value) if minimum <= value <= maximum else None
-
-    return _Key(f"a number from {minimum:g} to {maximum:g}{unit}", read)
-
-
-def _integer(minimum: int, maximum: int) -> _Key:
-    """Return a settings key parser that accepts an integer within an inclusive range."""
-
-    def read(value: object) -> int | None:
-        return value if type(value) is int and minimum <= value <= maximum else None
-
-    return _Key(f"a whole number from {minimum} to {maximum}", read)
-
-
-def _text(wanted: str, empty: bool = False) -> _Key:
-    """Return a settings key parser for a string, which can be blank only if `empty`.
-
-    `wanted` describes the expected value in error messages.
-    """
-
-    def read(value: object) -> str | None:
-        return value if isinstance(value, str) and (empty or value) else None
-
-    return _Key(wanted, read)
-
-
-def _one_of(kind: type[StrEnum]) -> _Key:
-
-    def read(value: object) -> StrEnum | None:
-        return next((member for member in kind if member == value), None)
-
-    return _Key(" or ".join(f'"{member}"' for member in kind), read)
-
-
-_LINE = 'the name of a line such as "Line1"'
-_KEYS: Mapping[str, _Key] = {
-    "left": _text("a serial number in quotes"),
-    "right": _text("a serial number in quotes"),
-    "layout": _one_of(StereoLayout),
-    "leader": _text("a serial number in quotes"),
-    "exposure_us": _number(1, 1e6, " µs"),
-    "gain_db": _number(-50, 100, " dB"),
-    "white_balance_red": _number(0.01, 100),
-    "white_balance_blue": _number(0.01, 100),
-    "pixel_format": _text('a name such as "BayerRG8"'),
-    "trigger": _text('"Software" or the name of a line such as "Line0"'),
-    "strobe_line": _text(_LINE, empty=True),
-    "strobe_source": _text('a name such as "ExposureActive"'),
-    "flash_us": _number(1, 1e6, " µs"),
-    "sync_line": _text(_LINE),
-    "follower_line": _text(_LINE),
-    "shutter_line": _text(_LINE, empty=True),
-    "charged_line": _text(_LINE, empty=True),
-    "flash_pause_s": _number(0, 60, " s"),
-    "preview_us": _number(1, 1e6, " µs"),
-    "throughput_bytes_per_s": _integer(5_000_000, 10_000_000_000),
-    "max_exposure_us": _number(100, 1e6, " µs"),
-    "rest_after_s": _number(1, 1e6, " s"),
-    "feature_file": _text("the path of a GenICam XML file"),
-}
+def _decode_path(kind: type, value: object) -> Path:
+    if not (isinstance(value, str) and value):
+        raise TypeError("Expected the path of a GenICam XML file")
+    return Path(value)
 
 
 def _validate(settings: RigSettings, name: str) -> RigSettings:
