@@ -4,9 +4,10 @@ A USB3 Vision rig takes precedence over a UVC camera, unless camera.toml names t
 """
 
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.formats.sources import read_serials
